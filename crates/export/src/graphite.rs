@@ -94,7 +94,8 @@ impl Encoder for GraphiteEncoder {
         let diff = self.previous.diff(snapshot);
         for (identity, row) in self.rows.parts() {
             // A suffix goes between the name and the labels.
-            let name_len = layout.families[row.family].definition.name.len(); let (name, labels) = identity.split_at(name_len);
+            let name_len = layout.families[row.family].definition.name.len();
+            let (name, labels) = identity.split_at(name_len);
             let out = &mut *sink.buffer;
             let begin_line = |out: &mut Vec<u8>, suffix: &str, tag: &str| {
                 let dot = if suffix.is_empty() { "" } else { "." };

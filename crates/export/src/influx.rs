@@ -142,7 +142,8 @@ impl Encoder for InfluxEncoder {
         if self.rows.render_layout(layout, MAX_INFLUX_KEY_BYTES, write_identity) {
             let has_bucket_fields =
                 |kind| kind == Kind::FloatHistogram || self.buckets && is_histogram(kind);
-            self.bucket_keys = bound_texts(layout, has_bucket_fields, |bound| format!(",le_{bound}="));
+            self.bucket_keys =
+                bound_texts(layout, has_bucket_fields, |bound| format!(",le_{bound}="));
         }
         self.line_end.clear();
         self.line_end.push(b' ');

@@ -109,7 +109,8 @@ impl Workspace {
     ) -> i32 {
         loop {
             fill_blocks(self, counts.padded(BLOCK));
-            close_gaps(&mut self.blocks); let written = self.blocks.iter().map(|block| block.written.count_ones() as usize);
+            close_gaps(&mut self.blocks);
+            let written = self.blocks.iter().map(|block| block.written.count_ones() as usize);
             if written.sum::<usize>() <= limit || schema == COARSEST_SCHEMA {
                 return schema;
             }
@@ -214,8 +215,8 @@ fn subtract(counts: &mut [u32], cumulative: &[u32], below: &[u32]) {
     }
 }
 
-/// Sets `short` to the zigzag varints of the differences of `counts` and `previous`. Returns whether
-/// all fit into two bytes.
+/// Sets `short` to the zigzag varints of the differences of `counts` and `previous`. Returns
+/// whether all fit into two bytes.
 #[inline(never)]
 fn short_deltas(short: &mut [u16], counts: &[u32], previous: &[u32]) -> bool {
     let mut all_bits = 0;
@@ -295,7 +296,9 @@ mod tests {
         let mut closed = bits.to_vec();
         let set: Vec<usize> = (0..bits.len()).filter(|&at| bits[at]).collect();
         for pair in set.windows(2).filter(|pair| pair[1] - pair[0] <= MAX_GAP as usize + 1) {
-            closed[pair[0]..pair[1]].fill(true); } closed
+            closed[pair[0]..pair[1]].fill(true);
+        }
+        closed
     }
 
     fn assert_gaps_closed(bits: &[bool]) {
@@ -314,7 +317,9 @@ mod tests {
         for len in [BLOCK, 3 * BLOCK] {
             for first in 0..len {
                 for second in first..len.min(first + 9) {
-                    assert_gaps_closed(&(0..len).map(|at| at == first || at == second).collect::<Vec<_>>());
+                    assert_gaps_closed(
+                        &(0..len).map(|at| at == first || at == second).collect::<Vec<_>>(),
+                    );
                 }
             }
         }

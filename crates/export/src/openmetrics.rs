@@ -140,7 +140,8 @@ impl Encoder for OpenMetricsEncoder {
             }
         })?;
         if let Some(Header { name, kind }) = &self.rejected {
-            write_rejected( sink.buffer,
+            write_rejected(
+                sink.buffer,
                 snapshot,
                 format_args!("# TYPE {name} {kind}\n# HELP {name} {REJECTED_HELP}"),
             );
@@ -258,7 +259,8 @@ impl Renderer<'_> {
 
 fn write_header(out: &mut Vec<u8>, definition: &Definition, Header { name, kind }: &Header) {
     out.extend_from_slice(format!("# TYPE {name} {kind}\n").as_bytes());
-    let is_name_suffix = |unit: &&str| name.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_'));
+    let is_name_suffix =
+        |unit: &&str| name.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_'));
     if let Some(unit) = definition.unit.suffix().filter(is_name_suffix) {
         out.extend_from_slice(format!("# UNIT {name} {unit}\n").as_bytes());
     }

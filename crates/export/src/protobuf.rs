@@ -158,25 +158,27 @@ impl Encoder for ProtobufEncoder {
                 }
                 Mark::Family(at) => {
                     let family = &layout.families[at];
-                    family_lengths[at] = sink.buffer.delimited_with_hint(family_lengths[at], |out| {
-                        out.extend_from_slice(fixed);
-                        for &SeriesLayout { value, .. } in &family.series {
-                            let mut part = || parts.next().map_or(&[][..], |(fixed, _)| fixed);
-                            let parts = [part(), part()];
-                            cache.append(snapshot, value, out, |out| {
-                                writer.write(out, parts, family, value, snapshot);
-                            });
-                        }
-                    });
+                    family_lengths[at] =
+                        sink.buffer.delimited_with_hint(family_lengths[at], |out| {
+                            out.extend_from_slice(fixed);
+                            for &SeriesLayout { value, .. } in &family.series {
+                                let mut part = || parts.next().map_or(&[][..], |(fixed, _)| fixed);
+                                let parts = [part(), part()];
+                                cache.append(snapshot, value, out, |out| {
+                                    writer.write(out, parts, family, value, snapshot);
+                                });
+                            }
+                        });
                 }
                 Mark::Summary(at) => {
                     let (at, points) = (summaries.all[at].family, &summaries.all[at].points);
-                    family_lengths[at] = sink.buffer.delimited_with_hint(family_lengths[at], |out| {
-                        out.extend_from_slice(fixed);
-                        for point in points {
-                            write_summary(out, point, snapshot);
-                        }
-                    });
+                    family_lengths[at] =
+                        sink.buffer.delimited_with_hint(family_lengths[at], |out| {
+                            out.extend_from_slice(fixed);
+                            for point in points {
+                                write_summary(out, point, snapshot);
+                            }
+                        });
                 }
                 Mark::Histogram => unreachable!("histogram marks are consumed with their family"),
             }

@@ -162,7 +162,8 @@ mod tests {
 
     #[test]
     fn quantiles_have_conventional_names() {
-        let names = [0.0, 0.01, 0.05, 0.1, 0.5, 0.9, 0.95, 0.99, 0.999, 0.9999, 1.0].map(quantile_name);
+        let names =
+            [0.0, 0.01, 0.05, 0.1, 0.5, 0.9, 0.95, 0.99, 0.999, 0.9999, 1.0].map(quantile_name);
         let expected =
             ["p0", "p01", "p05", "p10", "p50", "p90", "p95", "p99", "p999", "p9999", "p100"];
         assert_eq!(names, expected);

@@ -130,7 +130,10 @@ pub(super) fn bound_texts(
 }
 
 /// Calls `write` with the name, index and count of each rejected `static` handle.
-pub(super) fn for_each_rejected(all: &[(String, u64)], mut write: impl FnMut(SeriesName<'_>, usize, u64)) {
+pub(super) fn for_each_rejected(
+    all: &[(String, u64)],
+    mut write: impl FnMut(SeriesName<'_>, usize, u64),
+) {
     for (index, (metric, count)) in all.iter().enumerate() {
         let labels = [("index", index.to_string()), ("metric", metric.clone())];
         let labels = Labels::from(labels.map(|(name, value)| (name.to_owned(), value)));

@@ -65,15 +65,24 @@ impl Summaries {
     pub(crate) fn of(layout: &Layout) -> Summaries {
         let mut summaries = Summaries::default();
         let families = &layout.families;
-        for (at, family) in families.iter().enumerate().filter(|(_, family)| is_summary(&family.definition)) {
+        for (at, family) in
+            families.iter().enumerate().filter(|(_, family)| is_summary(&family.definition))
+        {
             let find_total = |suffix| {
                 let name = format!("{}{suffix}", family.definition.name);
-                let at = families.binary_search_by(|other| other.definition.name.cmp(&name)).ok()?;
+                let at =
+                    families.binary_search_by(|other| other.definition.name.cmp(&name)).ok()?;
                 is_total(&families[at]).then_some(at)
             };
-            let Some((sums, counts)) = find_total("_sum").zip(find_total("_count")) else { continue };
-            let Some(points) = group_points(family, &families[sums], &families[counts]) else { continue };
-            summaries.members.extend([at, sums, counts].map(|member| (member, summaries.all.len())));
+            let Some((sums, counts)) = find_total("_sum").zip(find_total("_count")) else {
+                continue;
+            };
+            let Some(points) = group_points(family, &families[sums], &families[counts]) else {
+                continue;
+            };
+            summaries
+                .members
+                .extend([at, sums, counts].map(|member| (member, summaries.all.len())));
             summaries.all.push(Summary { family: at, counts, points });
         }
         summaries

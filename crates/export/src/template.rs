@@ -162,7 +162,11 @@ impl Template<Number> {
 
 /// Writes `header` and the family that counts updates to rejected `static` handles. Writes nothing
 /// if there were no such updates.
-pub(crate) fn write_rejected(out: &mut Vec<u8>, snapshot: &Snapshot, header: std::fmt::Arguments<'_>) {
+pub(crate) fn write_rejected(
+    out: &mut Vec<u8>,
+    snapshot: &Snapshot,
+    header: std::fmt::Arguments<'_>,
+) {
     if snapshot.rejected_records().is_empty() {
         return;
     }

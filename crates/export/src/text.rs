@@ -76,9 +76,12 @@ impl Encoder for TextEncoder {
 /// Renders the families in order, except that the sum and the count of a summary follow its
 /// quantiles.
 fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
-    let total_names = |summary: &FamilyLayout| ["_sum", "_count"].map(|suffix| summary.definition.name.clone() + suffix);
+    let total_names = |summary: &FamilyLayout| {
+        ["_sum", "_count"].map(|suffix| summary.definition.name.clone() + suffix)
+    };
     let summaries = families.iter().filter(|family| is_summary(&family.definition));
-    let mut totals_by_name: HashMap<_, _> = summaries.flat_map(total_names).map(|name| (name, None)).collect();
+    let mut totals_by_name: HashMap<_, _> =
+        summaries.flat_map(total_names).map(|name| (name, None)).collect();
     let mut others = Vec::new();
     for family in families {
         match totals_by_name.get_mut(&family.definition.name) {
@@ -124,7 +127,11 @@ fn render_samples(template: &mut Template<Number>, family: &FamilyLayout) {
     }
 }
 
-fn render_histogram(template: &mut Template<Number>, definition: &Definition, series: &SeriesLayout) {
+fn render_histogram(
+    template: &mut Template<Number>,
+    definition: &Definition,
+    series: &SeriesLayout,
+) {
     let (name, at) = (&definition.name, series.value);
     for (index, bound) in definition.buckets.bounds(definition.unit).iter().enumerate() {
         let le = canonical(*bound);

@@ -303,7 +303,8 @@ mod tests {
             assert_eq!(out, expected, "{len}");
             for guess in [0, 200, 20_000, 4_000_000] {
                 let mut out = vec![0xAA, 0x2A];
-                let written_len = out.delimited_with_hint(guess, |out| out.resize(out.len() + len, 7));
+                let written_len =
+                    out.delimited_with_hint(guess, |out| out.resize(out.len() + len, 7));
                 assert_eq!((out, written_len), (expected.clone(), len), "{guess}");
             }
         }

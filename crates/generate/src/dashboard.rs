@@ -192,7 +192,8 @@ impl Dashboard {
         })
     }
 
-    fn variables(&self) -> Value { let variable = |label: &str| {
+    fn variables(&self) -> Value {
+        let variable = |label: &str| {
             json!({
                 "type": "query", "name": label, "label": label, "datasource": panel::data_source(),
                 "query": {"query": format!("label_values({}, {label})", self.subject), "refId": label},

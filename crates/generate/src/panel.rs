@@ -97,7 +97,8 @@ impl GrafanaPanel<'_> {
             "color": {"mode": "palette-classic"},
         });
         if self.panel.kind == PanelKind::Timeline {
-            field["mappings"] = json!([{"type": "value", "options": state_mappings(&self.panel.states)}]);
+            field["mappings"] =
+                json!([{"type": "value", "options": state_mappings(&self.panel.states)}]);
         }
         if self.panel.unit == PanelUnit::Ratio && self.panel.thresholds.is_empty() {
             (field["min"], field["max"]) = (json!(0), json!(1));

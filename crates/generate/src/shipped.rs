@@ -48,8 +48,9 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
     for (title, parts) in DASHBOARDS {
         let mut selected = Vec::new();
         for (name, sections) in *parts {
-            let matching =
-                bundles.iter().filter(|bundle| is_catalogue_bundle(bundle) && bundle.name() == *name);
+            let matching = bundles
+                .iter()
+                .filter(|bundle| is_catalogue_bundle(bundle) && bundle.name() == *name);
             selected.extend(
                 matching.map(|bundle| (bundle, (!sections.is_empty()).then_some(*sections))),
             );
@@ -58,8 +59,9 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
             dashboards.push(Dashboard::from_sections(title, &selected));
         }
     }
-    dashboards
-        .extend(bundles.iter().filter(|bundle| !is_catalogue_bundle(bundle)).map(Dashboard::of_bundle));
+    dashboards.extend(
+        bundles.iter().filter(|bundle| !is_catalogue_bundle(bundle)).map(Dashboard::of_bundle),
+    );
     if !bundles.is_empty() {
         dashboards.push(fleet_dashboard(bundles));
     }
@@ -79,8 +81,9 @@ fn is_catalogue_bundle(bundle: &Bundle) -> bool {
 
 /// Builds the fleet dashboard: targets, firing alerts, and the main consensus metrics by instance.
 fn fleet_dashboard(bundles: &[Bundle]) -> Dashboard {
-    let has_bundle =
-        |name: &str| bundles.iter().any(|bundle| is_catalogue_bundle(bundle) && bundle.name() == name);
+    let has_bundle = |name: &str| {
+        bundles.iter().any(|bundle| is_catalogue_bundle(bundle) && bundle.name() == name)
+    };
     let mut overview = vec![
         Panel::new("Targets", PanelKind::Timeline)
             .asks("Which targets are up?")
@@ -138,8 +141,9 @@ fn fleet_dashboard(bundles: &[Bundle]) -> Dashboard {
             .shown_in(PanelUnit::Seconds),
     );
     let mut dashboard = Dashboard::new("Fleet").row("Overview", overview);
-    let fleet_bundle =
-        bundles.iter().find(|bundle| is_catalogue_bundle(bundle) && bundle.name() == "FleetMetrics");
+    let fleet_bundle = bundles
+        .iter()
+        .find(|bundle| is_catalogue_bundle(bundle) && bundle.name() == "FleetMetrics");
     for (section, series) in fleet_bundle.iter().flat_map(|bundle| bundle.sections()) {
         let panels: Vec<Panel> = series.into_iter().map(|series| series.panel()).collect();
         dashboard = dashboard.closed_row(format!("tacho fleet: {section}"), panels);

@@ -11,33 +11,33 @@ use tachometer_support::sync::Mutex;
 /// The lists of bounds that other processes have sent.
 static RECEIVED: Mutex<Vec<&'static [f64]>> = Mutex::new(Vec::new());
 
-/// A list of bounds that another process has sent.
+/// A list of bounds that another process has sent, as its one-based index in [`RECEIVED`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Received(NonZeroU16);
+pub(crate) struct ReceivedBounds(NonZeroU16);
 
-impl Received {
+impl ReceivedBounds {
     /// Stores `bounds` permanently. Returns `None` if they are invalid, or if too many lists are
     /// stored.
-    pub(crate) fn new(bounds: &[f64]) -> Option<Received> {
+    pub(crate) fn new(bounds: &[f64]) -> Option<ReceivedBounds> {
         Buckets::check_bounds(bounds, "").ok()?;
         let mut lists = RECEIVED.lock();
-        let at = lists.iter().position(|known| *known == bounds).unwrap_or(lists.len());
+        let at = lists.iter().position(|stored| *stored == bounds).unwrap_or(lists.len());
         if at == MAX_RECEIVED_BUCKET_LISTS {
             drop(lists);
             static WARNING: Once = Once::new();
             WARNING.call_once(|| {
-                let what = format!(
+                let message = format!(
                     "other processes have sent more than {MAX_RECEIVED_BUCKET_LISTS} different \
                      lists of bucket bounds; further histograms are exported with default bounds"
                 );
-                log_message(Level::Warn, what);
+                log_message(Level::Warn, message);
             });
             return None;
         }
         if at == lists.len() {
             lists.push(bounds.to_vec().leak());
         }
-        NonZeroU16::new(u16::try_from(at + 1).ok()?).map(Received)
+        NonZeroU16::new(u16::try_from(at + 1).ok()?).map(ReceivedBounds)
     }
 
     pub(crate) fn buckets(self) -> Buckets {
@@ -61,14 +61,15 @@ impl Buckets {
     }
 }
 
-/// Returns the union of both lists, or `None` if `more` adds nothing or the union exceeds a limit.
-pub fn extended(known: Buckets, more: Buckets, unit: Unit) -> Option<Buckets> {
-    if known == more {
+/// Returns the union of both lists, or `None` if `additional` adds nothing or the union exceeds a
+/// limit.
+pub fn extended(known: Buckets, additional: Buckets, unit: Unit) -> Option<Buckets> {
+    if known == additional {
         return None;
     }
-    let mut all = [known.bounds(unit), more.bounds(unit)].concat();
+    let mut all = [known.bounds(unit), additional.bounds(unit)].concat();
     all.sort_by(f64::total_cmp);
     all.dedup();
     let has_grown = all.len() > known.bounds(unit).len();
-    has_grown.then(|| Received::new(&all)).flatten().map(Received::buckets)
+    has_grown.then(|| ReceivedBounds::new(&all)).flatten().map(ReceivedBounds::buckets)
 }

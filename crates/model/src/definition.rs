@@ -90,10 +90,12 @@ pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
     }
 }
 
-/// A float histogram's HDR buckets count billionths, or whole units if a bound is above this.
+/// A float histogram's HDR buckets count billionths, unless one of its bounds exceeds this value.
+/// Then they count whole units.
 const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 
-/// Returns the unit of a float histogram's HDR buckets. Its divisor does not depend on `name`.
+/// Returns the unit of a float histogram's HDR buckets. `name` only chooses between nanoseconds and
+/// billionths, which have the same divisor.
 pub fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
     let stem = name.strip_suffix("_total").unwrap_or(name);
     if bounds.iter().any(|bound| *bound > LARGEST_FRACTIONAL_BOUND) {
@@ -168,8 +170,8 @@ impl Unit {
 /// always added.
 ///
 /// The histogram's internal buckets are finer (see [`Precision`]); the bounds only select what is
-/// exported. A bound that falls inside an internal bucket includes that whole bucket, so each count
-/// is exact for a bound that is within the histogram's precision of the exported one (0.8 % at two
+/// exported. A bound that falls inside an internal bucket includes that whole bucket, so the
+/// effective bound can exceed the exported one by up to the histogram's precision (0.8 % at two
 /// figures).
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
@@ -289,7 +291,7 @@ impl Precision {
     }
 
     /// The inverse of [`Precision::figures`].
-    pub(crate) const fn of(figures: u8) -> Precision {
+    pub(crate) const fn from_figures(figures: u8) -> Precision {
         match figures {
             1 => Precision::One,
             2 => Precision::Two,
@@ -305,7 +307,7 @@ impl Precision {
 
 /// The inverse of [`Precision::figures`].
 pub const fn precision_of(figures: u8) -> Precision {
-    Precision::of(figures)
+    Precision::from_figures(figures)
 }
 
 /// Returns the bucket layout of a precision.
@@ -348,11 +350,11 @@ impl fmt::Display for Definition {
 
 impl Definition {
     /// Whether this is a histogram of nanoseconds whose name implies no unit other than seconds.
-    fn is_unnamed_duration(&self) -> bool {
+    fn may_omit_unit_suffix(&self) -> bool {
         let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
-        let last = stem.rsplit('_').next().unwrap_or_default();
+        let suffix = stem.rsplit('_').next().unwrap_or_default();
         (self.kind, self.unit) == (Kind::Histogram, Unit::Nanoseconds)
-            && !["ns", "nanos", "nanoseconds", "bytes", "ratio"].contains(&last)
+            && !["ns", "nanos", "nanoseconds", "bytes", "ratio"].contains(&suffix)
             && DurationScale::named(&self.name, Unit::Billionths) == DurationScale::NANOSECONDS
     }
 }
@@ -386,17 +388,21 @@ impl DefinitionExt for Definition {
 
     fn check(&self) -> Result<(), Error> {
         check_metric_name(&self.name)?;
-        let refuse = |reason: String| Err(Error::InvalidName { name: self.name.clone(), reason });
+        let invalid_name =
+            |reason: String| Err(Error::InvalidName { name: self.name.clone(), reason });
         if self.kind == Kind::Info && self.name.strip_suffix("_info").is_none_or(str::is_empty) {
-            return refuse("the name of an info metric must end in _info".to_owned());
+            return invalid_name("the name of an info metric must end in _info".to_owned());
         }
         if matches!(self.kind, Kind::Info | Kind::StateSet) && self.unit != Unit::None {
-            return refuse(format!("a metric of type {} cannot have a unit", self.kind.name()));
+            return invalid_name(format!(
+                "a metric of type {} cannot have a unit",
+                self.kind.name()
+            ));
         }
-        if let Some(unit) = self.unit.suffix().filter(|_| !self.is_unnamed_duration()) {
+        if let Some(unit) = self.unit.suffix().filter(|_| !self.may_omit_unit_suffix()) {
             let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
             if !stem.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_')) {
-                return refuse(format!(
+                return invalid_name(format!(
                     "its unit is {:?}, so it must end in _{unit} (a counter: _{unit}_total); values are exported in {unit}",
                     self.unit
                 ));
@@ -423,11 +429,11 @@ impl DefinitionExt for Definition {
 
     fn recorded_bounds(&self) -> Box<[u64]> {
         let bounds = if is_histogram(self.kind) { self.bounds() } else { &[] };
-        bounds.iter().map(|&bound| recorded(bound, self.unit)).collect()
+        bounds.iter().map(|&bound| to_recorded_unit(bound, self.unit)).collect()
     }
 
     fn claims(&self) -> impl Iterator<Item = String> + '_ {
-        let suffixes: &[&str] = if is_histogram(self.kind) { &RESERVED } else { &[""] };
+        let suffixes: &[&str] = if is_histogram(self.kind) { &HISTOGRAM_SUFFIXES } else { &[""] };
         suffixes.iter().map(|suffix| format!("{}{suffix}", self.name))
     }
 
@@ -458,7 +464,7 @@ pub fn canonical_bound(bound: f64) -> String {
 }
 
 /// Returns the largest recorded value that is at or below `bound`, which is in the exported unit.
-pub(crate) fn recorded(bound: f64, unit: Unit) -> u64 {
+pub(crate) fn to_recorded_unit(bound: f64, unit: Unit) -> u64 {
     let exact = bound * unit.divisor() as f64;
     // Ignore floating-point error, so that 2.5 µs is 2500 ns. Round real fractions down.
     let nearest = exact.round();
@@ -467,7 +473,7 @@ pub(crate) fn recorded(bound: f64, unit: Unit) -> u64 {
     (if is_whole { nearest } else { exact.floor() }) as u64
 }
 
-const RESERVED: [&str; 3] = ["_bucket", "_count", "_sum"];
+const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
 
 /// Checks the bounds of the float histogram `name`, which may be negative.
 pub fn check_float_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {

@@ -5,9 +5,9 @@
 //! the first for integers, and the second for durations, in billionths of the unit. The two kinds
 //! of update are independent.
 //!
-//! Snapshots show the first slot alone, in the declared unit, until a cut finds a duration in any
-//! series of the metric. From then on they show the sum of both slots in billionths, for as long as
-//! the metric is registered.
+//! Snapshots contain only the first slot, in the declared unit, until a cut finds a duration in any
+//! series of the metric. From then on they contain the sum of both slots in billionths, for as long
+//! as the metric is registered.
 
 use crate::logging::{Level, log_message};
 use crate::{Definition, Kind, Unit};
@@ -27,8 +27,8 @@ const TIME_UNITS: [(&[&str], u128); 6] = [
     (&["days"], 86_400 * NANOS_PER_SECOND),
 ];
 
-/// How a duration is converted for a histogram, and which slot stores it. It fits in the tag of a
-/// route.
+/// How a duration is converted for a histogram, and which slot stores it. It is one byte, so that
+/// it fits in the tag of a handle's route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DurationScale(pub u8);
 
@@ -36,11 +36,11 @@ impl DurationScale {
     /// Durations are stored as nanoseconds, with all other values.
     pub const NANOSECONDS: DurationScale = DurationScale(0);
     /// The unit is not a unit of time.
-    const MISMATCH: DurationScale = DurationScale(Self::UNIT);
+    const MISMATCH: DurationScale = DurationScale(Self::UNIT_MASK);
     /// The bits that hold an index in [`TIME_UNITS`].
-    const UNIT: u8 = 0b111;
-    /// The series has a pair of slots.
-    const PAIRED: u8 = 0b1000;
+    const UNIT_MASK: u8 = 0b111;
+    /// The bit that is set if the series has a pair of slots.
+    const PAIRED_FLAG: u8 = 0b1000;
 
     /// The scale of the series of `definition`.
     pub fn of(definition: &Definition) -> DurationScale {
@@ -59,7 +59,9 @@ impl DurationScale {
         let time_unit = TIME_UNITS.iter().position(|(names, _)| names.contains(&suffix));
         match (unit, time_unit) {
             (Unit::Bytes | Unit::Ratio, _) => Self::MISMATCH,
-            (Unit::None | Unit::Seconds, Some(unit)) => DurationScale(unit as u8 | Self::PAIRED),
+            (Unit::None | Unit::Seconds, Some(unit)) => {
+                DurationScale(unit as u8 | Self::PAIRED_FLAG)
+            }
             (Unit::Billionths, Some(unit)) => DurationScale(unit as u8),
             (Unit::Nanoseconds, _) | (_, None) => Self::NANOSECONDS,
         }
@@ -68,12 +70,12 @@ impl DurationScale {
     /// Returns `true` if durations are stored in a separate slot.
     #[inline(always)]
     pub fn is_paired(self) -> bool {
-        self.0 & Self::PAIRED != 0
+        self.0 & Self::PAIRED_FLAG != 0
     }
 
     /// Whether a stored value is the same length of time on both scales.
     pub fn has_time_unit_of(self, other: DurationScale) -> bool {
-        self.0 & Self::UNIT == other.0 & Self::UNIT
+        self.0 & Self::UNIT_MASK == other.0 & Self::UNIT_MASK
     }
 
     /// The number of slots of one series.
@@ -91,7 +93,7 @@ impl DurationScale {
     /// The value to store for `duration`.
     #[inline(always)]
     pub fn value(self, duration: Duration) -> u64 {
-        match self.0 & Self::UNIT {
+        match self.0 & Self::UNIT_MASK {
             // Billionths of a second.
             0 => u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX),
             _ => self.convert(duration),
@@ -100,7 +102,7 @@ impl DurationScale {
 
     /// The inverse of [`DurationScale::value`].
     pub fn duration(self, value: u64) -> Duration {
-        let unit = TIME_UNITS.get(usize::from(self.0 & Self::UNIT));
+        let unit = TIME_UNITS.get(usize::from(self.0 & Self::UNIT_MASK));
         let nanos =
             unit.map_or(value.into(), |(_, unit)| u128::from(value) * unit / NANOS_PER_SECOND);
         // The cast is lossless, because every unit is shorter than a billion seconds.
@@ -110,11 +112,11 @@ impl DurationScale {
     #[cold]
     #[inline(never)]
     fn convert(self, duration: Duration) -> u64 {
-        static MISMATCHED: AtomicBool = AtomicBool::new(false);
-        let Some((_, unit)) = TIME_UNITS.get(usize::from(self.0 & Self::UNIT)) else {
+        static MISMATCH_LOGGED: AtomicBool = AtomicBool::new(false);
+        let Some((_, unit)) = TIME_UNITS.get(usize::from(self.0 & Self::UNIT_MASK)) else {
             let message = "a duration was recorded, as nanoseconds, in a histogram of \
                            `Unit::Bytes` or `Unit::Ratio`; use a histogram of `Unit::Nanoseconds`";
-            warn_once(&MISMATCHED, message);
+            warn_once(&MISMATCH_LOGGED, message);
             return Self::NANOSECONDS.value(duration);
         };
         saturate(duration.as_nanos() * NANOS_PER_SECOND / unit)
@@ -127,20 +129,21 @@ pub const fn second_of_pair(slot: usize) -> usize {
     slot + 1
 }
 
-/// Clamps a number of billionths to `u64::MAX`, and logs a warning the first time one is larger.
+/// Clamps a number of billionths to `u64::MAX`, and logs a warning the first time that a value is
+/// clamped.
 pub fn saturate(billionths: u128) -> u64 {
-    static SATURATED: AtomicBool = AtomicBool::new(false);
+    static SATURATION_LOGGED: AtomicBool = AtomicBool::new(false);
     u64::try_from(billionths).unwrap_or_else(|_| {
         let message = "a value in a histogram of durations exceeds 18,446,744,073 of the unit in \
                        its name (5.1 hours for microseconds) and was clamped; use `_seconds`";
-        warn_once(&SATURATED, message);
+        warn_once(&SATURATION_LOGGED, message);
         u64::MAX
     })
 }
 
 fn warn_once(logged: &AtomicBool, message: &str) {
-    // Relaxed, both: the flag publishes nothing. `Busy` prevents reentry, because logging allocates
-    // and the allocator may record metrics.
+    // Both accesses are `Relaxed`, because the flag publishes no other data. `Busy` prevents
+    // reentry, because logging allocates and the allocator may record metrics.
     if !logged.load(Ordering::Relaxed)
         && let Some(_busy) = Busy::begin()
         && !logged.swap(true, Ordering::Relaxed)

@@ -93,7 +93,7 @@ impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Error::InvalidName { name, reason } => {
-                write!(f, "invalid name {}: {reason}", Short(name))
+                write!(f, "invalid name {}: {reason}", TruncatedName(name))
             }
             Error::Conflict { existing, refused } => write!(
                 f,
@@ -113,7 +113,7 @@ impl fmt::Display for Error {
                 "this registry already has a running engine: use that one, stop it first, or give the new engine a \
                  registry of its own"
             ),
-            Error::NotRunning(why) => write!(f, "the engine is not running: {why}"),
+            Error::NotRunning(reason) => write!(f, "the engine is not running: {reason}"),
             Error::InvalidSetting { setting, reason } => write!(f, "setting {setting}: {reason}"),
             Error::NoSuchSeries { asked, advice } => {
                 write!(f, "the snapshot has no series {asked}: {advice}")
@@ -161,12 +161,12 @@ impl From<Full> for Error {
 }
 
 /// Formats a name for an error message: quoted, and truncated if it is long.
-struct Short<'a>(&'a str);
+struct TruncatedName<'a>(&'a str);
 
-impl fmt::Display for Short<'_> {
+impl fmt::Display for TruncatedName<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const SHOWN: usize = 80;
-        match self.0.char_indices().nth(SHOWN) {
+        const MAX_CHARS: usize = 80;
+        match self.0.char_indices().nth(MAX_CHARS) {
             Some((end, _)) => write!(f, "{:?}… ({} bytes)", &self.0[..end], self.0.len()),
             None => write!(f, "{:?}", self.0),
         }

@@ -32,7 +32,8 @@ enum Node {
     },
 }
 
-/// The labels of a union as one list. They are bitwise copies of strings that its parts own.
+/// The labels of a union as one list. The elements are bitwise copies of strings that the union's
+/// parts own.
 struct Aliases(Box<[MaybeUninit<Pair>]>);
 
 impl Labels {
@@ -105,8 +106,8 @@ impl Labels {
         &buffer[..self.len()]
     }
 
-    /// Returns a number that identifies this set and its clones. It is unique for as long as one of
-    /// them exists.
+    /// Returns a number that identifies this set and its clones. It is unique for as long as the
+    /// set or a clone exists.
     #[inline]
     pub fn address(&self) -> usize {
         Arc::as_ptr(&self.0).addr()
@@ -118,7 +119,7 @@ impl Labels {
     }
 }
 
-/// An iterator over [`Labels`].
+/// An iterator over [`Labels`], which merges up to three sorted lists.
 #[derive(Clone, Debug)]
 pub struct LabelIter<'a>([&'a [Pair]; 3]);
 
@@ -220,7 +221,9 @@ impl PartialOrd for Labels {
 impl Hash for Labels {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_usize(self.len());
-        self.iter().for_each(|label| label.hash(state));
+        for label in self {
+            label.hash(state);
+        }
     }
 }
 
@@ -237,10 +240,12 @@ mod tests {
     use std::collections::BTreeMap;
     use std::hash::{BuildHasher, RandomState};
 
-    /// The labels as a list, and as a union of the parts that they are assigned to.
-    fn forms(all: &BTreeMap<String, (String, u8)>) -> (Vec<Pair>, Labels) {
+    /// Returns the labels as a list and as a union. `all` maps each name to its value and to the
+    /// index of the part that contains it.
+    fn list_and_union(all: &BTreeMap<String, (String, u8)>) -> (Vec<Pair>, Labels) {
         let pair = |(name, (value, _)): (&String, &(String, u8))| (name.clone(), value.clone());
-        let part = |part| all.iter().filter(|it| it.1.1 == part).map(pair).collect::<Labels>();
+        let part =
+            |part| all.iter().filter(|entry| entry.1.1 == part).map(pair).collect::<Labels>();
         let union = (0..4).map(part).fold(Labels::default(), |all, part| all.union(&part));
         (all.iter().map(pair).collect(), union)
     }
@@ -261,10 +266,10 @@ mod tests {
         fn a_union_behaves_like_the_sorted_list_of_its_labels(
             [a, b] in prop::array::uniform2(prop::collection::btree_map("[ab]{1,3}", ("[xy]", 0..4_u8), 0..7)),
         ) {
-            let ((list, union), (other_list, other)) = (forms(&a), forms(&b));
+            let ((list, union), (other_list, other)) = (list_and_union(&a), list_and_union(&b));
             prop_assert_eq!((union.len(), union.is_empty()), (list.len(), list.is_empty()));
             prop_assert_eq!(&union.to_vec(), &list);
-            prop_assert_eq!(union.get("ab"), a.get("ab").map(|it| it.0.as_str()));
+            prop_assert_eq!(union.get("ab"), a.get("ab").map(|entry| entry.0.as_str()));
             prop_assert_eq!(union.cmp(&other), list.cmp(&other_list));
             let (flat, hasher) = (Labels::from(list.clone()), RandomState::new());
             prop_assert_eq!((&union, hasher.hash_one(&union)), (&flat, hasher.hash_one(&flat)));

@@ -24,13 +24,13 @@ use tachometer_kernel::Statistic;
 /// Where a series' value comes from.
 #[derive(Clone)]
 pub enum ValueSource {
-    /// A counter or a gauge, read from the cut.
+    /// A counter or a gauge, given by its slot and read from the cut.
     Cells(usize),
     /// A statistic of the process, read after the cut.
     Process(Statistic),
-    /// A histogram.
+    /// An HDR histogram, given by its slot.
     Head(usize),
-    /// A histogram that combines both of its [pair of slots](crate::durations), given by the first.
+    /// A histogram that is the sum of a [pair of slots](crate::durations), given by the first slot.
     /// This variant occurs only in layouts.
     Pair(usize),
     /// A float histogram.
@@ -66,8 +66,8 @@ pub enum ValueSource {
 pub struct Predecessor {
     identity: Identity,
     created_ns: u64,
-    /// The final value of the earlier registration. Readers that saw it end compute increases from
-    /// this value.
+    /// The final value of the earlier registration. Readers that saw that registration end compute
+    /// increases from this value.
     pub baseline: Option<Baseline>,
 }
 
@@ -89,8 +89,8 @@ impl fmt::Debug for ValueSource {
     }
 }
 
-// Only the aggregator calls callbacks and reads pages. Encoders hold layouts, and programs may use
-// encoders across `catch_unwind`.
+// Encoders hold layouts, and programs may use encoders across `catch_unwind`. This is safe, because
+// only the aggregator calls callbacks and reads external values.
 impl std::panic::RefUnwindSafe for ValueSource {}
 impl std::panic::UnwindSafe for ValueSource {}
 
@@ -166,7 +166,7 @@ pub struct Layout {
     pub histograms: usize,
     /// The indices that removed series have freed: first of scalars, then of histograms.
     pub unused: [Vec<usize>; 2],
-    /// How it differs from the layout before it. `None` if it was built from scratch.
+    /// The differences from the previous layout, or `None` if this layout was built from scratch.
     pub changes: Option<Changes>,
     /// Whether the constant labels were omitted from a series to keep it distinct from another.
     pub has_collisions: bool,
@@ -206,18 +206,19 @@ pub struct FamilyLayout {
     pub definition: Arc<Definition>,
     /// The bounds that a histogram exports, in the recorded unit.
     pub bounds: Box<[u64]>,
-    /// Its series, of which there is at least one.
+    /// The metric's series. There is at least one.
     pub series: SeriesList,
 }
 
 /// One series.
 #[derive(Clone, Debug)]
 pub struct SeriesLayout {
-    /// Its labels, including the constant labels of the engine.
+    /// The series' labels, including the constant labels of the engine.
     pub labels: Labels,
-    /// Where its value is.
+    /// The source of the series' value.
     pub source: ValueSource,
-    /// The ID of its registration, which distinguishes it from earlier series with the same labels.
+    /// The ID of the series' registration, which distinguishes it from earlier series with the same
+    /// labels.
     pub registration_id: u64,
     /// [`SeriesLayout::created`] in nanoseconds. All engine clocks count 64-bit nanoseconds.
     pub created_ns: u64,
@@ -239,7 +240,7 @@ impl Identity {
 }
 
 impl SeriesLayout {
-    /// A series that has no index yet.
+    /// Creates a series whose [`value`](SeriesLayout::value) index is not assigned yet.
     pub fn new(
         labels: Labels,
         source: ValueSource,
@@ -247,8 +248,9 @@ impl SeriesLayout {
         created: Duration,
     ) -> SeriesLayout {
         let created_ns = u64::try_from(created.as_nanos()).unwrap_or(u64::MAX);
-        let created_ns =
-            source.predecessor().map_or(created_ns, |it| it.created_ns.min(created_ns));
+        let created_ns = source
+            .predecessor()
+            .map_or(created_ns, |predecessor| predecessor.created_ns.min(created_ns));
         SeriesLayout { labels, source, registration_id, created_ns, value: 0 }
     }
 
@@ -267,8 +269,8 @@ impl SeriesLayout {
         }
     }
 
-    /// Returns this series as the [`Predecessor`] of a later registration. The baseline is copied
-    /// from this series; it is not its current value.
+    /// Returns this series as the [`Predecessor`] of a later registration. The result has this
+    /// series' baseline, not its current value.
     pub fn to_predecessor(&self) -> Predecessor {
         let baseline = self.baseline().cloned();
         Predecessor { identity: self.identity(), created_ns: self.created_ns, baseline }

@@ -2,7 +2,7 @@
 
 pub mod escape;
 #[cfg(any(feature = "log", feature = "tracing"))]
-mod host;
+mod forward;
 
 use std::fmt::Display;
 use std::io::Write as _;
@@ -18,30 +18,30 @@ pub enum Level {
     Info,
 }
 
-/// Logs `what` as one line. Callers may be inside an update and hold locks.
+/// Logs `message` as one line. Callers may be inside an update and hold locks.
 ///
 /// This is for one-time notices. A problem that lasts or recurs is reported through a `Condition`.
-pub fn log_message(level: Level, what: impl Display) {
-    let line = escape::escape(&what.to_string()).into_owned();
+pub fn log_message(level: Level, message: impl Display) {
+    let line = escape::escape(&message.to_string()).into_owned();
     #[cfg(any(feature = "log", feature = "tracing"))]
-    if host::listens() {
-        return host::hand_over(level, line);
+    if forward::has_logger() {
+        return forward::send_to_logger(level, line);
     }
     #[cfg(not(any(feature = "log", feature = "tracing")))]
     let _ = level;
-    to_standard_error(&line);
+    write_to_stderr(&line);
 }
 
 /// Writes to standard error, ignoring errors.
-fn to_standard_error(line: &str) {
+fn write_to_stderr(line: &str) {
     let _ = std::io::stderr().write_all(format!("tachometer: {line}\n").as_bytes());
 }
 
-/// Where threads cannot be started, passes the queued messages to the application's logger.
-/// Elsewhere it does nothing. The caller must not be inside an update or hold a lock.
+/// Passes the queued messages to the application's logger. Messages are queued only on platforms
+/// without threads. The caller must not be inside an update or hold a lock.
 pub fn flush_queue() {
     #[cfg(any(feature = "log", feature = "tracing"))]
-    host::flush_queue();
+    forward::flush_queue();
 }
 
 /// Waits briefly for pending messages to reach the application's logger. Call this before the

@@ -4,23 +4,24 @@ use crate::definition::is_histogram;
 use crate::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use crate::{Error, Kind};
 
-/// Validates a metric or label name. `also` accepts additional characters.
-fn check_name(name: &str, what: &str, also: impl Fn(char) -> bool) -> Result<(), Error> {
-    let refuse = |reason: String| Err(Error::InvalidName { name: name.to_owned(), reason });
+/// Validates a metric or label name. `is_extra_char` returns `true` for any additional characters
+/// that are allowed.
+fn check_name(name: &str, what: &str, is_extra_char: impl Fn(char) -> bool) -> Result<(), Error> {
+    let invalid_name = |reason: String| Err(Error::InvalidName { name: name.to_owned(), reason });
     if name.is_empty() {
-        return refuse(format!("a {what} name must not be empty"));
+        return invalid_name(format!("a {what} name must not be empty"));
     }
     if name.len() > MAX_NAME_BYTES {
-        return refuse(format!(
+        return invalid_name(format!(
             "the name has {} bytes, but the limit is {MAX_NAME_BYTES}",
             name.len()
         ));
     }
-    let fits = |(i, c): (usize, char)| {
-        c == '_' || c.is_ascii_alphabetic() || also(c) || (i > 0 && c.is_ascii_digit())
+    let is_valid = |(i, c): (usize, char)| {
+        c == '_' || c.is_ascii_alphabetic() || is_extra_char(c) || (i > 0 && c.is_ascii_digit())
     };
-    match name.char_indices().find(|&at| !fits(at)) {
-        Some((at, c)) => refuse(format!(
+    match name.char_indices().find(|&at| !is_valid(at)) {
+        Some((at, c)) => invalid_name(format!(
             "invalid character {c:?} at byte {at}; a {what} name may contain only ASCII letters, \
              digits and '_', and must not start with a digit"
         )),
@@ -36,13 +37,13 @@ pub fn check_metric_name(name: &str) -> Result<(), Error> {
 /// Checks a label's name for a metric of `kind`.
 pub fn check_label_name(name: &str, kind: Kind) -> Result<(), Error> {
     check_name(name, "label", |_| false)?;
-    let refuse =
+    let invalid_name =
         |reason: &str| Err(Error::InvalidName { name: name.to_owned(), reason: reason.to_owned() });
     if name.starts_with("__") {
-        return refuse("label names that start with __ are reserved by Prometheus");
+        return invalid_name("label names that start with __ are reserved by Prometheus");
     }
     if is_histogram(kind) && name == "le" {
-        return refuse("le is reserved for histogram buckets");
+        return invalid_name("le is reserved for histogram buckets");
     }
     Ok(())
 }

@@ -51,7 +51,7 @@ pub struct ExternalSeries {
     pub place: Place,
     /// The special meaning of the series, if any.
     pub role: Role,
-    /// Whether this process has counted it from zero.
+    /// Whether the series was zero when it was registered in this process.
     pub starts_at_zero: bool,
     /// The last value of the interrupted series that this one resumes.
     pub baseline: Option<Baseline>,
@@ -65,7 +65,7 @@ impl ExternalSeries {
     }
 }
 
-/// Storage for the values of external series, which are replaced all at once.
+/// A *page*: the values of the external series of one source, which are replaced all at once.
 pub struct Page {
     values: ArcSwap<Values>,
     is_scraped: bool,
@@ -107,7 +107,7 @@ pub struct Versioned {
 impl Versioned {
     /// Gives `histogram` a new version.
     pub fn new(histogram: Arc<HistogramSnapshot>) -> Versioned {
-        // The cutter's versions count up from zero and never reach this range.
+        // The versions of recorded histograms count up from zero and never reach this range.
         static VERSIONS: AtomicU64 = AtomicU64::new(1 << 63);
         // Relaxed: the version only has to be unique.
         Versioned { histogram, version: VERSIONS.fetch_add(1, Ordering::Relaxed) }
@@ -147,11 +147,11 @@ impl Page {
     }
 }
 
-// Relaxed: a stale `read` only keeps a series for one more snapshot, and is exact under the
-// cutter's lock.
+// Accesses to `read` are `Relaxed`. A stale value only keeps a series for one more snapshot, and
+// the value is never stale while the lock for cuts is held.
 impl ExternalSeries {
     /// Returns a number that changes whenever the series' value does.
-    fn state_in(&self, values: &Values) -> u64 {
+    fn fingerprint_in(&self, values: &Values) -> u64 {
         match self.place {
             Place::Scalar(at) => values.scalars[at].to_bits(),
             Place::Histogram(at) => values.histograms[at].version,
@@ -167,7 +167,7 @@ impl ExternalSeries {
     /// and returns `true`.
     pub fn freeze_if_unread(&self) -> bool {
         let values = self.page.values();
-        let is_unread = self.read.load(Ordering::Relaxed) != self.state_in(&values);
+        let is_unread = self.read.load(Ordering::Relaxed) != self.fingerprint_in(&values);
         if is_unread {
             let last = || Box::new(Page { values: ArcSwap::new(values), is_scraped: false });
             self.last_page.get_or_init(last);
@@ -190,17 +190,19 @@ impl ExternalSeries {
         page.set(values);
     }
 
-    /// Adds the value of `other` to that of this series. Both have ended, so nothing else sets
-    /// their pages.
+    /// Adds the value of `other` to that of this series. Both series must have ended, so that their
+    /// pages have no other writer.
     pub fn add(&self, other: &ExternalSeries) {
-        let (page, more) = (Page::of(self), Page::of(other).values());
+        let (page, other_values) = (Page::of(self), Page::of(other).values());
         let mut values = Values::clone(&page.values());
         match (self.place, other.place) {
-            (Place::Scalar(to), Place::Scalar(from)) => values.scalars[to] += more.scalars[from],
+            (Place::Scalar(to), Place::Scalar(from)) => {
+                values.scalars[to] += other_values.scalars[from]
+            }
             (Place::Histogram(to), Place::Histogram(from)) => {
                 let mut sum = HistogramSnapshot::clone(&values.histograms[to].histogram);
                 // Cannot fail: the series of a family have the same precision and unit.
-                let _ = sum.merge(&more.histograms[from].histogram);
+                let _ = sum.merge(&other_values.histograms[from].histogram);
                 values.histograms[to] = Versioned::new(Arc::new(sum));
             }
             _ => {}
@@ -218,7 +220,7 @@ impl PageReader {
     pub fn values(&mut self, external: &ExternalSeries) -> &Values {
         let page = Page::of(external);
         let values = self.0.entry(std::ptr::from_ref(page)).or_insert_with(|| page.values());
-        external.read.store(external.state_in(values), Ordering::Relaxed);
+        external.read.store(external.fingerprint_in(values), Ordering::Relaxed);
         values
     }
 }

@@ -90,6 +90,8 @@ impl RaftMetrics {
     /// still has a handle is removed when the handle is dropped.
     #[inline]
     pub fn forget_peer(&self, peer: &str) {
-        for label in ["peer", "follower", "node"] { self.forget(label, peer); }
+        for label in ["peer", "follower", "node"] {
+            self.forget(label, peer);
+        }
     }
 }

@@ -29,8 +29,10 @@ pub struct Artefacts {
 impl Artefacts {
     pub fn new(bundle: &Bundle, handles: &[&str], page: &str, documentation: &str) -> Artefacts {
         let bundles = [bundle.clone()];
-        let dashboards: Vec<_> =
-            generate::grafana(&bundles).iter().map(|dashboard| dashboard.to_json().to_string()).collect();
+        let dashboards: Vec<_> = generate::grafana(&bundles)
+            .iter()
+            .map(|dashboard| dashboard.to_json().to_string())
+            .collect();
         Artefacts {
             handles: handles.iter().map(|&name| name.to_owned()).collect(),
             page: page.to_owned(),
@@ -115,7 +117,8 @@ impl Artefacts {
         let grafana = grafana_panels(&self.dashboards);
         let builtin = builtin_panels(&self.builtin_dashboard);
         for series in bundle.series() {
-            let served: Vec<_> = builtin.iter().filter(|panel| panel["metric"] == series.full_name()).collect();
+            let served: Vec<_> =
+                builtin.iter().filter(|panel| panel["metric"] == series.full_name()).collect();
             let panels = series.panels();
             require(
                 served.len() == panels.len(),
@@ -159,7 +162,8 @@ impl Artefacts {
                 };
                 rule.is_alert()
                     && rule.name() == alert.name
-                    && expression_matches && rule.hold() == alert.hold
+                    && expression_matches
+                    && rule.hold() == alert.hold
                     && rule.keep_firing() == alert.keep_firing
                     && rule.labels().any(|label| label == ("severity", alert.severity.as_str()))
                     && rule.annotations().any(|text| text == ("action", alert.action))

@@ -84,12 +84,18 @@ fn a_change_to_any_artefact_is_detected() {
         "# TYPE",
     );
     assert_detected(|copy| copy.page = copy.page.replace("Grinding a sack.", "Milling."), "# HELP");
-    assert_detected(|copy| copy.page = copy.page.replace("gate=", "door="), "does not have the labels");
+    assert_detected(
+        |copy| copy.page = copy.page.replace("gate=", "door="),
+        "does not have the labels",
+    );
     assert_detected(
         |copy| copy.page = copy.page.replace("grade=\"fine\"", "grade=\"odd\""),
         "not in Label",
     );
-    assert_detected(|copy| copy.page += "# TYPE mill_rats gauge\n", "mill_rats, which is not declared");
+    assert_detected(
+        |copy| copy.page += "# TYPE mill_rats gauge\n",
+        "mill_rats, which is not declared",
+    );
     assert_detected(
         |copy| copy.dashboards = copy.dashboards.replace("\"Water\"", "\"Wine\""),
         "no panel \"Water\"",
@@ -100,11 +106,17 @@ fn a_change_to_any_artefact_is_detected() {
         "\"Since the last reading\" is in \"short\", not s",
     );
     assert_detected(
-        |copy| copy.builtin_dashboard = copy.builtin_dashboard.replace("\"unit\":\"seconds\"", "\"unit\":\"number\""),
+        |copy| {
+            copy.builtin_dashboard =
+                copy.builtin_dashboard.replace("\"unit\":\"seconds\"", "\"unit\":\"number\"")
+        },
         "the dashboard has \"number\", not \"seconds\"",
     );
     assert_detected(
-        |copy| copy.builtin_dashboard = copy.builtin_dashboard.replace("time() - timestamp", "timestamp"),
+        |copy| {
+            copy.builtin_dashboard =
+                copy.builtin_dashboard.replace("time() - timestamp", "timestamp")
+        },
         "the dashboard has [\"timestamp",
     );
     assert_detected(

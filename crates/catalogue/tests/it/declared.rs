@@ -136,5 +136,7 @@ fn documentation_lists_every_series_question_and_alert() {
             );
         }
     };
-    for bundle in &tachometer::catalogue::declarations() { check(bundle); }
+    for bundle in &tachometer::catalogue::declarations() {
+        check(bundle);
+    }
 }

@@ -32,7 +32,8 @@ pub struct Recording {
 impl Recording {
     /// Returns a value that has not been used before.
     fn next_value(&mut self) -> u64 {
-        self.last_value += 1; self.last_value
+        self.last_value += 1;
+        self.last_value
     }
 
     fn expect(&mut self, series: &Series, suffix: &str, labels: &[(String, String)], value: f64) {
@@ -131,7 +132,8 @@ impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
             if fixed_values.is_empty() && labels[N - 1] == "result" {
                 fixed_values = ["ok", "error"].map(str::to_owned).into();
             }
-            let last_label_values = if fixed_values.is_empty() { vec![member.to_owned()] } else { fixed_values };
+            let last_label_values =
+                if fixed_values.is_empty() { vec![member.to_owned()] } else { fixed_values };
             for value in last_label_values {
                 let values: [&str; N] =
                     std::array::from_fn(|at| if at == N - 1 { value.as_str() } else { member });

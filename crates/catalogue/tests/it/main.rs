@@ -90,9 +90,11 @@ fn every_inventory_metric_is_recorded_and_exported() {
 /// any positive value.
 fn expected_derived_values(recording: &Recording) -> BTreeMap<&'static str, f64> {
     let total = |name: &str| recording.sum_of(name, &[]);
-    let total_with = |name: &str, label: &str, value: &str| recording.sum_of(name, &[(label, value)]);
+    let total_with =
+        |name: &str, label: &str, value: &str| recording.sum_of(name, &[(label, value)]);
     let failures = total("hotstuff_connection_failures_total");
-    let (sent, lost) = (total("hotstuff_messages_sent_total"), total("hotstuff_messages_lost_total"));
+    let (sent, lost) =
+        (total("hotstuff_messages_sent_total"), total("hotstuff_messages_lost_total"));
     let committed = total("hotstuff_blocks_committed_total");
     let failed_views = total_with("hotstuff_view_changes_total", "reason", "timeout")
         + total_with("hotstuff_view_changes_total", "reason", "byzantine");
@@ -126,7 +128,8 @@ fn expected_derived_values(recording: &Recording) -> BTreeMap<&'static str, f64>
         ("deployment_request_rate", first_deployment("deployment_requests_total")),
         (
             "deployment_error_rate",
-            first_deployment("deployment_errors_total") / first_deployment("deployment_requests_total"),
+            first_deployment("deployment_errors_total")
+                / first_deployment("deployment_requests_total"),
         ),
         ("raft:commit_latency_seconds:p99", 1e-6),
         ("raft:leader_changes:increase5m", f64::NAN),
@@ -224,7 +227,8 @@ fn all_artefacts_match_their_declarations() {
             std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"));
         // Bundles share prefixes, so check each against its own families only.
         let families: String = families_of_bundle(&page, bundle);
-        let mismatches = Artefacts::new(bundle, names, &families, &documentation).mismatches(bundle);
+        let mismatches =
+            Artefacts::new(bundle, names, &families, &documentation).mismatches(bundle);
         assert!(mismatches.is_empty(), "{}: {mismatches:#?}", bundle.title());
     }
     let is_declared = |name: &str| {

@@ -59,7 +59,8 @@ impl<'a> Units<'a> {
         let check = |text: String| {
             let query = Query::parse(&text).map_err(|error| format!("{text}: {error}"))?;
             self.check(query.root()).map_err(|reason| format!("{text}: {reason}"))?;
-            let dimension = self.dimension(query.root()).map_err(|reason| format!("{text}: {reason}"))?;
+            let dimension =
+                self.dimension(query.root()).map_err(|reason| format!("{text}: {reason}"))?;
             let mut dimension = dimension.unwrap_or(RATIO);
             if CONSTANTS_WITH_UNITS.iter().any(|(number, _)| text.ends_with(number)) {
                 dimension.seconds -= 1;
@@ -70,7 +71,8 @@ impl<'a> Units<'a> {
                 Err(format!("{text} is in {dimension:?}, the panel in {:?}", panel.unit))
             }
         };
-        let queries = panel.targets.iter().map(|target| target.expression("1m")); let wrong = queries.filter_map(|text| check(text).err());
+        let queries = panel.targets.iter().map(|target| target.expression("1m"));
+        let wrong = queries.filter_map(|text| check(text).err());
         wrong.map(|reason| format!("{}: {reason}", panel.title)).collect()
     }
 
@@ -198,7 +200,9 @@ impl<'a> Units<'a> {
         let kind = self.series(name).map(|(series, _)| series.kind());
         let is_cumulative = matches!(kind, Some(Kind::Counter | Kind::Histogram));
         match function {
-            "rate" | "irate" | "increase" if !is_cumulative => Err(format!("{name} is not a counter")),
+            "rate" | "irate" | "increase" if !is_cumulative => {
+                Err(format!("{name} is not a counter"))
+            }
             "deriv" | "delta" | "idelta" | "predict_linear" if !SLOPE_GAUGES.contains(&name) => {
                 Err(format!("{name} may reset, so its slope is meaningless"))
             }
@@ -248,7 +252,8 @@ fn every_panel_query_has_the_unit_of_its_panel() {
     let series_panels = bundles.iter().flat_map(Bundle::series).flat_map(Series::panels);
     let dashboards = tachometer::generate::grafana(&bundles);
     let grafana_panels = dashboards.iter().flat_map(|dashboard| dashboard.panels().cloned());
-    let wrong: Vec<_> = series_panels.chain(grafana_panels).flat_map(|panel| units.problems(&panel)).collect();
+    let wrong: Vec<_> =
+        series_panels.chain(grafana_panels).flat_map(|panel| units.problems(&panel)).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
     // Every exemption must refer to an existing series.
     for name in SLOPE_GAUGES.iter().chain(&ALWAYS_SET_TIMESTAMPS) {
@@ -292,5 +297,8 @@ fn a_query_with_the_wrong_unit_is_detected() {
         let reported = problems_of(expression, unit);
         assert!(reported.contains(expected), "{expression}: {reported:?}");
     }
-    assert_eq!(problems_of("1 / rate(hotstuff_blocks_committed_total[1m])", PanelUnit::Seconds), "");
+    assert_eq!(
+        problems_of("1 / rate(hotstuff_blocks_committed_total[1m])", PanelUnit::Seconds),
+        ""
+    );
 }

@@ -121,7 +121,9 @@ impl Encoder for JsonEncoder {
                 kind if is_histogram(kind) => {
                     let values = &snapshot.columns().histograms[at];
                     match values.explicit() {
-                        Some(buckets) => write_float_histogram(out, buckets, &values.detail(), &mut self.hdr),
+                        Some(buckets) => {
+                            write_float_histogram(out, buckets, &values.detail(), &mut self.hdr)
+                        }
                         None => write_histogram(out, values, &mut self.hdr),
                     }
                 }
@@ -154,7 +156,8 @@ pub const LATEST_VERSION: u64 = 2;
 /// types.
 pub fn version_of(snapshot: &Snapshot) -> u64 {
     let mut kinds = snapshot.columns().layout.families.iter().map(|family| family.definition.kind);
-    let needs_version_2 = |kind| matches!(kind, Kind::FloatCounter | Kind::FloatHistogram | Kind::Summary);
+    let needs_version_2 =
+        |kind| matches!(kind, Kind::FloatCounter | Kind::FloatHistogram | Kind::Summary);
     if kinds.any(needs_version_2) { 2 } else { 1 }
 }
 

@@ -189,7 +189,12 @@ impl Node<'_> {
             return Err(self.error(format!("the value has more than {MAX_JSON_MEMBERS} members")));
         }
         let entry = |(name, value): (&str, Json<'_>)| {
-            let node = Node { value, parent: Some(self), segment: PathSegment::Field(name), what: self.what };
+            let node = Node {
+                value,
+                parent: Some(self),
+                segment: PathSegment::Field(name),
+                what: self.what,
+            };
             Ok((name.to_owned(), read(node)?))
         };
         object.members().map(entry).collect()

@@ -174,7 +174,11 @@ fn charge(allowance: &Allowance, bytes: usize, node: &Node<'_>) -> Result<(), Er
 
 /// Reads a family. Once more than `keep_bytes` of the allowance is used, further series are
 /// measured but not kept.
-fn read_family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<JsonFamily, Error> {
+fn read_family(
+    node: &Node<'_>,
+    allowance: &Allowance,
+    keep_bytes: usize,
+) -> Result<JsonFamily, Error> {
     let kind = read_enum(&node.field("type")?, &KINDS)?;
     let unit = read_enum(&node.field("unit")?, &UNITS)?;
     let name = node.field("name")?.text()?.to_owned();
@@ -185,7 +189,8 @@ fn read_family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Res
     };
     // Reading one bound past the limit is enough to detect that there are too many.
     let limit = if kind == Kind::FloatHistogram { MAX_ADAPTER_BUCKETS } else { MAX_BUCKETS };
-    let read_bounds = |list: Node<'_>| list.items()?.take(limit + 1).map(|item| item.float()).collect();
+    let read_bounds =
+        |list: Node<'_>| list.items()?.take(limit + 1).map(|item| item.float()).collect();
     let bounds: Option<Vec<f64>> = bounds.map(read_bounds).transpose()?;
     let explicit = bounds.as_deref().filter(|_| kind == Kind::FloatHistogram).unwrap_or_default();
     let is_ascending = explicit.is_sorted_by(|a, b| a < b);
@@ -282,8 +287,9 @@ fn read_histogram(
     let count = node.field("count")?;
     let bucket_total: u64 = buckets.iter().map(|(_, count)| count).sum();
     if count.unsigned()? != bucket_total {
-        return Err(count
-            .error(format!("the count differs from the {bucket_total} values in the buckets of hdr")));
+        return Err(count.error(format!(
+            "the count differs from the {bucket_total} values in the buckets of hdr"
+        )));
     }
     let sum = node.field("sum")?;
     let total = sum.sum()?;
@@ -303,7 +309,8 @@ fn read_histogram(
                     sums.error(format!("the partial sums do not add up to the sum, {total}"))
                 );
             }
-            Some(partial_sums) }
+            Some(partial_sums)
+        }
     };
     let (min, max) = (node.optional("min"), node.optional("max"));
     let extremes = match (min, max) {

@@ -10,7 +10,10 @@ use tachometer_engine::{Kind, Snapshot};
 
 /// Returns the indices of the families with invalid values, in ascending order. `summaries` must
 /// match the snapshot's layout.
-pub(super) fn invalid_families(snapshot: &Snapshot, summaries: &Summaries) -> impl Iterator<Item = usize> {
+pub(super) fn invalid_families(
+    snapshot: &Snapshot,
+    summaries: &Summaries,
+) -> impl Iterator<Item = usize> {
     let columns = snapshot.columns();
     let is_valid_total = |value: f64| value >= 0.0;
     let is_valid_summary = move |point: &SummaryPoint| {

@@ -33,7 +33,8 @@ impl Header {
     /// Returns the header of a family that is not part of a summary, ignoring name conflicts.
     fn preferred(definition: &Definition) -> Header {
         let name = definition.name.as_str();
-        let strip_suffix_from_name = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty());
+        let strip_suffix_from_name =
+            |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty());
         match definition.kind {
             kind if is_counter(kind) => match strip_suffix_from_name("_total") {
                 Some(stem) => Header::new(stem, "counter"),

@@ -50,7 +50,8 @@ impl Buckets {
         let Some(first_positive) = first_positive else { return Some((first, last)) };
         let ordinal = |cell: Cell| shape_of(precision).first_ordinal(cell.0) + cell.1;
         let (from, to) = (ordinal(first_positive), ordinal(last));
-        let table = Table::finest_fitting(precision, unit, |table| table.bucket_count(from, to) <= limit);
+        let table =
+            Table::finest_fitting(precision, unit, |table| table.bucket_count(from, to) <= limit);
         self.scale -= table.shift;
         self.offset = table.indexes[from];
         self.counts.resize(table.bucket_count(from, to), 0);
@@ -80,17 +81,20 @@ pub(super) fn occupied_ends<'a>(
 
 /// Returns the minimum and maximum of a delta whose first and last non-empty cells are `ends`.
 ///
-/// An extreme is exact if `interval_extremes` has a value in that cell. Otherwise it is the cell's bound,
-/// clamped to the all-time extreme of `now`.
+/// An extreme is exact if `interval_extremes` has a value in that cell. Otherwise it is the cell's
+/// bound, clamped to the all-time extreme of `now`.
 pub(super) fn extremes_between(
     ends: Option<(Cell, Cell)>,
     now: &HistogramSnapshot,
     interval_extremes: Option<Extremes>,
 ) -> Option<(u64, u64)> {
     let bounds = |(octave, index): Cell| bucket_bounds(shape_of(now.precision()), octave, index);
-    let ((first_low, first_high), (last_low, last_high)) = ends.map(|(a, b)| (bounds(a), bounds(b)))?;
+    let ((first_low, first_high), (last_low, last_high)) =
+        ends.map(|(a, b)| (bounds(a), bounds(b)))?;
     let (all_min, all_max) = now.min().zip(now.max())?;
-    let exact = interval_extremes.filter(|interval_extremes| !interval_extremes.is_empty()).map(|interval_extremes| (!interval_extremes.not_min, interval_extremes.max));
+    let exact = interval_extremes
+        .filter(|interval_extremes| !interval_extremes.is_empty())
+        .map(|interval_extremes| (!interval_extremes.not_min, interval_extremes.max));
     let min = exact.map(|exact| exact.0).filter(|min| (first_low..=first_high).contains(min));
     let max = exact.map(|exact| exact.1).filter(|max| (last_low..=last_high).contains(max));
     Some((min.unwrap_or(first_low.max(all_min)), max.unwrap_or(last_high.min(all_max))))
@@ -114,7 +118,11 @@ const TABLE_KINDS: usize = 6;
 
 impl Table {
     /// Returns the finest table that `fits`, or the coarsest if none does.
-    fn finest_fitting(precision: Precision, unit: Unit, fits: impl Fn(&Table) -> bool) -> &'static Table {
+    fn finest_fitting(
+        precision: Precision,
+        unit: Unit,
+        fits: impl Fn(&Table) -> bool,
+    ) -> &'static Table {
         static TABLES: [[OnceBox<Table>; SHIFTS]; TABLE_KINDS] =
             [const { [const { OnceBox::new() }; SHIFTS] }; TABLE_KINDS];
         let scaled = unit.divisor() != 1;
@@ -228,7 +236,9 @@ mod tests {
         for precision in [Precision::One, Precision::Two, Precision::Three] {
             for unit in [Unit::None, Unit::Nanoseconds] {
                 let ordinals = exponential::indexes(precision, unit).len();
-                let table = Table::finest_fitting(precision, unit, |table| table.bucket_count(1, ordinals - 1) <= 2);
+                let table = Table::finest_fitting(precision, unit, |table| {
+                    table.bucket_count(1, ordinals - 1) <= 2
+                });
                 assert!(table.bucket_count(1, ordinals - 1) <= crate::limits::MIN_OTLP_BUCKETS);
             }
         }

@@ -4,7 +4,7 @@
 //! receiver that keeps the last value of each series would show it for minutes. A delta stream
 //! needs no marker, because it ends when its points stop.
 
-use super::plan::{SummaryMetric, split_into_metrics, nanoseconds};
+use super::plan::{SummaryMetric, nanoseconds, split_into_metrics};
 use super::{Settings, Temporality};
 use crate::summaries::{Role, Summaries};
 use crate::{REJECTED, REJECTED_HELP};
@@ -58,7 +58,8 @@ impl EndMarkers {
                 // A summary's point ends when its count series does.
                 Role::Total(at) if summaries.all[at].counts == index => {
                     let summary = &summaries.all[at];
-                    let points = positions.iter().map(|position| summary.points[position.at].clone());
+                    let points =
+                        positions.iter().map(|position| summary.points[position.at].clone());
                     let definition = &layout.families[summary.family].definition;
                     markers
                         .summaries
@@ -71,7 +72,8 @@ impl EndMarkers {
             if temporality == Temporality::Delta && !is_gauge(definition.kind) {
                 continue;
             }
-            let series = Vec::from_iter(positions.iter().map(|position| &family.series[position.at]));
+            let series =
+                Vec::from_iter(positions.iter().map(|position| &family.series[position.at]));
             for chunk in split_into_metrics(definition, &series, settings) {
                 let points = chunk.iter().map(|series| ExtraPoint {
                     labels: series.labels.clone(),

@@ -60,7 +60,9 @@ impl Format for Json {
         let from = self.metrics.len();
         write_metric_prefix(&mut self.metrics, definition, temporality);
         let text = from..self.metrics.len();
-        for series in series { let from = self.metrics.len(); open_point(&mut self.metrics, &series.labels);
+        for series in series {
+            let from = self.metrics.len();
+            open_point(&mut self.metrics, &series.labels);
             points.push(from..self.metrics.len());
         }
         text
@@ -142,7 +144,11 @@ impl Format for Json {
             let start = nanoseconds(point.count.series.created()).min(time);
             quoted_integer(out, b"\"startTimeUnixNano\":\"", start);
             quoted_integer(out, b",\"timeUnixNano\":\"", time);
-            quoted_integer(out, b",\"count\":\"", snapshot.map_or(0, |snapshot| point.count(snapshot)));
+            quoted_integer(
+                out,
+                b",\"count\":\"",
+                snapshot.map_or(0, |snapshot| point.count(snapshot)),
+            );
             float(out, b",\"sum\":", value(&point.sum));
             out.extend_from_slice(b",\"quantileValues\":[");
             for (index, (quantile, series)) in point.quantiles.iter().enumerate() {
@@ -260,7 +266,8 @@ fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Nu
 }
 
 fn exemplar(out: &mut Vec<u8>, time: u64, number: Number, exemplar: &Exemplar) {
-    quoted_integer(out, b"{\"timeUnixNano\":\"", time); write_value(out, number);
+    quoted_integer(out, b"{\"timeUnixNano\":\"", time);
+    write_value(out, number);
     let (trace, span) = ids(exemplar);
     if exemplar.span_id != [0; 8] {
         out.extend_from_slice(b",\"spanId\":\"");

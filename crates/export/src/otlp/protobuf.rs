@@ -249,7 +249,8 @@ impl Protobuf {
         self.packed.clear();
         varints(&mut self.packed, &buckets.counts);
         let packed = self.packed.len();
-        let offset_len = uint_len(zigzag(buckets.offset.into())); let positive_len = match packed {
+        let offset_len = uint_len(zigzag(buckets.offset.into()));
+        let positive_len = match packed {
             0 => 0,
             packed => offset_len + 1 + varint_len(packed as u64) + packed,
         };
@@ -264,7 +265,8 @@ impl Protobuf {
             exemplars.clone().map(|(_, _, item)| 2 + exemplar_len(item)).sum();
         let len = attributes.len()
             + 4 * FIXED64_LEN
-            + scale_len + zero_count_len
+            + scale_len
+            + zero_count_len
             + positive_field_len
             + exemplar_bytes
             + extremes_len;

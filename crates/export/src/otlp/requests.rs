@@ -53,7 +53,8 @@ impl OtlpRequests {
         self.requests.clear();
         for (at, &(end, metrics)) in part_ends.iter().enumerate() {
             // The size of this request if the next part were added to it.
-            let extended_len = part_ends.get(at + 1).map(|next| next.0 - from + open.len() + close.len());
+            let extended_len =
+                part_ends.get(at + 1).map(|next| next.0 - from + open.len() + close.len());
             if from < end && extended_len.is_none_or(|len| len > max_bytes) {
                 let parts = &encoded[from..end];
                 bodies.push([open, parts.strip_prefix(b",").unwrap_or(parts), close].concat());

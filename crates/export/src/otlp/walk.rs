@@ -99,7 +99,11 @@ impl HistogramPoint<'_> {
         let timed = all.iter().map(|exemplar| (nanoseconds(exemplar.unix_time), exemplar));
         let in_range =
             timed.filter(|(time, _)| self.exemplars_after.is_none_or(|after| *time > after));
-        Some(in_range.map(|(time, exemplar)| (time, exported_count(exemplar.value, self.unit), exemplar)))
+        Some(
+            in_range.map(|(time, exemplar)| {
+                (time, exported_count(exemplar.value, self.unit), exemplar)
+            }),
+        )
     }
 }
 
@@ -237,7 +241,8 @@ impl<F: Format> Walk<'_, F> {
             }
         };
         let extremes = if change.is_continued() {
-            let interval_extremes = diff.is_consecutive().then(|| snapshot.columns().extremes[point.value]);
+            let interval_extremes =
+                diff.is_consecutive().then(|| snapshot.columns().extremes[point.value]);
             extremes_between(ends, &now.detail(), interval_extremes)
         } else {
             now.min().zip(now.max())

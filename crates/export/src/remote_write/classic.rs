@@ -116,7 +116,14 @@ impl<'a> Series<'a> {
         Some(())
     }
 
-    fn write_sample(&self, out: &mut Vec<u8>, suffix: &str, le: Option<&str>, value: f64, time: u64) {
+    fn write_sample(
+        &self,
+        out: &mut Vec<u8>,
+        suffix: &str,
+        le: Option<&str>,
+        value: f64,
+        time: u64,
+    ) {
         let name = [self.name, suffix.as_bytes()].concat();
         let mut labels = self.labels_without_name.clone();
         labels.push((b"__name__", &name));

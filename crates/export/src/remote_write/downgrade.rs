@@ -35,7 +35,8 @@ pub(super) fn decompress(body: &[u8]) -> Option<Vec<u8>> {
 pub(super) fn message(v2_request: &[u8]) -> Option<Vec<u8>> {
     // In a 2.0 request, field 4 is a symbol and field 5 a series. In 1.0, field 1 is a series.
     let symbols: Vec<&[u8]> = Fields::of(v2_request).filter_map(|field| field.bytes(4)).collect();
-    let mut converter = Converter { symbols: &symbols, described_families: HashSet::new(), metadata: Vec::new() };
+    let mut converter =
+        Converter { symbols: &symbols, described_families: HashSet::new(), metadata: Vec::new() };
     let mut out = Vec::with_capacity(v2_request.len() * 2);
     let mut fields = Fields::of(v2_request);
     for field in &mut fields {

@@ -24,7 +24,8 @@ pub(super) fn ended(diff: Diff<'_>, layout: &Layout, sent_form: Form, form: Form
         let ended = std::iter::from_fn(|| positions.next_if(|position| position.family == index));
         let mut ended: Vec<_> = ended.map(|position| position.at).collect();
         // The buckets of a live histogram also end if its bounds change or it becomes native.
-        let later = layout.families.binary_search_by(|other| other.definition.name.cmp(&definition.name));
+        let later =
+            layout.families.binary_search_by(|other| other.definition.name.cmp(&definition.name));
         let later = later.map(|at| &layout.families[at].definition);
         if let Some(bounds) = sent_form.classic_bounds(definition)
             && later.is_ok_and(|later| form.classic_bounds(later) != Some(bounds))

@@ -270,8 +270,10 @@ impl MessageEncoder {
                 self.request.begin_layout(&snapshot.columns().layout);
             }
             let now = snapshot.unix_time();
-            let is_metadata_due = self.metadata_sent_at.is_none_or(|at| at + METADATA_INTERVAL <= now);
-            let has_metadata = is_metadata_due || !self.plan.has_families_of(&snapshot.columns().layout);
+            let is_metadata_due =
+                self.metadata_sent_at.is_none_or(|at| at + METADATA_INTERVAL <= now);
+            let has_metadata =
+                is_metadata_due || !self.plan.has_families_of(&snapshot.columns().layout);
             if has_metadata {
                 self.metadata_sent_at = Some(now);
             }

@@ -70,7 +70,9 @@ mod tests {
             let mut count = 0;
             encoder.encode_messages(snapshot, |message| {
                 count += Fields::of(message).filter(|field| field.bytes(1).is_some()).count();
-            }); count };
+            });
+            count
+        };
         assert_eq!(count_series(&snapshot), MAX_REMOTE_WRITE_MARKERS);
         assert_eq!(count_series(&snapshot), MAX_REMOTE_WRITE_MARKERS, "encoding is repeatable");
         let clock = tachometer_engine::ManualClock::at(Duration::from_secs(9));

@@ -173,7 +173,8 @@ struct Series {
 
 impl Item {
     /// Returns the number of remote write series that the item is sent as.
-    pub(super) fn len(&self) -> usize { match self.kind {
+    pub(super) fn len(&self) -> usize {
+        match self.kind {
             ItemKind::Classic { bounds } => bounds + 3,
             _ => 1,
         }

@@ -204,10 +204,22 @@ impl Request {
             };
             let due =
                 context.ledger.due(item.at).filter(|entry| is_in_bucket(entry.exemplar.value));
-            self.write_sample_series(context, item, series, cumulative_count as f64, due.map(|entry| (entry, unit)));
+            self.write_sample_series(
+                context,
+                item,
+                series,
+                cumulative_count as f64,
+                due.map(|entry| (entry, unit)),
+            );
             series += 1;
         }
-        self.write_sample_series(context, item, series, normalize_nan(values.sum_exported()), iter::empty());
+        self.write_sample_series(
+            context,
+            item,
+            series,
+            normalize_nan(values.sum_exported()),
+            iter::empty(),
+        );
         self.write_sample_series(context, item, series + 1, count as f64, iter::empty());
     }
 
@@ -230,7 +242,13 @@ impl Request {
 
     /// Writes a series with one sample and no exemplars. This is the common case, so it uses the
     /// [`SampleTemplate`].
-    fn write_plain_sample_series(&mut self, context: &Context<'_>, item: &Item, series: usize, value: f64) {
+    fn write_plain_sample_series(
+        &mut self,
+        context: &Context<'_>,
+        item: &Item,
+        series: usize,
+        value: f64,
+    ) {
         let &Context { plan, form, .. } = context;
         let Request { body, symbols, template, labels, .. } = self;
         let key = (item.family, item.created);

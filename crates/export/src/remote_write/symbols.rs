@@ -107,7 +107,8 @@ impl Symbols {
     /// Removes the symbols added since `mark`.
     pub(super) fn undo(&mut self, mark: Mark) {
         let Symbols { numbers, ids, entries, .. } = self;
-        for entry in entries.drain(mark.entries..) { match entry {
+        for entry in entries.drain(mark.entries..) {
+            match entry {
                 Entry::Symbol(symbol) => numbers[symbol as usize] = 0,
                 Entry::Id(id) => drop(ids.remove(&id)),
             }
@@ -125,7 +126,8 @@ impl Symbols {
     /// Writes the symbols as fields of a request.
     pub(super) fn write(&self, plan: &SeriesPlan, out: &mut Vec<u8>) {
         out.extend_from_slice(plan.symbols.field(0));
-        for entry in &self.entries { match *entry {
+        for entry in &self.entries {
+            match *entry {
                 Entry::Symbol(symbol) => out.extend_from_slice(plan.symbols.field(symbol)),
                 Entry::Id(id) => id.with_text(|text| out.bytes(SYMBOLS, text)),
             }

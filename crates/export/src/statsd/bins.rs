@@ -198,7 +198,8 @@ mod tests {
 
     #[test]
     fn the_reciprocal_of_a_rate_is_the_count() {
-        let near_powers_of_two = (1..60).flat_map(|bit| [(1u64 << bit) - 1, 1 << bit, (1 << bit) + 1]);
+        let near_powers_of_two =
+            (1..60).flat_map(|bit| [(1u64 << bit) - 1, 1 << bit, (1 << bit) + 1]);
         for count in (2..100_000).chain(near_powers_of_two.filter(|&count| count < 1 << 52)) {
             let mut text = Vec::new();
             write_rate(&mut text, count);

@@ -46,7 +46,8 @@ pub fn end_of_lines(lines: &[u8], limit: usize) -> usize {
     let begin = lines[..end].iter().rposition(|&byte| byte == b'\n');
     let last = &lines[begin.map_or(0, |at| at + 1)..end];
     // Do not separate `name:0|g`, with or without tags, from a following `name:-`.
-    let zeroed_gauge_name = last.windows(4).position(|window| window == b":0|g").map(|at| &last[..=at]);
+    let zeroed_gauge_name =
+        last.windows(4).position(|window| window == b":0|g").map(|at| &last[..=at]);
     let is_negative_next = |name: &[u8]| {
         lines[end + 1..].strip_prefix(name).is_some_and(|rest| rest.starts_with(b"-"))
     };

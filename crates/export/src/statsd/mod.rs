@@ -193,9 +193,11 @@ impl StatsdEncoder {
         // Bytes reserved for the value, type and sample rate, or for a suffix and a bound.
         const RESERVED_BYTES: usize = 96;
         let (layout, dialect) = (&snapshot.columns().layout, self.dialect);
-        if self.rows.render_layout(layout, self.datagram_bytes - RESERVED_BYTES, dialect.identity()) {
+        if self.rows.render_layout(layout, self.datagram_bytes - RESERVED_BYTES, dialect.identity())
+        {
             let families = layout.families.iter();
-            self.bucket_labels = families.map(|family| dialect.bucket_labels(&family.definition)).collect();
+            self.bucket_labels =
+                families.map(|family| dialect.bucket_labels(&family.definition)).collect();
         }
     }
 }
@@ -208,7 +210,8 @@ impl Dialect {
 
     /// Returns a writer for the lines of one series. `identity` is the rendered name and labels,
     /// and `name_len` is the length of the name.
-    fn line<'a>(self, out: &'a mut Vec<u8>, identity: &'a [u8], name_len: usize) -> Line<'a> { let (name, labels) = identity.split_at(name_len);
+    fn line<'a>(self, out: &'a mut Vec<u8>, identity: &'a [u8], name_len: usize) -> Line<'a> {
+        let (name, labels) = identity.split_at(name_len);
         let (path, tags) = if self.plain { (labels, &[][..]) } else { (&[][..], labels) };
         Line { out, name, path, tags, is_plain: self.plain }
     }

@@ -69,7 +69,10 @@ impl Workload {
 }
 
 /// Warms up an encoder, then asserts that further rounds do not allocate.
-fn assert_no_allocations<E: Encoder>(mut encoder: E, mut acknowledge_sent: impl FnMut(&mut E, &Arc<Snapshot>)) {
+fn assert_no_allocations<E: Encoder>(
+    mut encoder: E,
+    mut acknowledge_sent: impl FnMut(&mut E, &Arc<Snapshot>),
+) {
     let workload = Workload::new();
     let mut page = Vec::with_capacity(1 << 20);
     for round in 1..=3 {

@@ -92,7 +92,8 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
                 (f64::INFINITY, 20_000_000_000, first)
             ]
         );
-        let native = wait.exemplars.iter().map(|exemplar| (checked_value(exemplar, 1e9), exemplar.time));
+        let native =
+            wait.exemplars.iter().map(|exemplar| (checked_value(exemplar, 1e9), exemplar.time));
         assert_eq!(
             Vec::from_iter(native),
             [(600, first), (2_600_000, first), (4_500_000, second), (20_000_000_000, first)]
@@ -130,8 +131,12 @@ fn sent(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<(String, u
         let le = series.label("le").map_or(String::new(), |le| format!(" {le}"));
         let name = format!("{}{le}", series.name());
         let unit = if name.starts_with("wait") { 1e9 } else { 1.0 };
-        let describe = move |exemplar: &protobuf::Exemplar| (name.clone(), checked_value(exemplar, unit), exemplar.time);
-        series.exemplars.iter().map(describe).collect::<Vec<_>>() }; series.flat_map(exemplars_of).collect()
+        let describe = move |exemplar: &protobuf::Exemplar| {
+            (name.clone(), checked_value(exemplar, unit), exemplar.time)
+        };
+        series.exemplars.iter().map(describe).collect::<Vec<_>>()
+    };
+    series.flat_map(exemplars_of).collect()
 }
 
 #[test]
@@ -303,7 +308,7 @@ fn prometheus_scrapes_exemplars_from_protobuf() {
     let expected: Vec<_> = all.map(|&exemplar| (exemplar, 0)).collect();
     assert_eq!(expected.len(), 4);
     let page = Page::of(ProtobufEncoder::new(), move || engine.snapshot());
-    let prometheus = Prometheus::exemplar_count(Some(page.address), &[FEATURE_FLAG]);
+    let prometheus = Prometheus::with(Some(page.address), &[FEATURE_FLAG]);
     let body = wait_for(prometheus.address(), "wait_seconds", &expected);
     assert_eq!(body.matches("span_id").count(), 4, "{body}");
     prometheus.wait_for("sum(histogram_count(wait_seconds))", 4.0);
@@ -326,7 +331,7 @@ fn post<'a>(address: SocketAddr, bodies: impl Iterator<Item = &'a [u8]>) {
 #[test]
 #[ignore = "needs Prometheus"]
 fn prometheus_accepts_every_exemplar_by_remote_write() {
-    let prometheus = Prometheus::exemplar_count(None, &["--web.enable-remote-write-receiver", FEATURE_FLAG]);
+    let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver", FEATURE_FLAG]);
     let address = prometheus.address();
     for classic in [false, true] {
         let (registry, clock) = (Registry::new(), ManualClock::at(now() - 60 * SECOND));
@@ -354,8 +359,9 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
         let second = next(&[80_000], false);
         next(&[3_000_000], true);
         let third = next(&[], false);
-        let with_value =
-            |list: &[Exemplar], value: u64| *list.iter().find(|exemplar| exemplar.value == value).unwrap();
+        let with_value = |list: &[Exemplar], value: u64| {
+            *list.iter().find(|exemplar| exemplar.value == value).unwrap()
+        };
         // Exemplars that were found at the same time are sent one millisecond apart.
         let expected = [
             (with_value(&first, 600), 0),

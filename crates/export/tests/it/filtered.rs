@@ -32,7 +32,8 @@ fn a_filtered_snapshot_encodes_to_a_subset_of_the_full_output() {
     assert_eq!(page(&subset), expected);
     assert_eq!(page(&all.filtered(|_, _| true)), whole);
     assert!(all.filtered(|_, _| false).is_empty());
-    let exemplar_counts = || subset.select("wait_seconds", &[]).map(|series| series.exemplars().len());
+    let exemplar_counts =
+        || subset.select("wait_seconds", &[]).map(|series| series.exemplars().len());
     assert_eq!(Vec::from_iter(exemplar_counts()), [1, 0]);
     let page = OpenMetricsEncoder::new().to_vec(&subset);
     assert!(String::from_utf8(page).unwrap().contains("trace_id"));

@@ -109,7 +109,8 @@ fn a_sum_that_is_not_finite_is_left_out_where_a_format_cannot_hold_it() {
     assert_eq!(text(StatsdEncoder::new(), &snapshot), "size_bucket:1|c|#le:+Inf\nsize_count:1|c\n");
     let csv = text(CsvEncoder::new().with_hdr(true), &snapshot);
     let rows = Vec::from_iter(csv.lines().skip(1).map(|row| row.split_once(',').unwrap().1));
-    let expected = ["count,1", "sum,+Inf", "le_1,0"].map(|suffix| format!("size,histogram,,,{suffix}"));
+    let expected =
+        ["count,1", "sum,+Inf", "le_1,0"].map(|suffix| format!("size,histogram,,,{suffix}"));
     assert_eq!(rows, expected);
 }
 

@@ -203,7 +203,7 @@ fn parse_path(path: &str) -> (String, Vec<String>) {
 #[test]
 #[ignore = "needs Graphite"]
 fn carbon_stores_what_was_recorded() {
-    let engine = by_hand_with(&odd_registry(), &ManualClock::root(servers::now()));
+    let engine = by_hand_with(&odd_registry(), &ManualClock::at(servers::now()));
     let snapshot = engine.refresh();
     let page = String::from_utf8(GraphiteEncoder::new().to_vec(&snapshot)).unwrap();
     let carbon = Server::start("carbon", 3, carbon_command);

@@ -132,8 +132,9 @@ fn assert_stored(
         let labels = series.labels.iter().filter(|(_, value)| !value.is_empty());
         let unreserved_name =
             |name: &str| if name == "time" { "time_".to_owned() } else { name.to_owned() };
-        let mut tags: BTreeMap<_, _> =
-            labels.map(|(name, value)| (unreserved_name(name), expected_tag_value(value))).collect();
+        let mut tags: BTreeMap<_, _> = labels
+            .map(|(name, value)| (unreserved_name(name), expected_tag_value(value)))
+            .collect();
         let what = format!("{name}{tags:?}");
         // Of two colliding series, only the second gets a `collision` tag.
         if series.label("odd") == Some("a\\nline") {

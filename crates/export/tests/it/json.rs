@@ -21,7 +21,8 @@ fn assert_same(parsed: &JsonSnapshot, snapshot: &Snapshot) {
     assert_eq!(parsed.unix_time, snapshot.unix_time());
     assert_eq!(parsed.complete, snapshot.is_complete());
     assert_eq!(parsed.rejected, snapshot.rejected_records());
-    let series = parsed.families.iter().flat_map(|f| f.series.iter().map(move |series| (f, series)));
+    let series =
+        parsed.families.iter().flat_map(|f| f.series.iter().map(move |series| (f, series)));
     assert_eq!(series.clone().count(), snapshot.len());
     for ((family, parsed), series) in series.zip(snapshot.series()) {
         let definition = series.definition;
@@ -126,7 +127,10 @@ fn the_compressed_form_is_compatible_with_hdrhistogram() {
         for bytes in [&reference_bytes, &histogram.to_hdr_v2()] {
             let parsed = HistogramSnapshot::from_hdr_v2(bytes, Unit::None).unwrap();
             assert!(parsed.buckets().eq(histogram.buckets()));
-            assert_eq!(parsed, HistogramSnapshot::from_hdr(&histogram.to_hdr(), Unit::None).unwrap());
+            assert_eq!(
+                parsed,
+                HistogramSnapshot::from_hdr(&histogram.to_hdr(), Unit::None).unwrap()
+            );
         }
     }
 }
@@ -223,7 +227,10 @@ fn omitted_optional_fields_are_derived() {
     for (fields, reason) in invalid {
         let error = JsonSnapshot::parse(&external_json(&fields)).unwrap_err().to_string();
         let prefix = "cannot read this JSON snapshot at $.families[0].series[0].value";
-        assert!(error.starts_with(&format!("{prefix}{reason}")) || error.contains(reason), "{error}");
+        assert!(
+            error.starts_with(&format!("{prefix}{reason}")) || error.contains(reason),
+            "{error}"
+        );
         assert!(error.starts_with(prefix), "{error}");
     }
 }
@@ -237,7 +244,10 @@ fn invalid_documents_are_rejected_with_a_location() {
     assert_eq!(error("[]"), format!("{prefix} $: an object was expected, not []"));
     assert_eq!(error("{}"), format!("{prefix} $: the field \"format\" is missing"));
     let newer = "{\"format\":\"tachometer\",\"version\":3}";
-    assert_eq!(error(newer), format!("{prefix} $: expected format \"tachometer\" and version 1 to 2"));
+    assert_eq!(
+        error(newer),
+        format!("{prefix} $: expected format \"tachometer\" and version 1 to 2")
+    );
     assert!(error(&"[".repeat(100_000)).contains("recursion limit"));
     let long = vec![b' '; limits::MAX_JSON_BYTES + 1];
     assert!(matches!(JsonSnapshot::parse(&long), Err(Error::Unreadable { .. })));

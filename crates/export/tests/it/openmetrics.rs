@@ -254,14 +254,17 @@ fn check_series(parsed: &Parsed, series: &tachometer::SeriesView<'_>, page: &str
         Value::Counter(count) => assert_eq!(value(""), count as f64 / unit),
         Value::UpDownCounter(count) => assert_eq!(value(""), count as f64 / unit),
         Value::Gauge(level) => {
-            let seen = value("");
-            assert!(seen == level || seen.is_nan() && level.is_nan(), "{definition}");
+            let parsed_value = value("");
+            assert!(
+                parsed_value == level || parsed_value.is_nan() && level.is_nan(),
+                "{definition}"
+            );
         }
         Value::Histogram(histogram) => {
             assert_eq!(definition.kind, Kind::Histogram);
             assert_eq!(value("_count"), histogram.count() as f64);
-            let (seen, sum) = (value("_sum"), histogram.sum_exported());
-            assert!((seen - sum).abs() <= 1e-12 * sum, "{seen}, not {sum}");
+            let (parsed_value, sum) = (value("_sum"), histogram.sum_exported());
+            assert!((parsed_value - sum).abs() <= 1e-12 * sum, "{parsed_value}, not {sum}");
             if parsed.families.contains_key(&definition.name) {
                 assert_eq!(value("_created"), series.created.as_secs_f64());
             }

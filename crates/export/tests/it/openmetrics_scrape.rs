@@ -34,7 +34,8 @@ fn contains_exemplar(body: &str, exemplar: &Exemplar) -> bool {
         (text.parse::<f64>().unwrap() - expected).abs() <= tolerance
     };
     let seconds = exemplar.value as f64 * 1e-9;
-    is_close(value, seconds, 1e-12 * seconds) && is_close(time, exemplar.unix_time.as_secs_f64(), 0.001)
+    is_close(value, seconds, 1e-12 * seconds)
+        && is_close(time, exemplar.unix_time.as_secs_f64(), 0.001)
 }
 
 #[test]

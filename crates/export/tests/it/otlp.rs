@@ -56,17 +56,23 @@ const UNITS: [(Unit, &str); 5] = [
 impl AllKinds {
     fn new(registry: &Registry) -> AllKinds {
         let metric = |name: String, unit| registry.metric(name, ODD).unit(unit).label("odd", ODD);
-        let names_and_units = |kind: &str| UNITS.map(|(unit, name)| (format!("{kind}_{name}"), unit));
+        let names_and_units =
+            |kind: &str| UNITS.map(|(unit, name)| (format!("{kind}_{name}"), unit));
         let precisions = [Precision::One, Precision::Two, Precision::Three];
         AllKinds {
-            counters: names_and_units("counter").map(|(n, u)| metric(n, u).counter().unwrap()).into(),
-            up_downs: names_and_units("updown").map(|(n, u)| metric(n, u).up_down_counter().unwrap()).into(),
+            counters: names_and_units("counter")
+                .map(|(n, u)| metric(n, u).counter().unwrap())
+                .into(),
+            up_downs: names_and_units("updown")
+                .map(|(n, u)| metric(n, u).up_down_counter().unwrap())
+                .into(),
             gauges: names_and_units("gauge").map(|(n, u)| metric(n, u).gauge().unwrap()).into(),
             histograms: precisions
                 .iter()
                 .flat_map(|precision| {
                     let kind = format!("histogram{}", precision.figures());
-                    names_and_units(&kind).map(|(n, u)| metric(n, u).precision(*precision).histogram().unwrap())
+                    names_and_units(&kind)
+                        .map(|(n, u)| metric(n, u).precision(*precision).histogram().unwrap())
                 })
                 .collect(),
             family: registry.metric("by_peer_total", "").family(["peer", "empty"]).unwrap(),
@@ -74,7 +80,8 @@ impl AllKinds {
     }
 
     fn record(&self, random: &mut Random) {
-        let pick_index = |random: &mut Random, of: usize| random.below(of as u64) as usize;
+        let pick_index =
+            |random: &mut Random, choices: usize| random.below(choices as u64) as usize;
         for _ in 0..random.below(40) {
             let value = random.magnitude(63);
             match random.below(7) {

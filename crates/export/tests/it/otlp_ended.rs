@@ -19,8 +19,9 @@ const SERVICE_NAME: (&str, &str) = ("service.name", "orders");
 const TEMPORALITIES: [Temporality; 2] = [Temporality::Cumulative, Temporality::Delta];
 
 fn encoders(temporality: Temporality) -> [OtlpEncoder; 2] {
-    [OtlpEncoder::protobuf(), OtlpEncoder::json()]
-        .map(|encoder| encoder.resource(SERVICE_NAME.0, SERVICE_NAME.1).unwrap().temporality(temporality))
+    [OtlpEncoder::protobuf(), OtlpEncoder::json()].map(|encoder| {
+        encoder.resource(SERVICE_NAME.0, SERVICE_NAME.1).unwrap().temporality(temporality)
+    })
 }
 
 fn receiver(temporality: Temporality) -> Receiver {
@@ -98,7 +99,12 @@ fn an_expired_series_is_ended_once_and_may_restart() {
                 ended[round as usize / 10] += send(&mut encoder, &mut receiver, &now);
                 encoder.commit();
             }
-            assert_eq!(ended, [expected_markers, expected_markers], "{temporality:?}, {}", encoder.content_type());
+            assert_eq!(
+                ended,
+                [expected_markers, expected_markers],
+                "{temporality:?}, {}",
+                encoder.content_type()
+            );
         }
     }
 }
@@ -154,7 +160,10 @@ fn a_repeated_request_has_the_same_markers() {
             encoder.rollback();
             clock.advance(SECOND);
             let later = engine.refresh().filtered(|_, _| false);
-            assert!(send(&mut encoder, &mut receiver, &later) > 0, "markers are resent after a loss");
+            assert!(
+                send(&mut encoder, &mut receiver, &later) > 0,
+                "markers are resent after a loss"
+            );
             encoder.commit();
             let request = request(&mut encoder, &later);
             assert!(request.resource_metrics.is_empty(), "{request:?}");

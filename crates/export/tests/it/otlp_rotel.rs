@@ -199,7 +199,10 @@ fn check_value(series: &SeriesView<'_>, point: &PrintedPoint, expectation: &Expe
     let labels = series.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
     let (name, labels) = (series.definition.name.as_str(), labels.collect::<Vec<_>>());
     let assert_integer = |value: String| {
-        assert_eq!(point.text("Value"), if expectation.reads_integers { value } else { String::new() });
+        assert_eq!(
+            point.text("Value"),
+            if expectation.reads_integers { value } else { String::new() }
+        );
     };
     let before = expectation.before;
     let data = (point.text("DataType"), point.text("IsMonotonic"));
@@ -249,7 +252,9 @@ fn check_histogram(histogram: &HistogramSnapshot, point: &PrintedPoint) {
             // The collector computes bounds by multiplication, so allow for rounding.
             _ => bucket.0 * (1.0 - 1e-9) < lowest && lowest <= bucket.1 * (1.0 + 1e-9),
         };
-        counts[point.buckets.iter().position(contains_lowest).expect("a bucket for every value")] += count;
+        counts
+            [point.buckets.iter().position(contains_lowest).expect("a bucket for every value")] +=
+            count;
     }
     assert!(counts.iter().eq(point.buckets.iter().map(|bucket| &bucket.2)), "{point:?}");
 }
@@ -302,7 +307,12 @@ fn a_collector_decodes_json() {
     let json = body(OtlpEncoder::json(), "json", &snapshot);
     assert_eq!(send::http(rotel.http, OtlpEncoder::JSON, &json), 200);
     let text = rotel.printed(is_fully_printed("json", &snapshot));
-    assert_printed(&text, "json", &snapshot, &Expectation { reads_integers: false, ..Expectation::CUMULATIVE });
+    assert_printed(
+        &text,
+        "json",
+        &snapshot,
+        &Expectation { reads_integers: false, ..Expectation::CUMULATIVE },
+    );
 }
 
 #[test]

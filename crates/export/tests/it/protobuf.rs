@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::{
-    Buckets, Encoder as _, Engine, Family as MetricFamily, Histogram, HistogramSnapshot, ManualClock,
-    Precision, ProtobufEncoder, Registry, Snapshot, Unit, Value,
+    Buckets, Encoder as _, Engine, Family as MetricFamily, Histogram, HistogramSnapshot,
+    ManualClock, Precision, ProtobufEncoder, Registry, Snapshot, Unit, Value,
 };
 use test_support::prometheus::page::Page;
 use test_support::prometheus::server::Prometheus;
@@ -131,13 +131,17 @@ fn protobuf_matches_the_snapshot_and_the_text_format() {
                         count as f64,
                     );
                 }
-                let infinite = text_series_key(&name("_bucket"), &metric.labels, Some(f64::INFINITY));
+                let infinite =
+                    text_series_key(&name("_bucket"), &metric.labels, Some(f64::INFINITY));
                 assert_matches_text(infinite, histogram.count as f64);
                 assert_matches_text(
                     text_series_key(&name("_count"), &metric.labels, None),
                     histogram.count as f64,
                 );
-                assert_matches_text(text_series_key(&name("_sum"), &metric.labels, None), histogram.sum);
+                assert_matches_text(
+                    text_series_key(&name("_sum"), &metric.labels, None),
+                    histogram.sum,
+                );
                 check_native(histogram, values);
             }
             Value::Counter(_) => assert!(family.kind == 0 && metric.counter.is_some()),
@@ -223,7 +227,8 @@ fn start_times_are_per_series_and_layout_changes_are_rendered() {
 #[test]
 fn a_single_value_lands_in_the_right_bucket_at_any_magnitude() {
     let registry = Registry::new();
-    let by_value: MetricFamily<Histogram, 1> = registry.metric("lone", "Alone.").family(["value"]).unwrap();
+    let by_value: MetricFamily<Histogram, 1> =
+        registry.metric("lone", "Alone.").family(["value"]).unwrap();
     for bit in [0, 6, 20, 61, 63] {
         for part in 0..70u64 {
             let value = (1u64 << bit) + ((1u128 << bit) * u128::from(part) / 70) as u64;

@@ -158,7 +158,8 @@ fn a_native_histogram_has_no_more_buckets_than_its_limit() {
         let mut expected = BTreeMap::new();
         for (index, count) in &fine.native {
             let merge_factor = 1 << (fine.schema - coarse.schema);
-            *expected.entry((index + merge_factor - 1).div_euclid(merge_factor)).or_insert(0) += count;
+            *expected.entry((index + merge_factor - 1).div_euclid(merge_factor)).or_insert(0) +=
+                count;
         }
         assert_eq!(coarse.native, Vec::from_iter(expected));
     }
@@ -226,7 +227,10 @@ fn many_series_are_split_into_requests_within_the_limits() {
         let singletons = requests(&mut singletons, &snapshot);
         let entry_count = |request: &Request| request.series.len() + request.metadata.len();
         assert!(singletons.iter().all(|request| entry_count(request) == 1));
-        assert_eq!(Vec::from_iter(singletons.into_iter().flat_map(|request| request.series)), whole);
+        assert_eq!(
+            Vec::from_iter(singletons.into_iter().flat_map(|request| request.series)),
+            whole
+        );
     }
 }
 

@@ -375,7 +375,8 @@ fn datagrams_respect_the_limit_and_keep_lines_whole() {
             whole.push(b'\n');
             assert_eq!(whole, page, "nothing is lost or split");
             let ends_with_reset = |datagram: &&[u8]| datagram.ends_with(b":0|g");
-            let splits_negative_gauge = |pair: &[&[u8]]| ends_with_reset(&pair[0]) && pair[1].starts_with(b"more.index");
+            let splits_negative_gauge =
+                |pair: &[&[u8]]| ends_with_reset(&pair[0]) && pair[1].starts_with(b"more.index");
             assert!(!datagrams.windows(2).any(splits_negative_gauge), "a zero without its value");
         }
     }

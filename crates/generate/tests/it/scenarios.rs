@@ -4,10 +4,13 @@
 
 pub struct Scenario {
     pub alert: &'static str,
+    /// The series, with their values, on which the alert fires.
     pub fires: &'static [(&'static str, &'static str)],
+    /// The series, with their values, on which the alert does not fire.
     pub silent: &'static [(&'static str, &'static str)],
 }
 
+/// Each entry is `"Alert": FIRING / SILENT;`, where both inputs are lists of `{"series" "values"}`.
 macro_rules! scenarios {
     ($($alert:literal: $({$fault:literal $($faulty:literal)?})* / $({$series:literal $($healthy:literal)?})*;)+) => {
         pub const SCENARIOS: &[Scenario] = &[$(Scenario {

@@ -25,8 +25,8 @@ fn program(dashboards: &[Value]) -> String {
     for (nth, dashboard) in dashboards.iter().enumerate() {
         declare(&format!("dashboard{nth}"), "Plain<Dashboard>", dashboard);
         let rows = dashboard["panels"].as_array().unwrap();
-        let inner = rows.iter().filter_map(|row| row["panels"].as_array()).flatten();
-        for (index, panel) in rows.iter().chain(inner).enumerate() {
+        let nested_panels = rows.iter().filter_map(|row| row["panels"].as_array()).flatten();
+        for (index, panel) in rows.iter().chain(nested_panels).enumerate() {
             let kind = &panel["type"];
             let name = format!("dashboard{nth}panel{index}");
             if kind == "row" {

@@ -23,60 +23,66 @@ impl<'a> Constants<'a> {
 
     /// Returns `true` if any set has a label with the same name as a constant label. Only then can
     /// two series collide.
-    pub fn can_collide<'l>(&self, mut own: impl Iterator<Item = &'l Labels>) -> bool {
-        !self.constant.is_empty() && own.any(|own| self.overlaps(own))
+    pub fn can_collide<'l>(&self, mut series_labels: impl Iterator<Item = &'l Labels>) -> bool {
+        !self.constant.is_empty() && series_labels.any(|series_labels| self.overlaps(series_labels))
     }
 
-    fn overlaps(&self, own: &Labels) -> bool {
-        self.constant.iter().any(|(name, _)| own.get(name).is_some())
+    fn overlaps(&self, series_labels: &Labels) -> bool {
+        self.constant.iter().any(|(name, _)| series_labels.get(name).is_some())
     }
 
-    /// Returns `own` plus the constant labels whose names it lacks.
-    pub fn extend(&mut self, own: &Labels) -> Labels {
+    /// Returns `series_labels` plus the constant labels whose names it lacks.
+    pub fn extend(&mut self, series_labels: &Labels) -> Labels {
         if self.constant.is_empty() {
-            return own.clone();
+            return series_labels.clone();
         }
-        if let Some(known) = self.extended.get(&own.address()) {
-            return known.clone();
+        if let Some(cached) = self.extended.get(&series_labels.address()) {
+            return cached.clone();
         }
-        let absent = self.constant.iter().filter(|(name, _)| own.get(name).is_none());
-        let all = if self.overlaps(own) {
-            own.union(&absent.cloned().collect())
+        let missing = self.constant.iter().filter(|(name, _)| series_labels.get(name).is_none());
+        let all = if self.overlaps(series_labels) {
+            series_labels.union(&missing.cloned().collect())
         } else {
-            own.union(self.constant)
+            series_labels.union(self.constant)
         };
-        if !own.is_empty() {
-            self.extended.insert(own.address(), all.clone());
+        if !series_labels.is_empty() {
+            self.extended.insert(series_labels.address(), all.clone());
         }
         all
     }
 
     /// See [`with_constants`].
-    pub fn add<'l>(&mut self, own: impl Iterator<Item = &'l Labels> + Clone) -> Vec<Labels> {
-        let all: Vec<Labels> = own.clone().map(|labels| self.extend(labels)).collect();
-        let has_all = |(own, all): (&Labels, &Labels)| own.len() + self.constant.len() == all.len();
-        if self.constant.is_empty() || own.clone().zip(&all).all(has_all) {
+    pub fn add<'l>(
+        &mut self,
+        series_labels: impl Iterator<Item = &'l Labels> + Clone,
+    ) -> Vec<Labels> {
+        let all: Vec<Labels> = series_labels.clone().map(|labels| self.extend(labels)).collect();
+        let has_every_constant = |(series_labels, all): (&Labels, &Labels)| {
+            series_labels.len() + self.constant.len() == all.len()
+        };
+        if self.constant.is_empty() || series_labels.clone().zip(&all).all(has_every_constant) {
             return all;
         }
-        let unchanged = own.clone().zip(&all).filter(|(own, all)| own == all);
+        let unchanged =
+            series_labels.clone().zip(&all).filter(|(series_labels, all)| series_labels == all);
         let mut taken: HashSet<Labels> = unchanged.map(|(_, all)| all.clone()).collect();
-        let free = |(own, all): (&Labels, Labels)| {
-            if *own == all || taken.insert(all.clone()) {
+        let resolve_collision = |(series_labels, all): (&Labels, Labels)| {
+            if *series_labels == all || taken.insert(all.clone()) {
                 all
             } else {
                 self.has_collisions = true;
-                own.clone()
+                series_labels.clone()
             }
         };
-        own.zip(all).map(free).collect()
+        series_labels.zip(all).map(resolve_collision).collect()
     }
 }
 
 /// Adds the constant labels to each series of a family. A series that would then have the same
 /// labels as another is left unchanged, because a scrape response must not contain duplicates.
 pub fn with_constants<'a>(
-    own: impl Iterator<Item = &'a Labels> + Clone,
+    series_labels: impl Iterator<Item = &'a Labels> + Clone,
     constant: &Labels,
 ) -> Vec<Labels> {
-    Constants::new(constant).add(own)
+    Constants::new(constant).add(series_labels)
 }

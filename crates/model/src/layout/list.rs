@@ -7,12 +7,11 @@ use std::ops::Index;
 use std::sync::Arc;
 
 /// The maximum number of items in a chunk.
-const CHUNK: usize = if cfg!(test) { 4 } else { 64 };
+const MAX_CHUNK_LEN: usize = if cfg!(test) { 4 } else { 64 };
 
 /// A list of series, sorted by their labels.
 ///
-/// It is a tree of three levels, and a list that is derived from it shares the parts that have not
-/// changed.
+/// The list is a tree of three levels. An edited copy shares the unchanged parts with the original.
 #[derive(Clone, Debug, Default)]
 pub struct SeriesList {
     branches: Vec<Branch>,
@@ -22,9 +21,9 @@ pub struct SeriesList {
 /// A non-empty run of adjacent series, or of adjacent chunks.
 #[derive(Clone, Debug)]
 struct Chunk<T> {
-    /// The number of series before it in its parent.
+    /// The number of series that precede this chunk in its parent.
     start: u32,
-    /// The number of its series.
+    /// The number of series in this chunk.
     len: u32,
     items: Arc<[T]>,
 }
@@ -41,28 +40,31 @@ struct Edits<'a> {
 /// An element of a chunk: a series or a smaller chunk.
 trait Item: Clone {
     /// Assigns `items` their offsets within their parent, and returns their total number of series.
-    fn number(items: &mut [Self]) -> usize;
+    fn assign_offsets(items: &mut [Self]) -> usize;
 
     /// Appends the edited `items`, whose first series has the index `start`, to `out`.
     fn edit(items: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>);
 }
 
 impl Item for SeriesLayout {
-    fn number(series: &mut [Self]) -> usize {
+    fn assign_offsets(series: &mut [Self]) -> usize {
         series.len()
     }
 
     fn edit(series: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>) {
         out.reserve(series.len() + 1);
-        for (at, one) in (start..).zip(series.iter().map(Some).chain([None])) {
-            out.extend(std::iter::from_fn(|| edits.added.next_if(|it| it.0 == at)).map(|it| it.1));
-            out.extend(one.filter(|_| edits.removed.next_if_eq(&&at).is_none()).cloned());
+        for (at, item) in (start..).zip(series.iter().map(Some).chain([None])) {
+            out.extend(
+                std::iter::from_fn(|| edits.added.next_if(|entry| entry.0 == at))
+                    .map(|entry| entry.1),
+            );
+            out.extend(item.filter(|_| edits.removed.next_if_eq(&&at).is_none()).cloned());
         }
     }
 }
 
 impl<T: Item> Item for Chunk<T> {
-    fn number(chunks: &mut [Self]) -> usize {
+    fn assign_offsets(chunks: &mut [Self]) -> usize {
         chunks.iter_mut().fold(0, |start, chunk| {
             chunk.start = start as u32;
             start + chunk.len as usize
@@ -71,7 +73,7 @@ impl<T: Item> Item for Chunk<T> {
 
     fn edit(chunks: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>) {
         out.reserve(chunks.len() + 1);
-        // Copied from the chunks that have changed, and not yet in `out`.
+        // The items that were copied from changed chunks and are not yet in `out`.
         let mut copied = Vec::new();
         for chunk in chunks {
             let start = start + chunk.start as usize;
@@ -79,29 +81,32 @@ impl<T: Item> Item for Chunk<T> {
             let has_changed = edits.removed.peek().is_some_and(|at| **at < end)
                 || edits.added.peek().is_some_and(|(at, _)| *at <= end);
             // A short remainder is merged into the next chunk.
-            if has_changed || (1..=CHUNK / 4).contains(&copied.len()) {
+            if has_changed || (1..=MAX_CHUNK_LEN / 4).contains(&copied.len()) {
                 T::edit(&chunk.items, start, edits, &mut copied);
             } else {
-                pack(&mut copied, out);
+                drain_into_chunks(&mut copied, out);
                 out.push(chunk.clone());
             }
         }
-        pack(&mut copied, out);
+        drain_into_chunks(&mut copied, out);
     }
 }
 
 /// Moves `items` to the end of `out`, in chunks of about equal length.
-fn pack<T: Item>(items: &mut Vec<T>, out: &mut Vec<Chunk<T>>) {
+fn drain_into_chunks<T: Item>(items: &mut Vec<T>, out: &mut Vec<Chunk<T>>) {
     let mut rest = items.drain(..);
-    for chunks in (1..=rest.len().div_ceil(CHUNK)).rev() {
-        let next = (0..rest.len() / chunks).map(|_| rest.next().expect("it has that many"));
+    for chunks in (1..=rest.len().div_ceil(MAX_CHUNK_LEN)).rev() {
+        let next = (0..rest.len() / chunks)
+            .map(|_| rest.next().expect("the range is no longer than `rest`"));
         let mut items: Arc<[T]> = next.collect();
-        let len = T::number(Arc::get_mut(&mut items).expect("it is new")) as u32;
+        let len =
+            T::assign_offsets(Arc::get_mut(&mut items).expect("a new `Arc` is unique")) as u32;
         out.push(Chunk { start: 0, len, items });
     }
 }
 
-/// Returns the last chunk for which `is_reached` returns `true`.
+/// Returns the last chunk for which `is_reached` returns `true`. All such chunks must precede the
+/// others.
 fn last_where<T>(chunks: &[T], is_reached: impl FnMut(&T) -> bool) -> Option<&T> {
     chunks[..chunks.partition_point(is_reached)].last()
 }
@@ -121,7 +126,7 @@ impl SeriesList {
     #[inline]
     pub fn iter(&self) -> SeriesIter<'_> {
         let branches = self.branches.iter();
-        SeriesIter { current: [].iter(), leaves: [].iter(), branches, later: self.len }
+        SeriesIter { current: [].iter(), leaves: [].iter(), branches, remaining: self.len }
     }
 
     /// Like [`slice::binary_search_by`].
@@ -130,7 +135,8 @@ impl SeriesList {
         mut compare: impl FnMut(&SeriesLayout) -> Ordering,
     ) -> Result<usize, usize> {
         let mut is_reached = |leaf: &Leaf| compare(&leaf.items[0]).is_le();
-        let branch = last_where(&self.branches, |it| is_reached(&it.items[0])).ok_or(0_usize)?;
+        let branch =
+            last_where(&self.branches, |entry| is_reached(&entry.items[0])).ok_or(0_usize)?;
         let leaf = last_where(&branch.items[1..], is_reached).unwrap_or(&branch.items[0]);
         let start = (branch.start + leaf.start) as usize;
         leaf.items.binary_search_by(compare).map(|at| start + at).map_err(|at| start + at)
@@ -140,22 +146,22 @@ impl SeriesList {
     /// `added` inserted before its index. Both lists must be in ascending order.
     pub fn edited(&self, removed: &[usize], added: Vec<(usize, SeriesLayout)>) -> Self {
         if self.is_empty() {
-            return Vec::from_iter(added.into_iter().map(|(_, one)| one)).into();
+            return Vec::from_iter(added.into_iter().map(|(_, item)| item)).into();
         }
         let (removed, added) = (removed.iter().peekable(), added.into_iter().peekable());
         let mut branches = Vec::new();
         Branch::edit(&self.branches, 0, &mut Edits { removed, added }, &mut branches);
-        SeriesList { len: Branch::number(&mut branches), branches }
+        SeriesList { len: Branch::assign_offsets(&mut branches), branches }
     }
 }
 
 impl From<Vec<SeriesLayout>> for SeriesList {
     fn from(mut sorted: Vec<SeriesLayout>) -> SeriesList {
-        let mut leaves = Vec::with_capacity(sorted.len().div_ceil(CHUNK));
-        pack(&mut sorted, &mut leaves);
-        let mut branches = Vec::with_capacity(leaves.len().div_ceil(CHUNK));
-        pack(&mut leaves, &mut branches);
-        SeriesList { len: Branch::number(&mut branches), branches }
+        let mut leaves = Vec::with_capacity(sorted.len().div_ceil(MAX_CHUNK_LEN));
+        drain_into_chunks(&mut sorted, &mut leaves);
+        let mut branches = Vec::with_capacity(leaves.len().div_ceil(MAX_CHUNK_LEN));
+        drain_into_chunks(&mut leaves, &mut branches);
+        SeriesList { len: Branch::assign_offsets(&mut branches), branches }
     }
 }
 
@@ -163,11 +169,11 @@ impl Index<usize> for SeriesList {
     type Output = SeriesLayout;
 
     fn index(&self, at: usize) -> &SeriesLayout {
-        let branch = last_where(&self.branches, |it| it.start as usize <= at);
+        let branch = last_where(&self.branches, |entry| entry.start as usize <= at);
         let branch = branch.expect("the list is not empty");
         let at = at - branch.start as usize;
-        let leaf = last_where(&branch.items, |it| it.start as usize <= at);
-        let leaf = leaf.expect("the first one starts at zero");
+        let leaf = last_where(&branch.items, |entry| entry.start as usize <= at);
+        let leaf = leaf.expect("the first leaf starts at zero");
         &leaf.items[at - leaf.start as usize]
     }
 }
@@ -189,7 +195,7 @@ pub struct SeriesIter<'a> {
     leaves: std::slice::Iter<'a, Leaf>,
     branches: std::slice::Iter<'a, Branch>,
     /// The number of series after `current`.
-    later: usize,
+    remaining: usize,
 }
 
 impl<'a> Iterator for SeriesIter<'a> {
@@ -202,13 +208,13 @@ impl<'a> Iterator for SeriesIter<'a> {
                 self.leaves = self.branches.next()?.items.iter();
             }
             self.current = self.leaves.next()?.items.iter();
-            self.later -= self.current.len();
+            self.remaining -= self.current.len();
             self.current.next()
         })
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        (self.current.len() + self.later, Some(self.current.len() + self.later))
+        (self.current.len() + self.remaining, Some(self.current.len() + self.remaining))
     }
 }
 
@@ -228,13 +234,13 @@ mod tests {
 
     #[test]
     fn an_addition_copies_one_path_of_the_tree() {
-        let old = SeriesList::from(Vec::from_iter((0..CHUNK.pow(3)).map(series)));
+        let old = SeriesList::from(Vec::from_iter((0..MAX_CHUNK_LEN.pow(3)).map(series)));
         let new = old.edited(&[], vec![(1, series(0))]);
         let leaves = new.branches.iter().flat_map(|branch| branch.items.iter());
-        let new_branches = new.branches.iter().filter(|it| Arc::strong_count(&it.items) == 1);
-        let old_leaves = Vec::from_iter(old.branches.iter().flat_map(|it| it.items.iter()));
+        let new_branches = new.branches.iter().filter(|entry| Arc::strong_count(&entry.items) == 1);
+        let old_leaves = Vec::from_iter(old.branches.iter().flat_map(|entry| entry.items.iter()));
         let is_new =
-            |leaf: &&Leaf| old_leaves.iter().all(|it| !Arc::ptr_eq(&it.items, &leaf.items));
+            |leaf: &&Leaf| old_leaves.iter().all(|entry| !Arc::ptr_eq(&entry.items, &leaf.items));
         // The leaf and the branch were both full, so each is split in two.
         assert_eq!((new_branches.count(), leaves.filter(is_new).count()), (2, 2));
     }
@@ -246,10 +252,10 @@ mod tests {
             toggles in prop::collection::vec(0..150_usize, 0..30),
         ) {
             let (mut list, mut model) = (SeriesList::default(), Vec::new());
-            for toggled in states.into_iter().chain(toggles.into_iter().map(|one| [one].into())) {
-                let places = toggled.iter().map(|&value| (model.binary_search(&value), value));
-                let removed = Vec::from_iter(places.clone().filter_map(|(at, _)| at.ok()));
-                let added = places.filter_map(|(at, value)| Some((at.err()?, series(value))));
+            for toggled in states.into_iter().chain(toggles.into_iter().map(|item| [item].into())) {
+                let positions = toggled.iter().map(|&value| (model.binary_search(&value), value));
+                let removed = Vec::from_iter(positions.clone().filter_map(|(at, _)| at.ok()));
+                let added = positions.filter_map(|(at, value)| Some((at.err()?, series(value))));
                 list = list.edited(&removed, added.collect());
                 model = Vec::from_iter(&BTreeSet::from_iter(model) ^ &toggled);
 
@@ -260,7 +266,7 @@ mod tests {
                 }
                 prop_assert_eq!((all.next().is_none(), list.len()), (true, model.len()));
                 for value in 0..150 {
-                    let found = list.binary_search_by(|one| one.value.cmp(&value));
+                    let found = list.binary_search_by(|item| item.value.cmp(&value));
                     prop_assert_eq!(found, model.binary_search(&value));
                 }
             }

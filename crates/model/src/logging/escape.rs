@@ -1,12 +1,14 @@
 //! Escapes characters that a terminal or a log viewer would act on instead of showing them.
 //!
-//! The escapes are those of JSON: `\n`, `\r`, `\t` and `\u001b`. Escaping a JSON text with [`escape_lines`] therefore keeps its
-//! value. Backslashes stay as they are, so escaping twice changes nothing.
+//! The escapes are those of JSON: `\n`, `\r`, `\t` and `\u001b`. Escaping a JSON text with
+//! [`escape_lines`] therefore keeps its value. Backslashes stay as they are, so escaping twice
+//! changes nothing.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// Whether `c` is a C0 or C1 control, DEL, a bidirectional control, or a line or paragraph separator.
+/// Whether `c` is a C0 or C1 control, DEL, a bidirectional control, or a line or paragraph
+/// separator.
 pub fn needs_escape(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

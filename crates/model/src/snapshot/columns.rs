@@ -21,7 +21,8 @@ pub struct Columns {
     /// The scalar values. Depending on the metric type, each is an unsigned count, a two's
     /// complement integer or the bits of a float.
     pub scalars: Vec<u64>,
-    /// The number of the cut that the scalars come from. The next snapshot updates them from there.
+    /// The number of the cut that the scalars come from. A snapshot that reuses these columns
+    /// applies the changes since that cut.
     pub turn: u64,
     /// The distribution of each histogram.
     pub histograms: Vec<Arc<HistogramSnapshot>>,
@@ -41,8 +42,9 @@ pub struct Columns {
     pub demand: Arc<Demand>,
 }
 
-/// The parts of histograms that encoders have read, and that are otherwise computed only when they
-/// are first read. Relaxed: a stale value only leaves that work to the reader.
+/// Records which lazily computed parts of histograms the encoders use, so that the engine can
+/// compute them in advance. The flags are `Relaxed`, because a stale value only leaves that work to
+/// the reader.
 #[derive(Debug, Default)]
 pub struct Demand {
     cumulative: AtomicBool,
@@ -67,9 +69,9 @@ impl SpareRows {
     /// Like `Arc::new`, but reuses an allocation if possible.
     pub fn histogram(&mut self, next: HistogramSnapshot) -> Arc<HistogramSnapshot> {
         if let Some(mut reused) = self.histograms.pop_front()
-            && let Some(place) = Arc::get_mut(&mut reused)
+            && let Some(slot) = Arc::get_mut(&mut reused)
         {
-            *place = next;
+            *slot = next;
             return reused;
         }
         Arc::new(next)
@@ -78,10 +80,11 @@ impl SpareRows {
     /// Collects the cumulative `counts` of a float histogram, in a reused allocation if possible.
     pub fn explicit_counts(&mut self, counts: impl ExactSizeIterator<Item = u64>) -> Arc<[u64]> {
         if let Some(mut reused) = self.explicit_counts.pop_front()
-            && let Some(places) = Arc::get_mut(&mut reused).filter(|it| it.len() == counts.len())
+            && let Some(slots) =
+                Arc::get_mut(&mut reused).filter(|buffer| buffer.len() == counts.len())
         {
-            for (place, count) in places.iter_mut().zip(counts) {
-                *place = count;
+            for (slot, count) in slots.iter_mut().zip(counts) {
+                *slot = count;
             }
             return reused;
         }
@@ -157,12 +160,13 @@ impl Columns {
         })
     }
 
-    /// Tells the engine that an encoder reads the HDR buckets of its snapshots.
+    /// Records that an encoder reads the HDR buckets of its snapshots.
     pub fn demand_buckets(&self) {
         self.demand.buckets.store(true, Ordering::Relaxed);
     }
 
-    /// Computes what encoders have read of earlier snapshots, so that they need not allocate.
+    /// Computes the parts of histograms that encoders have read in earlier snapshots, so that the
+    /// encoders need not allocate.
     pub fn meet_demand(&self) {
         if self.demand.cumulative.load(Ordering::Relaxed) {
             for at in 0..self.histograms.len() {
@@ -218,8 +222,10 @@ impl Columns {
             _ if self.turn > 0 && old.id == newer.layout.id => {}
             Some(changes) if self.turn > 0 && old.id == changes.since => {
                 grow(&mut self.scalars, newer.scalars.len(), || 0);
-                for (layout, all) in [(&old, &changes.removed), (&newer.layout, &changes.added)] {
-                    for &Position { family, at } in all {
+                for (layout, positions) in
+                    [(&old, &changes.removed), (&newer.layout, &changes.added)]
+                {
+                    for &Position { family, at } in positions {
                         let family = &layout.families[family];
                         if !is_histogram(family.definition.kind) {
                             let index = family.series[at].value;

@@ -1,11 +1,11 @@
 //! Tracks which series started, changed, reset or ended since a reader's last committed snapshot.
 //!
 //! A reader that sends differences works in three steps. It compares a snapshot with the committed
-//! one ([`Cursor::diff`]), and [stages](Cursor::stage) that snapshot once it is encoded. When it
-//! learns whether the data arrived, it calls [`Cursor::commit`] or [`Cursor::rollback`]. After a
-//! rollback, the next difference covers the lost interval too.
+//! one ([`Cursor::diff`]), and [stages](Cursor::stage) that snapshot once it is encoded. Once the
+//! delivery has succeeded or failed, the reader calls [`Cursor::commit`] or [`Cursor::rollback`].
+//! After a rollback, the next difference covers the lost interval too.
 //!
-//! Series are followed by their identity, not by their labels, so one that is removed and
+//! Series are followed by their identity, not by their labels, so a series that is removed and
 //! registered again starts from zero. A series that resumes an interrupted one starts from the
 //! value that the interrupted one had reached.
 
@@ -52,7 +52,7 @@ pub enum Tracked {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Its ID is zero before the first commit.
+    /// The layout's ID is zero before the first commit.
     layout: Arc<Layout>,
     generation: u64,
     unix_time: Duration,
@@ -70,7 +70,7 @@ struct State {
 pub enum Change {
     /// The reader has no earlier value, so the increase is the whole value.
     Started,
-    /// The value fell, so the increase is the whole value.
+    /// The value decreased, so the increase is the whole value.
     Reset,
     /// Something was recorded.
     Increased,
@@ -146,13 +146,13 @@ impl Cursor {
         }
         self.has_staged = true;
         if self.staged.has_scalars {
-            self.skip_unknown_counts(snapshot);
+            self.roll_back_nan_counters(snapshot);
         }
     }
 
     /// Keeps the committed value of each float counter that is NaN, so that its next valid value is
     /// not mistaken for a reset.
-    fn skip_unknown_counts(&mut self, snapshot: &Snapshot) {
+    fn roll_back_nan_counters(&mut self, snapshot: &Snapshot) {
         let families = snapshot.columns.layout.families.iter();
         let counters = families.filter(|family| family.definition.kind == Kind::FloatCounter);
         for series in counters.flat_map(|family| &family.series) {

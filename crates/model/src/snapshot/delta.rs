@@ -9,8 +9,9 @@ use std::time::Duration;
 /// The change between two snapshots of one engine.
 ///
 /// A series that is missing from the earlier snapshot counts from zero. A series whose value
-/// decreased, because it expired and came back, counts as new. A series that returns with its total
-/// after an interruption, such as a failed poll, counts from its last value before that.
+/// decreased, because it expired and was recreated, counts as new. A series that resumes with its
+/// total after an interruption, such as a failed poll, counts from its last value before the
+/// interruption.
 #[derive(Clone, Copy, Debug)]
 pub struct Delta<'a> {
     earlier: &'a Snapshot,
@@ -41,8 +42,8 @@ impl<'a> Delta<'a> {
     /// # Errors
     /// Returns an error if the later snapshot has no such series.
     pub fn counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<u64, Error> {
-        let (whole, float) = self.increases(name, labels)?;
-        Ok(whole.wrapping_add(float as u64))
+        let (integer, float) = self.increases(name, labels)?;
+        Ok(integer.wrapping_add(float as u64))
     }
 
     /// Returns the increase of a counter of floats or of integers, summed over its series.
@@ -59,7 +60,7 @@ impl<'a> Delta<'a> {
     /// # Errors
     /// Returns an error if the later snapshot has no such series.
     pub fn float_counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<f64, Error> {
-        self.increases(name, labels).map(|(whole, float)| whole as f64 + float)
+        self.increases(name, labels).map(|(integer, float)| integer as f64 + float)
     }
 
     /// Returns the increase as an integer and as a float. The one that does not match the counter's
@@ -67,13 +68,13 @@ impl<'a> Delta<'a> {
     fn increases(&self, name: &str, labels: &[(&str, &str)]) -> Result<(u64, f64), Error> {
         // Return the snapshot's error if there is no such series.
         self.later.float_counter_with(name, labels)?;
-        let (mut whole, mut float) = (0_u64, 0.0);
-        for (of, series) in self.later.matching(name, labels) {
-            match (self.later.value(of, series), self.before(of, series)) {
+        let (mut integer, mut float) = (0_u64, 0.0);
+        for (definition, series) in self.later.matching(name, labels) {
+            match (self.later.value(definition, series), self.earlier_value(definition, series)) {
                 (Value::Counter(now), Some(Value::Counter(then))) if now >= then => {
-                    whole = whole.wrapping_add(now - then);
+                    integer = integer.wrapping_add(now - then);
                 }
-                (Value::Counter(now), _) => whole = whole.wrapping_add(now),
+                (Value::Counter(now), _) => integer = integer.wrapping_add(now),
                 (Value::FloatCounter(now), Some(Value::FloatCounter(then))) if now >= then => {
                     // The difference of two infinite values is NaN.
                     float += if now == then { 0.0 } else { now - then };
@@ -82,7 +83,7 @@ impl<'a> Delta<'a> {
                 _ => {}
             }
         }
-        Ok((whole, float))
+        Ok((integer, float))
     }
 
     /// Returns the increase of a counter per second, or zero if no time passed.
@@ -91,8 +92,8 @@ impl<'a> Delta<'a> {
     /// Returns an error if the later snapshot has no counter with that name.
     pub fn rate(&self, name: &str) -> Result<f64, Error> {
         let seconds = self.span().as_secs_f64();
-        let rise = self.float_counter(name)?;
-        Ok(if seconds > 0.0 { rise / seconds } else { 0.0 })
+        let increase = self.float_counter(name)?;
+        Ok(if seconds > 0.0 { increase / seconds } else { 0.0 })
     }
 
     /// Returns the new observations of a histogram, merged over its series.
@@ -115,9 +116,9 @@ impl<'a> Delta<'a> {
     ) -> Result<HistogramSnapshot, Error> {
         let all = self.later.histogram_with(name, labels)?;
         let mut total = HistogramSnapshot::empty(all.precision(), all.unit());
-        for (of, series) in self.later.matching(name, labels) {
-            let Value::Histogram(now) = self.later.value(of, series) else { continue };
-            match self.before(of, series) {
+        for (definition, series) in self.later.matching(name, labels) {
+            let Value::Histogram(now) = self.later.value(definition, series) else { continue };
+            match self.earlier_value(definition, series) {
                 Some(Value::Histogram(then)) => total.merge(&now.since(then)?)?,
                 _ => total.merge(now)?,
             }
@@ -127,21 +128,28 @@ impl<'a> Delta<'a> {
 
     /// Returns the value of the same series in the earlier snapshot, or else its baseline. Another
     /// series with the same labels does not match.
-    fn before(&self, of: &'a Definition, series: &'a SeriesLayout) -> Option<Value<'a>> {
-        let same = self.earlier.same(&self.later.view(of, series));
+    fn earlier_value(
+        &self,
+        definition: &'a Definition,
+        series: &'a SeriesLayout,
+    ) -> Option<Value<'a>> {
+        let same = self.earlier.same(&self.later.view(definition, series));
         let same = same.map(|value| match value {
-            // A float counter with its name has joined it since.
-            Value::Counter(count) if of.kind == Kind::FloatCounter => {
+            // The family has become a float counter since then, because a float series with the
+            // same name was added.
+            Value::Counter(count) if definition.kind == Kind::FloatCounter => {
                 Value::FloatCounter(count as f64)
             }
             value => value,
         });
-        let same = same.filter(|it| matches!(it, Value::Counter(_)) == (of.kind == Kind::Counter));
-        same.or_else(|| match of.kind {
-            Kind::Counter => series.baseline_count(of).map(Value::Counter),
-            Kind::FloatCounter => {
-                series.baseline_count(of).map(|bits| Value::FloatCounter(f64::from_bits(bits)))
-            }
+        let same = same.filter(|value| {
+            matches!(value, Value::Counter(_)) == (definition.kind == Kind::Counter)
+        });
+        same.or_else(|| match definition.kind {
+            Kind::Counter => series.baseline_count(definition).map(Value::Counter),
+            Kind::FloatCounter => series
+                .baseline_count(definition)
+                .map(|bits| Value::FloatCounter(f64::from_bits(bits))),
             _ => series.baseline_histogram().map(Value::Histogram),
         })
     }

@@ -30,21 +30,21 @@ impl Snapshot {
     pub fn filtered(&self, mut keep: impl FnMut(&str, &[(String, String)]) -> bool) -> Snapshot {
         let all = &self.columns;
         let mut layout = Layout::unique();
-        let (mut some, mut buffer) = (Columns::default(), Vec::new());
+        let (mut subset, mut buffer) = (Columns::default(), Vec::new());
         for FamilyLayout { definition, bounds, series } in &all.layout.families {
-            let wanted = series
-                .iter()
-                .filter(|one| keep(&definition.name, one.labels.in_buffer(&mut buffer)));
-            let series: Vec<SeriesLayout> = wanted
-                .map(|one| {
+            let selected = series.iter().filter(|candidate| {
+                keep(&definition.name, candidate.labels.in_buffer(&mut buffer))
+            });
+            let series: Vec<SeriesLayout> = selected
+                .map(|candidate| {
                     let value = if is_histogram(definition.kind) {
-                        some.push(all.histogram(one.value));
-                        some.histograms.len() - 1
+                        subset.push(all.histogram(candidate.value));
+                        subset.histograms.len() - 1
                     } else {
-                        some.scalars.push(all.scalars[one.value]);
-                        some.scalars.len() - 1
+                        subset.scalars.push(all.scalars[candidate.value]);
+                        subset.scalars.len() - 1
                     };
-                    SeriesLayout { value, ..one.clone() }
+                    SeriesLayout { value, ..candidate.clone() }
                 })
                 .collect();
             if !series.is_empty() {
@@ -52,19 +52,20 @@ impl Snapshot {
                 layout.families.push(FamilyLayout { definition, bounds, series: series.into() });
             }
         }
-        (layout.scalars, layout.histograms) = (some.scalars.len(), some.histograms.len());
-        some.layout = Arc::new(layout);
+        (layout.scalars, layout.histograms) = (subset.scalars.len(), subset.histograms.len());
+        subset.layout = Arc::new(layout);
         let rejected = keep(super::REJECTED_RECORDS, &[]).then(|| self.rejected.clone());
         let is_kept = |operation: &&SlowOperation| {
             let labels = &SlowOperationParts::of(operation).labels;
-            let mut families = some.layout.families.iter();
+            let mut families = subset.layout.families.iter();
             let family = families.find(|family| family.definition.name == operation.metric());
-            family
-                .is_some_and(|it| it.series.binary_search_by(|one| one.labels.cmp(labels)).is_ok())
+            family.is_some_and(|family| {
+                family.series.binary_search_by(|candidate| candidate.labels.cmp(labels)).is_ok()
+            })
         };
         Snapshot {
             slowest: self.slowest.iter().filter(is_kept).cloned().collect(),
-            columns: some,
+            columns: subset,
             rejected: rejected.unwrap_or_default(),
             reasons: self.reasons.clone(),
             stragglers: self.stragglers.clone(),

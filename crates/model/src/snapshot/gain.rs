@@ -34,8 +34,8 @@ impl Gain {
     }
 
     /// Returns all observations of a histogram as a gain.
-    pub fn whole(of: &HistogramSnapshot) -> Gain {
-        let counts = of.counts().to_counts();
+    pub fn whole(histogram: &HistogramSnapshot) -> Gain {
+        let counts = histogram.counts().to_counts();
         let buckets = HistogramCells(&counts).ordinals().map(|(at, count)| (at as u32, count));
         Gain { buckets: buckets.collect(), sum: counts.sum() }
     }
@@ -44,7 +44,7 @@ impl Gain {
     /// to all of `later` instead and returns `false`.
     pub fn set(&mut self, later: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
         self.buckets.clear();
-        let sum = gained(later, earlier, &mut self.buckets);
+        let sum = append_increases(later, earlier, &mut self.buckets);
         match sum {
             Some(sum) => self.sum = sum,
             None => *self = Gain::whole(later),
@@ -55,7 +55,7 @@ impl Gain {
 
 /// Appends the increase of each bucket to `buckets`, and returns the increase of the sum. Returns
 /// `None` if a count decreased, in which case the appended entries are invalid.
-fn gained(
+fn append_increases(
     later: &HistogramSnapshot,
     earlier: &HistogramSnapshot,
     buckets: &mut Vec<(u32, u64)>,
@@ -70,23 +70,27 @@ fn gained(
     }
     let (later, earlier) = (later.counts().to_counts(), earlier.counts().to_counts());
     let mut before = earlier.octaves().peekable();
-    let mut fell = false;
+    let mut has_decreased = false;
     for now in later.octaves() {
         let first = shape.first_ordinal(now.index);
         let mut push = |index: usize, count| buckets.push(((first + index) as u32, count));
-        match before.next_if(|then| then.index == now.index) {
+        match before.next_if(|old| old.index == now.index) {
             // Counts only rise, so an octave with the same totals has not changed.
-            Some(then) if (then.count, then.sum) == (now.count, now.sum) => {}
-            Some(then) => now.cells.for_each_change(then.cells, |index, now, then| {
-                fell |= now < then;
-                push(index, now.wrapping_sub(then));
+            Some(old) if (old.count, old.sum) == (now.count, now.sum) => {}
+            Some(old) => now.cells.for_each_change(old.cells, |index, now, old| {
+                has_decreased |= now < old;
+                push(index, now.wrapping_sub(old));
             }),
-            None => now.cells.non_empty().for_each(|(index, count)| push(index, count)),
+            None => {
+                for (index, count) in now.cells.non_empty() {
+                    push(index, count);
+                }
+            }
         }
     }
     // An octave that only the earlier histogram has means a reset.
-    let lost = fell || before.next().is_some();
-    (!lost).then(|| later.sum().wrapping_sub(earlier.sum()))
+    let was_reset = has_decreased || before.next().is_some();
+    (!was_reset).then(|| later.sum().wrapping_sub(earlier.sum()))
 }
 
 /// Appends the ordinal and the count of each bucket that holds any of `values`, in ascending order.
@@ -133,8 +137,9 @@ impl Gains {
         let begin = self.buckets.len();
         self.entries.resize(at, GainEntry { since: 0, end: begin, sum: 0 });
         // Readers detect unchanged and new histograms without a stored gain.
-        let known = !std::ptr::eq(now, &**before) && !before.is_empty();
-        let sum = if known { gained(now, before, &mut self.buckets) } else { None };
+        let should_compute = !std::ptr::eq(now, &**before) && !before.is_empty();
+        let sum =
+            if should_compute { append_increases(now, before, &mut self.buckets) } else { None };
         if sum.is_none() {
             self.buckets.truncate(begin);
         }

@@ -56,22 +56,24 @@ impl HdrInterval {
     /// histogram.
     pub fn read_log(log: &[u8], unit: Unit) -> Result<Vec<HdrInterval>, Error> {
         let unreadable = |at, reason| Error::Unreadable { what: "HdrHistogram log", at, reason };
-        let (mut started, mut base, mut intervals) = (Duration::ZERO, None, Vec::new());
+        let (mut start_time, mut base, mut intervals) = (Duration::ZERO, None, Vec::new());
         let log = tachometer_support::input::text::utf8(log);
         for (line, number) in String::from_utf8_lossy(&log).lines().zip(1..) {
-            match Line::parse(line).map_err(|why| unreadable(format!("line {number}"), why))? {
+            match Line::parse(line)
+                .map_err(|reason| unreadable(format!("line {number}"), reason))?
+            {
                 Line::Ignored => {}
-                Line::StartTime(time) => started = time,
+                Line::StartTime(time) => start_time = time,
                 Line::BaseTime(time) => base = Some(time),
                 Line::Interval { tag, timestamp, duration, encoded } => {
                     let histogram = hdr_v2::from_base64(encoded)
                         .and_then(|bytes| hdr_v2::decode(&bytes, unit))
-                        .map_err(|why| {
+                        .map_err(|reason| {
                             let at = format!("line {number} (interval {})", intervals.len() + 1);
-                            unreadable(at, why)
+                            unreadable(at, reason)
                         })?;
-                    let is_relative = started.saturating_sub(timestamp) > YEAR;
-                    let base = base.or(is_relative.then_some(started)).unwrap_or_default();
+                    let is_relative = start_time.saturating_sub(timestamp) > YEAR;
+                    let base = base.or(is_relative.then_some(start_time)).unwrap_or_default();
                     let (tag, start) = (tag.map(str::to_owned), base.saturating_add(timestamp));
                     intervals.push(HdrInterval { tag, start, duration, histogram });
                 }
@@ -140,10 +142,10 @@ impl<'a> Line<'a> {
     fn parse(line: &'a str) -> Result<Self, String> {
         let line = unquote(line);
         if let Some(comment) = line.strip_prefix('#') {
-            return Self::comment(comment);
+            return Self::parse_comment(comment);
         }
         // A tag can contain a semicolon, but the final Base64 field cannot, so the last separator
-        // is the real one.
+        // character is the one that separates the fields.
         let separator = line.chars().rfind(|c| matches!(c, ',' | ';' | '\t')).unwrap_or(',');
         let mut fields = Vec::from_iter(line.split(separator).map(unquote));
         while fields.pop_if(|field| field.is_empty()).is_some() {}
@@ -152,7 +154,7 @@ impl<'a> Line<'a> {
             [] if tag.is_none() => Ok(Line::Ignored),
             [first, ..] if first.eq_ignore_ascii_case("StartTimestamp") => Ok(Line::Ignored),
             [start, length, _max, encoded] => {
-                let (timestamp, duration) = (seconds(start)?, seconds(length)?);
+                let (timestamp, duration) = (parse_seconds(start)?, parse_seconds(length)?);
                 Ok(Line::Interval { tag, timestamp, duration, encoded })
             }
             _ => Err(
@@ -164,11 +166,11 @@ impl<'a> Line<'a> {
     }
 
     /// Parses what follows `#`. HdrHistogram's Go library writes `Basetime`.
-    fn comment(text: &str) -> Result<Self, String> {
+    fn parse_comment(text: &str) -> Result<Self, String> {
         let header = text.trim_start().strip_prefix('[').and_then(|rest| rest.split_once(':'));
         let Some((key, rest)) = header else { return Ok(Line::Ignored) };
         let time = rest.trim_start().split(|c: char| c.is_whitespace() || "(]".contains(c)).next();
-        let time = || seconds(time.unwrap_or_default().trim_end_matches(','));
+        let time = || parse_seconds(time.unwrap_or_default().trim_end_matches(','));
         Ok(match &*key.to_ascii_lowercase() {
             "starttime" => Line::StartTime(time()?),
             "basetime" => Line::BaseTime(time()?),
@@ -183,8 +185,8 @@ fn unquote(text: &str) -> &str {
 }
 
 /// Parses seconds with an optional fraction, exactly. An exponent is refused, because a spreadsheet
-/// that writes one has rounded the time.
-fn seconds(text: &str) -> Result<Duration, String> {
+/// that writes an exponent has already rounded the time.
+fn parse_seconds(text: &str) -> Result<Duration, String> {
     let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
     let whole = whole.parse().ok().filter(|_| fraction.bytes().all(|byte| byte.is_ascii_digit()));
     let whole = whole.ok_or_else(|| {

@@ -19,66 +19,67 @@ use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, 
 
 const COOKIE: u32 = 0x1C84_9313;
 const COMPRESSED_COOKIE: u32 = 0x1C84_9314;
-const HEADER: usize = 40;
+const HEADER_LEN: usize = 40;
 /// The maximum length of an encoded integer, in bytes.
-const LONGEST: usize = 9;
+const MAX_INTEGER_LEN: usize = 9;
 
 /// Writes histograms in the compressed V2 format. Reuse an instance to avoid allocations.
 #[derive(Debug)]
 pub struct HdrV2 {
     compress: Compress,
     payload: Vec<u8>,
-    packed: Vec<u8>,
+    compressed: Vec<u8>,
 }
 
 impl Default for HdrV2 {
     fn default() -> Self {
         let compress = Compress::new(Compression::fast(), true);
-        HdrV2 { compress, payload: Vec::new(), packed: Vec::new() }
+        HdrV2 { compress, payload: Vec::new(), compressed: Vec::new() }
     }
 }
 
 impl HdrV2 {
     /// Encodes `histogram`.
-    pub(crate) fn bytes(&mut self, histogram: &HistogramSnapshot) -> &[u8] {
-        payload(histogram, &mut self.payload);
-        let packed = &mut self.packed;
-        packed.clear();
-        packed.extend_from_slice(&COMPRESSED_COOKIE.to_be_bytes());
-        packed.extend_from_slice(&[0; 4]);
+    pub(crate) fn encode(&mut self, histogram: &HistogramSnapshot) -> &[u8] {
+        write_payload(histogram, &mut self.payload);
+        let compressed = &mut self.compressed;
+        compressed.clear();
+        compressed.extend_from_slice(&COMPRESSED_COOKIE.to_be_bytes());
+        compressed.extend_from_slice(&[0; 4]);
         // Enough even for incompressible data. Using the payload's capacity makes reallocation
         // rare.
-        packed.reserve(self.payload.capacity() + self.payload.capacity() / 16 + 128);
+        compressed.reserve(self.payload.capacity() + self.payload.capacity() / 16 + 128);
         self.compress.reset();
         loop {
-            let done = self.compress.total_in() as usize;
-            packed.reserve(128);
-            let rest = &self.payload[done..];
-            let status = self.compress.compress_vec(rest, packed, FlushCompress::Finish);
-            if status.expect("a compressor that was just reset takes anything") == Status::StreamEnd
-            {
+            let consumed = self.compress.total_in() as usize;
+            compressed.reserve(128);
+            let rest = &self.payload[consumed..];
+            let status = self.compress.compress_vec(rest, compressed, FlushCompress::Finish);
+            if status.expect("a reset compressor accepts any input") == Status::StreamEnd {
                 break;
             }
         }
-        let length = (packed.len() - 8) as u32;
-        packed[4..8].copy_from_slice(&length.to_be_bytes());
-        packed
+        let length = (compressed.len() - 8) as u32;
+        compressed[4..8].copy_from_slice(&length.to_be_bytes());
+        compressed
     }
 
     /// Encodes `histogram` and appends it to `out` in Base64.
     pub fn write_base64(&mut self, histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
-        let bytes = self.bytes(histogram);
+        let bytes = self.encode(histogram);
         let from = out.len();
         out.resize(from + bytes.len().div_ceil(3) * 4, 0);
-        let written = STANDARD.encode_slice(bytes, &mut out[from..]).expect("there is room for it");
+        let written =
+            STANDARD.encode_slice(bytes, &mut out[from..]).expect("`out` was resized to fit");
         out.truncate(from + written);
     }
 }
 
-fn payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
+/// Sets `out` to the uncompressed form of `histogram`.
+fn write_payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     out.clear();
     // Two bytes suffice for most counts, so the buffer rarely grows when counts do.
-    out.reserve(HEADER + 2 * histogram.cells().stored_buckets());
+    out.reserve(HEADER_LEN + 2 * histogram.cells().stored_buckets());
     out.extend_from_slice(&COOKIE.to_be_bytes());
     // The length, which is not known yet, and an offset that is always zero.
     out.extend_from_slice(&[0; 8]);
@@ -94,21 +95,21 @@ fn payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     for (ordinal, count) in histogram.cells().ordinals() {
         match ordinal - next {
             0 => {}
-            1 => integer(out, 0),
-            zeros => integer(out, -(zeros as i64)),
+            1 => write_integer(out, 0),
+            zeros => write_integer(out, -(zeros as i64)),
         }
-        integer(out, count.min(i64::MAX as u64) as i64);
+        write_integer(out, count.min(i64::MAX as u64) as i64);
         next = ordinal + 1;
     }
-    let length = (out.len() - HEADER) as u32;
+    let length = (out.len() - HEADER_LEN) as u32;
     out[4..8].copy_from_slice(&length.to_be_bytes());
 }
 
 /// Appends a zigzag-encoded integer with seven bits per byte, and eight in the ninth byte.
 #[inline]
-fn integer(out: &mut Vec<u8>, value: i64) {
+fn write_integer(out: &mut Vec<u8>, value: i64) {
     let mut value = (value << 1 ^ value >> 63) as u64;
-    for _ in 0..LONGEST - 1 {
+    for _ in 0..MAX_INTEGER_LEN - 1 {
         if value < 0x80 {
             return out.push(value as u8);
         }
@@ -124,7 +125,7 @@ type DecodeError = String;
 /// A histogram that was read from the compressed V2 form.
 #[derive(Debug)]
 pub struct Decoded {
-    /// Its significant figures.
+    /// The histogram's precision.
     pub precision: Precision,
     /// Ordinals and counts of the buckets that are not empty.
     pub buckets: Vec<(usize, u64)>,
@@ -134,22 +135,25 @@ pub struct Decoded {
 
 /// Decodes the compressed V2 form.
 pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
-    let (cookie, rest) = word(bytes)?;
+    let (cookie, rest) = read_u32(bytes)?;
     if cookie != COMPRESSED_COOKIE {
         return Err(format!(
             "the data starts with {cookie:#010x} instead of {COMPRESSED_COOKIE:#010x}, the cookie \
              of the compressed V2 format"
         ));
     }
-    let (length, packed) = word(rest)?;
-    if length as usize != packed.len() {
-        return Err(format!("the header declares {length} bytes, but {} follow", packed.len()));
+    let (length, compressed) = read_u32(rest)?;
+    if length as usize != compressed.len() {
+        return Err(format!("the header declares {length} bytes, but {} follow", compressed.len()));
     }
-    let payload = inflate(packed)?;
-    let header = payload.get(..HEADER).ok_or("the header is truncated")?;
-    let at = |at: usize| u32::from_be_bytes(header[at..at + 4].try_into().expect("four bytes"));
-    let counts = &payload[HEADER..];
-    let precision = match at(12) {
+    let payload = inflate(compressed)?;
+    let header = payload.get(..HEADER_LEN).ok_or("the header is truncated")?;
+    // The header has the cookie at offset 0, the length of the counts at 4, the index offset at 8,
+    // the significant figures at 12, and the lowest discernible value at 16.
+    let header_word =
+        |at: usize| u32::from_be_bytes(header[at..at + 4].try_into().expect("four bytes"));
+    let counts = &payload[HEADER_LEN..];
+    let precision = match header_word(12) {
         1 => Precision::One,
         2 => Precision::Two,
         3 => Precision::Three,
@@ -159,7 +163,7 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
             ));
         }
     };
-    match (at(0), at(4) as usize, at(8)) {
+    match (header_word(0), header_word(4) as usize, header_word(8)) {
         (COOKIE, length, 0) if length == counts.len() => {}
         (COOKIE, length, 0) => {
             return Err(format!(
@@ -174,9 +178,9 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
             ));
         }
     }
-    let lowest = u64::from(at(16)) << 32 | u64::from(at(20));
+    let lowest = u64::from(header_word(16)) << 32 | u64::from(header_word(20));
     let magnitude = lowest.checked_ilog2().ok_or("the lowest discernible value is 0")?;
-    let mut buckets = buckets(precision, counts)?;
+    let mut buckets = read_buckets(precision, counts)?;
     if magnitude > 0 {
         for (ordinal, _) in &mut buckets {
             *ordinal = rescale(precision, *ordinal, magnitude).ok_or("a value exceeds 64 bits")?;
@@ -201,47 +205,54 @@ pub(super) fn decode(bytes: &[u8], unit: Unit) -> Result<HistogramSnapshot, Deco
     Ok(Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble())
 }
 
-fn word(bytes: &[u8]) -> Result<(u32, &[u8]), DecodeError> {
+/// Splits a big-endian `u32` off the start of `bytes`.
+fn read_u32(bytes: &[u8]) -> Result<(u32, &[u8]), DecodeError> {
     let (word, rest) = bytes.split_first_chunk().ok_or("the data is truncated")?;
     Ok((u32::from_be_bytes(*word), rest))
 }
 
-fn inflate(packed: &[u8]) -> Result<Vec<u8>, DecodeError> {
-    let longest = HEADER + LONGEST * most_ordinals(Precision::Three);
-    let mut out = Vec::with_capacity((packed.len() * 4).clamp(HEADER, longest + 1));
+fn inflate(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
+    let max_len = HEADER_LEN + MAX_INTEGER_LEN * most_ordinals(Precision::Three);
+    let mut out = Vec::with_capacity((compressed.len() * 4).clamp(HEADER_LEN, max_len + 1));
     let mut decompress = Decompress::new(true);
     loop {
-        let done = (decompress.total_in() as usize, out.len());
-        let status = decompress.decompress_vec(&packed[done.0..], &mut out, FlushDecompress::None);
+        let progress = (decompress.total_in() as usize, out.len());
+        let status =
+            decompress.decompress_vec(&compressed[progress.0..], &mut out, FlushDecompress::None);
         match status.map_err(|error| format!("zlib: {error}"))? {
-            Status::StreamEnd if out.len() > longest => {}
-            Status::StreamEnd if decompress.total_in() as usize == packed.len() => return Ok(out),
+            Status::StreamEnd if out.len() > max_len => {}
+            Status::StreamEnd if decompress.total_in() as usize == compressed.len() => {
+                return Ok(out);
+            }
             Status::StreamEnd => {
                 return Err("unexpected bytes follow the compressed data".to_owned());
             }
-            _ if out.len() <= longest && out.len() == out.capacity() => {
-                out.reserve_exact(out.len().min(longest + 1 - out.len()));
+            _ if out.len() <= max_len && out.len() == out.capacity() => {
+                out.reserve_exact(out.len().min(max_len + 1 - out.len()));
                 continue;
             }
-            _ if out.len() <= longest && (decompress.total_in() as usize, out.len()) != done => {
+            _ if out.len() <= max_len
+                && (decompress.total_in() as usize, out.len()) != progress =>
+            {
                 continue;
             }
-            _ if out.len() <= longest => return Err("the compressed data is truncated".to_owned()),
+            _ if out.len() <= max_len => return Err("the compressed data is truncated".to_owned()),
             _ => {}
         }
-        return Err(format!("the data exceeds {longest} bytes, the maximum size of a histogram"));
+        return Err(format!("the data exceeds {max_len} bytes, the maximum size of a histogram"));
     }
 }
 
-fn buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, DecodeError> {
-    let most = most_ordinals(precision);
+/// Returns the ordinal and count of each non-empty bucket in the encoded counts.
+fn read_buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, DecodeError> {
+    let max_buckets = most_ordinals(precision);
     let (mut all, mut ordinal, mut total) = (Vec::new(), 0usize, 0u64);
     while !bytes.is_empty() {
-        let (value, rest) = take_integer(bytes)?;
+        let (value, rest) = read_integer(bytes)?;
         bytes = rest;
         let step = if value < 0 { value.unsigned_abs() } else { 1 };
-        if step > (most - ordinal) as u64 {
-            return Err(format!("the histogram has more than {most} buckets"));
+        if step > (max_buckets - ordinal) as u64 {
+            return Err(format!("the histogram has more than {max_buckets} buckets"));
         }
         if value > 0 {
             total = total.saturating_add(value as u64);
@@ -255,10 +266,10 @@ fn buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, 
     Ok(all)
 }
 
-fn take_integer(bytes: &[u8]) -> Result<(i64, &[u8]), DecodeError> {
+fn read_integer(bytes: &[u8]) -> Result<(i64, &[u8]), DecodeError> {
     let mut value = 0u64;
-    for (at, &byte) in bytes.iter().enumerate().take(LONGEST) {
-        let last = at == LONGEST - 1;
+    for (at, &byte) in bytes.iter().enumerate().take(MAX_INTEGER_LEN) {
+        let last = at == MAX_INTEGER_LEN - 1;
         value |= u64::from(if last { byte } else { byte & 0x7F }) << (7 * at);
         if last || byte < 0x80 {
             return Ok(((value >> 1) as i64 ^ -((value & 1) as i64), &bytes[at + 1..]));
@@ -289,7 +300,7 @@ impl HistogramSnapshot {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn to_hdr_v2(&self) -> Vec<u8> {
-        HdrV2::default().bytes(self).to_vec()
+        HdrV2::default().encode(self).to_vec()
     }
 
     /// Decodes a histogram of `unit` from the compressed V2 format. The sum is estimated from the

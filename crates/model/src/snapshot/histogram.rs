@@ -8,7 +8,7 @@ mod scale;
 pub use explicit::ExplicitBuckets;
 
 use crate::Error;
-use crate::bounds::Received;
+use crate::bounds::ReceivedBounds;
 use crate::definition::DefinitionExt as _;
 use crate::durations::DurationScale;
 use crate::{Definition, Kind, Precision, Unit};
@@ -36,7 +36,7 @@ pub struct HistogramSnapshot {
     /// is not serialized.
     scale: DurationScale,
     /// For a histogram from another process, the bounds that the sender exports.
-    bounds: Option<Received>,
+    bounds: Option<ReceivedBounds>,
     /// The HDR buckets. In a float histogram they are called its *detail*, and can omit values.
     counts: SharedCounts,
     explicit: Option<ExplicitBuckets>,
@@ -65,14 +65,14 @@ impl HistogramSnapshot {
     }
 
     /// The explicit buckets, if the HDR buckets do not hold all values.
-    fn coarse(&self) -> Option<&ExplicitBuckets> {
+    fn explicit_without_detail(&self) -> Option<&ExplicitBuckets> {
         self.explicit().filter(|explicit| explicit.count() != self.counts.count())
     }
 
     /// Returns HDR buckets that hold all values. If the detail is incomplete, each value is placed
     /// at the upper bound of its explicit bucket.
     fn all_counts(&self) -> SharedCounts {
-        match self.coarse() {
+        match self.explicit_without_detail() {
             Some(explicit) => explicit.to_counts(self.precision, self.unit).into(),
             None => self.counts.clone(),
         }
@@ -115,12 +115,13 @@ impl HistogramSnapshot {
     ///
     /// The sum is exact as long as fewer than 2⁶⁴⁻ᵇ values that need more than `b` bits at the
     /// histogram's precision are recorded between two snapshots: for example, 500 million durations
-    /// of an hour in nanoseconds. Beyond that it is a lower bound.
+    /// of an hour in nanoseconds. Beyond that, the result is a lower bound.
     ///
     /// The sum of a float histogram is rounded, and a negative sum is returned as zero; use
     /// [`HistogramSnapshot::sum_exported`] instead.
     pub fn sum(&self) -> u128 {
-        self.explicit().map_or_else(|| self.counts.sum(), |it| it.recorded_sum(self.unit))
+        self.explicit()
+            .map_or_else(|| self.counts.sum(), |explicit| explicit.recorded_sum(self.unit))
     }
 
     /// Returns the sum in the exported unit, such as seconds for a histogram of nanoseconds.
@@ -160,7 +161,7 @@ impl HistogramSnapshot {
             return None;
         }
         let rank = ((q.clamp(0.0, 1.0) * self.count() as f64).ceil() as u64).clamp(1, self.count());
-        if let Some(explicit) = self.coarse() {
+        if let Some(explicit) = self.explicit_without_detail() {
             // Without a bound, nothing is known about the values.
             explicit.bounds().first()?;
             let mut below = 0_u64;
@@ -184,7 +185,10 @@ impl HistogramSnapshot {
     /// Returns the non-empty buckets in ascending order, as smallest value, largest value and
     /// count.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> + '_ {
-        let coarse = self.coarse().into_iter().flat_map(|explicit| explicit.ranges(self.unit));
+        let coarse = self
+            .explicit_without_detail()
+            .into_iter()
+            .flat_map(|explicit| explicit.ranges(self.unit));
         coarse.chain(self.has_detail().then(|| self.counts.buckets()).into_iter().flatten())
     }
 
@@ -193,7 +197,7 @@ impl HistogramSnapshot {
     pub fn to_hdr(&self) -> hdrhistogram::Histogram<u64> {
         let figures = self.precision.figures();
         let mut hdr = hdrhistogram::Histogram::new_with_bounds(1, u64::MAX, figures)
-            .expect("1..=u64::MAX at 1 to 3 figures is what the crate allows");
+            .expect("`hdrhistogram` supports the 64-bit range at 1 to 3 figures");
         for (low, _, count) in self.all_counts().buckets() {
             hdr.record_n(low, count).expect("every 64-bit value is within its bounds");
         }
@@ -207,7 +211,7 @@ impl HistogramSnapshot {
     /// Returns an error if the precision is not 1 to 3 significant figures.
     pub fn from_hdr(hdr: &hdrhistogram::Histogram<u64>, unit: Unit) -> Result<Self, Error> {
         let precision = match hdr.sigfig() {
-            figures @ 1..=3 => Precision::of(figures),
+            figures @ 1..=3 => Precision::from_figures(figures),
             figures => {
                 return Err(Error::InvalidSetting {
                     setting: "hdrhistogram",
@@ -349,8 +353,9 @@ impl HistogramExt for HistogramSnapshot {
         count: u64,
         sum: f64,
     ) -> Self {
-        let none = Counts::new(definition.precision.shape()).into();
-        Self::from_counts(definition, none).with_explicit(definition, cumulative, count, sum)
+        let empty_counts = Counts::new(definition.precision.shape()).into();
+        Self::from_counts(definition, empty_counts)
+            .with_explicit(definition, cumulative, count, sum)
     }
 
     fn with_explicit(
@@ -377,7 +382,7 @@ impl HistogramExt for HistogramSnapshot {
 
     #[inline]
     fn has_detail(&self) -> bool {
-        self.coarse().is_none()
+        self.explicit_without_detail().is_none()
     }
 
     fn detail(&self) -> HistogramSnapshot {
@@ -390,11 +395,11 @@ impl HistogramExt for HistogramSnapshot {
     }
 
     fn set_exported_bounds(&mut self, bounds: &[f64]) {
-        self.bounds = Received::new(bounds);
+        self.bounds = ReceivedBounds::new(bounds);
     }
 
     fn exported_bounds(&self) -> crate::Buckets {
-        self.bounds.map_or(crate::Buckets::Auto, Received::buckets)
+        self.bounds.map_or(crate::Buckets::Auto, ReceivedBounds::buckets)
     }
 
     fn set_time_unit(&mut self, name: &str) {
@@ -409,8 +414,8 @@ impl HistogramExt for HistogramSnapshot {
 }
 
 /// Returns the bucket bounds that a histogram exports, in the recorded unit.
-pub fn recorded_bounds(of: &Definition) -> Box<[u64]> {
-    of.recorded_bounds()
+pub fn recorded_bounds(definition: &Definition) -> Box<[u64]> {
+    definition.recorded_bounds()
 }
 
 /// Returns the smallest and largest value of bucket `index` in `octave`.

@@ -34,7 +34,8 @@ use std::ops::Add as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The name of the counter that shows the updates of `static` handles that could not be registered.
+/// The name of the counter that reports the updates of `static` handles that could not be
+/// registered.
 pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 
 /// The values of all metrics at one moment.
@@ -87,9 +88,9 @@ impl Snapshot {
     /// nearly always zero.
     ///
     /// If it is zero, a complete snapshot that contains the effect of a message also contains the
-    /// group that sent the message. This requires a moment when no group is open. The engine waits
-    /// for one until the cut timeout at most, and may find none if some thread is nearly always
-    /// inside a group. To avoid depending on this, send messages after closing the group.
+    /// group that sent the message. A zero requires a moment when no group is open. The engine
+    /// waits for such a moment until the cut timeout, and may not find one if some thread is nearly
+    /// always inside a group. To avoid depending on this, send messages after closing the group.
     pub fn deferred_groups(&self) -> usize {
         self.deferred
     }
@@ -255,8 +256,10 @@ impl Snapshot {
         add: impl Fn(T, T) -> T,
         value: impl Fn(Value<'_>) -> Option<T>,
     ) -> Result<T, Error> {
-        let found = self.matching(name, labels).filter_map(|(of, one)| value(self.value(of, one)));
-        found.reduce(add).ok_or_else(|| self.missing(name, labels, kind))
+        let found = self
+            .matching(name, labels)
+            .filter_map(|(definition, series)| value(self.value(definition, series)));
+        found.reduce(add).ok_or_else(|| self.no_such_series(name, labels, kind))
     }
 
     /// Returns a histogram, merged over its series, in the [unit](HistogramSnapshot::unit) that it
@@ -277,12 +280,14 @@ impl Snapshot {
         name: &str,
         labels: &[(&str, &str)],
     ) -> Result<Arc<HistogramSnapshot>, Error> {
-        let mut found =
-            self.matching(name, labels).filter_map(|(of, one)| match self.value(of, one) {
+        let mut found = self.matching(name, labels).filter_map(|(definition, series)| {
+            match self.value(definition, series) {
                 Value::Histogram(histogram) => Some(histogram),
                 _ => None,
-            });
-        let first = found.next().ok_or_else(|| self.missing(name, labels, Kind::Histogram))?;
+            }
+        });
+        let first =
+            found.next().ok_or_else(|| self.no_such_series(name, labels, Kind::Histogram))?;
         let mut all = first.clone();
         for histogram in found {
             Arc::make_mut(&mut all).merge(histogram)?;
@@ -290,13 +295,17 @@ impl Snapshot {
         Ok(all)
     }
 
-    fn missing(&self, name: &str, labels: &[(&str, &str)], kind: Kind) -> Error {
+    fn no_such_series(&self, name: &str, labels: &[(&str, &str)], kind: Kind) -> Error {
         let pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
         let asked = format!("{name}{{{}}} of type {}", pairs.join(","), kind.name());
-        let refused = self.rejected.iter().zip(&self.reasons).find(|((known, _), _)| known == name);
+        let refused = self
+            .rejected
+            .iter()
+            .zip(&self.reasons)
+            .find(|((rejected_name, _), _)| rejected_name == name);
         let advice = match self.select(name, &[]).next() {
             _ if refused.is_some() => {
-                refused.map(|(_, why)| format!("the metric is refused: {why}")).unwrap_or_default()
+                refused.map(|(_, reason)| format!("the metric is refused: {reason}")).unwrap_or_default()
             }
             Some(series) if !is_read_as(series.definition.kind, kind) => {
                 format!("{name} is a {}", series.definition.kind.name())
@@ -322,13 +331,13 @@ impl Snapshot {
     }
 }
 
-/// Whether the accessors for the kind `asked` also read series of `kind`.
-fn is_read_as(kind: Kind, asked: Kind) -> bool {
+/// Whether the accessors for the kind `requested` also read series of `kind`.
+fn is_read_as(kind: Kind, requested: Kind) -> bool {
     match kind {
-        Kind::FloatCounter => asked == Kind::Counter,
-        Kind::FloatHistogram => asked == Kind::Histogram,
-        Kind::Summary => asked == Kind::Gauge,
-        _ => kind == asked,
+        Kind::FloatCounter => requested == Kind::Counter,
+        Kind::FloatHistogram => requested == Kind::Histogram,
+        Kind::Summary => requested == Kind::Gauge,
+        _ => kind == requested,
     }
 }
 
@@ -337,7 +346,7 @@ fn is_read_as(kind: Kind, asked: Kind) -> bool {
 pub struct Header {
     /// See [`Snapshot::generation`].
     pub generation: u64,
-    /// When it was taken.
+    /// When the snapshot was taken.
     pub moment: Moment,
     /// See [`Snapshot::moving_shards`].
     pub moving: usize,
@@ -364,7 +373,7 @@ pub trait SnapshotExt {
     /// Returns the values of all series, so that a snapshot without readers can be reused.
     fn columns_mut(&mut self) -> &mut Columns;
 
-    /// Returns the value of one of its series.
+    /// Returns the value of one of the snapshot's series.
     fn value(&self, definition: &Definition, series: &SeriesLayout) -> Value<'_>;
 
     /// Returns the empty snapshot that precedes an engine's first one.

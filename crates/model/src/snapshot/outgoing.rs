@@ -21,46 +21,46 @@ use crate::{Definition, Kind, Precision, Unit};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The final values of removed series, by name and labels. Successive counters and histograms
-/// with the same labels are summed, and of gauges the last is kept.
+/// The final values of removed series, by name and labels. Successive counters and histograms with
+/// the same labels are summed. For gauges, the last value is kept.
 #[derive(Clone, Debug, Default)]
 pub struct RemovedSeries {
-    series: BTreeMap<(String, Labels), Last>,
-    gauges: BTreeMap<(String, Labels), Last>,
+    series: BTreeMap<(String, Labels), FinalValue>,
+    gauges: BTreeMap<(String, Labels), FinalValue>,
     /// The number of series that were omitted, for example because the limit was reached.
     pub left_out: u64,
 }
 
 #[derive(Clone, Debug)]
-struct Last {
+struct FinalValue {
     definition: Arc<Definition>,
     bounds: Box<[u64]>,
     /// The first series that had these labels.
     series: SeriesLayout,
-    value: Recorded,
-    /// Whether it is a counter, a histogram or the sum of a summary.
+    value: StoredValue,
+    /// Whether the series is a counter, a histogram or the sum of a summary.
     accumulates: bool,
 }
 
 #[derive(Clone, Debug)]
-enum Recorded {
+enum StoredValue {
     Scalar(u64),
     Histogram(HistogramRow),
 }
 
-impl Recorded {
-    fn of(columns: &Columns, kind: Kind, at: usize) -> Recorded {
+impl StoredValue {
+    fn read(columns: &Columns, kind: Kind, at: usize) -> StoredValue {
         match kind {
-            Kind::Histogram | Kind::FloatHistogram => Recorded::Histogram(columns.histogram(at)),
-            _ => Recorded::Scalar(columns.scalars[at]),
+            Kind::Histogram | Kind::FloatHistogram => StoredValue::Histogram(columns.histogram(at)),
+            _ => StoredValue::Scalar(columns.scalars[at]),
         }
     }
 
     /// Adds the value of a later `series` with the same labels, minus the baseline that it
     /// inherited from an interrupted series.
-    fn add(&mut self, other: &Recorded, definition: &Definition, series: &SeriesLayout) {
+    fn add(&mut self, other: &StoredValue, definition: &Definition, series: &SeriesLayout) {
         match (self, other) {
-            (Recorded::Scalar(count), Recorded::Scalar(more)) => {
+            (StoredValue::Scalar(count), StoredValue::Scalar(more)) => {
                 let baseline = series.baseline_count(definition).unwrap_or(0);
                 let float = f64::from_bits;
                 *count = match definition.kind {
@@ -68,11 +68,13 @@ impl Recorded {
                     _ => (float(*count) + (float(*more) - float(baseline))).to_bits(),
                 };
             }
-            (Recorded::Histogram(row), Recorded::Histogram(more)) => {
-                let own = series.baseline_histogram().and_then(|it| more.histogram.since(it).ok());
-                // Cannot fail: callers compare the shapes.
+            (StoredValue::Histogram(row), StoredValue::Histogram(more)) => {
+                let increase = series
+                    .baseline_histogram()
+                    .and_then(|baseline| more.histogram.since(baseline).ok());
+                // Cannot fail: callers check that the merge keys are equal.
                 let _ = Arc::make_mut(&mut row.histogram)
-                    .merge(own.as_ref().unwrap_or(&more.histogram));
+                    .merge(increase.as_ref().unwrap_or(&more.histogram));
                 row.exemplars.clone_from(&more.exemplars);
             }
             _ => {}
@@ -80,22 +82,22 @@ impl Recorded {
     }
 }
 
-impl Last {
+impl FinalValue {
     /// Converts this series to the unit of `definition`, if the metric has recorded its first
     /// duration since the series was removed.
-    fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<Last> {
-        let Recorded::Histogram(row) = &self.value else { return None };
+    fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<FinalValue> {
+        let StoredValue::Histogram(row) = &self.value else { return None };
         let is_same =
             Definition { unit: definition.unit, ..(*self.definition).clone() } == **definition;
         let histogram = Arc::new(row.histogram.to_billionths(definition.unit).filter(|_| is_same)?);
-        let value = Recorded::Histogram(HistogramRow {
+        let value = StoredValue::Histogram(HistogramRow {
             histogram,
             version: row.version,
             extremes: Default::default(),
             exemplars: None,
         });
         let (definition, series) = (definition.clone(), self.series.clone());
-        Some(Last { definition, bounds: bounds.into(), series, value, accumulates: true })
+        Some(FinalValue { definition, bounds: bounds.into(), series, value, accumulates: true })
     }
 }
 
@@ -116,25 +118,26 @@ impl RemovedSeries {
         limit: usize,
         is_excluded: impl Fn(&Layout, &FamilyLayout, &SeriesLayout) -> bool,
     ) {
-        let (then, now) = (&before.columns, &now.columns.layout);
+        let (earlier_columns, now) = (&before.columns, &now.columns.layout);
         let (mut matching, mut later) = (Matching::default(), RemovedSeries::default());
-        matching.update(&then.layout, now);
+        matching.update(&earlier_columns.layout, now);
         for ended in matching.ended().iter().filter(|ended| !ended.is_renamed) {
             let Position { family, at } = ended.position;
-            let family = &then.layout.families[family];
+            let family = &earlier_columns.layout.families[family];
             let FamilyLayout { definition, bounds, series } = family;
-            if is_excluded(&then.layout, family, &series[at]) {
+            if is_excluded(&earlier_columns.layout, family, &series[at]) {
                 continue;
             }
             let series = series[at].clone();
             let accumulates = is_cumulative(definition.kind) || series.is_summary_sum();
-            let is_recorded = !matches!(series.source, ValueSource::One | ValueSource::External(_));
-            if accumulates || is_recorded || is_summary(definition) {
-                let value = Recorded::of(then, definition.kind, series.value);
+            let has_final_value =
+                !matches!(series.source, ValueSource::One | ValueSource::External(_));
+            if accumulates || has_final_value || is_summary(definition) {
+                let value = StoredValue::read(earlier_columns, definition.kind, series.value);
                 let (definition, bounds) = (definition.clone(), bounds.clone());
                 let key = (definition.name.clone(), series.labels.clone());
                 let all = if accumulates { &mut later.series } else { &mut later.gauges };
-                all.insert(key, Last { definition, bounds, series, value, accumulates });
+                all.insert(key, FinalValue { definition, bounds, series, value, accumulates });
             }
         }
         self.join(later, limit);
@@ -148,7 +151,7 @@ impl RemovedSeries {
     /// Removes the gauges whose final value the reader already has, according to the cursor `sent`.
     pub fn omit_sent(&mut self, sent: &Cursor) {
         self.gauges.retain(|(name, labels), last| match last.value {
-            Recorded::Scalar(bits) if !is_summary(&last.definition) => {
+            StoredValue::Scalar(bits) if !is_summary(&last.definition) => {
                 sent.committed_scalar(name, labels) != Some(bits)
             }
             _ => true,
@@ -178,7 +181,7 @@ impl RemovedSeries {
                 *first = rescaled;
             }
             match self.series.get_mut(&key) {
-                Some(first) if shape(&first.definition) != shape(&last.definition) => {
+                Some(first) if merge_key(&first.definition) != merge_key(&last.definition) => {
                     self.left_out += 1;
                     *first = last;
                 }
@@ -193,8 +196,8 @@ impl RemovedSeries {
 /// Prepares snapshots for one reader. Use one instance per reader, because it caches the last
 /// layout.
 ///
-/// It omits tachometer's internal counters by reason, status or path while they are zero, because
-/// they would make up most of what a small program sends.
+/// Series of tachometer's internal counters that are labelled by reason, status or path are omitted
+/// while they are zero, because they would make up most of what a small program sends.
 #[derive(Debug, Default)]
 pub struct Outgoing {
     constant: Labels,
@@ -204,7 +207,7 @@ pub struct Outgoing {
 }
 
 /// A [`FamilyLayout`] that is being edited.
-struct Draft {
+struct FamilyDraft {
     definition: Arc<Definition>,
     bounds: Box<[u64]>,
     series: Vec<SeriesLayout>,
@@ -212,51 +215,53 @@ struct Draft {
     ended: Vec<SeriesLayout>,
 }
 
-/// What two definitions must share for their values to be added.
-fn shape(of: &Definition) -> (Kind, Unit, Precision, &'static [f64]) {
-    let explicit = if of.kind == Kind::FloatHistogram { of.bounds() } else { &[] };
-    (of.kind, of.unit, of.precision, explicit)
+/// Returns the properties that two definitions must share for their values to be added.
+fn merge_key(definition: &Definition) -> (Kind, Unit, Precision, &'static [f64]) {
+    let explicit = if definition.kind == Kind::FloatHistogram { definition.bounds() } else { &[] };
+    (definition.kind, definition.unit, definition.precision, explicit)
 }
 
 /// Whether this is one of tachometer's internal counters.
-fn is_own(definition: &Definition) -> bool {
+fn is_internal_counter(definition: &Definition) -> bool {
     definition.kind == Kind::Counter && definition.name.starts_with("tachometer_")
 }
 
 /// Removes the series of an internal counter that are still zero, except those that were registered
 /// on their own. Series that were registered together share a registration ID.
-fn leave_out_unused(family: &mut Draft, scalars: &[u64]) {
-    let mut together: BTreeMap<u64, usize> = BTreeMap::new();
-    for one in &family.series {
-        *together.entry(one.registration_id).or_default() += 1;
+fn remove_zero_series(family: &mut FamilyDraft, scalars: &[u64]) {
+    let mut registration_sizes: BTreeMap<u64, usize> = BTreeMap::new();
+    for member in &family.series {
+        *registration_sizes.entry(member.registration_id).or_default() += 1;
     }
-    family.series.retain(|one| scalars[one.value] > 0 || together[&one.registration_id] == 1);
+    family.series.retain(|member| {
+        scalars[member.value] > 0 || registration_sizes[&member.registration_id] == 1
+    });
 }
 
 impl Outgoing {
-    /// Creates an instance that adds the `constant` labels to each series that has no label with
-    /// any of their names.
+    /// Creates an instance that adds the `constant` labels to each series. A series' own label
+    /// takes precedence over a constant label with the same name.
     pub fn new(constant: Labels) -> Outgoing {
         Outgoing { constant, ..Outgoing::default() }
     }
 
     /// Returns `now` with the final values in `removed_series` added, and whether any live series
-    /// was deferred to the next snapshot. If `end` is set, no series is deferred: its value is
+    /// was deferred to the next snapshot. If `is_final` is set, no series is deferred: its value is
     /// added to that of the removed series with the same labels.
     pub fn of(
         &mut self,
         now: &Arc<Snapshot>,
         removed_series: &RemovedSeries,
-        end: bool,
+        is_final: bool,
     ) -> (Arc<Snapshot>, bool) {
         let all = &now.columns;
-        let own = all
+        let internal = all
             .layout
             .families
             .iter()
-            .filter(|it| is_own(&it.definition))
+            .filter(|family| is_internal_counter(&family.definition))
             .flat_map(|family| &family.series);
-        let unused = own.filter(|series| all.scalars[series.value] == 0).count();
+        let unused = internal.filter(|series| all.scalars[series.value] == 0).count();
         if removed_series.is_empty() && self.constant.is_empty() && unused == 0 {
             return (now.clone(), false);
         }
@@ -273,33 +278,34 @@ impl Outgoing {
             demand: all.demand.clone(),
             gains: Gains::default(),
         };
-        let mut waits = false;
+        let mut has_deferred = false;
         if !removed_series.is_empty() || (self.last.0, self.last.1) != (all.layout.id, unused) {
-            let draft = |FamilyLayout { definition, bounds, series }: &FamilyLayout| Draft {
+            let draft = |FamilyLayout { definition, bounds, series }: &FamilyLayout| FamilyDraft {
                 definition: definition.clone(),
                 bounds: bounds.clone(),
                 series: series.iter().cloned().collect(),
                 ended: Vec::new(),
             };
             let mut families: Vec<_> = all.layout.families.iter().map(draft).collect();
-            let own = families.iter_mut().filter(|family| is_own(&family.definition));
-            for family in own {
-                leave_out_unused(family, &all.scalars);
+            let internal =
+                families.iter_mut().filter(|family| is_internal_counter(&family.definition));
+            for family in internal {
+                remove_zero_series(family, &all.scalars);
             }
             families.retain(|family| !family.series.is_empty());
             for last in removed_series.series.values().chain(removed_series.gauges.values()) {
-                waits |= last.place(&mut families, &mut columns, end);
+                has_deferred |= last.insert_into(&mut families, &mut columns, is_final);
             }
             for family in &mut families {
                 family.series.append(&mut family.ended);
                 let labels = family.series.iter().map(|series| &series.labels);
                 let labels = with_constants(labels, &self.constant);
-                for (one, labels) in family.series.iter_mut().zip(labels) {
-                    one.labels = labels;
+                for (member, labels) in family.series.iter_mut().zip(labels) {
+                    member.labels = labels;
                 }
                 family.series.sort_by(|a, b| a.labels.cmp(&b.labels));
             }
-            let finish = |Draft { definition, bounds, series, .. }| FamilyLayout {
+            let finish = |FamilyDraft { definition, bounds, series, .. }| FamilyLayout {
                 definition,
                 bounds,
                 series: series.into(),
@@ -310,57 +316,64 @@ impl Outgoing {
             let source = if removed_series.is_empty() { all.layout.id } else { 0 };
             self.last = (source, unused, columns.layout.clone());
         }
-        (Arc::new(now.with_columns(columns)), waits)
+        (Arc::new(now.with_columns(columns)), has_deferred)
     }
 }
 
-impl Last {
+impl FinalValue {
     /// Inserts the series into a snapshot, replacing any live series with the same labels. Returns
     /// `true` if a live series was deferred.
-    fn place(&self, families: &mut Vec<Draft>, columns: &mut Columns, end: bool) -> bool {
+    fn insert_into(
+        &self,
+        families: &mut Vec<FamilyDraft>,
+        columns: &mut Columns,
+        is_final: bool,
+    ) -> bool {
         let name = &self.definition.name;
         let found = families.binary_search_by(|family| family.definition.name.cmp(name));
         let at = found.unwrap_or_else(|at| {
             let (definition, bounds) = (self.definition.clone(), self.bounds.clone());
-            families
-                .insert(at, Draft { definition, bounds, series: Vec::new(), ended: Vec::new() });
+            families.insert(
+                at,
+                FamilyDraft { definition, bounds, series: Vec::new(), ended: Vec::new() },
+            );
             at
         });
-        let Draft { definition, series, bounds, ended } = &mut families[at];
+        let FamilyDraft { definition, series, bounds, ended } = &mut families[at];
         if let Some(rescaled) = self.rescaled(definition, bounds) {
-            return rescaled.place(families, columns, end);
+            return rescaled.insert_into(families, columns, is_final);
         }
         // The name now has an incompatible definition, so the old values would be exported in the
         // wrong unit.
-        if shape(definition) != shape(&self.definition) {
+        if merge_key(definition) != merge_key(&self.definition) {
             return false;
         }
-        let live = series.binary_search_by(|one| one.labels.cmp(&self.series.labels));
+        let live = series.binary_search_by(|member| member.labels.cmp(&self.series.labels));
         // The quantiles of a successor are deferred together with its sum and count.
-        let displaces = self.accumulates || is_summary(definition) && !end;
+        let displaces = self.accumulates || is_summary(definition) && !is_final;
         if live.is_ok() && !displaces {
             return false;
         }
         let mut value = self.value.clone();
-        if let (Ok(live), true) = (live, end) {
-            let more = Recorded::of(columns, definition.kind, series[live].value);
+        if let (Ok(live), true) = (live, is_final) {
+            let more = StoredValue::read(columns, definition.kind, series[live].value);
             value.add(&more, definition, &series[live]);
         }
-        let place = match value {
-            Recorded::Scalar(count) => {
+        let index = match value {
+            StoredValue::Scalar(count) => {
                 columns.scalars.push(count);
                 columns.scalars.len() - 1
             }
-            Recorded::Histogram(row) => {
+            StoredValue::Histogram(row) => {
                 columns.push(row);
                 columns.histograms.len() - 1
             }
         };
-        let one = SeriesLayout { value: place, ..self.series.clone() };
+        let member = SeriesLayout { value: index, ..self.series.clone() };
         match live {
-            Ok(live) => series[live] = one,
-            Err(_) => ended.push(one),
+            Ok(live) => series[live] = member,
+            Err(_) => ended.push(member),
         }
-        live.is_ok() && !end
+        live.is_ok() && !is_final
     }
 }

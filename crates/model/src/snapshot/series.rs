@@ -51,7 +51,8 @@ pub fn has_labels<'a>(
     labels: impl IntoIterator<Item = &'a (String, String)> + Copy,
     wanted: &[(&str, &str)],
 ) -> bool {
-    let value_of = |name| labels.into_iter().find(|it| it.0 == name).map_or("", |it| &it.1);
+    let value_of =
+        |name| labels.into_iter().find(|label| label.0 == name).map_or("", |label| &label.1);
     wanted.iter().all(|&(name, value)| value_of(name) == value)
 }
 

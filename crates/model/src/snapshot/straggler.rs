@@ -1,4 +1,5 @@
-//! Threads for which a cut timed out. Their names are looked up only then, at no cost to recording.
+//! Threads for which a cut timed out. A thread's name is looked up only after a timeout, at no cost
+//! to recording.
 
 use super::Snapshot;
 use std::fmt;
@@ -27,11 +28,11 @@ pub fn stragglers_of(cut: &Cut, now: Duration, before: &[Straggler]) -> Vec<Stra
     let mut all: Vec<_> = threads
         .map(|&thread| {
             // Keep the existing entry, even if the thread has since exited or been renamed.
-            let known = before.iter().find(|one| one.thread == thread).cloned();
-            known.unwrap_or_else(|| Straggler { name: name_of(thread), thread, since: now })
+            let existing = before.iter().find(|straggler| straggler.thread == thread).cloned();
+            existing.unwrap_or_else(|| Straggler { name: thread_name(thread), thread, since: now })
         })
         .collect();
-    all.sort_by_key(|one| one.since);
+    all.sort_by_key(|straggler| straggler.since);
     all
 }
 
@@ -41,7 +42,7 @@ impl fmt::Display for Straggler {
     }
 }
 
-fn name_of(thread: u32) -> String {
+fn thread_name(thread: u32) -> String {
     if thread == 0 {
         return "without a shard".to_owned();
     }
@@ -60,12 +61,13 @@ impl Snapshot {
     }
 }
 
-/// Returns a message that names the threads that have delayed snapshots for at least `longer`, or
-/// `None` if there are none.
-pub fn held_up(snapshot: &Snapshot, longer: Duration) -> Option<String> {
-    let held = |one: &Straggler| snapshot.moment.elapsed.saturating_sub(one.since);
-    let all: Vec<_> = snapshot.stragglers.iter().filter(|one| held(one) >= longer).collect();
-    let names: Vec<_> = all.iter().map(|one| one.to_string()).collect();
-    let why = "snapshots are incomplete because these threads have not finished an update or closed a group";
-    (!names.is_empty()).then(|| format!("{why}: {}", names.join(", ")))
+/// Returns a message that names the threads that have delayed snapshots for at least `min_delay`,
+/// or `None` if there are none.
+pub fn held_up(snapshot: &Snapshot, min_delay: Duration) -> Option<String> {
+    let delay = |straggler: &Straggler| snapshot.moment.elapsed.saturating_sub(straggler.since);
+    let all: Vec<_> =
+        snapshot.stragglers.iter().filter(|straggler| delay(straggler) >= min_delay).collect();
+    let names: Vec<_> = all.iter().map(|straggler| straggler.to_string()).collect();
+    let explanation = "snapshots are incomplete because these threads have not finished an update or closed a group";
+    (!names.is_empty()).then(|| format!("{explanation}: {}", names.join(", ")))
 }

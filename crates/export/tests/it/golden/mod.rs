@@ -68,7 +68,11 @@ fn check(directory: &str, scenario: fn(&mut Timeline)) {
     own_process(|| {
         let mut timeline = Timeline::new();
         scenario(&mut timeline);
-        compare(directory, &timeline.steps, formats::stateless().into_iter().chain(formats::stateful()));
+        compare(
+            directory,
+            &timeline.steps,
+            formats::stateless().into_iter().chain(formats::stateful()),
+        );
     });
 }
 
@@ -82,7 +86,11 @@ fn check_pushed(directory: &str, scenario: fn(&mut Timeline)) {
     });
 }
 
-fn compare(directory: &str, steps: &[Step], formats: impl IntoIterator<Item = formats::NamedFormat>) {
+fn compare(
+    directory: &str,
+    steps: &[Step],
+    formats: impl IntoIterator<Item = formats::NamedFormat>,
+) {
     for (name, mut format) in formats {
         let mut text = String::new();
         for Step { description, outcome, snapshot } in steps {

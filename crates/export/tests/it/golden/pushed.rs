@@ -54,7 +54,14 @@ impl Tap {
         let capture = Capture { snapshots: sender, resume: receiver };
         let target = eager(Target::http_with(server.url(), capture));
         let pusher = Pusher::builder(engine).target("golden", target).start().unwrap();
-        Tap { snapshots, resume, pending_outcome: None, should_reject, _pusher: pusher, _server: server }
+        Tap {
+            snapshots,
+            resume,
+            pending_outcome: None,
+            should_reject,
+            _pusher: pusher,
+            _server: server,
+        }
     }
 
     /// Delivers or rejects the previous payload, and returns the snapshot for the next one.

@@ -118,8 +118,11 @@ impl Printer<'_> {
 
     fn inline(&self, name: &str, kind: &str, field: &Field<'_>, indent: &str) -> String {
         let bytes = field.bytes;
-        let subfield =
-            |number| fields(bytes).find(|inner_field| inner_field.number == number).map_or(&[][..], |inner_field| inner_field.bytes);
+        let subfield = |number| {
+            fields(bytes)
+                .find(|inner_field| inner_field.number == number)
+                .map_or(&[][..], |inner_field| inner_field.bytes)
+        };
         match kind {
             "Label" => format!("{}={:?}", string(subfield(1)), string(subfield(2))),
             "Attribute" => {

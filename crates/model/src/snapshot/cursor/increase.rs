@@ -61,7 +61,8 @@ impl HistogramIncrease {
         self.detail_count = now.counts().count();
         (self.count, self.sum, self.earlier_sum) = (now.count(), now.sum_exported(), 0.0);
         self.cumulative.clear();
-        self.cumulative.extend_from_slice(now.explicit().map_or(&[], |it| it.cumulative()));
+        self.cumulative
+            .extend_from_slice(now.explicit().map_or(&[], |explicit| explicit.cumulative()));
     }
 
     /// Sets this to the values recorded since `earlier`, or to all values of `now` if the histogram
@@ -124,7 +125,7 @@ impl HistogramIncrease {
         true
     }
 
-    /// Subtracts the HDR buckets. Returns `false` if a count fell.
+    /// Subtracts the HDR buckets. Returns `false` if a count decreased.
     fn subtract_detail(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
         self.clear_detail();
         if now.counts().is_clone_of(earlier.counts()) {
@@ -134,22 +135,22 @@ impl HistogramIncrease {
             return false;
         }
         self.detail_count = now.counts().count().wrapping_sub(earlier.counts().count());
-        let mut was = earlier.cells().octaves().peekable();
+        let mut before = earlier.cells().octaves().peekable();
         for (octave, cells) in now.cells().octaves() {
             let cells = self.push_octave(octave, cells);
-            let rose = match was.next_if(|was| was.0 == octave) {
-                Some((_, Cells::U8(was))) => subtract(cells, was),
-                Some((_, Cells::U16(was))) => subtract(cells, was),
-                Some((_, Cells::U32(was))) => subtract(cells, was),
-                Some((_, Cells::U64(was))) => subtract(cells, was),
+            let is_monotonic = match before.next_if(|before| before.0 == octave) {
+                Some((_, Cells::U8(before))) => subtract(cells, before),
+                Some((_, Cells::U16(before))) => subtract(cells, before),
+                Some((_, Cells::U32(before))) => subtract(cells, before),
+                Some((_, Cells::U64(before))) => subtract(cells, before),
                 None => true,
             };
-            if !rose {
+            if !is_monotonic {
                 return false;
             }
         }
         // An octave that only the earlier state has means a reset.
-        was.next().is_none()
+        before.next().is_none()
     }
 
     fn clear_detail(&mut self) {
@@ -167,18 +168,19 @@ impl HistogramIncrease {
     }
 }
 
-/// Subtracts `was` from `cells`. Returns `false` if a cell would be negative.
-fn subtract<C: Copy + Into<u64>>(cells: &mut [u64], was: &[C]) -> bool {
-    let was = was.iter().map(|&count| count.into());
-    // After an underflow, the top bit is set in the result or in `was`. One test at the end
+/// Subtracts `before` from `cells`. Returns `false` if a cell would be negative.
+fn subtract<C: Copy + Into<u64>>(cells: &mut [u64], before: &[C]) -> bool {
+    let before = before.iter().map(|&count| count.into());
+    // After an underflow, the top bit is set in the result or in `before`. One test at the end
     // therefore covers all cells, and the loop can be vectorized.
-    let mut highest = 0;
-    for (cell, was) in cells.iter_mut().zip(was.clone()) {
-        *cell = cell.wrapping_sub(was);
-        highest |= *cell | was;
+    let mut all_bits = 0;
+    for (cell, before) in cells.iter_mut().zip(before.clone()) {
+        *cell = cell.wrapping_sub(before);
+        all_bits |= *cell | before;
     }
-    // A valid count can also have the top bit set, so confirm by adding `was` back.
-    highest >> 63 == 0 || cells.iter().zip(was).all(|(cell, was)| cell.checked_add(was).is_some())
+    // A valid count can also have the top bit set, so confirm by adding `before` back.
+    all_bits >> 63 == 0
+        || cells.iter().zip(before).all(|(cell, before)| cell.checked_add(before).is_some())
 }
 
 #[cfg(test)]
@@ -189,7 +191,7 @@ mod tests {
     #[test]
     fn differences_detect_a_decreased_count() {
         let large = 1 << 63;
-        for (is, was, rose) in [
+        for (after, before, is_monotonic) in [
             (&[5, 7, 0, 9][..], &[5, 6, 0, 0][..], true),
             (&[5, 7, 0, 9], &[5, 8, 0, 0], false),
             (&[5, 7, large + 3, 9], &[5, 0, 2, 9], true),
@@ -197,15 +199,16 @@ mod tests {
             (&[u64::MAX, 7], &[1, 8], false),
             (&[0], &[u64::MAX], false),
         ] {
-            let mut cells = is.to_vec();
-            assert_eq!(subtract(&mut cells, was), rose, "{is:?} after {was:?}");
-            let wanted = is.iter().zip(was).map(|(is, was)| is.wrapping_sub(*was));
-            assert!(!rose || cells.iter().copied().eq(wanted), "{cells:?}");
+            let mut cells = after.to_vec();
+            assert_eq!(subtract(&mut cells, before), is_monotonic, "{after:?} after {before:?}");
+            let wanted =
+                after.iter().zip(before).map(|(after, before)| after.wrapping_sub(*before));
+            assert!(!is_monotonic || cells.iter().copied().eq(wanted), "{cells:?}");
         }
     }
 
     #[test]
-    fn explicit_buckets_are_subtracted_until_one_of_them_falls() {
+    fn explicit_buckets_are_subtracted_unless_a_count_decreases() {
         let state = |bounds: &[f64], cumulative: [u64; 2], count, sum| {
             let definition = explicit_definition("size", "", bounds);
             HistogramSnapshot::from_explicit(&definition, cumulative.into(), count, sum)

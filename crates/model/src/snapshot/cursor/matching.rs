@@ -18,12 +18,12 @@ use std::sync::Arc;
 /// A series of the earlier layout that the later one does not have under the same name and labels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ended {
-    /// Its position in the earlier layout.
+    /// The series' position in the earlier layout.
     pub position: Position,
     /// Whether another series of the same type has taken its name and labels. To a receiver, that
     /// is the same series.
     pub is_replaced: bool,
-    /// Whether it still exists, with other constant labels or another definition.
+    /// Whether the series still exists, with different constant labels or another definition.
     pub is_renamed: bool,
 }
 
@@ -62,7 +62,7 @@ pub(crate) struct Matching {
 }
 
 impl Matching {
-    /// Compares two layouts, unless they are those of the last call.
+    /// Compares two layouts, unless the previous call compared the same two.
     pub(crate) fn update(&mut self, earlier: &Layout, later: &Layout) {
         if self.layouts == (earlier.id, later.id) {
             return;
@@ -72,8 +72,8 @@ impl Matching {
         if earlier.id == later.id {
             return;
         }
-        let Some(changes) = later.changes.as_ref().filter(|it| it.since == earlier.id) else {
-            return self.walk(earlier, later);
+        let Some(changes) = later.changes.as_ref().filter(|entry| entry.since == earlier.id) else {
+            return self.match_by_walking(earlier, later);
         };
         self.scalars.reset(later.scalars, |at| Some(at as u32));
         self.histograms.reset(later.histograms, |at| Some(at as u32));
@@ -82,60 +82,79 @@ impl Matching {
             let (definition, series) = (&family.definition, &family.series[at]);
             match series.source.predecessor().and_then(|_| find_same(earlier, definition, series)) {
                 Some(same) => self.link(definition, series, Some(same.value)),
-                None => self.start(definition, series),
+                None => self.mark_started(definition, series),
             }
         }
         for &position in &changes.removed {
             let family = &earlier.families[position.family];
             if find_same(later, &family.definition, &family.series[position.at]).is_none() {
-                self.end(earlier, later, position, false);
+                self.mark_ended(earlier, later, position, false);
             }
         }
     }
 
-    fn walk(&mut self, earlier: &Layout, later: &Layout) {
+    fn match_by_walking(&mut self, earlier: &Layout, later: &Layout) {
         self.scalars.reset(later.scalars, |_| None);
         self.histograms.reset(later.histograms, |_| None);
-        let (mut old, mut new) = (Vec::new(), Vec::new());
+        let (mut unmatched_earlier, mut unmatched_later) = (Vec::new(), Vec::new());
         let mut rest = later.series().peekable();
         for (family, FamilyLayout { definition, series, .. }) in earlier.families.iter().enumerate()
         {
-            for (at, one) in series.iter().enumerate() {
-                let order = |(of, other): &(&Definition, &SeriesLayout)| {
-                    of.name.cmp(&definition.name).then_with(|| other.labels.cmp(&one.labels))
+            for (at, earlier_series) in series.iter().enumerate() {
+                let order = |(other_definition, other): &(&Definition, &SeriesLayout)| {
+                    other_definition
+                        .name
+                        .cmp(&definition.name)
+                        .then_with(|| other.labels.cmp(&earlier_series.labels))
                 };
-                new.extend(std::iter::from_fn(|| rest.next_if(|it| order(it).is_lt())));
-                let same = rest.next_if(|it| {
-                    it.1.identity() == one.identity()
-                        && is_same_type(it.0, definition)
-                        && order(it).is_eq()
+                unmatched_later
+                    .extend(std::iter::from_fn(|| rest.next_if(|entry| order(entry).is_lt())));
+                let same = rest.next_if(|entry| {
+                    entry.1.identity() == earlier_series.identity()
+                        && is_same_type(entry.0, definition)
+                        && order(entry).is_eq()
                 });
                 match same {
-                    Some((of, same)) => self.link(of, same, Some(one.value)),
-                    None => old.push((Position { family, at }, &**definition, one)),
+                    Some((other_definition, same)) => {
+                        self.link(other_definition, same, Some(earlier_series.value))
+                    }
+                    None => unmatched_earlier.push((
+                        Position { family, at },
+                        &**definition,
+                        earlier_series,
+                    )),
                 }
             }
         }
-        new.extend(rest);
+        unmatched_later.extend(rest);
 
         // The remaining series have started, ended or changed their labels.
-        let mut by_identity: HashMap<Identity, (usize, bool)> =
-            old.iter().enumerate().map(|(at, it)| (it.2.identity(), (at, false))).collect();
-        for (definition, series) in new {
-            let known = by_identity.get_mut(&series.identity()).map(|(at, is_renamed)| {
+        // Maps each identity to its index in `unmatched_earlier`, and to whether it was renamed.
+        let mut by_identity: HashMap<Identity, (usize, bool)> = unmatched_earlier
+            .iter()
+            .enumerate()
+            .map(|(at, entry)| (entry.2.identity(), (at, false)))
+            .collect();
+        for (definition, series) in unmatched_later {
+            let earlier_match = by_identity.get_mut(&series.identity()).map(|(at, is_renamed)| {
                 *is_renamed = true;
-                old[*at]
+                unmatched_earlier[*at]
             });
-            match known.filter(|(_, of, _)| is_same_type(of, definition)) {
-                Some((_, _, one)) => self.link(definition, series, Some(one.value)),
-                None => self.start(definition, series),
+            match earlier_match
+                .filter(|(_, other_definition, _)| is_same_type(other_definition, definition))
+            {
+                Some((_, _, earlier_series)) => {
+                    self.link(definition, series, Some(earlier_series.value))
+                }
+                None => self.mark_started(definition, series),
             }
         }
-        for (position, _, one) in old {
-            self.end(earlier, later, position, by_identity[&one.identity()].1);
+        for (position, _, earlier_series) in unmatched_earlier {
+            self.mark_ended(earlier, later, position, by_identity[&earlier_series.identity()].1);
         }
     }
 
+    /// Records the `earlier` index of the value of `series`, or `None` if the series is new.
     fn link(&mut self, definition: &Definition, series: &SeriesLayout, earlier: Option<usize>) {
         let column = if is_histogram(definition.kind) {
             &mut self.histograms.earlier
@@ -145,7 +164,7 @@ impl Matching {
         column[series.value] = earlier.map(|at| at as u32);
     }
 
-    fn start(&mut self, definition: &Definition, series: &SeriesLayout) {
+    fn mark_started(&mut self, definition: &Definition, series: &SeriesLayout) {
         self.link(definition, series, None);
         if let Some(histogram) = series.baseline_histogram() {
             self.histograms.baselines.insert(series.value, histogram.clone());
@@ -156,10 +175,17 @@ impl Matching {
         }
     }
 
-    fn end(&mut self, earlier: &Layout, later: &Layout, position: Position, is_renamed: bool) {
+    fn mark_ended(
+        &mut self,
+        earlier: &Layout,
+        later: &Layout,
+        position: Position,
+        is_renamed: bool,
+    ) {
         let FamilyLayout { definition, series, .. } = &earlier.families[position.family];
         let successor = find(later, &definition.name, &series[position.at].labels);
-        let is_replaced = successor.is_some_and(|it| is_same_type(&it.0.definition, definition));
+        let is_replaced =
+            successor.is_some_and(|entry| is_same_type(&entry.0.definition, definition));
         self.ended.push(Ended { position, is_replaced, is_renamed });
     }
 
@@ -221,8 +247,9 @@ pub(super) fn find<'a>(
     name: &str,
     labels: &Labels,
 ) -> Option<(&'a FamilyLayout, &'a SeriesLayout)> {
-    let at = layout.families.binary_search_by(|it| it.definition.name.as_str().cmp(name)).ok()?;
+    let at =
+        layout.families.binary_search_by(|entry| entry.definition.name.as_str().cmp(name)).ok()?;
     let family = &layout.families[at];
-    let at = family.series.binary_search_by(|one| one.labels.cmp(labels)).ok()?;
+    let at = family.series.binary_search_by(|candidate| candidate.labels.cmp(labels)).ok()?;
     Some((family, &family.series[at]))
 }

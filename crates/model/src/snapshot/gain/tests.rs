@@ -7,11 +7,13 @@ use proptest::prelude::*;
 pub(crate) fn snapshot(precision: Precision, values: &[u64]) -> HistogramSnapshot {
     let mut hdr =
         hdrhistogram::Histogram::<u64>::new_with_bounds(1, u64::MAX, precision.figures()).unwrap();
-    values.iter().for_each(|&value| hdr.record(value).unwrap());
+    for &value in values {
+        hdr.record(value).unwrap();
+    }
     HistogramSnapshot::from_hdr(&hdr, Unit::None).unwrap()
 }
 
-/// Some values of all magnitudes.
+/// Generates up to 60 values of all magnitudes.
 pub(crate) fn values() -> impl Strategy<Value = Vec<u64>> {
     vec((any::<u64>(), 0u32..64).prop_map(|(value, shift)| value >> shift), 0..60)
 }
@@ -29,22 +31,24 @@ proptest! {
         let (mut all, mut before) = ([0; 3].map(|_| empty.clone()), Gains::default());
         for step in &steps {
             let (last, mut gains) = (all.clone(), Gains::with_capacity(all.len(), &before));
-            for (one, (values, falls)) in all.iter_mut().zip(step) {
+            for (histogram, (values, is_reset)) in all.iter_mut().zip(step) {
                 let more = snapshot(precision, values);
-                if *falls {
-                    *one = Arc::new(more);
+                if *is_reset {
+                    *histogram = Arc::new(more);
                 } else if !more.is_empty() {
-                    Arc::make_mut(one).merge(&more).unwrap();
+                    Arc::make_mut(histogram).merge(&more).unwrap();
                 }
             }
-            (0..all.len()).for_each(|at| gains.push(at, &all[at], &last[at]));
             for (at, (now, last)) in all.iter().zip(&last).enumerate() {
-                let (mut found, mut known) = (Gain::default(), Gain::default());
-                let rose = found.set(now, last);
-                let is_known = gains.copy_into(at, last, &mut known);
-                prop_assert_eq!(is_known, rose && !last.is_empty() && !Arc::ptr_eq(now, last));
+                gains.push(at, now, last);
+            }
+            for (at, (now, last)) in all.iter().zip(&last).enumerate() {
+                let (mut computed, mut stored) = (Gain::default(), Gain::default());
+                let is_monotonic = computed.set(now, last);
+                let is_known = gains.copy_into(at, last, &mut stored);
+                prop_assert_eq!(is_known, is_monotonic && !last.is_empty() && !Arc::ptr_eq(now, last));
                 if is_known {
-                    prop_assert_eq!(known, found);
+                    prop_assert_eq!(stored, computed);
                 }
                 let other = Arc::new(HistogramSnapshot::clone(last));
                 prop_assert!(!gains.copy_into(at, &other, &mut Gain::default()), "the gain since another histogram is unknown");
@@ -58,16 +62,16 @@ proptest! {
         let (before, after) = (snapshot(Precision::Two, &before), snapshot(Precision::Two, &after));
         let mut gain = Gain::default();
         let counts: std::collections::HashMap<_, _> = after.cells().ordinals().collect();
-        let rose = before.cells().ordinals().all(|(at, count)| counts.get(&at).is_some_and(|now| *now >= count));
+        let is_monotonic = before.cells().ordinals().all(|(at, count)| counts.get(&at).is_some_and(|now| *now >= count));
         // An engine never produces a power-of-two range in which one bucket falls and another rises
         // while the count and the sum stay the same.
-        let totals = |of: &HistogramSnapshot| -> std::collections::HashMap<usize, (u64, u128)> {
-            of.counts().octaves().map(|of| (of.index, (of.count, of.sum))).collect()
+        let totals = |histogram: &HistogramSnapshot| -> std::collections::HashMap<usize, (u64, u128)> {
+            histogram.counts().octaves().map(|octave| (octave.index, (octave.count, octave.sum))).collect()
         };
         let (earlier, later) = (totals(&before), totals(&after));
-        prop_assume!(rose || earlier.iter().all(|(octave, counted)| later.get(octave) != Some(counted)));
-        prop_assert_eq!(gain.set(&after, &before), rose);
-        if !rose {
+        prop_assume!(is_monotonic || earlier.iter().all(|(octave, counted)| later.get(octave) != Some(counted)));
+        prop_assert_eq!(gain.set(&after, &before), is_monotonic);
+        if !is_monotonic {
             prop_assert_eq!(gain, Gain::whole(&after));
         }
     }

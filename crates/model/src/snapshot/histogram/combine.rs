@@ -1,7 +1,7 @@
 //! Adds and subtracts histograms, and checks that they are compatible.
 
 use super::{ExplicitBuckets, HistogramSnapshot};
-use crate::definition::recorded;
+use crate::definition::to_recorded_unit;
 use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Error, Unit};
 use tachometer_kernel::histogram::Counts;
@@ -32,7 +32,7 @@ impl HistogramSnapshot {
             _ => {}
         }
         self.check_compatible(other)?;
-        if self.is_blank() {
+        if self.is_empty_and_unitless() {
             self.unit = other.unit;
         }
         if other.is_empty() && self.explicit.is_some() {
@@ -41,8 +41,8 @@ impl HistogramSnapshot {
         if self.is_empty() {
             (self.scale, self.counts) = (other.scale, other.counts.clone());
             self.explicit.clone_from(&other.explicit);
-        } else if let Some((own, more)) = self.explicit_pair(other) {
-            self.explicit = Some(own.plus(more));
+        } else if let Some((left, right)) = self.explicit_pair(other) {
+            self.explicit = Some(left.plus(right));
             self.counts.make_mut().merge(&other.counts.to_counts());
         } else if !other.is_empty() {
             self.explicit = self.plus_at_common_bounds(other);
@@ -54,14 +54,15 @@ impl HistogramSnapshot {
     /// Adds the cumulative counts of the two histograms at each bound where both are known. Returns
     /// `None` if all values are in HDR buckets.
     fn plus_at_common_bounds(&self, other: &Self) -> Option<ExplicitBuckets> {
-        let candidates = self.coarse().or(other.coarse())?.bounds();
+        let candidates =
+            self.explicit_without_detail().or(other.explicit_without_detail())?.bounds();
         let (mut bounds, mut cumulative) = (Vec::new(), Vec::<u64>::new());
         for &bound in candidates {
-            if let Some((own, more)) = self.count_up_to(bound).zip(other.count_up_to(bound)) {
+            if let Some((left, right)) = self.count_up_to(bound).zip(other.count_up_to(bound)) {
                 // A count from HDR buckets can exceed the exact one at the next bound.
                 let below = cumulative.last().copied().unwrap_or(0);
                 bounds.push(bound);
-                cumulative.push(own.saturating_add(more).max(below));
+                cumulative.push(left.saturating_add(right).max(below));
             }
         }
         let count = self.count().saturating_add(other.count());
@@ -78,7 +79,7 @@ impl HistogramSnapshot {
         match exact {
             None if self.has_detail() && bound < 0.0 => Some(0),
             None if self.has_detail() => {
-                self.counts.cumulative(&[recorded(bound, self.unit)]).next()
+                self.counts.cumulative(&[to_recorded_unit(bound, self.unit)]).next()
             }
             exact => exact,
         }
@@ -86,7 +87,7 @@ impl HistogramSnapshot {
 
     /// Returns the values recorded since `earlier`, an older snapshot of the same series. The
     /// result's minimum and maximum are bucket bounds. If the series was reset in between, so that
-    /// its counts fell, the result has all of its current values.
+    /// its counts decreased, the result has all of the current values.
     ///
     /// # Errors
     /// Returns an error if the precisions or the units differ, as for [`HistogramSnapshot::merge`].
@@ -103,10 +104,11 @@ impl HistogramSnapshot {
             // Different bounds mean that the series was replaced.
             return self.check_compatible(earlier).map(|()| self.clone());
         }
-        // The series may have had its first duration in between.
+        // The unit changes if the series recorded its first duration between the snapshots.
         let converted = earlier.to_billionths(self.unit);
-        let converted = converted.filter(|it| it.precision == self.precision);
-        let converted = converted.and_then(|it| Some((self.counts.since(&it.counts)?, it)));
+        let converted = converted.filter(|scaled| scaled.precision == self.precision);
+        let converted =
+            converted.and_then(|scaled| Some((self.counts.since(&scaled.counts)?, scaled)));
         let (added, earlier) = match converted {
             Some((added, ref converted)) => {
                 self.check_compatible(converted)?;
@@ -122,7 +124,7 @@ impl HistogramSnapshot {
         Ok(HistogramSnapshot { scale, counts: added.into(), explicit: None, ..*self })
     }
 
-    /// The explicit buckets of both, if they have the same bounds.
+    /// Returns the explicit buckets of both histograms, if they have the same bounds.
     fn explicit_pair<'a>(
         &'a self,
         other: &'a Self,
@@ -130,8 +132,8 @@ impl HistogramSnapshot {
         self.explicit().zip(other.explicit()).filter(|(own, other)| own.bounds() == other.bounds())
     }
 
-    /// Whether it has neither values nor a unit.
-    fn is_blank(&self) -> bool {
+    /// Whether the histogram has neither values nor a unit.
+    fn is_empty_and_unitless(&self) -> bool {
         self.is_empty() && self.unit == Unit::None
     }
 
@@ -140,11 +142,11 @@ impl HistogramSnapshot {
         if left != right {
             return Err(Error::ShapeMismatch { left, right });
         }
-        // Billionths of a millisecond are not billionths of a microsecond.
+        // `Unit::Billionths` can subdivide different units of time, which are not compatible.
         let same_time_unit =
             self.is_empty() || other.is_empty() || self.scale.has_time_unit_of(other.scale);
         let agree = units_agree(self.unit, other.unit) && same_time_unit;
-        if !(self.is_blank() || other.is_blank() || agree) {
+        if !(self.is_empty_and_unitless() || other.is_empty_and_unitless() || agree) {
             return Err(Error::UnitMismatch { left: self.unit, right: other.unit });
         }
         Ok(())
@@ -154,6 +156,6 @@ impl HistogramSnapshot {
 /// Whether a recorded value means the same in both units: they are equal, or have the same divisor
 /// and one is dimensionless.
 fn units_agree(left: Unit, right: Unit) -> bool {
-    let is_unnamed = left.suffix().is_none() || right.suffix().is_none();
-    left == right || is_unnamed && left.divisor() == right.divisor()
+    let is_dimensionless = left.suffix().is_none() || right.suffix().is_none();
+    left == right || is_dimensionless && left.divisor() == right.divisor()
 }

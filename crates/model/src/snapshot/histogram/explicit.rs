@@ -1,6 +1,6 @@
 //! Exact counts at explicit bounds, which a float histogram has in addition to its HDR buckets.
 
-use crate::definition::recorded;
+use crate::definition::to_recorded_unit;
 use crate::{Precision, Unit};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tachometer_kernel::histogram::Counts;
 /// Returned by [`HistogramSnapshot::explicit`](crate::HistogramSnapshot::explicit).
 #[derive(Clone, Debug)]
 pub struct ExplicitBuckets {
-    /// Owned only if they were decoded from input.
+    /// The list is owned only if it was decoded from input.
     bounds: Cow<'static, [f64]>,
     pub(super) cumulative: Arc<[u64]>,
     count: u64,
@@ -74,21 +74,24 @@ impl ExplicitBuckets {
             Some(before) => (self.bounds[before], self.cumulative[before]),
             None => (high.min(0.0), 0),
         };
-        let share = (rank - below as f64) / (self.cumulative[at] - below) as f64;
-        Some(low + (high - low) * share)
+        let fraction = (rank - below as f64) / (self.cumulative[at] - below) as f64;
+        Some(low + (high - low) * fraction)
     }
 
     /// The number of values in each bucket. The last is that of `+Inf`.
     fn per_bucket(&self) -> impl Iterator<Item = u64> {
         let mut below = 0;
         let all = self.cumulative.iter().copied().chain([self.count]);
-        all.map(move |upto| upto.saturating_sub(std::mem::replace(&mut below, upto)))
+        all.map(move |cumulative_count| {
+            cumulative_count.saturating_sub(std::mem::replace(&mut below, cumulative_count))
+        })
     }
 
     /// The smallest value, the largest value and the count of each bucket that is not empty, in
     /// `unit`. Negative bounds become 0.
     pub(super) fn ranges(&self, unit: Unit) -> impl Iterator<Item = (u64, u64, u64)> {
-        let highs = self.bounds.iter().map(move |&bound| recorded(bound, unit)).chain([u64::MAX]);
+        let highs =
+            self.bounds.iter().map(move |&bound| to_recorded_unit(bound, unit)).chain([u64::MAX]);
         let mut next = 0;
         let all = highs.zip(self.per_bucket()).map(move |(high, count)| {
             (std::mem::replace(&mut next, high.saturating_add(1)).min(high), high, count)
@@ -108,17 +111,17 @@ impl ExplicitBuckets {
             .map(|(low, high, count)| (if high == u64::MAX { low } else { high }, count))
     }
 
-    /// Converts to HDR buckets, for a caller that cannot use anything else. Only the count and the
-    /// sum stay exact.
+    /// Converts to HDR buckets, for callers that do not support explicit buckets. Only the count
+    /// and the sum stay exact.
     pub(super) fn to_counts(&self, precision: Precision, unit: Unit) -> Counts {
         let mut counts = Counts::new(precision.shape());
         let mut rest = self.recorded_sum(unit);
         for (value, count) in self.upper_bounds(unit) {
             let is_last = counts.count().saturating_add(count) >= self.count;
-            let share =
+            let bucket_sum =
                 if is_last { rest } else { rest.min(u128::from(value) * u128::from(count)) };
-            counts.add_bucket(value, count, share);
-            rest -= share;
+            counts.add_bucket(value, count, bucket_sum);
+            rest -= bucket_sum;
         }
         counts
     }
@@ -128,7 +131,7 @@ impl ExplicitBuckets {
         let pairs = self.cumulative.iter().zip(other.cumulative.iter());
         ExplicitBuckets {
             bounds: self.bounds.clone(),
-            cumulative: pairs.map(|(own, more)| own.saturating_add(*more)).collect(),
+            cumulative: pairs.map(|(left, right)| left.saturating_add(*right)).collect(),
             count: self.count.saturating_add(other.count),
             sum: self.sum + other.sum,
         }
@@ -141,8 +144,8 @@ impl ExplicitBuckets {
             && self.per_bucket().zip(earlier.per_bucket()).all(|(now, then)| now >= then)
     }
 
-    /// The values that were added since `earlier`. `None` unless this
-    /// [continues](ExplicitBuckets::continues) it.
+    /// Returns the values that were added since `earlier`, or `None` unless `self`
+    /// [continues](ExplicitBuckets::continues) `earlier`.
     pub(super) fn since(&self, earlier: &Self) -> Option<Self> {
         if !self.continues(earlier) {
             return None;

@@ -38,7 +38,7 @@ pub enum Sums<'a> {
 pub struct HistogramCells<'a>(pub(crate) &'a Counts);
 
 /// The size of a reference-counted `Counts`.
-const SHARED_COUNTS: usize = 2 * size_of::<usize>() + size_of::<Counts>();
+const SHARED_COUNTS_BYTES: usize = 2 * size_of::<usize>() + size_of::<Counts>();
 
 impl<'a> HistogramCells<'a> {
     /// Returns the index and the bucket counts of each non-empty octave, in ascending order.
@@ -69,7 +69,7 @@ impl<'a> HistogramCells<'a> {
 
     /// The bytes in the histogram's three allocations, if every bucket took 64 bits.
     pub fn widest_heap(self) -> usize {
-        SHARED_COUNTS + self.0.widest_heap()
+        SHARED_COUNTS_BYTES + self.0.widest_heap()
     }
 }
 
@@ -85,7 +85,7 @@ impl Parts<'_> {
         }
         match sums {
             Sums::Octaves(sums) => counts.set_sums(sums),
-            Sums::Total(total) => counts.set_sums(&spread(&counts, total)),
+            Sums::Total(total) => counts.set_sums(&distribute_sum(&counts, total)),
             Sums::Middles => {}
         }
         if let Some((min, max)) = extremes {
@@ -104,13 +104,13 @@ pub fn most_ordinals(precision: Precision) -> usize {
 /// Returns the number of octaves that contain at least one of `buckets`.
 #[cfg(feature = "hdr-v2")]
 pub fn octaves_of(precision: Precision, buckets: &[(usize, u64)]) -> usize {
-    let octave = |ordinal| place(precision, ordinal).0;
+    let octave = |ordinal| locate(precision, ordinal).0;
     buckets.chunk_by(|a, b| octave(a.0) == octave(b.0)).count()
 }
 
 /// Splits `total` into a sum for each octave, staying as close as possible to the range that the
 /// octave's count allows.
-fn spread(counts: &Counts, total: u128) -> Vec<u128> {
+fn distribute_sum(counts: &Counts, total: u128) -> Vec<u128> {
     let shape = counts.shape();
     let mut rest = total;
     let mut take = |wanted: u128| {
@@ -118,8 +118,10 @@ fn spread(counts: &Counts, total: u128) -> Vec<u128> {
         rest -= taken;
         taken
     };
-    let least = counts.octaves().map(|it| u128::from(shape.low(it.index)) * u128::from(it.count));
-    let mut sums: Vec<_> = least.map(&mut take).collect();
+    let minimum_sums = counts
+        .octaves()
+        .map(|octave| u128::from(shape.low(octave.index)) * u128::from(octave.count));
+    let mut sums: Vec<_> = minimum_sums.map(&mut take).collect();
     for (sum, octave) in sums.iter_mut().zip(counts.octaves()) {
         let (_, highest) = shape.bounds(octave.index, octave.cells.len() - 1);
         *sum += take(u128::from(highest) * u128::from(octave.count) - *sum);
@@ -133,13 +135,13 @@ fn spread(counts: &Counts, total: u128) -> Vec<u128> {
 /// Smallest and largest value of a bucket.
 #[inline]
 pub fn ends(precision: Precision, ordinal: usize) -> (u64, u64) {
-    let (octave, index) = place(precision, ordinal);
+    let (octave, index) = locate(precision, ordinal);
     precision.shape().bounds(octave, index)
 }
 
 /// Returns the octave of a bucket, and its index within that octave.
 #[inline]
-fn place(precision: Precision, ordinal: usize) -> (usize, usize) {
+fn locate(precision: Precision, ordinal: usize) -> (usize, usize) {
     let half_bits = precision.shape().half_bits();
     // Octave 0 has twice as many buckets as the others.
     match ordinal >> half_bits {

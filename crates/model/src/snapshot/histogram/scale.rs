@@ -24,13 +24,13 @@ impl HistogramSnapshot {
             let buckets = || {
                 octave.cells.non_empty().map(|(index, n)| (shape.bounds(octave.index, index), n))
             };
-            let least: u128 = buckets().map(|((low, _), count)| total(low, count)).sum();
+            let minimum_sum: u128 = buckets().map(|((low, _), count)| total(low, count)).sum();
             // The part of the octave's sum that is above the lower ends of its buckets.
-            let mut rest = octave.sum.saturating_sub(least);
+            let mut rest = octave.sum.saturating_sub(minimum_sum);
             for ((low, high), count) in buckets() {
-                let above = rest.min(total(high - low, count));
-                rest -= above;
-                let sum = (total(low, count) + above).saturating_mul(factor);
+                let excess = rest.min(total(high - low, count));
+                rest -= excess;
+                let sum = (total(low, count) + excess).saturating_mul(factor);
                 counts.add_bucket(scale(low + (high - low) / 2), count, sum);
             }
         }

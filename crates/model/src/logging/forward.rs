@@ -2,21 +2,21 @@
 //!
 //! The logger may record metrics, take a snapshot, block or panic. The caller may be inside an
 //! update or hold a lock, including the logger's. Each message is therefore logged on a new thread.
-//! Messages are rare: there is one for each cause. Where threads cannot be started, they are queued
-//! until the application refreshes or stops an engine.
+//! Messages are rare: each cause is logged only once. Where threads cannot be started, they are
+//! queued until the application refreshes or stops an engine.
 
-use super::{Level, to_standard_error};
+use super::{Level, write_to_stderr};
 use tachometer_kernel::HAS_THREADS;
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::spawn_log_thread;
 
-/// The most messages that are queued. Further ones go to standard error.
+/// The maximum number of queued messages. Further ones go to standard error.
 const MAX_QUEUED: usize = 256;
 
 static QUEUE: Mutex<Vec<(Level, String)>> = Mutex::new(Vec::new());
 
 /// Returns `true` if a logger may be installed. This calls no application code.
-pub(super) fn listens() -> bool {
+pub(super) fn has_logger() -> bool {
     #[cfg(feature = "tracing")]
     if tracing::dispatcher::has_been_set() {
         return true;
@@ -29,17 +29,17 @@ pub(super) fn listens() -> bool {
 }
 
 /// Passes `line` to the logger on a new thread, or queues it if there are no threads.
-pub(super) fn hand_over(level: Level, line: String) {
+pub(super) fn send_to_logger(level: Level, line: String) {
     if !HAS_THREADS {
         let mut queue = QUEUE.lock();
         if queue.len() < MAX_QUEUED {
             return queue.push((level, line));
         }
-        return to_standard_error(&line);
+        return write_to_stderr(&line);
     }
     let copy = line.clone();
-    if spawn_log_thread(move || say(level, &line)).is_err() {
-        to_standard_error(&copy);
+    if spawn_log_thread(move || log_line(level, &line)).is_err() {
+        write_to_stderr(&copy);
     }
 }
 
@@ -48,14 +48,16 @@ pub(super) fn flush_queue() {
     if !HAS_THREADS {
         let queued = std::mem::take(&mut *QUEUE.lock());
         for (level, line) in queued {
-            say(level, &line);
+            log_line(level, &line);
         }
     }
 }
 
-fn say(level: Level, line: &str) {
+fn log_line(level: Level, line: &str) {
     #[cfg(feature = "tracing")]
-    if tracing::dispatcher::get_default(|now| !now.is::<tracing::subscriber::NoSubscriber>()) {
+    if tracing::dispatcher::get_default(|current| {
+        !current.is::<tracing::subscriber::NoSubscriber>()
+    }) {
         return match level {
             Level::Error => tracing::error!(target: "tachometer", "{line}"),
             Level::Warn => tracing::warn!(target: "tachometer", "{line}"),
@@ -71,5 +73,5 @@ fn say(level: Level, line: &str) {
         };
         return log::log!(target: "tachometer", level, "{line}");
     }
-    to_standard_error(line);
+    write_to_stderr(line);
 }
