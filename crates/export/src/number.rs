@@ -59,7 +59,7 @@ pub(crate) fn seconds(out: &mut Vec<u8>, time: Duration) {
     fraction(out, time.subsec_nanos().into(), Unit::Nanoseconds.divisor());
 }
 
-/// Writes the decimal point and the digits of `rest / divisor`, without trailing zeros.
+/// Writes the decimal point and the digits of `remainder / divisor`, without trailing zeros.
 #[inline]
 fn fraction(out: &mut Vec<u8>, remainder: u64, divisor: u64) {
     if remainder != 0 {
