@@ -109,6 +109,7 @@ fn now_ms() -> i64 {
     since.as_millis() as i64
 }
 
+/// The state that the rule and query threads share.
 struct Running<'a> {
     stop: &'a AtomicBool,
     history: &'a History,
@@ -173,7 +174,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let engine =
         Engine::builder().registry(&registry).interval(INTERVAL).own_metrics(true).start()?;
     // The spans are short enough that old blocks are evicted. A block of the finest tier covers 24
-    // s.
+    // seconds.
     let history = History::builder()
         .tier(INTERVAL, Duration::from_secs(60))
         .tier(Duration::from_secs(1), Duration::from_secs(300))

@@ -20,7 +20,7 @@ struct Handles {
     histogram: Histogram,
     by_enum: EnumFamily<Counter, Outcome>,
     by_name: Family<Counter, 2>,
-    /// Kept handles of the `metrics` crate.
+    /// Handles of the `metrics` crate, which are looked up only once.
     facade: (metrics::Counter, metrics::Histogram),
 }
 

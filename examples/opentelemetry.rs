@@ -8,7 +8,7 @@ use tachometer::{Engine, Error, ManualClock, Registry, TextEncoder};
 
 fn main() -> Result<(), Error> {
     let registry = Registry::new();
-    // A real program would pass it to `opentelemetry::global::set_meter_provider`.
+    // A real program would pass the provider to `opentelemetry::global::set_meter_provider`.
     let meter = MeterProvider::new(&registry)?.meter("shop");
     let orders = meter.u64_counter("orders.placed").with_description("Orders placed.").build();
     let latency = meter.f64_histogram("orders.latency").with_unit("ms").build();

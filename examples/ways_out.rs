@@ -14,7 +14,7 @@ use tachometer::{
     RemoteWriteVersion, StatsdEncoder, Target, Temporality, TextEncoder, Unit,
 };
 
-/// Keeps a value alive for a while.
+/// Keeps `running` alive for ten seconds.
 fn run<T>(running: T) -> Result<(), Box<dyn Error>> {
     std::thread::sleep(Duration::from_secs(10));
     drop(running);

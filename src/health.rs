@@ -1,8 +1,8 @@
 //! Node health, aggregated by component from alerts and application-defined checks. Requires the
 //! `health` feature.
 //!
-//! Each component is healthy, warning, critical or failing, and reports what is wrong and since
-//! when.
+//! Each component is healthy, warning, critical or failing, and reports what is wrong and when the
+//! problem began.
 //!
 //! [`Health`] receives the result of every rule evaluation, runs the application's checks and
 //! monitors the engine. With the `rules` feature it implements `RuleObserver`: pass
@@ -107,10 +107,10 @@
 //!
 //! If the engine records its own metrics, each snapshot contains
 //! `tachometer_health_state{component="…"}`, as of the preceding evaluation: 0 for healthy, 1 for
-//! warning, 2 for critical, 3 for failing and NaN for unknown. A [`History`](crate::History) therefore
-//! keeps past health. For example, `max(tachometer_health_state)` is the overall status, and
-//! `max_over_time(tachometer_health_state[1h])` is the worst state in the last hour. A missed
-//! snapshot produces no samples, so staleness appears in the next snapshot.
+//! warning, 2 for critical, 3 for failing and NaN for unknown. A [`History`](crate::History)
+//! therefore keeps past health. For example, `max(tachometer_health_state)` is the overall status,
+//! and `max_over_time(tachometer_health_state[1h])` is the worst state in the last hour. A missed
+//! snapshot produces no samples, so staleness first appears in the next snapshot that is taken.
 //!
 //! The other metrics are `tachometer_health_check_duration_seconds`, `…_check_timeouts_total` and
 //! `…_check_panics_total` (each by component and check), `tachometer_health_left_out` and
@@ -124,8 +124,8 @@
 //!
 //! # Limits
 //!
-//! See [`limits`](crate::limits) for the limits on components, checks, text length and issues per list.
-//! Issues beyond the limit are not listed, but they are counted and still affect the state.
+//! See [`limits`](crate::limits) for the limits on components, checks, text length and issues per
+//! list. Issues beyond the limit are not listed, but they are counted and still affect the state.
 //!
 //! # Forking
 //!

@@ -13,11 +13,12 @@
 //! A float counter keeps its exact `f64` values, and a value below the previous one is a reset.
 //! [`Window::float_increase`] returns its increase.
 //!
-//! A float histogram keeps its exact counts at its explicit bounds, its exact `f64` sum, and its HDR
-//! buckets. Quantiles over a time range come from the HDR buckets if these have every value in the
-//! range. They lack values that are negative or NaN, or that arrived only as bucket counts, such as
-//! those of a custom collector. Quantiles then come from the explicit buckets, and PromQL
-//! interpolates them as it does `x_bucket`. The same applies to a sum of several series.
+//! A float histogram keeps its exact counts at its explicit bounds, its exact `f64` sum, and its
+//! HDR buckets. Quantiles over a time range come from the HDR buckets if those contain every value
+//! in the range. The HDR buckets lack values that are negative or NaN, or that arrived only as
+//! bucket counts, such as those of a custom collector. Quantiles then come from the explicit
+//! buckets, and PromQL interpolates them as it does for `x_bucket`. The same applies to a sum of
+//! several series.
 //!
 //! # Tiers
 //!
@@ -38,7 +39,8 @@
 //! A process can start with a clock that is behind the last rows written by the previous process.
 //! This is counted in `tachometer_history_clock_steps_total`. The last row is then treated as the
 //! present, and earlier rows are shifted by the same amount. The shift stops at the most recent gap
-//! that is large enough to absorb it. Once the clock is corrected, all rows have their original times again.
+//! that is large enough to absorb it. Once the clock is corrected, all rows have their original
+//! times again.
 //!
 //! # Series lifetime
 //!
@@ -74,17 +76,17 @@
 //!
 //! [`HistoryBuilder::start`] returns immediately, and the log thread loads the directory in the
 //! background. New snapshots are added to the in-memory history in the meantime, and are written
-//! once loading has finished. Readers wait up to [`HISTORY_PATIENCE`](crate::limits::HISTORY_PATIENCE)
-//! for loading to finish, except for query API requests, which do not wait and report that the
-//! history is still loading.
+//! once loading has finished. Readers wait up to
+//! [`HISTORY_PATIENCE`](crate::limits::HISTORY_PATIENCE) for loading to finish, except for query
+//! API requests, which do not wait and report that the history is still loading.
 //! [`History::loaded`] waits with a timeout of your choice.
 //!
 //! An engine with a [manual clock](crate::ManualClock) can take snapshots faster than any disk
-//! stores them. Its `refresh` therefore waits for the log thread, also for up to `HISTORY_PATIENCE`,
-//! instead of dropping rows.
+//! stores them. Its `refresh` therefore waits for the log thread, also for up to
+//! `HISTORY_PATIENCE`, instead of dropping rows.
 //!
-//! The log is written in format 3. A directory of format 1 or 2 is read and continued, after which
-//! programs that know only those formats refuse it.
+//! The log is written in format 3. A directory in format 1 or 2 is read and continued in format 3.
+//! Versions that support only the older formats then refuse to open it.
 //!
 //! A restart appears as a gap. All series of the new process start from zero, so the increases
 //! before and after the restart add up. If a process starts a history again on the same registry,
@@ -108,8 +110,8 @@
 //! classic histograms work unchanged. As in Prometheus, one query sees a histogram in only one of
 //! the two forms: the native form if the query selects it.
 //!
-//! `rate`, `increase` and `irate` also see the zero from which a counter, a histogram or a summary's
-//! `_sum` of this process started, so its first increments count. Scraped series, and series that
+//! `rate`, `increase` and `irate` also see the initial zero of each counter, histogram and summary
+//! `_sum` of this process, so the first increments are counted. Scraped series, and series that
 //! were counting before the history stored them, have no such zero.
 //!
 //! Float series recorded by a `RuleManager`, including `ALERTS`, are stored like the engine's own
@@ -120,8 +122,8 @@
 //! [`HistoryBuilder::max_bytes`] limits memory use. At the limit, retention is shortened, beginning
 //! with the oldest block of the coarsest tier (`tachometer_history_dropped_chunks_total`).
 //!
-//! Series may take two thirds of the limit, at about 500 bytes each apart from their rows. Beyond
-//! that, series that have ended are removed and further series are refused
+//! Series may take two thirds of the limit, at about 500 bytes each, not counting their rows.
+//! Beyond that, series that have ended are removed and further series are refused
 //! (`tachometer_history_refused_series_total`). The series that a `RuleManager`'s rules select have
 //! priority: they replace other series, and the time range that the rules read is dropped last.
 //! Refused series are admitted when there is space again.

@@ -22,8 +22,8 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! In a service, enable the `start` feature and call `tachometer::start("127.0.0.1:9464")` instead of
-//! starting the engine yourself. It also serves `/metrics`, queries, alerts and a dashboard.
+//! In a service, enable the `start` feature and call `tachometer::start("127.0.0.1:9464")` instead
+//! of starting the engine yourself. It also serves `/metrics`, queries, alerts and a dashboard.
 //!
 //! # Recording
 //!

@@ -1,10 +1,11 @@
 //! The limits of tachometer, what happens when each is reached, and where that is reported.
 //!
-//! A limit at which data is dropped, or a rule cannot be evaluated, also degrades monitoring: one line is logged when that starts and
-//! one when it ends, `/health` lists it under `degraded`, and `tachometer_degradations` counts it. The application stays ready.
+//! A limit at which data is dropped, or a rule cannot be evaluated, also degrades monitoring: one
+//! line is logged when the degradation starts and one when it ends, `/health` lists it under
+//! `degraded`, and `tachometer_degradations` counts it. The application stays ready.
 //!
-//! A limit whose name starts with `DEFAULT_` can be configured. In the tables, "An error" means that the caller receives an error
-//! that names the limit.
+//! A limit whose name starts with `DEFAULT_` can be configured. In the tables, "An error" means
+//! that the caller receives an error that names the limit.
 //!
 //! # Recording and snapshots
 //!

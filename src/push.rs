@@ -14,8 +14,8 @@
 //! `Target` has a constructor for each built-in format.
 //!
 //! One thread encodes the snapshots, and each target has its own thread to send them. A target that
-//! is down, slow, unresponsive or misbehaving does not delay those on other servers. Targets that
-//! share a server connect in turn, and wait up to two seconds for one that cannot connect.
+//! is down, slow, unresponsive or misbehaving does not delay targets on other servers. Targets that
+//! share a server connect in turn, and wait up to two seconds for a target that cannot connect.
 //! Pushing does not affect recording threads or the aggregator: the pusher reads snapshots that the
 //! engine has already published.
 

@@ -57,7 +57,7 @@
 //! # Differences from Prometheus
 //!
 //! - In a range query, `predict_linear` over a range with `@` uses that same range at every step.
-//!   Prometheus 2.42 moves it with the steps.
+//!   Prometheus 2.42 moves the range with the steps.
 //! - `ln` and `log10` are correct for subnormal numbers.
 //! - Date and time functions return NaN for NaN, for infinity and for times beyond 100,000 years.
 //! - String literals can be enclosed in parentheses.
@@ -66,13 +66,13 @@
 //! - `ignoring` and `without` exclude `__type__` and `__unit__`, like the metric name.
 //! - Start timestamps and the counter reset hints of histograms are not stored, so there are no
 //!   warnings about conflicting hints.
-//! - HDR histograms have no schema. Adding two with different precision merges only the buckets
-//!   that overlap.
+//! - HDR histograms have no schema. Adding two histograms with different precision merges only the
+//!   buckets that overlap.
 //!
 //! `crates/query/tests/it/different.rs` lists the remaining differences from Prometheus 2.42.
 //!
-//! Sums use compensated summation, which makes them far less sensitive to the order of the series. As in
-//! Prometheus, an instant query without `sort`, `topk` or `bottomk` returns series in an
+//! Sums use compensated summation, which makes them far less sensitive to the order of the series.
+//! As in Prometheus, an instant query without `sort`, `topk` or `bottomk` returns series in an
 //! unspecified order.
 //!
 //! String and number literals are parsed as in Go, and [`QueryError::Invalid`] reports the column
@@ -81,8 +81,8 @@
 //!
 //! # Limits
 //!
-//! [`limits`](crate::limits) defines the limits on text length, nesting, regular expressions, steps and
-//! [memory](crate::limits::DEFAULT_QUERY_BYTES). [`Settings`] limits time, samples and points.
+//! [`limits`](crate::limits) defines the limits on text length, nesting, regular expressions, steps
+//! and [memory](crate::limits::DEFAULT_QUERY_BYTES). [`Settings`] limits time, samples and points.
 //! The memory limit covers all parts of a query together: selectors, subqueries and intermediate
 //! results. A query that exceeds a limit fails with an error that suggests how to change the query.
 //! The error is returned to the caller and is not counted in any metric.

@@ -1,8 +1,9 @@
 //! An HTTP listener that serves metrics to scrapers, health probes and browsers. Requires the
 //! `http` feature.
 //!
-//! Most programs should call `tachometer::start` (feature `start`), which starts a listener together
-//! with everything that it serves. Use this module to serve less, or from your own HTTP server.
+//! Most programs should call `tachometer::start` (feature `start`), which starts a listener
+//! together with everything that it serves. Use this module to serve less, or from your own HTTP
+//! server.
 //!
 //! | Path | Response |
 //! |---|---|

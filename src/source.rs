@@ -63,8 +63,8 @@
 //! enter a snapshot together.
 //!
 //! A series ends when the source stops returning it. All of a source's series end at its first
-//! failed poll (unless [`PollSettings::stale_after`] is set), when it is removed, or when the last
-//! handle to its `Sources` is dropped.
+//! failed poll (unless [`PollSettings::stale_after`] is set), when the source is removed, or when
+//! the last handle to its `Sources` is dropped.
 //!
 //! Queries of a history see one sample per poll, at the time when the poll started. To record that
 //! time, an engine with a history also has a `scrape_timestamp_seconds` series for each source. A
@@ -72,7 +72,7 @@
 //! lookback.
 //!
 //! The engine's own series take precedence. A sample is skipped and counted if it has the same name
-//! and labels as one of them, or if its metric is registered with a different definition.
+//! and labels as one of those series, or if its metric is registered with a different definition.
 //!
 //! | Sample | In the engine |
 //! |---|---|
@@ -87,8 +87,8 @@
 //! | Summary | `NAME{quantile}` as a [summary](crate::Kind::Summary), `NAME_sum` as a gauge, `NAME_count` as a float counter |
 //!
 //! A source's histogram is converted to the buckets of an existing metric with the same name if one
-//! is a tachometer histogram and the other is a float histogram. A float histogram is also converted
-//! if the application has one with the same name and different bounds.
+//! is a tachometer histogram and the other is a float histogram. A float histogram is also
+//! converted if the application has one with the same name and different bounds.
 //!
 //! A counter or histogram that decreases is treated as reset at the source. Its series ends and a
 //! new one begins, so rates and pushed deltas are never negative.
@@ -110,8 +110,8 @@
 //!
 //! # Limits
 //!
-//! See [`limits`](crate::limits) for the limits on the number of sources, on the bytes and series per
-//! poll, and on names and labels. A poll that exceeds one of its source's limits fails without
+//! See [`limits`](crate::limits) for the limits on the number of sources, on the bytes and series
+//! per poll, and on names and labels. A poll that exceeds one of its source's limits fails without
 //! affecting anything else.
 //!
 //! # Forking

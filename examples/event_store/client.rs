@@ -40,7 +40,7 @@ impl Client {
         let request = Request::builder().method(method).uri(format!("{}{path}", self.base));
         let mut response = match method {
             // Send a length even for an empty body. If it were chunked, the server could respond
-            // before it ends and close the connection.
+            // before the body ends and close the connection.
             "POST" => self.agent.run(request.body(body.to_owned())?)?,
             _ => self.agent.run(request.body(())?)?,
         };

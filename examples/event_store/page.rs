@@ -5,6 +5,7 @@ use std::cell::Cell;
 
 /// The samples of a scrape.
 pub struct Scrape<'a> {
+    /// The name, the label text and the value of each sample.
     samples: Vec<(&'a str, &'a str, f64)>,
     compared: Cell<usize>,
 }

@@ -29,8 +29,9 @@ struct Event {
 struct Inner {
     events: Vec<Event>,
     entities: BTreeSet<String>,
-    /// The open segment of the write-ahead log, and those that are closed.
+    /// The open segment of the write-ahead log.
     segment: Vec<u8>,
+    /// The closed segments.
     files: Vec<Vec<u8>>,
     /// The required fields for each event type.
     schemas: BTreeMap<String, Vec<String>>,

@@ -19,7 +19,7 @@ pub struct Cluster {
     pub nodes: BTreeMap<u64, ProbedNode<MemStorage>>,
     /// The nodes whose messages are lost, in both directions.
     pub isolated: BTreeSet<u64>,
-    /// What outlives a restart.
+    /// The probe and the storage of each node, which survive a restart.
     kept: BTreeMap<u64, (Probe, MemStorage)>,
 }
 
@@ -83,7 +83,8 @@ impl Cluster {
         match self.nodes.get_mut(&to) {
             _ if is_lost => {}
             Some(node) => {
-                // A node refuses responses from a former member, and proposals while it knows no leader.
+                // A node refuses responses from a former member, and proposals while it has no
+                // leader.
                 let _ = node.step(message);
                 handle_ready(node, queue)?;
                 status = SnapshotStatus::Finish;
@@ -98,7 +99,7 @@ impl Cluster {
     }
 }
 
-/// The usual `Ready` loop. Only the type of `node` has to do with metrics.
+/// The usual `Ready` loop. The only change for metrics is the type of `node`.
 fn handle_ready(node: &mut ProbedNode<MemStorage>, queue: &mut VecDeque<Message>) -> Result {
     while node.has_ready() {
         let (storage, mut ready) = (node.store().clone(), node.ready());

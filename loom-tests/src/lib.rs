@@ -1,7 +1,9 @@
-//! Runs loom models of the kernel, and canaries: models that must fail.
+//! Runs loom models of the kernel, and mutation tests, in which a model must fail because one step
+//! of the protocol is weakened.
 //!
 //! The models are in `tests`, and `docs/verification.md` describes them. Run them with
-//! `RUSTFLAGS="--cfg tachometer_loom" cargo test -p loom-tests --profile bench --target-dir target/loom`.
+//! `RUSTFLAGS="--cfg tachometer_loom" cargo test -p loom-tests --profile bench --target-dir
+//! target/loom`.
 
 #![cfg(tachometer_loom)]
 
@@ -38,14 +40,14 @@ macro_rules! models {
     )*};
 }
 
-/// Declares a test for each canary: the site, a part of the expected failure, the bound on
-/// preemptions, and the model.
+/// Declares a test for each mutation, given the site to weaken, a part of the expected failure
+/// message, the bound on preemptions, and the model.
 #[macro_export]
-macro_rules! canaries {
+macro_rules! mutation_tests {
     ($($name:ident: $site:ident, $failure:expr, $bound:literal, $model:expr;)*) => {$(
         #[test]
         fn $name() {
-            $crate::canary($crate::Site::$site, $failure, Some($bound), || $model);
+            $crate::assert_fails_if_weakened($crate::Site::$site, $failure, Some($bound), || $model);
         }
     )*};
 }
@@ -55,7 +57,7 @@ pub fn exhaustively(model: impl Fn() + Send + Sync + 'static) {
     explore(None, model);
 }
 
-/// Explores the executions with at most `preemptions`, plus the number in
+/// Explores the executions with at most `preemptions` preemptions, plus the number in
 /// `TACHOMETER_EXTRA_PREEMPTIONS`.
 pub fn bounded(preemptions: usize, model: impl Fn() + Send + Sync + 'static) {
     let extra = std::env::var("TACHOMETER_EXTRA_PREEMPTIONS")
@@ -63,16 +65,17 @@ pub fn bounded(preemptions: usize, model: impl Fn() + Send + Sync + 'static) {
     explore(Some(preemptions + extra), model);
 }
 
-/// Fails the model unless `condition` holds in at least one execution. This shows that its bound
-/// lets it reach a case.
-pub fn sometimes(case: &'static str, condition: bool) {
+/// Fails the model unless `condition` holds in at least one execution. This shows that the model
+/// reaches `case` within its bound on preemptions.
+pub fn assert_reachable(case: &'static str, condition: bool) {
     REACHED.with_borrow_mut(|reached| *reached.entry(case).or_default() |= condition);
 }
 
-/// Explores `model` with `site` weakened; it must fail, with a message that has `complaint` in it.
-pub fn canary(
+/// Explores `model` with `site` weakened, and asserts that it fails with a message that contains
+/// `expected`.
+pub fn assert_fails_if_weakened(
     site: Site,
-    complaint: &str,
+    expected: &str,
     preemptions: Option<usize>,
     model: impl Fn() + Send + Sync + 'static,
 ) {
@@ -84,7 +87,7 @@ pub fn canary(
     let panic = outcome.expect_err("the model passed although its ordering was weakened");
     let message = panic.downcast_ref::<String>().map(String::as_str);
     let message = message.or_else(|| panic.downcast_ref().copied()).unwrap_or_default();
-    assert!(message.contains(complaint), "failed otherwise than expected: {message}");
+    assert!(message.contains(expected), "the model failed with an unexpected message: {message}");
 }
 
 fn explore(preemptions: Option<usize>, model: impl Fn() + Send + Sync + 'static) {

@@ -11,7 +11,7 @@ use tachometer_kernel::sync::barrier::Mode;
 /// The bytes of a histogram's head and of one block of buckets.
 pub const ONE_BLOCK: usize = 88 + 16;
 
-/// For counters and gauges.
+/// The settings for models of counters and gauges.
 pub const SCALARS: Settings =
     Settings { mode: Mode::Membarrier, has_journal: true, pool: 0, shared_pool: 0 };
 /// Histogram values go to the journal, and then to the shared bank.
@@ -19,13 +19,13 @@ pub const JOURNAL: Settings = Settings { shared_pool: ONE_BLOCK, ..SCALARS };
 /// Histogram values go to the buckets of the shard, and then to the shared bank.
 pub const BUCKETS: Settings = Settings { has_journal: false, pool: ONE_BLOCK, ..JOURNAL };
 
-/// What [`Series::increment`] records in a histogram.
+/// The value that [`Series::increment`] records in a histogram.
 const VALUE: u64 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Counter,
-    /// A float cell. Only for `tests/floats.rs`, which gives the reason.
+    /// A float cell. Only `tests/floats.rs` may use it; see that file for the reason.
     Float,
     /// A gauge that is added to.
     Gauge,
@@ -137,12 +137,12 @@ impl Process {
         (Process { cutter, slots }, series)
     }
 
-    /// A cut that waits for as long as it takes.
+    /// Makes a cut that waits without a timeout.
     pub fn cut(&mut self) -> Cut {
         self.cut_within(Duration::MAX)
     }
 
-    /// A cut that gives up on any thread that is in an update or a group.
+    /// Makes a cut that gives up on any thread that is in an update or a group.
     pub fn cut_without_waiting(&mut self) -> Cut {
         self.cut_within(Duration::ZERO)
     }
@@ -176,7 +176,7 @@ impl Process {
     }
 
     /// Checks the final values, when all threads have ended. Gauges are saved by the parity of the
-    /// epoch, so they get two cuts.
+    /// epoch, so a model with a gauge is checked after each of two cuts.
     pub fn assert_totals(&mut self, expected: &[(Series, u64)]) {
         loom::skip_branch();
         let has_gauge =

@@ -7,21 +7,21 @@ use std::sync::Arc;
 use tachometer_kernel::model::during_empty_cut;
 use tachometer_kernel::record::{Access, Group, ThreadState, end_thread, is_staging};
 
-/// How a thread begins.
+/// The initial state of a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// It has a shard with open gates, so it takes the fast path.
+    /// The thread has a shard with open gates, so it takes the fast path.
     Warm,
-    /// It has a shard but no bank, so it takes the slow path.
+    /// The thread has a shard but no bank, so it takes the slow path.
     Idle,
-    /// It has not asked for a shard yet.
+    /// The thread has not acquired a shard yet.
     Cold,
-    /// It gets no shard.
+    /// The thread never gets a shard.
     Guest,
 }
 
-/// A thread that has not been spawned. Until the first thread is, loom has only one order to
-/// explore.
+/// A thread that has not been spawned. Until the first thread is spawned, loom has only one
+/// interleaving to explore.
 #[derive(Debug)]
 pub struct Thread(ThreadState);
 
@@ -67,8 +67,8 @@ impl Thread {
     }
 }
 
-/// Waits for a thread after the last cut that races with it. Loom explores one order of what
-/// follows.
+/// Waits for a thread after the last cut that races with it. From here on, loom explores only one
+/// interleaving.
 pub fn finish<T>(thread: JoinHandle<T>) -> T {
     loom::skip_branch();
     thread.join().unwrap()

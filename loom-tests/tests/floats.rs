@@ -7,13 +7,14 @@
 use loom_tests::Kind::{Counter, Float};
 use loom_tests::Start::{self, Guest, Idle, Warm};
 use loom_tests::{
-    Message, Process, RACE, SCALARS, Series, Thread, canaries, close, finish, models, sometimes,
+    Message, Process, RACE, SCALARS, Series, Thread, assert_reachable, close, finish, models,
+    mutation_tests,
 };
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::record::{Access, try_observe};
 
-/// A thread makes two additions during a cut. A cut that gives up may leave them out, but a handle
-/// reads them.
+/// A thread makes two additions during a cut. A cut that gives up may leave them out, but a
+/// handle's read must include them.
 fn counted_once(start: Start, cut: fn(&mut Process) -> Cut) {
     let (mut process, [float]) = Process::new(SCALARS, [Float]);
     let (progress, finished) = Message::pair();
@@ -52,14 +53,14 @@ fn observe([sum, count]: [Series; 2]) {
     }
 }
 
-fn observed(start: Start) {
+fn observations_are_atomic(start: Start) {
     let (mut process, series) = Process::new(SCALARS, [Float, Counter]);
     let thread =
         Thread::new(&mut process, start).spawn(move || (0..2).for_each(|_| observe(series)));
     assert!(process.cut().is_complete());
     let [sum, count] = series.map(|one| process.value(one));
     assert_eq!(sum, count, "part of an observation");
-    sometimes("the cut is between the observations", count == 1);
+    assert_reachable("the cut is between the observations", count == 1);
     finish(thread);
     process.assert_totals(&series.map(|one| (one, 2)));
 }
@@ -82,13 +83,13 @@ models! {
     incomplete_cut: 2, counted_once(Warm, Process::cut_without_waiting);
     incomplete_cut_with_a_guest: 2, counted_once(Guest, Process::cut_without_waiting);
     of_two_guests: 2, contended();
-    sum_and_count: 2, observed(Warm);
-    sum_and_count_of_a_guest: 2, observed(Guest);
+    sum_and_count: 2, observations_are_atomic(Warm);
+    sum_and_count_of_a_guest: 2, observations_are_atomic(Guest);
     in_a_staged_group: 2, staged();
 }
 
-canaries! {
-    canary_mark: Mark, "lost", 2, counted_once(Warm, Process::cut);
-    canary_heavy_barrier: HeavyBarrier, RACE, 2, observed(Warm);
-    canary_shared_float: SharedFloat, "lost", 2, contended();
+mutation_tests! {
+    weakened_mark: Mark, "lost", 2, counted_once(Warm, Process::cut);
+    weakened_heavy_barrier: HeavyBarrier, RACE, 2, observations_are_atomic(Warm);
+    weakened_shared_float: SharedFloat, "lost", 2, contended();
 }

@@ -14,6 +14,7 @@ use tachometer_support::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_H
 /// The time at which each failing rule began to fail, keyed by file, group and index in the group.
 pub(super) type FailingSince = HashMap<(String, String, usize), i64>;
 
+/// An alert or a failing rule, which becomes an [`Issue`] if it fits in the report.
 struct Candidate<'a> {
     state: HealthState,
     since_ms: i64,
@@ -31,13 +32,14 @@ enum Kind<'a> {
     Failure(&'a str),
 }
 
+/// The candidates of one component.
 #[derive(Default)]
 struct Candidates<'a> {
     issues: Vec<Candidate<'a>>,
     pending: Vec<Candidate<'a>>,
     silenced: Vec<Candidate<'a>>,
     informational: Vec<Candidate<'a>>,
-    /// Whether all its alerting rules fail or lack data. `None` if it has no such rules.
+    /// Whether all of the component's alerting rules fail or lack data. `None` if it has none.
     has_no_data: Option<bool>,
 }
 
@@ -55,12 +57,12 @@ impl<'b> Components<'_, 'b> {
     /// limit.
     fn get_or_insert(&mut self, name: Option<&'b str>) -> (&mut Candidates<'b>, bool) {
         let name = name.unwrap_or(OTHER);
-        let known = self.found.contains_key(name) || self.declared.contains(name);
+        let exists = self.found.contains_key(name) || self.declared.contains(name);
         // One slot is reserved for `other`.
         let has_capacity = self.declared.len() + self.undeclared + 1 < MAX_HEALTH_COMPONENTS;
-        let fits = known || name == OTHER || (has_capacity && name.len() <= MAX_HEALTH_NAME_BYTES);
+        let fits = exists || name == OTHER || (has_capacity && name.len() <= MAX_HEALTH_NAME_BYTES);
         let name = if fits { name } else { OTHER };
-        if !known && fits && name != OTHER {
+        if !exists && fits && name != OTHER {
             self.undeclared += 1;
         }
         (self.found.entry(name).or_default(), fits)
@@ -83,10 +85,10 @@ pub(super) fn summarize(
     let has_silences = rules.silences().next().is_some();
     let mut position = 0;
     let worst_alert = &mut summary.worst_alert;
-    for (running, (file, group, statuses)) in
+    for (group_state, (file, group, statuses)) in
         tachometer_rules::status::groups(rules).iter().zip(rules.status())
     {
-        let states = running.rules.iter().zip(statuses);
+        let states = group_state.rules.iter().zip(statuses);
         for (index, (rule, (state, status))) in group.rules().iter().zip(states).enumerate() {
             // A component whose name is a template is only discovered through its alerts.
             let component_label = rule.labels().find(|(name, _)| *name == "component");
@@ -141,13 +143,16 @@ pub(super) fn summarize(
         }
     }
     *failing = still_failing;
-    summary.components =
-        components.found.into_iter().map(|(name, candidates)| candidates.report(name)).collect();
+    summary.components = components
+        .found
+        .into_iter()
+        .map(|(name, candidates)| candidates.into_report(name))
+        .collect();
     summary
 }
 
 impl Candidates<'_> {
-    fn report(self, name: &str) -> ComponentReport {
+    fn into_report(self, name: &str) -> ComponentReport {
         let state = self.issues.iter().map(|candidate| candidate.state).max().unwrap_or_default();
         let mut report =
             ComponentReport { name: name.to_owned(), state, ..ComponentReport::default() };
@@ -174,10 +179,10 @@ fn worst_issues(mut candidates: Vec<Candidate<'_>>) -> (Vec<Issue>, usize) {
         candidates.truncate(MAX_HEALTH_ISSUES);
     }
     candidates.sort_unstable_by_key(order);
-    (candidates.iter().map(issue).collect(), left_out)
+    (candidates.iter().map(build_issue).collect(), left_out)
 }
 
-fn issue(candidate: &Candidate<'_>) -> Issue {
+fn build_issue(candidate: &Candidate<'_>) -> Issue {
     let (group, rule) = (candidate.group, candidate.rule);
     let mut issue_rule = IssueRule {
         group: truncate_text(group.name()),

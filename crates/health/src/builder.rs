@@ -81,7 +81,7 @@ impl HealthBuilder {
         /// returns 503.
         unhealthy_from(state: HealthState) => unhealthy_from;
         /// Sets the state at or above which the node is not ready. Defaults to
-        /// [`Failing`](HealthState::Failing). Degraded monitoring does not count.
+        /// [`Failing`](HealthState::Failing). Degraded monitoring never makes the node unready.
         unready_from(state: HealthState) => unready_from;
     }
 
@@ -112,12 +112,12 @@ impl HealthBuilder {
         let checks = specs.into_iter().map(Check::new).collect();
         let rollup = RollUp::new(self.components, checks, self.rules_every);
         let engine_handle = engine.handle();
-        let (manual, threaded) =
+        let (manual_calls, threaded_calls) =
             if engine_handle.is_manual() { (calls, Vec::new()) } else { (Vec::new(), calls) };
         let shared = Arc::new(Shared {
             engine: engine_handle,
             rollup: Mutex::new(rollup),
-            calls: Mutex::new(manual),
+            calls: Mutex::new(manual_calls),
             metrics,
             unhealthy_from: self.unhealthy_from,
             unready_from: self.unready_from,
@@ -125,8 +125,8 @@ impl HealthBuilder {
             failing: Mutex::default(),
         });
         let mut callers = Vec::new();
-        // Each check has its own thread, so that one that hangs cannot delay the others.
-        for (index, mut call) in threaded.into_iter().enumerate() {
+        // Each check has its own thread, so that a hung check cannot delay the others.
+        for (index, mut call) in threaded_calls.into_iter().enumerate() {
             let (shared, interval) = (shared.clone(), shared.interval_of(index));
             let run = move || {
                 shared.run_check(index, &mut call);

@@ -175,7 +175,8 @@ impl Check {
         true
     }
 
-    /// Stores an outcome. `since_ms` changes only with the state, not with the text or the values.
+    /// Stores an outcome. `since_ms` is set to `onset` only if the state changes, not if only the
+    /// text or the values do.
     fn record(&mut self, outcome: CheckOutcome, onset: Moment) {
         let CheckOutcome { state, what, value, threshold } = outcome;
         if self.report.state != Some(state) {

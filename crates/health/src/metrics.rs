@@ -1,5 +1,5 @@
-//! Metrics for component states and health checks, which are registered if the engine records its
-//! own.
+//! Metrics for component states and health checks, which are registered if the engine's
+//! self-monitoring is enabled.
 
 use super::check::CheckSpec;
 use super::rollup::PreparedReport;
@@ -18,7 +18,7 @@ tachometer_engine::labels! {
 
 tachometer_engine::bundle! {
     /// Metrics of the health report.
-    struct Report("tachometer_health_") {
+    struct ReportMetrics("tachometer_health_") {
         "Health":
         /// Health of each component: 0 healthy, 1 warning, 2 critical, 3 failing, NaN unknown.
         state: Family<Gauge, 1> = "state",
@@ -32,7 +32,7 @@ tachometer_engine::bundle! {
 
 tachometer_engine::bundle! {
     /// Metrics of a health check.
-    struct Check("tachometer_health_check_") {
+    struct CheckMetrics("tachometer_health_check_") {
         "Health checks":
         /// Duration of a health check.
         duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds);
@@ -45,13 +45,16 @@ tachometer_engine::bundle! {
 
 /// Returns the declarations of this crate's own metrics.
 pub fn own_declarations() -> Vec<Bundle> {
-    vec![Report::declaration(), in_scope(Check::declaration(), &["component", "check"])]
+    vec![
+        ReportMetrics::declaration(),
+        in_scope(CheckMetrics::declaration(), &["component", "check"]),
+    ]
 }
 
 /// The metrics of the report and of each check. Records nothing if self-monitoring is disabled.
 #[derive(Debug, Default)]
 pub(super) struct HealthMetrics {
-    metrics: Option<(Report, Vec<Check>)>,
+    metrics: Option<(ReportMetrics, Vec<CheckMetrics>)>,
     /// The state gauge of each current component. A series expires some time after its handle is
     /// dropped.
     states: Mutex<BTreeMap<String, Gauge>>,
@@ -63,11 +66,14 @@ impl HealthMetrics {
         checks: impl Iterator<Item = &'a CheckSpec>,
     ) -> Result<HealthMetrics, Error> {
         let metrics = register_own_metrics(registry, |internal| {
-            let check = |spec: &CheckSpec| {
+            let register_check = |spec: &CheckSpec| {
                 let scope = [("component", &spec.component), ("check", &spec.name)];
-                Check::register(&internal.scope(scope)?)
+                CheckMetrics::register(&internal.scope(scope)?)
             };
-            Ok((Report::register(internal)?, checks.map(check).collect::<Result<_, _>>()?))
+            Ok((
+                ReportMetrics::register(internal)?,
+                checks.map(register_check).collect::<Result<_, _>>()?,
+            ))
         });
         Ok(HealthMetrics { metrics: metrics?, states: Mutex::default() })
     }

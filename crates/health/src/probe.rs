@@ -3,8 +3,8 @@
 use crate::{Health, HealthReport};
 use tachometer_engine::Engine;
 
-/// Returns the current report without its components, and its JSON. The JSON is the whole report if
-/// `whole` is set, and otherwise a summary for clients without credentials.
+/// Returns the current report without its components, and a JSON body. The body is the full report
+/// if `whole` is set, and otherwise a summary for clients without credentials.
 pub fn answer(health: &Health, whole: bool) -> (HealthReport, String) {
     health.shared.report_with_json(whole)
 }

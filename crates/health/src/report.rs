@@ -344,6 +344,7 @@ pub(super) fn truncate_text(text: &str) -> String {
     truncated
 }
 
+/// Serializes milliseconds as seconds.
 fn seconds<S: Serializer>(ms: &i64, out: S) -> Result<S::Ok, S::Error> {
     out.serialize_f64(*ms as f64 / 1_000.0)
 }
@@ -352,6 +353,7 @@ fn optional_seconds<S: Serializer>(ms: &Option<i64>, out: S) -> Result<S::Ok, S:
     ms.map(|ms| ms as f64 / 1_000.0).serialize(out)
 }
 
+/// Serializes a duration as seconds.
 fn duration<S: Serializer>(duration: &Duration, out: S) -> Result<S::Ok, S::Error> {
     out.serialize_f64(duration.as_secs_f64())
 }

@@ -49,7 +49,7 @@ pub(super) struct RuleSummary {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct CacheKey {
     version: u64,
-    engine: &'static str,
+    engine_state: &'static str,
     /// The reason the node is still starting, if it is.
     starting: Option<String>,
     rules_late: bool,
@@ -60,7 +60,8 @@ struct CacheKey {
 #[derive(Debug)]
 pub(super) struct PreparedReport {
     pub(super) status: HealthState,
-    /// The status without degraded monitoring, which decides readiness.
+    /// The status that decides readiness. It ignores degraded monitoring, and rules that fail or
+    /// are overdue.
     pub(super) readiness: HealthState,
     pub(super) degraded: Vec<DegradationReport>,
     pub(super) since_ms: i64,
@@ -69,6 +70,7 @@ pub(super) struct PreparedReport {
     pub(super) rules_late: bool,
     pub(super) counts: Option<RulesReport>,
     pub(super) components: Vec<ComponentReport>,
+    /// The JSON of `components`, serialized on first use.
     json: OnceLock<String>,
 }
 
@@ -136,7 +138,7 @@ impl RollUp {
             |summary: &RuleSummary| Vitals::is_late(vitals.now.elapsed, summary.elapsed, interval);
         let key = CacheKey {
             version: self.version,
-            engine: vitals.vital.state(),
+            engine_state: vitals.status.state(),
             starting: self.startup_reason(vitals),
             // A stale or stopped engine already explains why rules are not evaluated.
             rules_late: !vitals.is_stale() && self.rule_summary.as_ref().is_some_and(is_late),
@@ -238,8 +240,8 @@ impl RollUp {
         }
     }
 
-    /// Sets the time at which each component entered its state, and returns that of the overall
-    /// status.
+    /// Sets the time at which each component entered its state, and returns the time at which the
+    /// overall status began.
     fn update_since(
         &mut self,
         components: &mut [ComponentReport],
@@ -266,13 +268,13 @@ fn get_or_insert<'a, 'b>(
     by_name: &'a mut BTreeMap<&'b str, ComponentReport>,
     name: &'b str,
 ) -> &'a mut ComponentReport {
-    let new =
+    let unknown_component =
         || ComponentReport { name: name.to_owned(), no_data: true, ..ComponentReport::default() };
-    by_name.entry(name).or_insert_with(new)
+    by_name.entry(name).or_insert_with(unknown_component)
 }
 
-/// Updates a component's state, and sorts and truncates its issues again, after those from checks
-/// and stale data have been added to those from rules.
+/// Updates a component's state, and sorts and truncates its issues again, after the issues from
+/// checks and stale data have been added to those from rules.
 fn finalize(component: &mut ComponentReport) {
     let issues = &mut component.issues;
     let worst = issues.iter().map(|issue| issue.state).max().unwrap_or_default();

@@ -55,7 +55,7 @@ impl Shared {
     pub(super) fn summary(&self) -> (HealthReport, Arc<PreparedReport>) {
         let vitals = self.vitals();
         let prepared = self.prepare(&vitals, None);
-        let age = |counts: RulesReport| {
+        let with_age = |counts: RulesReport| {
             let times = self
                 .rollup
                 .lock()
@@ -71,10 +71,11 @@ impl Shared {
             .why()
             .or_else(|| prepared.starting.clone())
             .or_else(|| describe_unhealthy(&prepared));
-        let engine = if prepared.starting.is_some() { "starting" } else { vitals.vital.state() };
+        let engine_state =
+            if prepared.starting.is_some() { "starting" } else { vitals.status.state() };
         let report = HealthReport {
             status: prepared.status,
-            engine,
+            engine: engine_state,
             why,
             ready: prepared.starting.is_none() && prepared.readiness < self.unready_from,
             ok: prepared.starting.is_none() && prepared.status < self.unhealthy_from,
@@ -83,7 +84,7 @@ impl Shared {
             generation: vitals.generation,
             age: vitals.age,
             interval: Some(vitals.interval),
-            rules: prepared.counts.map(age),
+            rules: prepared.counts.map(with_age),
             degraded: prepared.degraded.clone(),
             components: Vec::new(),
         };
@@ -110,7 +111,7 @@ impl Shared {
     pub(super) fn publish_metrics(&self) {
         let vitals = self.vitals();
         // A deliberate stop is not a failure, so the final snapshot keeps the previous states.
-        if vitals.vital != EngineStatus::Stopped {
+        if vitals.status != EngineStatus::Stopped {
             self.metrics.publish(&self.prepare(&vitals, None));
         }
     }

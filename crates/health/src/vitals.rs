@@ -7,14 +7,16 @@ use tachometer_engine::diagnostics::Degradation;
 use tachometer_engine::resources::Processor;
 use tachometer_engine::runtime::{EngineHandle, EngineStatus, LATE_INTERVALS};
 
+/// The state of the engine at one moment.
 #[derive(Clone, Debug)]
 pub(super) struct Vitals {
     pub(super) now: Moment,
-    pub(super) vital: EngineStatus,
+    pub(super) status: EngineStatus,
     pub(super) interval: Duration,
     /// The latest snapshot's sequence number. `None` before the first snapshot and after the engine
     /// is dropped.
     pub(super) generation: Option<u64>,
+    /// The age of the latest snapshot.
     pub(super) age: Option<Duration>,
     has_manual_clock: bool,
     pub(super) degradations: Vec<Degradation>,
@@ -27,17 +29,17 @@ impl Vitals {
         let (now, latest, interval) = (engine.now(), engine.latest(), engine.interval());
         let has_snapshot = latest.generation() > 0;
         let snapshot_at = latest.elapsed();
-        let mut vital = engine.vital();
-        let has_manual_clock = vital == EngineStatus::Manual;
+        let mut status = engine.vital();
+        let has_manual_clock = status == EngineStatus::Manual;
         // An engine with a manual clock is late if it is not refreshed as the clock advances.
         if has_manual_clock && has_snapshot && Vitals::is_late(now.elapsed, snapshot_at, interval) {
-            vital = EngineStatus::Late(
+            status = EngineStatus::Late(
                 now.elapsed.saturating_sub(snapshot_at).saturating_sub(interval),
             );
         }
         Vitals {
             now,
-            vital,
+            status,
             interval,
             generation: has_snapshot.then(|| latest.generation()),
             age: has_snapshot.then(|| now.elapsed.saturating_sub(snapshot_at)),
@@ -48,11 +50,11 @@ impl Vitals {
     }
 
     pub(super) fn stopped(now: Moment, interval: Duration) -> Vitals {
-        let vital = EngineStatus::Stopped;
+        let status = EngineStatus::Stopped;
         let (degradations, rules_step) = (Vec::new(), Duration::ZERO);
         Vitals {
             now,
-            vital,
+            status,
             interval,
             generation: None,
             age: None,
@@ -70,36 +72,37 @@ impl Vitals {
 
     /// Returns `true` if the engine is late, has died or was stopped.
     pub(super) fn is_stale(&self) -> bool {
-        matches!(self.vital, EngineStatus::Late(_) | EngineStatus::Died | EngineStatus::Stopped)
+        matches!(self.status, EngineStatus::Late(_) | EngineStatus::Died | EngineStatus::Stopped)
     }
 
+    /// Describes why the engine is not taking snapshots on time, if that is so.
     pub(super) fn why(&self) -> Option<String> {
-        match (self.vital, self.age) {
+        match (self.status, self.age) {
             (EngineStatus::Late(_), Some(age)) if self.has_manual_clock => Some(format!(
                 "the latest snapshot is {:.3} s old (the interval is {:.3} s); the engine has a \
                  manual clock and is not being refreshed",
                 age.as_secs_f64(),
                 self.interval.as_secs_f64()
             )),
-            _ => self.vital.why(self.interval),
+            _ => self.status.why(self.interval),
         }
     }
 
     /// Describes why the data is stale. The text does not vary with time, so that it can be cached.
     pub(super) fn issue(&self) -> Option<String> {
-        match self.vital {
+        match self.status {
             EngineStatus::Late(_) => Some(format!(
                 "the data is stale: no snapshot for more than three intervals of {:?}",
                 self.interval
             )),
             EngineStatus::Died | EngineStatus::Stopped => {
-                self.vital.why(self.interval).map(|why| format!("the data is stale: {why}"))
+                self.status.why(self.interval).map(|why| format!("the data is stale: {why}"))
             }
             EngineStatus::Running | EngineStatus::Manual => None,
         }
     }
 
-    /// Returns the time at which the data became stale: that of the latest snapshot, or
+    /// Returns the time at which the data became stale: the time of the latest snapshot, or
     /// `default_ms` if there is none.
     pub(super) fn since_ms(&self, default_ms: i64) -> i64 {
         let age = self.age.map(|age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX));

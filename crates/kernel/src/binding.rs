@@ -1,18 +1,22 @@
 //! Binds a handle to the slot that it records in.
 //!
-//! A `static` handle is registered by the first thread that uses it, while other threads may be using it too. Its [`Binding`] holds a
-//! [`Route`]: one word with the slot and everything else that an update must know.
+//! A `static` handle is registered by the first thread that uses it, while other threads may be
+//! using it too. Its [`Binding`] holds a
+//! [`Route`]: one word with the slot and all other information that an update needs.
 //!
-//! The registration opens the slot's memory and then releases the route, and an update acquires it. So a thread that sees a slot also
-//! sees that it is open, and the shape of its histogram. Registrations may race, because they get the same slot.
+//! The registration opens the slot's memory and then releases the route, and an update acquires it.
+//! So a thread that sees a slot also sees the open memory and, for a histogram, its shape. Racing
+//! registrations of one handle are harmless, because they get the same slot.
 
 use crate::limits::MAX_SCALARS;
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicU32, Ordering};
 
-/// The bits below this hold the slot. Each flag puts a route above every gate.
+/// The bits below this hold the slot. A route with any flag set is greater than every gate, so it
+/// fails the fast paths.
 const SLOT_END: u32 = 1 << 22;
-/// The slot is a sink, which has no neighbours.
+/// The slot is a sink, which all refused metrics share. The slots after it do not belong to the
+/// handle.
 const SINK: u32 = SLOT_END;
 /// The next use must take the slow path; see [`Binding::divert`].
 const DIVERTED: u32 = 1 << 23;
@@ -30,7 +34,8 @@ impl Route {
     /// The route of a handle that is not registered yet.
     pub const UNBOUND: Route = Route(UNBOUND);
 
-    /// The `tag` is the caller's. That of a scalar is zero.
+    /// Creates a route to `slot`. The caller defines the meaning of `tag`, which must be zero for a
+    /// scalar.
     pub const fn new(slot: usize, tag: u8) -> Route {
         Route((tag as u32) << TAG_SHIFT).with_slot(slot)
     }
@@ -40,7 +45,7 @@ impl Route {
         Route(self.0 | SINK)
     }
 
-    /// The same kind of route to another slot.
+    /// Returns a route to `slot` with the same flags and tag.
     #[inline(always)]
     pub const fn with_slot(self, slot: usize) -> Route {
         Route(self.0 / SLOT_END * SLOT_END + slot as u32 % SLOT_END)
@@ -52,7 +57,8 @@ impl Route {
         self.0 % SLOT_END
     }
 
-    /// What to pass to a scalar's fast path: the slot if the route [is ready](Route::is_ready), and otherwise more than any slot.
+    /// Returns the value to pass to a scalar's fast path: the slot if the route [is
+    /// ready](Route::is_ready), and otherwise a number greater than any slot.
     #[inline(always)]
     pub const fn scalar(self) -> u32 {
         self.0
@@ -85,7 +91,8 @@ impl Route {
         self.0 & DIVERTED != 0
     }
 
-    /// A bound route as one that [is ready](Route::is_ready), for a caller that will not look at the slot's neighbours.
+    /// Clears the flags of a bound route, so that it [is ready](Route::is_ready). The caller must
+    /// not access neighbouring slots, because the slot may be a sink.
     #[inline(always)]
     pub const fn without_flags(self) -> Route {
         Route(self.0 & !(SINK | DIVERTED))
@@ -131,9 +138,10 @@ impl Binding {
         self.0.store(route.0, order(Site::BindingPublish, Ordering::Release));
     }
 
-    /// Makes the route fail every fast path until [`Binding::resume`]. Returns `false`, and does nothing, if it is unbound.
+    /// Makes the route fail every fast path until [`Binding::resume`]. Returns `false`, and does
+    /// nothing, if the route is unbound.
     ///
-    /// This lets a `const fn` leave work for the handle's next use at no cost to other handles.
+    /// This lets a `const fn` defer work to the handle's next use, at no cost to other handles.
     #[cfg(not(tachometer_loom))]
     pub const fn divert(&mut self) -> bool {
         // `get_mut` is not `const`.
@@ -144,9 +152,11 @@ impl Binding {
         route.is_bound()
     }
 
-    /// Ends the diversion of a bound route. Returns `true` to exactly one of the threads that call it.
+    /// Ends the diversion of a bound route. Returns `true` to exactly one of the threads that call
+    /// it.
     pub fn resume(&self) -> bool {
-        // Relaxed: `divert` had exclusive access, so the registration happens before every thread that can get here.
+        // Relaxed: `divert` had exclusive access, so the registration happens before every call of
+        // this method.
         self.0.fetch_and(!DIVERTED, Ordering::Relaxed) & DIVERTED != 0
     }
 }

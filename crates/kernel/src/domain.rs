@@ -18,7 +18,8 @@ const POOL_BYTES_PER_HISTOGRAM: usize = 512;
 /// The size of the head and blocks of a histogram whose values span five orders of magnitude, at
 /// the default precision.
 const BUSY_HISTOGRAM_BYTES: usize = 10 << 10;
-/// The most that the shared pools have open in advance, unless a thread was prepared explicitly. A later `mlockall` makes it resident.
+/// The maximum size to which a shared pool is opened in advance, unless a thread was prepared
+/// explicitly. It is limited because a later `mlockall` makes all open memory resident.
 const SHARED_POOL_BYTES: usize = 16 << 20;
 
 #[derive(Debug)]
@@ -27,7 +28,7 @@ pub(crate) struct Domain {
     pub(crate) shards: Shards,
     pub(crate) guests: CachePadded<Guests>,
     shared: AtomicPtr<Shared>,
-    /// The slots that arenas should have open.
+    /// The number of slots of each class that arenas should have open.
     scalars: AtomicUsize,
     histograms: AtomicUsize,
     /// Whether the shared pools must have room for every bucket of every histogram.
@@ -105,7 +106,8 @@ impl Domain {
             }
             Some(shard)
         })?;
-        // With the fence in `open_slots`: either that finds this shard in the list, or this finds its slots.
+        // Pairs with the fence in `open_slots`: either `open_slots` finds this shard in the list,
+        // or this thread sees the new extent.
         fence(Ordering::SeqCst);
         open_shard(shard, self.extent());
         Some(shard)
@@ -118,10 +120,11 @@ impl Domain {
         Extent { scalars, histograms }
     }
 
-    /// Opens `needed` slots everywhere, and the shared pools for histograms that can take `worst_bytes` of one.
+    /// Opens the `needed` slots in the shared storage and in every shard. Also opens the shared
+    /// pools, given that all histograms together can need `worst_bytes` of each pool.
     ///
-    /// Returns `false` if the shared storage cannot be opened. A shard that cannot be opened uses the shared banks instead.
-    /// Registrations call this one at a time.
+    /// Returns `false` if the shared storage cannot be opened. A shard that cannot be opened uses
+    /// the shared banks instead. Registrations call this one at a time.
     pub(crate) fn open_slots(&self, shared: &Shared, needed: Extent, worst_bytes: usize) -> bool {
         // Sizes grow by a quarter, so that a million series do not need a million system calls.
         let grow = |open: usize, needed: usize, step: usize| match needed <= open {
@@ -143,7 +146,8 @@ impl Domain {
         }
         if wanted != open {
             shared.gauges.prefault(8 * open.scalars..8 * wanted.scalars);
-            // Release: a thread that opens these slots in its shard may also use them in the shared storage.
+            // Release: a thread that opens these slots in its shard may also use them in the shared
+            // storage.
             self.scalars.store(wanted.scalars, Ordering::Release);
             self.histograms.store(wanted.histograms, Ordering::Release);
             fence(Ordering::SeqCst);
@@ -152,7 +156,8 @@ impl Domain {
         true
     }
 
-    /// The shape of a histogram whose slot is open. The route that leads a thread to the slot also publishes this.
+    /// The shape of a histogram whose slot is open. Publishing the route to the slot also publishes
+    /// the shape.
     pub(crate) fn shape(&self, slot: usize) -> Shape {
         Shape::new(self.figures[slot].load(Ordering::Relaxed).max(1))
     }
@@ -193,15 +198,15 @@ pub fn has_recorded() -> bool {
     domain().has_recorded.load(Ordering::Relaxed)
 }
 
-/// The shards of the process.
+/// Statistics about the shards of the process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
     /// The number of shards.
     pub shards: usize,
-    /// The shards that a thread owns now.
+    /// The number of shards that currently have an owner.
     pub owned: usize,
-    /// The address space of all shards. The portable back end reserves none, so there it is their
-    /// capacity, which can saturate on a 32-bit target.
+    /// The address space of all shards. The portable back end reserves none, so it reports the
+    /// shards' capacity, which can saturate on a 32-bit target.
     pub reserved_bytes: usize,
 }
 

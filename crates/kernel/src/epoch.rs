@@ -3,18 +3,18 @@
 
 use crate::sync::{AtomicU64, Ordering};
 
-/// The cut is closing the gates or keeps them closed, so none may open.
+/// The cut is closing the gates or keeps them closed, so no gate may open.
 const CLOSING: u64 = 1;
 /// The cut has flipped and has not read the gauges yet, or may flip again.
 const CUTTING: u64 = 2;
 const NUMBER_SHIFT: u32 = 2;
 
-/// A value of the word.
+/// A value of the epoch word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Epoch(u64);
 
 impl Epoch {
-    /// Begins at 1 and rises with each flip.
+    /// Returns the epoch's number, which starts at 1 and increases with each flip.
     pub(crate) fn number(self) -> u64 {
         (self.0 >> NUMBER_SHIFT) + 1
     }
@@ -44,12 +44,13 @@ impl Epoch {
     }
 }
 
-/// The word. Only the cut stores it.
+/// The atomic epoch word. Only the cut writes it.
 #[derive(Debug)]
 pub(crate) struct EpochCell(pub(crate) AtomicU64);
 
 impl EpochCell {
-    /// Acquires what the cut did before it stored this value: closing the gates, or reading the gauges.
+    /// Acquires what the cut did before it stored this value: closing the gates, or reading the
+    /// gauges.
     pub(crate) fn load(&self) -> Epoch {
         Epoch(self.0.load(Ordering::Acquire))
     }
@@ -59,7 +60,8 @@ impl EpochCell {
     }
 }
 
-/// Which of two alternating banks or counts belongs to the epoch of this number.
+/// Returns the index, 0 or 1, of the shared bank and the guest count that the epoch with this
+/// number uses.
 pub(crate) fn parity(epoch: u64) -> usize {
     epoch as usize % 2
 }

@@ -1,4 +1,5 @@
-//! A slot that can be taken back from the threads that use it, without a lock and without losing an update.
+//! A slot that can be taken back from the threads that use it, without a lock and without losing an
+//! update.
 //!
 //! ```text
 //!         revoke            end
@@ -7,17 +8,19 @@
 //!         claim
 //! ```
 //!
-//! A thread reads the lease inside its update. To expire a series, the aggregator revokes the lease, makes a cut, and ends the lease if
-//! that cut is [settled](crate::cut::Cut::is_settled) and shows no change.
+//! A thread reads the lease inside its update. To expire a series, the aggregator revokes the
+//! lease, makes a cut, and ends the lease if that cut is [settled](crate::cut::Cut::is_settled) and
+//! shows no change.
 //!
-//! An update that found the lease live did not see the flip, which follows the revocation, so it is in the cut. Any other update finds
-//! the lease revoked, and then either its claim or the aggregator's end succeeds, but not both.
+//! The flip follows the revocation, so an update that found the lease live did not see the flip and
+//! is in the cut. Any other update finds the lease revoked. Then either the update's `claim` or the
+//! aggregator's `end` succeeds, but not both.
 
 use crate::record::Inside;
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{AtomicU32, Ordering};
 
-/// Like [`ENDED`], this puts the word above every gate.
+/// Like [`ENDED`], this flag makes the word greater than every gate.
 const REVOKED: u32 = 1 << 24;
 const ENDED: u32 = 1 << 25;
 
@@ -38,10 +41,11 @@ impl Lease {
         self.word()
     }
 
-    /// [`Lease::peek`], for a caller that has announced its update and checks the gate afterwards.
+    /// Like [`Lease::peek`], for a caller that has set its bank's state and checks the gate
+    /// afterwards.
     #[inline(always)]
     pub(crate) fn word(&self) -> u32 {
-        // Acquires a slot from `renew`, like a binding.
+        // Acquire: pairs with the release in `renew`, in the same way as for a binding.
         self.0.load(Ordering::Acquire)
     }
 
@@ -54,7 +58,7 @@ impl Lease {
         (word & ENDED == 0).then_some(word & !REVOKED)
     }
 
-    /// Begins to take the slot back. The next flip publishes this.
+    /// Begins to take the slot back. The next flip publishes the revocation.
     pub fn revoke(&self) {
         if !is_weak(Site::Lease) {
             self.0.fetch_or(REVOKED, Ordering::Relaxed);

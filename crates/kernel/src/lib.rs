@@ -1,9 +1,10 @@
-//! The lock-free core of tachometer: how threads record, and how a cut reads what they have recorded. It is used by
-//! `tachometer-engine`; applications use the crate `tachometer`.
+//! The lock-free core of tachometer: how threads record, and how a cut reads what they have
+//! recorded. It is used by `tachometer-engine`; applications use the crate `tachometer`.
 //!
-//! Modules depend only on those listed before them: `platform`, [`sync`], [`histogram`], `storage`, `bank`, `staging`, `shard`,
-//! `shared`, [`sizes`], `domain`, [`record`], [`slots`], [`table`], [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics are
-//! loom's, and `loom-tests` explores this code.
+//! Modules depend only on those listed before them: `platform`, [`sync`], [`histogram`], `storage`,
+//! `bank`, `staging`, `shard`, `shared`, [`sizes`], `domain`, [`record`], [`slots`], [`table`],
+//! [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics are loom's, and `loom-tests`
+//! explores this code.
 //!
 //! # The protocol
 //!
@@ -11,47 +12,61 @@
 //! thread's changes in one epoch, a *state* that is set while the thread is writing to it, and
 //! *gates* that enable the fast path.
 //!
-//! - **Fast update:** set the state · light barrier · check the gate · write · clear the state (release).
-//! - **Slow update:** load the epoch · take a bank for it · set the state · open the gates, unless the cut is closing them · fence ·
-//!   check that the epoch is unchanged, or close the gates and start again · write · clear the state (release).
-//! - **Cut:** announce closing · fence · close the gates of all banks in use · heavy barrier · *flip* to the next epoch (release) ·
-//!   fence · see the state of each old bank clear once (acquire) · drain the bank · free it (release).
+//! - **Fast update:** set the state · light barrier · check the gate · write · clear the state
+//!   (release).
+//! - **Slow update:** load the epoch · take a bank for it · set the state · open the gates, unless
+//!   the cut is closing them · fence · check that the epoch is unchanged, or close the gates and
+//!   start again · write · clear the state (release).
+//! - **Cut:** announce closing · fence · close the gates of all banks in use · heavy barrier ·
+//!   *flip* to the next epoch (release) · fence · wait until the state of each old bank has been
+//!   seen clear (acquire) · drain the bank · free it (release).
 //!
-//! Only the owner of a shard opens its gates, and one cut runs at a time. A cut may flip several times (claims 5 and 6). From its second
-//! flip on, the new epoch begins with closing already announced. Unless the cut withdraws that during a long wait, it ends such an
-//! epoch with the flip alone, and needs no barrier.
+//! Only the owner of a shard opens its gates, and one cut runs at a time. A cut may flip several
+//! times (claims 5 and 6). From its second flip on, the new epoch begins with closing already
+//! announced. Unless the cut withdraws the announcement during a long wait, it ends such an epoch
+//! with the flip alone, and needs no barrier.
 //!
-//! *Claim 1: at the flip, no gate of an old bank lets a new update pass.* A thread that opens a gate then checks the epoch, with a
-//! fence between. The cut announces and then closes, with a fence between. So either the cut closes the gate afterwards, or the thread
-//! sees the announcement and closes the gate itself. In an epoch that was announced as closing throughout, no gate has opened.
+//! *Claim 1: at the flip, no gate of an old bank lets a new update pass.* A thread that opens a
+//! gate then checks the epoch, with a fence between. The cut announces and then closes, with a
+//! fence between. So either the cut closes the gate afterwards, or the thread sees the announcement
+//! and closes the gate itself. In an epoch that was announced as closing throughout, no gate has
+//! opened.
 //!
-//! *Claim 2: after the wait, nothing writes an old bank, and the cut sees all that did.* A fast update sets the state before it loads
-//! the gate, and the cut closes the gate before it loads the state, with the asymmetric barrier between. So either the update sees
-//! the closed gate, or the cut waits for it. The same holds for a slow update and the flip, with fences, which suffices for an epoch
-//! in which no gate has opened. Clearing the state releases the writes.
+//! *Claim 2: after the wait, nothing writes an old bank, and the cut sees all earlier writes.* A
+//! fast update sets the state before it loads the gate, and the cut closes the gate before it loads
+//! the state, with the asymmetric barrier between. So either the update sees the closed gate, or
+//! the cut waits for it. The same holds for a slow update and the flip, with fences, which suffices
+//! for an epoch in which no gate has opened. Clearing the state releases the writes.
 //!
-//! *Claim 3: the cut is causal.* Let update X happen before update Y, and let X be in the new epoch. Then the flip happens before Y,
-//! and so does the closing of the gates. So Y cannot pass an old gate or load the old epoch, and is in the new epoch too. Gauges are
-//! not stored in banks; `shared` extends this claim to them.
+//! *Claim 3: the cut is causal.* Let update X happen before update Y, and let X be in the new
+//! epoch. Then the flip happens before Y, and so does the closing of the gates. So Y cannot pass an
+//! old gate or load the old epoch, and is in the new epoch too. Gauges are not stored in banks;
+//! `shared` extends this claim to them.
 //!
-//! *Claim 4: every update is counted once.* It is written to one bank. The cut empties a bank before it frees it, and a thread acquires
-//! it only when it is free. A bank whose thread is stuck is added provisionally, and taken out again before the next cut.
+//! *Claim 4: every update is counted once.* Each update is written to one bank. The cut empties a
+//! bank before freeing it, and a thread acquires a bank only when the bank is free. A bank whose
+//! thread is stuck is added to the totals provisionally, and subtracted again before the next cut.
 //!
-//! *Claim 5: a group is in a complete cut as a whole, together with everything that happened before it closed.* A group that writes its
-//! bank directly checks, when it closes, that the epoch has not flipped. If so, it lies in one epoch from its start to its end, and
+//! *Claim 5: a group is in a complete cut as a whole, together with everything that happened before
+//! it closed.* A group that writes its bank directly checks, when it closes, that the epoch has not
+//! flipped. If the epoch is unchanged, the group lies in one epoch from its start to its end, and
 //! claim 3 applies. Otherwise the cut flips again. A staged group is a single update at its close.
 //!
-//! The flips end because a group that opens during a cut is staged, and so cannot be torn by the next flip. There are three exceptions:
-//! the group of a guest, a group that `staging` has no room for, and an addition to a gauge that another thread saves at the moment of
-//! the flip. If flips keep tearing groups, the cut is incomplete. The flips that only look for a gap do not count towards that.
+//! The flips end because a group that opens during a cut is staged, and so cannot be torn by the
+//! next flip. There are three exceptions: the group of a guest, a group that exceeds the capacity
+//! of `staging`, and an addition to a gauge that another thread saves at the moment of the flip. If
+//! flips keep tearing groups, the cut is incomplete. The flips that only look for a gap do not
+//! count towards the limit on torn flips.
 //!
-//! *Claim 6: if no group was [deferred](cut::Cut::deferred), a cut that has an update also has every group that sent a message which
-//! led to it.* No group was open across the flip. So a group that is not in the cut began in the new epoch, and claim 3 applies to
-//! everything that it sent.
+//! *Claim 6: if no group was [deferred](cut::Cut::deferred), a cut that contains an update also
+//! contains every group that sent a message which led to that update.* No group was open across the
+//! flip. So a group that is not in the cut began in the new epoch, and claim 3 applies to
+//! everything that the group sent.
 //!
-//! Claim 6 cannot hold without its condition. If groups on different threads overlap without a gap and exchange messages, no set of
-//! whole groups is closed under causality, and a recorder that never blocks cannot create a gap. The cut looks for a gap until its
-//! timeout, and then settles for claim 5.
+//! Claim 6 cannot hold without its condition. If groups on different threads overlap without a gap
+//! and exchange messages, no set of whole groups is closed under causality, and a recorder that
+//! never blocks cannot create a gap. The cut looks for a gap until its timeout, and then guarantees
+//! only claim 5.
 
 #![warn(missing_docs)]
 #![cfg_attr(tachometer_loom, allow(dead_code, unused_imports, improper_ctypes_definitions))]

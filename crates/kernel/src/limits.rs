@@ -2,26 +2,32 @@
 
 use std::time::Duration;
 
-/// The most address space that is reserved for one thread. It is neither writable nor resident until it is needed.
+/// The maximum address space that is reserved for one thread. It is neither writable nor resident
+/// until it is needed.
 ///
-/// After the first 64 threads each reserves at most 32 MiB, and after the first 1,024 8.4 MiB.
+/// Each thread after the first 64 reserves at most 32 MiB, and each thread after the first 1,024
+/// reserves 8.4 MiB.
 pub const ARENA_BYTES: usize = 256 << 20;
-/// The most address space that is reserved for the storage that all threads share: 64 GiB, or 1 GiB in
-/// the portable back end.
+/// The maximum address space that is reserved for the storage that all threads share: 64 GiB, or 1
+/// GiB in the portable back end.
 pub const SHARED_ARENA_BYTES: usize = (if cfg!(tachometer_portable) { 1 } else { 64 }) << 30;
-/// The most threads that have a shard at the same time.
+/// The maximum number of threads that have a shard at the same time.
 pub const MAX_SHARDS: usize = 16_384;
-/// The most counters, up-down counters and gauges in a process, over all registries. Fewer if address space is short.
+/// The maximum number of counters, up-down counters and gauges in a process, over all registries.
+/// The limit is lower if address space is scarce.
 pub const MAX_SCALARS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 22 };
-/// The most histograms in a process, over all registries. Fewer if address space is short.
+/// The maximum number of histograms in a process, over all registries. The limit is lower if
+/// address space is scarce.
 pub const MAX_HISTOGRAMS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 18 };
-/// With this many histograms, a thread's pool is too small for a burst that fills its journal, so journals are read between cuts.
+/// With this many histograms, a thread's pool is too small for a burst that fills its journal, so
+/// journals are read between cuts.
 pub const MANY_HISTOGRAMS: usize = 128;
-/// The most values of a batch that are certain to be in the same snapshot.
+/// The maximum number of values in a batch that are guaranteed to be in the same snapshot.
 pub const BATCH_VALUES: usize = 4_096;
-/// The most stuck threads that a snapshot names.
+/// The maximum number of stuck threads that a snapshot names.
 pub const MAX_STRAGGLERS: usize = 8;
-/// The longest that a snapshot waits, beyond its timeout, for a thread that the scheduler does not run.
+/// The longest that a snapshot waits, beyond its timeout, for a thread that the scheduler does not
+/// run.
 pub const MAX_PREEMPTION: Duration = Duration::from_secs(10);
 /// The number of updates that a group is guaranteed to be able to hold back until it closes.
 ///

@@ -4,9 +4,10 @@
 //! 2. [`cutter`]: one cut at a time.
 //! 3. [`setup`]: the slots, and with them every registry's tables.
 //! 4. The list of retired slots and memory.
-//! 5. Those of the crates above ([`join`]), one at a time.
+//! 5. The locks that dependent crates register with [`join`], one at a time.
 //!
-//! An update of an existing series takes none of them. `fork` takes them all, so a child never inherits one that is held.
+//! An update of an existing series takes none of them. `fork` takes them all, so a child never
+//! inherits a held lock.
 
 use crate::cut::{Cut, Cutter};
 use crate::platform;
@@ -22,15 +23,17 @@ use std::time::Duration;
 static EXTERNAL: ForkLock<()> = ForkLock::new(());
 static CUTTER: ForkLock<Cutter> = ForkLock::new(Cutter::new(0));
 static SETUP: ForkLock<Slots> = ForkLock::new(Slots::new());
-static ABOVE: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
+static OUTER_LOCKS: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
 
 // Relaxed: changed only in a child that has one thread, or under the cutter's lock.
 static FORKS: AtomicU64 = AtomicU64::new(0);
+/// The value of `FORKS` when the cutter was last locked.
 static CUTTER_FORKS: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// How many prepare handlers the forking thread has passed. They can be installed more than once.
-    static PREPARED: Cell<usize> = const { Cell::new(0) };
+    /// The number of prepare handlers that have run on the forking thread. The handlers can be
+    /// installed more than once.
+    static PREPARE_DEPTH: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Blocks `fork` while external series are updated. The holder may wait for a cut.
@@ -39,7 +42,7 @@ pub fn external() -> Held<'static, ()> {
     EXTERNAL.lock()
 }
 
-/// The cutter of this process.
+/// Locks the cutter of this process.
 pub fn cutter() -> Held<'static, Cutter> {
     watch_forks();
     let mut cutter = CUTTER.lock();
@@ -49,7 +52,7 @@ pub fn cutter() -> Held<'static, Cutter> {
     cutter
 }
 
-/// The slots of this process. Registries change only while this is held.
+/// Locks the slots of this process. Registries change only while this lock is held.
 pub fn setup() -> Held<'static, Slots> {
     watch_forks();
     SETUP.lock()
@@ -58,7 +61,7 @@ pub fn setup() -> Held<'static, Slots> {
 /// Makes a cut, and returns the slots that it has freed to [`setup`].
 pub fn cut(cutter: &mut Cutter, timeout: Duration) -> Cut {
     let cut = cutter.cut(timeout);
-    // In small portions, so that a registration does not wait for all of them.
+    // Recycle in small batches, so that a registration does not have to wait for all of them.
     for ranges in std::mem::take(&mut cutter.recycled).chunks(256) {
         let mut slots = setup();
         ranges.iter().for_each(|&range| slots.recycle(range));
@@ -66,35 +69,37 @@ pub fn cut(cutter: &mut Cutter, timeout: Duration) -> Cut {
     cut
 }
 
-/// Frees retired slots now, for a registration that found none. Returns `false` if none were retired.
+/// Frees retired slots now, for a registration that found no free slot. Returns `false` if none
+/// were retired.
 pub fn reclaim(timeout: Duration) -> bool {
     let mut cutter = cutter();
     cutter.has_retired() && cut(&mut cutter, timeout).is_complete()
 }
 
 /// Frees retired slots and memory once enough have accumulated. Only a cut can free them, and a
-/// process without an engine might otherwise never make one.
+/// process without an engine might otherwise never cut.
 ///
 /// Does nothing if the calling thread holds one of these locks.
 pub fn reclaim_if_due() {
-    const MOST_RETIRED: usize = 1 << 10;
+    const MAX_RETIRED: usize = 1 << 10;
     // Short, because the caller may have a group open. The next call frees what this one could not.
     const TIMEOUT: Duration = Duration::from_millis(1);
     let Some(_busy) = Busy::begin() else { return };
     let retired = RETIRED.lock();
-    let is_due = retired.slots.len() + retired.memory.len() >= MOST_RETIRED;
+    let is_due = retired.slots.len() + retired.memory.len() >= MAX_RETIRED;
     drop(retired);
     if is_due {
         cut(&mut cutter(), TIMEOUT);
     }
 }
 
-/// Makes `fork` hold these locks too. Call it before one of them is taken. Only the first call has an effect.
+/// Makes `fork` hold these locks too. Call it before one of them is taken. Only the first call has
+/// an effect.
 pub fn join(locks: &'static [&'static dyn AcrossForks]) {
-    if ABOVE.get().is_none() {
+    if OUTER_LOCKS.get().is_none() {
         watch_forks();
         let _no_fork = RETIRED.lock();
-        let _ = ABOVE.set(locks);
+        let _ = OUTER_LOCKS.set(locks);
     }
 }
 
@@ -103,32 +108,33 @@ pub fn forks() -> u64 {
     FORKS.load(Ordering::Relaxed)
 }
 
-/// Installs the fork handlers. Threads that race here both do; waiting for each other would hang a forked child.
+/// Installs the fork handlers. Racing threads may each install them, because waiting for another
+/// thread could hang a forked child.
 pub fn watch_forks() {
-    static IS_WATCHED: AtomicBool = AtomicBool::new(false);
-    if !IS_WATCHED.load(Ordering::Acquire) {
+    static IS_INSTALLED: AtomicBool = AtomicBool::new(false);
+    if !IS_INSTALLED.load(Ordering::Acquire) {
         platform::thread::on_fork(prepare, release, child);
-        IS_WATCHED.store(true, Ordering::Release);
+        IS_INSTALLED.store(true, Ordering::Release);
     }
 }
 
-fn above() -> impl Iterator<Item = &'static dyn AcrossForks> {
-    ABOVE.get().into_iter().flat_map(|locks| locks.iter().copied())
+fn outer_locks() -> impl Iterator<Item = &'static dyn AcrossForks> {
+    OUTER_LOCKS.get().into_iter().flat_map(|locks| locks.iter().copied())
 }
 
 extern "C" fn prepare() {
-    if PREPARED.replace(PREPARED.get() + 1) == 0 {
+    if PREPARE_DEPTH.replace(PREPARE_DEPTH.get() + 1) == 0 {
         EXTERNAL.hold();
         CUTTER.hold();
         SETUP.hold();
         RETIRED.hold();
-        above().for_each(|lock| lock.hold());
+        outer_locks().for_each(|lock| lock.hold());
     }
 }
 
 extern "C" fn release() {
-    if PREPARED.replace(PREPARED.get() - 1) == 1 {
-        above().for_each(|lock| lock.let_go());
+    if PREPARE_DEPTH.replace(PREPARE_DEPTH.get() - 1) == 1 {
+        outer_locks().for_each(|lock| lock.let_go());
         RETIRED.let_go();
         SETUP.let_go();
         CUTTER.let_go();
@@ -137,7 +143,7 @@ extern "C" fn release() {
 }
 
 extern "C" fn child() {
-    if PREPARED.get() == 1 {
+    if PREPARE_DEPTH.get() == 1 {
         FORKS.fetch_add(1, Ordering::Relaxed);
     }
     release();

@@ -1,6 +1,7 @@
 //! The process of a loom model: its settings, and the state that is static in a real build.
 //!
-//! Loom runs all threads of a model on one thread of the system, so a thread-local of the standard library belongs to one model.
+//! Loom runs all threads of a model on one operating system thread, so a thread-local of the
+//! standard library belongs to one model.
 
 use crate::cut::Cutter;
 use crate::slots::Slots;
@@ -27,7 +28,7 @@ pub(crate) fn settings() -> Settings {
     SETTINGS.get().expect("the execution has begun")
 }
 
-/// Gives the execution of a model an empty process.
+/// Resets all process state for the next execution of a model.
 pub fn begin_execution(settings: Settings) -> (Cutter, Slots) {
     SETTINGS.set(Some(settings));
     crate::storage::modelled::begin();
@@ -37,7 +38,8 @@ pub fn begin_execution(settings: Settings) -> (Cutter, Slots) {
     (Cutter::new(0), Slots::new())
 }
 
-/// Runs `body` after the flip of a cut that has no bank to wait for, so that a model can begin with a staged group.
+/// Runs `body` after the flip of a cut that has no bank to wait for, so that a model can begin with
+/// a staged group.
 pub fn during_empty_cut<T>(body: impl FnOnce() -> T) -> T {
     let epoch = &crate::domain::domain().epoch;
     epoch.store(epoch.load().flipped());

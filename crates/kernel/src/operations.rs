@@ -1,4 +1,5 @@
-//! The start times of operations in progress, in a table that any thread can write and read without a lock.
+//! The start times of operations in progress, in a table that any thread can write and read without
+//! a lock.
 //!
 //! ```text
 //!         begin
@@ -7,22 +8,25 @@
 //!          end
 //! ```
 //!
-//! Each slot is one word. [`Table::begin`] claims a free slot by swapping its start time in, and the [`Ticket`] that it returns is
-//! the only right to free that slot again. An operation that finds no free slot is only counted.
+//! Each slot is one word. [`Table::begin`] claims a free slot by swapping its start time in, and
+//! the [`Ticket`] that it returns is the only right to free that slot again. An operation that
+//! finds no free slot is only counted.
 //!
 //! # Correctness
 //!
-//! - **No two operations share a slot.** A claim is a compare-and-swap, which reads the newest value of the word, so at most one
-//!   claim succeeds between two ends. An end follows its own claim in the word's modification order, because whatever passed the
-//!   ticket to the ending thread also ordered the two.
-//! - **An operation that is open throughout a reading is in it, once.** It never moves, no other operation writes its slot, and the
-//!   reader loads each slot once.
-//! - **An operation that ended before a reading is not in it**, by the coherence of that word.
-//! - An operation that begins or ends during a reading may be in it or not. Each start time that is read belongs to an operation that
-//!   was open at some moment of the reading.
+//! - **No two operations share a slot.** A claim is a compare-and-swap, which reads the newest
+//!   value of the word, so at most one claim succeeds between two ends. An end follows its own
+//!   claim in the word's modification order, because whatever passed the ticket to the ending
+//!   thread also ordered the two.
+//! - **An operation that is open throughout a reading is counted exactly once.** It never moves, no
+//!   other operation writes its slot, and the reader loads each slot once.
+//! - **An operation that ended before a reading is not counted**, by the coherence of that word.
+//! - An operation that begins or ends during a reading may or may not be counted. Each start time
+//!   that is read belongs to an operation that was open at some moment of the reading.
 //!
-//! A slot publishes nothing but its own value, so every access is relaxed. `begin` makes at most one attempt per slot and one more,
-//! so it is wait-free. The models are in `loom-tests/tests/models/operations.rs`.
+//! A slot publishes nothing but its own value, so every access is relaxed. `begin` makes at most
+//! one attempt per slot and one more, so it is wait-free. The models are in
+//! `loom-tests/tests/models/operations.rs`.
 
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{AtomicU64, AtomicUsize, Ordering};
@@ -47,7 +51,7 @@ pub struct Ticket(usize);
 pub struct Reading {
     /// The number of open operations that have a slot.
     pub timed: usize,
-    /// The number of those that have none.
+    /// The number of open operations that have no slot.
     pub untimed: usize,
     /// The earliest start time in a slot.
     pub oldest: Option<u64>,
@@ -65,7 +69,8 @@ impl Table {
         self.slots.len()
     }
 
-    /// Opens an operation. It tries the slot `preferred` first, which lets a thread stay in one cache line.
+    /// Opens an operation. It tries the slot `preferred` first, which lets a thread stay in one
+    /// cache line.
     #[inline]
     pub fn begin(&self, start: u64, preferred: usize) -> Ticket {
         let (start, slot) = (start.max(FREE + 1), preferred & (self.slots.len() - 1));
@@ -88,7 +93,8 @@ impl Table {
     #[inline]
     fn claim(&self, slot: usize, start: u64) -> bool {
         let slot = &self.slots[slot];
-        // Relaxed, all: see the module's documentation. The load keeps a search from taking the cache lines of other operations.
+        // All accesses are relaxed; see the module's documentation. Loading first keeps a search
+        // from taking exclusive ownership of other operations' cache lines.
         if slot.load(Ordering::Relaxed) != FREE {
             return false;
         }
@@ -102,7 +108,7 @@ impl Table {
     /// Ends the operation for which this table returned `ticket`.
     #[inline]
     pub fn end(&self, ticket: Ticket) {
-        // Relaxed, both: see the module's documentation.
+        // Both accesses are relaxed; see the module's documentation.
         match self.slots.get(ticket.0) {
             Some(slot) => slot.store(FREE, Ordering::Relaxed),
             None => _ = self.untimed.fetch_sub(1, Ordering::Relaxed),
@@ -111,7 +117,7 @@ impl Table {
 
     /// Counts the open operations and finds the oldest.
     pub fn read(&self) -> Reading {
-        // Relaxed, both: see the module's documentation.
+        // All accesses are relaxed; see the module's documentation.
         let untimed = self.untimed.load(Ordering::Relaxed);
         let starts = self.slots.iter().map(|slot| slot.load(Ordering::Relaxed));
         let mut reading = Reading { untimed, ..Reading::default() };

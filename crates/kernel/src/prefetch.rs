@@ -1,52 +1,56 @@
-//! Requests memory before it is used.
+//! Prefetches memory into the CPU's cache.
 //!
-//! With thousands of histograms, a snapshot mostly waits for memory. Requesting that of a batch of them first lets the waits overlap.
-//! These functions have no other effect, and do nothing except on x86-64.
+//! With thousands of histograms, a snapshot mostly waits for memory. Prefetching a batch of
+//! histograms first lets the waits overlap. These functions have no other effect, and do nothing
+//! except on x86-64.
 
 use std::sync::Arc;
 
 /// A number of histograms whose memory fits in the CPU's cache.
 pub const BATCH: usize = 16;
 /// The CPU prefetches the rest of a longer range by itself.
-const MOST_BYTES: usize = 1 << 10;
+const MAX_BYTES: usize = 1 << 10;
 const LINE_BYTES: usize = 64;
 
-/// Requests the beginning of `items`.
+/// Prefetches the beginning of `items`.
 #[inline]
 pub fn slice<T>(items: &[T]) {
-    bytes(items.as_ptr().cast(), size_of_val(items));
+    prefetch_bytes(items.as_ptr().cast(), size_of_val(items));
 }
 
-/// Requests `value`.
+/// Prefetches `value`.
 #[inline]
 pub fn value<T>(value: &T) {
     slice(std::slice::from_ref(value));
 }
 
-/// Requests a shared value and the reference counts before it.
+/// Prefetches a shared value and the reference counts before it.
 #[inline]
 pub fn shared<T: ?Sized>(value: &Arc<T>) {
     let counts = 2 * size_of::<usize>();
-    bytes(Arc::as_ptr(value).cast::<u8>().wrapping_sub(counts), counts + size_of_val(&**value));
+    prefetch_bytes(
+        Arc::as_ptr(value).cast::<u8>().wrapping_sub(counts),
+        counts + size_of_val(&**value),
+    );
 }
 
-/// Requests the reference counts of a shared value.
+/// Prefetches the reference counts of a shared value.
 #[inline]
 pub fn reference_counts<T: ?Sized>(value: &Arc<T>) {
-    line(Arc::as_ptr(value).cast::<u8>().wrapping_sub(2 * size_of::<usize>()));
+    prefetch_line(Arc::as_ptr(value).cast::<u8>().wrapping_sub(2 * size_of::<usize>()));
 }
 
 #[inline]
-fn bytes(start: *const u8, len: usize) {
-    let before = start.addr() % LINE_BYTES;
-    for offset in (0..before + len.min(MOST_BYTES)).step_by(LINE_BYTES) {
-        line(start.wrapping_sub(before).wrapping_add(offset));
+fn prefetch_bytes(start: *const u8, len: usize) {
+    let offset_in_line = start.addr() % LINE_BYTES;
+    for offset in (0..offset_in_line + len.min(MAX_BYTES)).step_by(LINE_BYTES) {
+        prefetch_line(start.wrapping_sub(offset_in_line).wrapping_add(offset));
     }
 }
 
 #[cfg(all(target_arch = "x86_64", not(tachometer_portable)))]
 #[inline(always)]
-fn line(address: *const u8) {
+fn prefetch_line(address: *const u8) {
     use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
     // SAFETY: every x86-64 CPU has the instruction, and it accepts any address.
     unsafe { _mm_prefetch::<_MM_HINT_T0>(address.cast()) }
@@ -54,4 +58,4 @@ fn line(address: *const u8) {
 
 #[cfg(not(all(target_arch = "x86_64", not(tachometer_portable))))]
 #[inline(always)]
-fn line(_: *const u8) {}
+fn prefetch_line(_: *const u8) {}

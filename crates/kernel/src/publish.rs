@@ -1,7 +1,7 @@
 //! Publishes the latest snapshot: readers load it without a lock, and can wait for the next one.
 //!
-//! The swap releases everything that made the snapshot to the threads that load it; arc-swap keeps the old one alive until its
-//! last reader drops it.
+//! The swap has release ordering, so a reader sees the whole snapshot. arc-swap keeps the old
+//! snapshot alive until its last reader drops it.
 
 use crate::platform::thread::HAS_THREADS;
 use crate::platform::time::Instant;
@@ -14,14 +14,18 @@ use std::time::Duration;
 #[derive(Debug)]
 pub struct Publisher<T> {
     latest: ArcSwap<T>,
-    bell: Mutex<()>,
-    rung: Condvar,
+    wait_lock: Mutex<()>,
+    published: Condvar,
 }
 
 impl<T> Publisher<T> {
     /// Starts with the value `first`.
     pub fn new(first: Arc<T>) -> Self {
-        Publisher { latest: ArcSwap::new(first), bell: Mutex::new(()), rung: Condvar::new() }
+        Publisher {
+            latest: ArcSwap::new(first),
+            wait_lock: Mutex::new(()),
+            published: Condvar::new(),
+        }
     }
 
     /// Returns the most recently published value.
@@ -32,11 +36,12 @@ impl<T> Publisher<T> {
     /// Swaps `next` in and wakes all waiting threads.
     pub fn publish(&self, next: Arc<T>) {
         self.latest.store(next);
-        // Through the lock, so that a waiter between its look and its sleep does not miss the bell.
-        if !is_weak(Site::Bell) {
-            drop(self.bell.lock().unwrap_or_else(PoisonError::into_inner));
+        // Take the lock, so that a waiter that has checked the value but is not yet waiting is
+        // still notified.
+        if !is_weak(Site::WakeLock) {
+            drop(self.wait_lock.lock().unwrap_or_else(PoisonError::into_inner));
         }
-        self.rung.notify_all();
+        self.published.notify_all();
     }
 
     /// Waits for a published value that satisfies `condition`, starting with the latest one.
@@ -45,15 +50,15 @@ impl<T> Publisher<T> {
         let deadline = Instant::now().checked_add(limit);
         loop {
             let latest = self.latest();
-            // Without the lock: the caller's condition may be slow, or publish itself.
+            // The lock is not held here, because the condition may be slow or may call `publish`.
             if condition(&latest) {
                 return Some(latest);
             }
-            let mut bell = self.bell.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut guard = self.wait_lock.lock().unwrap_or_else(PoisonError::into_inner);
             loop {
-                let left =
+                let remaining =
                     deadline.map_or(limit, |at| at.saturating_duration_since(Instant::now()));
-                if left.is_zero() || !HAS_THREADS {
+                if remaining.is_zero() || !HAS_THREADS {
                     return None;
                 }
                 // Check again: a value published since the last check sent its notification before
@@ -61,7 +66,11 @@ impl<T> Publisher<T> {
                 if !Arc::ptr_eq(&self.latest(), &latest) {
                     break;
                 }
-                bell = self.rung.wait_timeout(bell, left).unwrap_or_else(PoisonError::into_inner).0;
+                guard = self
+                    .published
+                    .wait_timeout(guard, remaining)
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .0;
             }
         }
     }

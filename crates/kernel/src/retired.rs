@@ -1,4 +1,5 @@
-//! Slots and memory that no new update can reach, and that wait for a cut to outlast the updates in progress.
+//! Slots and memory that no new update can reach, but that updates in progress may still use. A cut
+//! frees them after those updates have ended.
 
 use crate::slots::Range;
 use crate::sync::fork_lock::ForkLock;
@@ -39,7 +40,7 @@ impl PerModel {
     }
 }
 
-/// Gives up a range of slots that no update which begins from now on will use.
+/// Retires a range of slots. No update that begins after this call may use them.
 pub fn retire(range: Range) {
     RETIRED.lock().slots.push(range);
 }

@@ -1,9 +1,10 @@
 //! A thread's shard, and the list of all shards.
 //!
-//! A shard outlives its thread and passes to the next one, so the list only grows, up to the most threads that were alive at once.
+//! A shard outlives its thread and passes to the next one, so the list only grows, up to the
+//! largest number of threads that were alive at once.
 //!
-//! Each of its two banks has a *stamp*: [`FREE`], or the number of the epoch whose updates it holds. The thread stamps a free bank,
-//! and the cut frees it after draining it.
+//! Each of its two banks has a *stamp*: [`FREE`], or the number of the epoch whose updates it
+//! holds. The thread stamps a free bank, and the cut frees it after draining it.
 
 use crate::staging::Staging;
 use crate::storage::Cells;
@@ -20,54 +21,55 @@ use std::sync::atomic::AtomicBool;
 pub(crate) const FREE: u64 = 0;
 /// The stamp of an empty bank whose memory the cut is returning to the system.
 pub(crate) const TRIMMING: u64 = u64::MAX;
-/// In place of a thread's ID.
-const NOBODY: u32 = 0;
+/// The owner ID of a shard that no thread owns.
+const NO_OWNER: u32 = 0;
 
 #[derive(Debug)]
 pub(crate) struct Shard {
     pub(crate) arena: Arena,
     /// A word for each histogram, for sampled timers.
     pub(crate) sampling: Cells,
-    /// Its position in the order of creation.
+    /// The shard's position in the order of creation.
     pub(crate) index: usize,
     next: Option<&'static Shard>,
     owner: AtomicU32,
     stamps: [AtomicU64; 2],
     /// The bytes of each journal that were made resident for the current owner.
     prefaulted_journal: AtomicUsize,
-    /// Whether the current owner was prepared explicitly, so that its memory stays resident. Relaxed: either value is correct.
+    /// Whether the current owner was prepared explicitly, so that its memory stays resident.
+    /// Relaxed: either value is correct.
     is_prepared: AtomicBool,
     pub(crate) staging: Staging,
 }
 
-// SAFETY: `staging` is used by the owner, and by the cut as its loan allows. Both ownership and the loan pass with release and acquire.
-// The rest is immutable or atomic.
+// SAFETY: `staging` is used by the owner, and by the cut as far as the state of the loan allows.
+// Both ownership and the loan pass with release and acquire. The rest is immutable or atomic.
 unsafe impl Sync for Shard {}
 
 impl Shard {
-    /// The column of [`Shard::sampling`].
+    /// The arena columns that a shard needs: one, for [`Shard::sampling`].
     pub(crate) const COLUMNS: Extent = Extent { scalars: 0, histograms: 1 };
 
-    /// The ID of the thread that owns it, or zero.
+    /// The ID of the thread that owns the shard, or zero.
     pub(crate) fn owner(&self) -> u32 {
         self.owner.load(Ordering::Relaxed)
     }
 
     pub(crate) fn is_owned(&self) -> bool {
-        self.owner() != NOBODY
+        self.owner() != NO_OWNER
     }
 
     pub(crate) fn claim(&self, thread: u32) -> bool {
         let acquire = order(Site::HandOver, Ordering::Acquire);
         !self.is_owned()
-            && self.owner.compare_exchange(NOBODY, thread, acquire, Ordering::Relaxed).is_ok()
+            && self.owner.compare_exchange(NO_OWNER, thread, acquire, Ordering::Relaxed).is_ok()
     }
 
     /// Passes the shard to the next thread, which continues in the same banks.
     pub(crate) fn release(&self) {
         self.prefaulted_journal.store(0, Ordering::Relaxed);
         self.is_prepared.store(false, Ordering::Relaxed);
-        self.owner.store(NOBODY, order(Site::HandOver, Ordering::Release));
+        self.owner.store(NO_OWNER, order(Site::HandOver, Ordering::Release));
     }
 
     pub(crate) fn stamp(&self, bank: usize) -> u64 {
@@ -80,28 +82,29 @@ impl Shard {
         self.stamps[bank].compare_exchange(FREE, stamp, acquire, Ordering::Relaxed).is_ok()
     }
 
-    /// Returns a bank that the cut has emptied.
+    /// Marks a bank that the cut has emptied as free.
     pub(crate) fn free_bank(&self, bank: usize) {
         self.stamps[bank].store(FREE, order(Site::FreeBank, Ordering::Release));
     }
 
-    /// The index of one of its banks.
+    /// Returns the index, 0 or 1, of one of this shard's banks.
     pub(crate) fn index_of(&self, bank: Cells) -> usize {
         usize::from(bank == self.arena.banks[1])
     }
 
-    /// Makes some scalars and the start of the journals resident, so that the owner's updates do not cause page faults.
+    /// Makes some scalars and the start of the journals resident, so that the owner's updates do
+    /// not cause page faults.
     pub(crate) fn prefault(&self, scalars: Range<usize>, journal_bytes: usize) {
         let Range { start, end } = scalars.start..scalars.end.min(self.arena.scalars());
         let has_journal = self.arena.plan.has_journal && self.arena.histograms() > 0;
         let journal_bytes = if has_journal { journal_bytes.min(JOURNAL_BYTES) } else { 0 };
-        let done = self.prefaulted_journal.fetch_max(journal_bytes, Ordering::Relaxed);
+        let prefaulted = self.prefaulted_journal.fetch_max(journal_bytes, Ordering::Relaxed);
         for bank in self.arena.banks {
             if start < end {
                 bank.prefault(mark(start) / 8 * 8..mark(end - 1) / 8 * 8 + 8);
                 bank.prefault(cell(start)..cell(end));
             }
-            bank.prefault(JOURNAL + done..JOURNAL + journal_bytes);
+            bank.prefault(JOURNAL + prefaulted..JOURNAL + journal_bytes);
         }
     }
 
@@ -147,7 +150,8 @@ pub(crate) fn close_gates(bank: Cells) {
 pub(crate) struct Shards(pub(crate) AtomicPtr<Shard>);
 
 impl Shards {
-    /// Creates a shard for `thread`. Returns `None` if there are `limit` shards, or there is no memory.
+    /// Creates a shard for `thread`. Returns `None` if there are `limit` shards, or there is no
+    /// memory.
     pub(crate) fn add(&self, thread: u32, plan: Plan, limit: usize) -> Option<&'static Shard> {
         if self.len() >= limit {
             return None;
@@ -167,7 +171,8 @@ impl Shards {
             shard.next = self.iter().next();
             shard.index = shard.next.map_or(0, |next| next.index + 1);
             if shard.index >= limit {
-                // Other threads were first. The reservation stays behind, at most once for each thread that raced.
+                // Other threads reached the limit first. The reservation is leaked, at most once
+                // for each thread that raced.
                 return None;
             }
             let next = shard.next.map_or(std::ptr::null(), std::ptr::from_ref).cast_mut();

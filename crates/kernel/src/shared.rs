@@ -1,21 +1,26 @@
-//! What all threads share: the gauges, two banks for updates that have no room in a shard, and some statistics.
+//! The storage that all threads share: the gauges, two banks for updates that do not fit in a
+//! shard, and some statistics.
 //!
 //! # Guests
 //!
-//! A thread that cannot use a bank of its own is a *guest*: it has no shard, or it is a signal handler that interrupted an update.
-//! A guest counts itself in for the epoch's parity, passes a fence, and checks that the epoch has not changed. The cut flips, passes a
-//! fence, and waits for the old parity's count to reach zero. So either the guest sees the flip and tries again, or the cut waits
-//! for it.
+//! A thread that cannot use a bank of its own is a *guest*: it has no shard, or it is a signal
+//! handler that interrupted an update. A guest increments the count for the epoch's parity, passes
+//! a fence, and checks that the epoch has not changed. The cut flips, passes a fence, and waits for
+//! the old parity's count to reach zero. So either the guest sees the flip and tries again, or the
+//! cut waits for it.
 //!
 //! # Gauges
 //!
-//! A gauge is one word, which always has the program's latest value. The cut needs the value as of the flip. So until the cut has read
-//! the gauges, a writer of the new epoch first *saves* the current value, unless one is saved already, and then releases its own. The
-//! cut acquires the current value and then prefers a saved one. Hence it never sees a write of the new epoch.
+//! A gauge is one word, which always has the program's latest value. The cut needs the value as of
+//! the flip. So until the cut has read the gauges, a writer of the new epoch first *saves* the
+//! current value, unless one is saved already, and then stores its own value with release ordering.
+//! The cut acquires the current value, and then uses the saved value instead if there is one. Hence
+//! the cut never sees a write of the new epoch.
 //!
-//! A write of the old epoch can arrive after the save, and is then left to the next snapshot. Nothing in this snapshot depends on it:
-//! any later update has a closed gate, and its fence makes either the write visible to the saver or the flip visible to itself. Only
-//! a group must have all of its writes in one snapshot, so it *amends* the saved value.
+//! A write of the old epoch can arrive after the save, and is then left to the next snapshot.
+//! Nothing in this snapshot depends on that write. Any later update finds its gate closed and
+//! passes a fence, so either the saving thread sees the write, or the later update sees the flip.
+//! Only a group must have all of its writes in one snapshot, so it *amends* the saved value.
 
 use crate::bank::{Pool, buckets, scalars};
 use crate::epoch::{EpochCell, parity};
@@ -34,7 +39,7 @@ pub enum Statistic {
     OverflowRecords,
     /// Updates that went to the overflow series of a family.
     OverflowSeries,
-    /// Exemplars for which there was no room.
+    /// Exemplars that could not be stored.
     DroppedExemplars,
     /// Histogram values for which the system had no memory.
     LostRecords,
@@ -51,7 +56,7 @@ fn encode(bits: u64) -> u64 {
     UNSAVED ^ if bits == UNSAVED { UNSAVED + 1 } else { bits }
 }
 
-/// Changes a gauge's word, and releases whatever was saved before.
+/// Changes a gauge's word. The release ordering publishes any earlier save of the gauge.
 #[inline(always)]
 pub(crate) fn change_gauge(gauges: Cells, slot: usize, change: GaugeChange) {
     let word = gauges.word(8 * slot);
@@ -73,7 +78,8 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// The gauges, their saved values for each parity, the totals of counters, and the versions of those.
+    /// The five columns are the gauges, their saved values for each of the two parities, the totals
+    /// of counters, and the versions of the totals.
     pub(crate) const COLUMNS: Extent = Extent { scalars: 5, histograms: 0 };
 
     /// The index of the totals among the columns.
@@ -95,7 +101,7 @@ impl Shared {
         self.statistics[statistic as usize].load(Ordering::Relaxed)
     }
 
-    /// The bank of an epoch.
+    /// The shared bank of an epoch.
     pub(crate) fn pool(&self, epoch: u64) -> Pool<'_> {
         Pool { arena: &self.arena, bank: self.arena.banks[parity(epoch)] }
     }
@@ -124,7 +130,8 @@ impl Shared {
             if buckets::record_shared(self.pool(epoch), slot, shape, value, n) {
                 return;
             }
-            // The last resort, and the only system call of an update: see `Domain::open_slots`.
+            // Growing the pool is the last resort, and the only system call of an update. See
+            // `Domain::open_slots`.
             if open == self.arena.plan.pool || !self.arena.open_pool(2 * open + (1 << 20)) {
                 return self.count(Statistic::LostRecords, n);
             }
@@ -136,13 +143,15 @@ impl Shared {
         if slot < self.arena.scalars() { self.gauges.load(8 * slot) } else { 0 }
     }
 
-    /// The total of an open counter without what is still in banks, for [`latest`](crate::cut::latest).
+    /// The total of an open counter without what is still in banks, for
+    /// [`latest`](crate::cut::latest).
     #[inline]
     pub(crate) fn total(&self, slot: usize) -> &AtomicU64 {
         self.arena.column(Shared::TOTALS).word(8 * slot)
     }
 
-    /// The version of the line that holds an open counter. Distant lines share one, so that the versions take little memory.
+    /// The version of the line that holds an open counter. Distant lines share a version, so that
+    /// the versions take little memory.
     #[inline]
     pub(crate) fn version(&self, slot: usize) -> &AtomicU64 {
         self.arena.column(Shared::TOTALS + 1).word(8 * (slot / LINE % VERSIONS))
@@ -152,13 +161,14 @@ impl Shared {
         self.arena.column(1 + parity(epoch)).word(8 * slot)
     }
 
-    /// Saves the value that a gauge had when `epoch` began. Returns `false` if it was saved already.
+    /// Saves the value that a gauge had when `epoch` began. Returns `false` if it was saved
+    /// already.
     fn save(&self, epoch: u64, slot: usize) -> bool {
         let saved = self.saved(epoch, slot);
         if saved.load(Ordering::Acquire) != 0 || is_weak(Site::SaveGauge) {
             return false;
         }
-        // The mark makes the next cut read the gauge again, and forget what is saved.
+        // The mark makes the next cut read the gauge again, and clear the saved value.
         scalars::set_mark(self.pool(epoch).bank, slot);
         let value = encode(self.gauges.word(8 * slot).load(Ordering::Acquire));
         saved.compare_exchange(0, value, Ordering::AcqRel, Ordering::Acquire).is_ok()
@@ -166,7 +176,8 @@ impl Shared {
 
     /// Changes an open gauge for a thread that is inside `epoch`.
     ///
-    /// If `is_grouped`, the change must be in that epoch's snapshot. Returns `false` if it is unknown whether it will be.
+    /// If `is_grouped`, the change must be in that epoch's snapshot. Returns `false` if that cannot
+    /// be guaranteed.
     pub(crate) fn change_gauge(
         &self,
         (cell, epoch): (&EpochCell, u64),
@@ -175,8 +186,9 @@ impl Shared {
         is_grouped: bool,
     ) -> bool {
         let before = cell.load();
-        // An update that is late does not save. That would hide it from the cut that waits for it, and a guest that a cut has given
-        // up on would write a bank that the next cut drains.
+        // An ungrouped update of an earlier epoch does not save. Saving would hide the update from
+        // the cut that waits for it, and a guest that a cut has given up on would write a bank that
+        // the next cut drains.
         if before.is_cutting() && (before.number() == epoch || is_grouped) {
             self.save(before.number(), slot);
         }
@@ -190,7 +202,8 @@ impl Shared {
             return true;
         }
         if before.number() != after.number() {
-            // The flip came in the middle. Another writer may have saved the value from before or from after this change.
+            // The flip happened during this change. Another writer may have saved the value from
+            // before or from after this change.
             if self.save(after.number(), slot) {
                 return true;
             }
@@ -203,7 +216,8 @@ impl Shared {
         saved.fetch_update(Ordering::AcqRel, Ordering::Acquire, amend).is_ok()
     }
 
-    /// The value of an open gauge at the end of `epoch`, for the cut that has just left it.
+    /// The value of an open gauge at the end of `epoch`, for the cut that has just ended that
+    /// epoch.
     pub(crate) fn gauge_at_end(&self, epoch: u64, slot: usize) -> u64 {
         let latest = self.gauges.word(8 * slot).load(Ordering::Acquire);
         match self.saved(epoch + 1, slot).load(Ordering::Relaxed) {
@@ -212,8 +226,9 @@ impl Shared {
         }
     }
 
-    /// Forgets what was saved when `epoch` began. No thread may be inside that epoch, or an earlier one.
-    pub(crate) fn forget_saved(&self, epoch: u64, slot: usize) {
+    /// Clears the value that was saved when `epoch` began. No thread may be inside that epoch, or
+    /// an earlier one.
+    pub(crate) fn clear_saved(&self, epoch: u64, slot: usize) {
         self.arena.column(1 + parity(epoch)).take(8 * slot);
     }
 
@@ -224,50 +239,53 @@ impl Shared {
     }
 }
 
-/// The guests that are inside an epoch, by parity. Open groups also count in the upper half.
+/// The number of guests that are inside an epoch, for each parity. The low 32 bits count updates,
+/// and the high 32 bits count open groups.
 #[derive(Debug)]
 pub(crate) struct Guests(pub(crate) [AtomicU64; 2]);
 
-/// The amount that a thread without a shard adds to the count.
+/// The kind of critical section that a thread enters. The value is the amount that a guest adds to
+/// the count in [`Guests`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u64)]
-pub(crate) enum Visit {
+pub(crate) enum SectionKind {
     Update = 1,
     Group = 1 << 32,
 }
 
 impl Guests {
     /// Enters the current epoch and returns its number.
-    pub(crate) fn enter(&self, cell: &EpochCell, visit: Visit) -> u64 {
+    pub(crate) fn enter(&self, cell: &EpochCell, section: SectionKind) -> u64 {
         loop {
             let epoch = cell.load().number();
-            self.join(epoch, visit);
+            self.join(epoch, section);
             fence(Ordering::SeqCst);
             if cell.load().number() == epoch || is_weak(Site::GuestRecheck) {
                 return epoch;
             }
-            self.leave(epoch, visit);
+            self.leave(epoch, section);
         }
     }
 
-    pub(crate) fn join(&self, epoch: u64, visit: Visit) {
-        self.0[parity(epoch)].fetch_add(visit as u64, Ordering::Relaxed);
+    pub(crate) fn join(&self, epoch: u64, section: SectionKind) {
+        self.0[parity(epoch)].fetch_add(section as u64, Ordering::Relaxed);
     }
 
-    pub(crate) fn leave(&self, epoch: u64, visit: Visit) {
-        self.0[parity(epoch)].fetch_sub(visit as u64, order(Site::GuestLeave, Ordering::Release));
+    pub(crate) fn leave(&self, epoch: u64, section: SectionKind) {
+        self.0[parity(epoch)].fetch_sub(section as u64, order(Site::GuestLeave, Ordering::Release));
     }
 
-    /// Whether guests are inside an epoch of this parity: [`Visit::Group`] if any has a group open.
-    pub(crate) fn inside(&self, epoch: u64) -> Option<Visit> {
+    /// Whether guests are inside an epoch of this parity: [`SectionKind::Group`] if any has a group
+    /// open.
+    pub(crate) fn inside(&self, epoch: u64) -> Option<SectionKind> {
         match self.0[parity(epoch)].load(Ordering::Acquire) {
             0 => None,
-            count if count < Visit::Group as u64 => Some(Visit::Update),
-            _ => Some(Visit::Group),
+            count if count < SectionKind::Group as u64 => Some(SectionKind::Update),
+            _ => Some(SectionKind::Group),
         }
     }
 
-    /// Forgets the parent's guests, in a forked child.
+    /// Clears the counts of the parent's guests, in a forked child.
     pub(crate) fn clear(&self) {
         self.0.iter().for_each(|count| count.store(0, Ordering::Relaxed));
     }

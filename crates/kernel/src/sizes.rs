@@ -16,12 +16,15 @@ pub const MIN_ARENA_BYTES: usize = 5_760 << 10;
 
 /// The smallest shard that has room for [`Extent::LARGE`].
 const LARGE_BYTES: usize = 128 << 20;
-/// The smallest shard that has room for [`Extent::MEDIUM`], and the largest after the first [`LARGE_SHARDS`].
+/// The smallest shard that has room for [`Extent::MEDIUM`], and the largest after the first
+/// [`LARGE_SHARDS`].
 const MEDIUM_BYTES: usize = 32 << 20;
 const LARGE_SHARDS: usize = 64;
-/// The smallest shard that is chosen automatically, and the largest after the first [`MEDIUM_SHARDS`].
+/// The smallest shard that is chosen automatically, and the largest after the first
+/// [`MEDIUM_SHARDS`].
 const SMALL_BYTES: usize = 8 << 20;
-/// These are opened as needed, which takes about twenty of the mappings that a process may have. Later shards are opened whole.
+/// The number of shards that are opened on demand. Each takes about twenty of the process's limited
+/// number of memory mappings. Later shards are opened whole.
 pub(crate) const MEDIUM_SHARDS: usize = 1_024;
 
 // Relaxed: settings are made before other threads use them, and each shard keeps its own plan.
@@ -43,7 +46,7 @@ pub fn arena_bytes() -> usize {
     }
 }
 
-/// The most shards that there may be.
+/// The maximum number of shards.
 pub fn max_shards() -> usize {
     SHARD_LIMIT.load(Ordering::Relaxed)
 }
@@ -64,9 +67,11 @@ fn capacity(arena_bytes: usize) -> Extent {
     }
 }
 
-/// Calls `create` with the number of shards that other threads are creating, and that may not be listed yet.
+/// Calls `create` with the number of shards that other threads are creating, and that may not be
+/// listed yet.
 ///
-/// These must count as existing. Otherwise, threads that start together would all reserve a shard of the largest size.
+/// Those shards must count as existing. Otherwise, threads that start together would all reserve a
+/// shard of the largest size.
 pub(crate) fn while_creating<T>(create: impl FnOnce(usize) -> T) -> T {
     static CREATING: AtomicUsize = AtomicUsize::new(0);
     // Acquire, with the release below: a shard that is no longer counted here is in the list.
@@ -75,7 +80,8 @@ pub(crate) fn while_creating<T>(create: impl FnOnce(usize) -> T) -> T {
     result
 }
 
-/// The plan of the shard that follows `existing` ones. All shards and the shared storage fit in half of a 39-bit address space.
+/// The plan of a new shard, given the number of `existing` shards. All shards and the shared
+/// storage fit in half of a 39-bit address space.
 pub(crate) fn shard_plan(existing: usize) -> Plan {
     let bytes = arena_bytes().min(match existing {
         0..LARGE_SHARDS => ARENA_BYTES,
@@ -87,13 +93,14 @@ pub(crate) fn shard_plan(existing: usize) -> Plan {
     Plan { pool: plan.pool.max(in_gap), has_journal: bytes > MIN_ARENA_BYTES, ..plan }
 }
 
-/// The plans to try for the shared storage, largest first. Its capacity is that of the process.
+/// The plans to try for the shared storage, largest first. The capacity of the chosen plan limits
+/// the slots of the whole process.
 pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
-    let part = |limit: usize| (limit / 8).clamp(8 * SMALL_BYTES, SHARED_ARENA_BYTES);
-    let largest = address_space_limit().map_or(SHARED_ARENA_BYTES, part);
-    let most = arena_bytes();
+    let share_of = |limit: usize| (limit / 8).clamp(8 * SMALL_BYTES, SHARED_ARENA_BYTES);
+    let largest = address_space_limit().map_or(SHARED_ARENA_BYTES, share_of);
+    let largest_shard = arena_bytes();
     // The storage has more than twice the arrays of a shard.
-    let capacity = move |bytes: usize| capacity(most.min(bytes / 2));
+    let capacity = move |bytes: usize| capacity(largest_shard.min(bytes / 2));
     let sizes = std::iter::successors(Some(largest), |bytes| Some(bytes / 4));
     let plans = sizes.map(move |bytes| Plan::within(bytes, capacity(bytes), Shared::COLUMNS));
     plans.take_while(|plan| plan.bytes() >= MEDIUM_BYTES)

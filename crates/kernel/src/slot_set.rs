@@ -8,8 +8,9 @@ pub(crate) static INHERITED: SlotSet = SlotSet::new();
 
 /// One bit for each scalar.
 ///
-/// Relaxed: a bit is set before its slot is handed out, so it happens before every update of the slot, and thus before the cut that
-/// acquires the update. The cut clears it before the slot can be allocated again.
+/// Relaxed: a bit is set before its slot is handed out, so it happens before every update of the
+/// slot, and thus before the cut that acquires the update. The cut clears it before the slot can be
+/// allocated again.
 #[derive(Debug)]
 pub(crate) struct SlotSet([AtomicU64; MAX_SCALARS.div_ceil(64)]);
 
@@ -33,7 +34,7 @@ impl SlotSet {
     }
 
     /// The members below `end`, in ascending order.
-    pub(crate) fn below(&self, end: usize) -> impl Iterator<Item = usize> {
+    pub(crate) fn members_below(&self, end: usize) -> impl Iterator<Item = usize> {
         let words = self.0.iter().take(end.div_ceil(64)).enumerate();
         let used = words.filter(|(_, word)| word.load(Ordering::Relaxed) != 0);
         let slots = used.flat_map(|(at, _)| at * 64..(at + 1) * 64);

@@ -1,9 +1,10 @@
 //! Allocates slots to series, and reuses them.
 //!
-//! A slot is an index among the scalars or among the histograms of the process, and is the same in every shard. A retired slot can
-//! be reused after the next complete cut, which has drained it everywhere.
+//! A slot is an index among the scalars or among the histograms of the process, and is the same in
+//! every shard. A retired slot can be reused after the next complete cut, which has drained it
+//! everywhere.
 
-use crate::bank::buckets::most_bytes;
+use crate::bank::buckets::worst_case_bytes;
 use crate::domain::{busy_pool_bytes, domain};
 use crate::floats;
 use crate::histogram::Shape;
@@ -15,11 +16,13 @@ use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
 
-/// The slot of either class for `static` handles for which there is no other. Their updates are counted together.
+/// The slot, in each class, of `static` handles that could not get a slot of their own. Their
+/// updates are counted together.
 pub const SINK: usize = 0;
 /// The slot of a histogram whose values are discarded.
 pub const NOWHERE: usize = 1;
-/// The part of each journal that a registering thread makes resident: room for 16 values of each histogram.
+/// The number of journal bytes per histogram that a registering thread makes resident, enough for
+/// 16 values.
 const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
 
 /// The kind of metric that a slot stores.
@@ -42,14 +45,14 @@ pub struct Range {
     pub len: usize,
 }
 
-/// Why there is no slot.
+/// The reason that slots could not be allocated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Full {
     /// All slots of a class are taken.
     TooMany {
         /// The name of the requested resource.
         what: &'static str,
-        /// How many there can be.
+        /// The limit that was reached.
         limit: usize,
     },
     /// The system has no memory or address space.
@@ -59,14 +62,15 @@ pub enum Full {
 /// The slots of the process.
 #[derive(Debug)]
 pub struct Slots {
-    /// The slots that were ever allocated. The reserved histograms count from the first other one on.
+    /// The number of slots that were ever allocated. The reserved histogram slots, [`SINK`] and
+    /// [`NOWHERE`], are included once any other histogram has been allocated.
     used: Extent,
-    /// The most that their histograms can need of a pool.
+    /// The maximum number of bytes that all histograms together can need in a pool.
     worst_bytes: usize,
-    /// By class and length.
+    /// The first slot of each free range, by class and length.
     free: BTreeMap<(Class, usize), Vec<usize>>,
-    /// The class and length that free ranges were last split for, if none has been freed since.
-    divided: Option<(Class, usize)>,
+    /// The class and length that free ranges were last split for, if no range has been freed since.
+    last_partition: Option<(Class, usize)>,
     watchers: Vec<Weak<dyn Fn() + Send + Sync>>,
 }
 
@@ -76,12 +80,13 @@ impl Slots {
             used: Extent { scalars: SINK + 1, histograms: 0 },
             worst_bytes: 0,
             free: BTreeMap::new(),
-            divided: None,
+            last_partition: None,
             watchers: Vec::new(),
         }
     }
 
-    /// Allocates `len` neighbouring slots whose values are zero, and prepares the calling thread to use them.
+    /// Allocates `len` neighbouring slots whose values are zero, and prepares the calling thread to
+    /// use them.
     pub fn allot(&mut self, class: Class, len: usize) -> Result<Range, Full> {
         self.allot_unprepared(class, len).inspect(|range| self.prepare_for(*range))
     }
@@ -91,8 +96,8 @@ impl Slots {
         let shared = domain().create_shared().ok_or(Full::NoMemory)?;
         match self.take_free(class, len) {
             Some(range) => Ok(range),
-            None => self.allot_fresh(shared, class, len).or_else(|full| {
-                self.divide_free(class, len);
+            None => self.allot_new(shared, class, len).or_else(|full| {
+                self.repartition_free(class, len);
                 self.take_free(class, len).ok_or(full)
             }),
         }
@@ -106,13 +111,15 @@ impl Slots {
         prepare_thread().inspect(|shard| shard.prefault(scalars, journal_bytes));
     }
 
-    /// Allocates `len` neighbouring counters, the first of which is a [float cell](Slots::allot_sums).
+    /// Allocates `len` neighbouring counters, the first of which is a [float
+    /// cell](Slots::allot_sums).
     pub fn allot_float(&mut self, len: usize) -> Result<Range, Full> {
         self.allot(Class::Scalar, len).inspect(|range| floats::set(range.slot, true))
     }
 
-    /// Allocates `len` neighbouring counters for a caller that can do without them, and so leaves the last quarter of the slots to
-    /// others. With `has_float`, the first is a *float cell*: it holds the bits of an `f64`, and takes float additions only.
+    /// Allocates `len` neighbouring counters for a caller that can do without them. The last
+    /// quarter of the slots is reserved for other callers. With `has_float`, the first is a *float
+    /// cell*: it holds the bits of an `f64`, and takes float additions only.
     ///
     /// The calling thread is not [prepared](Slots::prepare_for).
     pub fn allot_sums(&mut self, len: usize, has_float: bool) -> Option<Range> {
@@ -126,7 +133,7 @@ impl Slots {
         Some(range)
     }
 
-    fn allot_fresh(&mut self, shared: &Shared, class: Class, len: usize) -> Result<Range, Full> {
+    fn allot_new(&mut self, shared: &Shared, class: Class, len: usize) -> Result<Range, Full> {
         let (plan, mut used, mut worst_bytes) = (shared.arena.plan, self.used, self.worst_bytes);
         let slot = match class {
             Class::Scalar => {
@@ -143,12 +150,13 @@ impl Slots {
             Class::Histogram(figures) => {
                 if used.histograms == 0 {
                     used.histograms = NOWHERE + 1;
-                    worst_bytes = used.histograms * most_bytes(Shape::new(1));
+                    worst_bytes = used.histograms * worst_case_bytes(Shape::new(1));
                 }
                 let slot = used.histograms;
-                // The shared pools must have room for every bucket, so that no value is lost when no aggregator runs.
-                let more = len.saturating_mul(most_bytes(Shape::new(figures)));
-                worst_bytes = worst_bytes.saturating_add(more);
+                // The shared pools must have room for every bucket, so that no value is lost when
+                // no aggregator runs.
+                let added_bytes = len.saturating_mul(worst_case_bytes(Shape::new(figures)));
+                worst_bytes = worst_bytes.saturating_add(added_bytes);
                 if len > plan.capacity.histograms - slot || worst_bytes > plan.pool {
                     return Err(Full::TooMany { what: "histograms in the process", limit: slot });
                 }
@@ -165,7 +173,8 @@ impl Slots {
         Ok(Range { class, slot, len })
     }
 
-    /// Prepares the calling thread for every slot, and opens the shared pools for the worst case from now on.
+    /// Prepares the calling thread for every slot, and opens the shared pools for the worst case
+    /// from now on.
     pub fn prepare_thread(&mut self) -> Result<(), Full> {
         let shared = domain().create_shared().ok_or(Full::NoMemory)?;
         domain().opens_worst_case.store(true, Ordering::Relaxed);
@@ -185,8 +194,9 @@ impl Slots {
         }
     }
 
-    /// Whether journals should be read between cuts even while they are quiet, so that a burst does not fill them. That holds with
-    /// [`MANY_HISTOGRAMS`], and with any histogram once a thread was [prepared](Slots::prepare_thread).
+    /// Whether journals should be read between cuts even while they are quiet, so that a burst does
+    /// not fill them. This is the case with [`MANY_HISTOGRAMS`], and with any histogram once a
+    /// thread was [prepared](Slots::prepare_thread).
     pub fn needs_polls(&self) -> bool {
         let is_prepared = domain().opens_worst_case.load(Ordering::Relaxed);
         self.used.histograms >= if is_prepared { 1 } else { MANY_HISTOGRAMS }
@@ -210,9 +220,10 @@ impl Slots {
         Some(Range { class, slot, len })
     }
 
-    /// Joins the neighbouring free slots of a class and splits them into ranges of `len`, so that ranges of other lengths can be reused.
-    fn divide_free(&mut self, class: Class, len: usize) {
-        if self.divided.replace((class, len)) == Some((class, len)) {
+    /// Joins the neighbouring free slots of a class and splits them into ranges of `len`, so that
+    /// ranges of other lengths can be reused.
+    fn repartition_free(&mut self, class: Class, len: usize) {
+        if self.last_partition.replace((class, len)) == Some((class, len)) {
             return;
         }
         let mut free: Vec<(usize, usize)> = Vec::new();
@@ -221,22 +232,22 @@ impl Slots {
         }
         free.sort_unstable();
         free.dedup_by(|next, range| {
-            let touch = range.0 + range.1 == next.0;
-            range.1 += if touch { next.1 } else { 0 };
-            touch
+            let is_adjacent = range.0 + range.1 == next.0;
+            range.1 += if is_adjacent { next.1 } else { 0 };
+            is_adjacent
         });
-        for (mut slot, mut left) in free {
-            while left > 0 {
-                let piece = left.min(len);
+        for (mut slot, mut remaining) in free {
+            while remaining > 0 {
+                let piece = remaining.min(len);
                 self.free.entry((class, piece)).or_default().push(slot);
-                (slot, left) = (slot + piece, left - piece);
+                (slot, remaining) = (slot + piece, remaining - piece);
             }
         }
     }
 
     /// Takes back a range whose values the cutter has reset.
     pub(crate) fn recycle(&mut self, range: Range) {
-        self.divided = None;
+        self.last_partition = None;
         self.free.entry((range.class, range.len)).or_default().push(range.slot);
     }
 }

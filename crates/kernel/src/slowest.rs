@@ -1,40 +1,46 @@
 //! The slowest operations of an interval, in a table that any thread can write without a lock.
 //!
-//! The table has a pool of *records*, which hold the descriptions of operations, and a few *ranks*. A rank is one word: zero, or a
-//! duration and the index of a record. The *floor* is a duration that every rank has reached, so a faster operation is rejected
-//! with one load and one comparison.
+//! The table has a pool of *records*, which hold the descriptions of operations, and a few *ranks*.
+//! A rank is one word: zero, or a duration and the index of a record. The *floor* is a duration
+//! that every rank has reached, so a faster operation is rejected with one load and one comparison.
 //!
-//! - **Offer:** compare with the floor · claim a free record (acquire) · write it · swap it into the lowest rank if that is lower
-//!   (release and acquire) · free the record that is left over (release) · raise the floor.
-//! - **Take:** swap zero into each rank (acquire) · read its record · free it (release) · reset the floor, with the next interval's
-//!   number (release). One thread takes at a time.
+//! - **Offer:** compare with the floor · claim a free record (acquire) · write it · swap it into
+//!   the lowest rank if that is lower (release and acquire) · free the record that is left over
+//!   (release) · raise the floor.
+//! - **Take:** swap zero into each rank (acquire) · read its record · free it (release) · reset the
+//!   floor, with the next interval's number (release). One thread takes at a time.
 //!
 //! # Correctness
 //!
-//! - **A read of a record is never torn.** It has one owner at a time: the pool, a thread or a rank. Ownership moves only by a
-//!   read-modify-write of the pool's bitmap or of a rank, which releases when it gives a record away and acquires when it receives
-//!   one. For the same reason, an operation is taken at most once. If a rank returns to a value that a thread saw earlier, that
-//!   thread's swap succeeds and it owns the record that is there now, which has the same duration.
-//! - **An operation is left out only if every rank held another operation that was at least as slow.** Between two
-//!   takes a rank only rises. So a rank that was the lowest in a scan, and is unchanged at the swap, is still the lowest. A floor is
-//!   the lowest value of a scan, and so no higher than any rank. An offer that overlaps a take may be compared with the operations
-//!   of either interval.
-//! - **A floor does not outlive its interval.** A thread loads the floor before the scan, and raises it with a compare-and-swap. If
-//!   it loaded the new interval's number, its scan happens after the take. Otherwise the reset overwrites its value or makes its
-//!   swap fail. The number has 16 bits, so this assumes that no thread stays between those two steps for exactly a multiple of
-//!   65,536 takes. The cost would be one interval with too high a floor.
+//! - **A read of a record is never torn.** A record has one owner at a time: the pool, a thread or
+//!   a rank. Ownership moves only by a read-modify-write of the pool's bitmap or of a rank, which
+//!   releases when it gives a record away and acquires when it receives one. For the same reason,
+//!   an operation is taken at most once. If a rank returns to a value that a thread saw earlier,
+//!   that thread's swap succeeds and it owns the record that is there now, which has the same
+//!   duration.
+//! - **An operation is left out only if every rank held another operation that was at least as
+//!   slow.** Between two takes a rank only rises. So a rank that was the lowest in a scan, and is
+//!   unchanged at the swap, is still the lowest. A floor is the lowest value of a scan, and so no
+//!   higher than any rank. An offer that overlaps a take may be compared with the operations of
+//!   either interval.
+//! - **A floor does not outlive its interval.** A thread loads the floor before the scan, and
+//!   raises it with a compare-and-swap. If the thread loaded the new interval's number, its scan
+//!   happens after the take. Otherwise the reset overwrites its value or makes its swap fail. The
+//!   number has 16 bits, so this assumes that no thread stays between those two steps for exactly a
+//!   multiple of 65,536 takes. The cost would be one interval with too high a floor.
 //!
-//! An offer repeats its scan only if another thread has changed a rank, so it is lock-free. A thread that stops in an offer holds
-//! one record and delays nobody. An offer that finds no free record is counted. The models are in
-//! `loom-tests/tests/models/slowest.rs`.
+//! An offer repeats its scan only if another thread has changed a rank, so it is lock-free. A
+//! thread that stops in an offer holds one record and delays no other thread. An offer that finds
+//! no free record is counted. The models are in `loom-tests/tests/models/slowest.rs`.
 
 use crate::sync::weaken::{Site, is_weak, order};
 use crate::sync::{AtomicU64, Ordering};
 use std::ops::Deref;
 
-/// The low bits of a rank hold a record's index. The low bits of the floor hold the interval's number.
+/// The low bits of a rank hold a record's index. The low bits of the floor hold the interval's
+/// number.
 const LOW_BITS: u32 = 16;
-const LOW: u64 = (1 << LOW_BITS) - 1;
+const LOW_MASK: u64 = (1 << LOW_BITS) - 1;
 /// About 78 hours, in nanoseconds. Longer durations are clamped to this, and so rank as equal.
 const MAX_DURATION: u64 = u64::MAX >> LOW_BITS;
 const EMPTY: u64 = 0;
@@ -66,7 +72,8 @@ pub struct Table<const WORDS: usize> {
 }
 
 impl<const WORDS: usize> Table<WORDS> {
-    /// Creates a table that keeps `ranks` operations. The other `records` are for offers in progress.
+    /// Creates a table that keeps `ranks` operations. The remaining `records - ranks` records are
+    /// for offers in progress.
     ///
     /// # Panics
     /// Panics unless `0 < ranks < records <= 64`.
@@ -85,11 +92,13 @@ impl<const WORDS: usize> Table<WORDS> {
     /// Returns `false` if an operation of this duration is known not to be among the slowest.
     #[inline(always)]
     pub fn admits(&self, duration: u64) -> bool {
-        // Relaxed: the floor publishes nothing to this load. An offer that happens after a take sees its reset by coherence.
+        // Relaxed: the floor publishes nothing to this load. An offer that happens after a take
+        // sees its reset by coherence.
         duration > self.floor.load(Ordering::Relaxed) >> LOW_BITS
     }
 
-    /// Keeps the operation that `describe` returns if it is among the slowest. An operation of zero duration is never kept.
+    /// Keeps the operation that `describe` returns if it is among the slowest. An operation of zero
+    /// duration is never kept.
     #[inline(always)]
     pub fn offer(&self, duration: u64, describe: impl FnOnce() -> [u64; WORDS]) {
         if self.admits(duration) {
@@ -115,7 +124,8 @@ impl<const WORDS: usize> Table<WORDS> {
             if lowest >> LOW_BITS >= duration {
                 break own;
             }
-            // AcqRel: releases this record to the swap that removes it, here or in `take`, and acquires the one that it replaces.
+            // AcqRel: releases this record to the swap that removes it, here or in `take`, and
+            // acquires the one that it replaces.
             let ordering = order(Site::SlowestPublish, Ordering::AcqRel);
             if rank.compare_exchange(lowest, own, ordering, Ordering::Relaxed).is_ok() {
                 break lowest;
@@ -145,7 +155,7 @@ impl<const WORDS: usize> Table<WORDS> {
     /// Returns the record of `rank`, which the caller owns, to the pool.
     fn release(&self, rank: u64) {
         // Release, pairs with `claim`.
-        self.free.fetch_or(1 << (rank & LOW), Ordering::Release);
+        self.free.fetch_or(1 << (rank & LOW_MASK), Ordering::Release);
     }
 
     /// Returns the lowest rank and its value.
@@ -156,33 +166,36 @@ impl<const WORDS: usize> Table<WORDS> {
     }
 
     fn raise_floor(&self) {
-        // Acquire, pairs with the reset in `take`: the scan sees no rank of an earlier interval than this floor's.
+        // Acquire, pairs with the reset in `take`: the scan sees no rank from an interval before
+        // this floor's interval.
         let floor = self.floor.load(Ordering::Acquire);
-        let raised = self.lowest().1 & !LOW | floor & LOW;
+        let raised = self.lowest().1 & !LOW_MASK | floor & LOW_MASK;
         if raised > floor {
-            // Relaxed: a read-modify-write continues the reset's release sequence. A failure leaves the floor too low, which is safe.
+            // Relaxed: a read-modify-write continues the reset's release sequence. A failure leaves
+            // the floor too low, which is safe.
             let _ =
                 self.floor.compare_exchange(floor, raised, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
 
-    /// Calls `each` with the kept operations, in no particular order, and starts the next interval. Returns the number of offers
-    /// that found no free record.
+    /// Calls `each` with the kept operations, in no particular order, and starts the next interval.
+    /// Returns the number of offers that found no free record.
     pub fn take(&self, mut each: impl FnMut([u64; WORDS])) -> u64 {
         for rank in &self.ranks {
             // Acquire, pairs with the swap in `insert`.
             let taken = rank.swap(EMPTY, Ordering::Acquire);
             if taken != EMPTY {
                 // Relaxed: this thread owns the record.
-                let record = &self.records[(taken & LOW) as usize];
+                let record = &self.records[(taken & LOW_MASK) as usize];
                 let words = record.each_ref().map(|cell| cell.load(Ordering::Relaxed));
                 self.release(taken);
                 each(words);
             }
         }
         // Relaxed: only `take` changes the number.
-        let interval = self.floor.load(Ordering::Relaxed) & LOW;
-        let next = if is_weak(Site::SlowestInterval) { interval } else { (interval + 1) & LOW };
+        let interval = self.floor.load(Ordering::Relaxed) & LOW_MASK;
+        let next =
+            if is_weak(Site::SlowestInterval) { interval } else { (interval + 1) & LOW_MASK };
         // Release, pairs with `raise_floor`.
         self.floor.swap(next, Ordering::Release);
         // Relaxed: see `insert`.

@@ -1,8 +1,9 @@
 //! The updates that a staged group holds back until it closes.
 //!
-//! Each shard has a small [`Log`]. A group that outgrows it moves to a large one, which the cut *lends* to the shard, because an
-//! update must not ask the system for memory. So the first large group of a thread finds no room: it asks for the loan, writes its
-//! bank directly, and costs the cut another flip. The cut takes back a log that has not been used for [`KEPT_CUTS`] cuts.
+//! Each shard has a small [`Log`]. A group that outgrows it moves to a large one, which the cut
+//! *lends* to the shard, because an update must not allocate memory. So the first large group of a
+//! thread does not fit: it requests the large log, writes its bank directly, and costs the cut
+//! another flip. The cut takes back a log that has not been used for [`KEPT_CUTS`] cuts.
 
 mod log;
 #[cfg(all(test, not(tachometer_loom)))]
@@ -37,8 +38,8 @@ const IN_USE: u64 = u64::MAX;
 #[derive(Debug)]
 pub(crate) struct Staging {
     small: Log,
-    /// The large log and its reservation. The owner may access it while the loan is [`IN_USE`], and the cut while it is [`ABSENT`] or
-    /// [`WANTED`].
+    /// The large log and its reservation. The owner may access it while the loan is [`IN_USE`], and
+    /// the cut while it is [`ABSENT`] or [`WANTED`].
     large: Cell<Option<(Cells, Log)>>,
     loan: AtomicU64,
     /// The log that holds the updates.
@@ -52,7 +53,7 @@ impl Staging {
         Staging { small, large, loan, current: Cell::new(small) }
     }
 
-    /// Holds an update back, in amortized constant time. Returns `false` if there is no room.
+    /// Stages an update, in amortized constant time. Returns `false` if the log is full.
     pub(crate) fn push(&self, update: Update) -> bool {
         let mut log = self.current.get();
         let is_pushed = log.push(update) || self.grow(&mut log) && log.push(update);
@@ -64,13 +65,13 @@ impl Staging {
     /// requests it and returns `false`.
     #[cold]
     fn grow(&self, log: &mut Log) -> bool {
-        let take = |loan| match loan {
+        let claim_or_request = |loan| match loan {
             ABSENT => Some(WANTED),
             1..=KEPT_CUTS => Some(IN_USE),
             _ => None,
         };
         // Acquire: pairs with the release in `lend`.
-        let loan = self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, take);
+        let loan = self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, claim_or_request);
         let Ok(1..=KEPT_CUTS) = loan else { return false };
         let Some((_, mut large)) = self.large.get() else { return false };
         log.drain(|update| {
@@ -101,7 +102,8 @@ impl Staging {
         self.current.get().is_empty()
     }
 
-    /// Provides the large log if a group has asked for it and the system has the memory. Only the cut calls this.
+    /// Provides the large log if a group has requested it and the system has the memory. Only the
+    /// cut calls this.
     pub(crate) fn lend(&self) {
         // Relaxed: the owner has not accessed the log since this or an earlier cut took it back.
         if self.loan.load(Ordering::Relaxed) != WANTED || is_weak(Site::LendStaging) {
@@ -116,22 +118,24 @@ impl Staging {
         self.loan.store(KEPT_CUTS, Ordering::Release);
     }
 
-    /// Counts a cut, and frees the large log if it has been idle for long enough. Only the cut calls this.
+    /// Counts a cut, and frees the large log if it has been idle for long enough. Only the cut
+    /// calls this.
     pub(crate) fn trim(&self) {
         // The portable back end cannot free the log, so the shard keeps it.
         if cfg!(tachometer_portable) {
             return;
         }
-        let age = |loan| (1..=KEPT_CUTS).contains(&loan).then(|| loan - 1);
+        let count_down = |loan| (1..=KEPT_CUTS).contains(&loan).then(|| loan - 1);
         // Acquire: pairs with the release in `drain`.
-        if self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, age) == Ok(1)
+        if self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, count_down) == Ok(1)
             && let Some((memory, _)) = self.large.take()
         {
             memory.unreserve(8 * LARGE_WORDS);
         }
     }
 
-    /// Forgets the updates, in a forked child. The owner may have been in the middle of any method.
+    /// Discards the updates, in a forked child. The owner may have been in the middle of any
+    /// method.
     pub(crate) fn wipe(&self) {
         self.current.set(self.small);
         self.small.wipe();

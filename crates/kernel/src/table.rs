@@ -1,9 +1,12 @@
-//! A hash table that updates read without a lock, an allocation or a store: the series of a family by their labels.
+//! A hash table that updates read without a lock, an allocation or a store. It finds the series of
+//! a family by their labels.
 //!
-//! It uses open addressing and is at most a quarter full, because each further probe costs a mispredicted branch and a cache line.
+//! It uses open addressing and is at most a quarter full, because each further probe costs a
+//! mispredicted branch and a cache line.
 //!
-//! Writers take a mutex and release each entry, and each larger array, when it is complete.
-//! Readers are [inside an update](Inside), so what a writer removes is dropped only after a cut has waited for them.
+//! Writers take a mutex, and publish each new entry or array with a release store after
+//! initializing it. Readers are [inside an update](Inside), so a removed entry or array is dropped
+//! only after a cut has waited for the readers.
 
 use crate::record::Inside;
 use crate::retired::drop_later;
@@ -20,11 +23,12 @@ pub trait Hashed: Send + Sync + 'static {
     fn hash(&self) -> u64;
 }
 
-/// Each pointer is null, [`removed`], or from `Arc::into_raw`. The table's current array owns those references.
+/// Each pointer is null, [`tombstone`], or from `Arc::into_raw`. The table's current array owns
+/// those references.
 type Array<V> = Box<[AtomicPtr<V>]>;
 
-/// In place of an entry that was removed, so that searches go on past it.
-fn removed<V>() -> *mut V {
+/// The marker that replaces a removed entry, so that searches continue past it.
+fn tombstone<V>() -> *mut V {
     std::ptr::without_provenance_mut(1)
 }
 
@@ -32,7 +36,7 @@ fn removed<V>() -> *mut V {
 #[derive(Debug)]
 pub struct Table<V> {
     array: AtomicPtr<Array<V>>,
-    /// The pointers of the array that are not null.
+    /// The number of non-null pointers in the array, including tombstones.
     used: Mutex<usize>,
     entries: PhantomData<Arc<V>>,
 }
@@ -43,34 +47,38 @@ impl<V> Table<V> {
         Table { array: AtomicPtr::new(null_mut()), used: Mutex::new(0), entries: PhantomData }
     }
 
-    /// The caller is inside an update or holds the mutex, for as long as it uses the result.
+    /// Returns the current array. The caller must be inside an update or hold the mutex for as long
+    /// as it uses the result.
     #[inline(always)]
     fn array(&self) -> &[AtomicPtr<V>] {
-        // SAFETY: null, or a box that was released and is dropped only by `drop_later` or with the table.
+        // SAFETY: null, or a box that was released and is dropped only by `drop_later` or with the
+        // table.
         unsafe { self.array.load(Ordering::Acquire).as_ref() }.map_or(&[], |array| array)
     }
 
     /// The entries. The caller holds the mutex.
     fn entries(&self) -> impl Iterator<Item = *mut V> {
-        let all = self.array().iter().map(|place| place.load(Ordering::Relaxed));
-        all.filter(|entry| entry.addr() > removed::<V>().addr())
+        let all = self.array().iter().map(|element| element.load(Ordering::Relaxed));
+        all.filter(|entry| entry.addr() > tombstone::<V>().addr())
     }
 }
 
 impl<V: Hashed> Table<V> {
-    /// The place and the pointer of an entry, under the same condition as [`Table::array`].
+    /// Returns the array element that holds an entry, and the entry's pointer. The precondition is
+    /// the same as for [`Table::array`].
     #[inline(always)]
-    fn search(&self, hash: u64, is_it: impl Fn(&V) -> bool) -> Option<(&AtomicPtr<V>, *mut V)> {
+    fn search(&self, hash: u64, is_match: impl Fn(&V) -> bool) -> Option<(&AtomicPtr<V>, *mut V)> {
         let array = self.array();
         let mut at = hash as usize;
         loop {
-            let place = array.get(at & array.len().wrapping_sub(1))?;
-            let pointer = place.load(order(Site::TablePublish, Ordering::Acquire));
-            if pointer != removed() {
-                // SAFETY: null, or an entry that was released and is dropped only by `drop_later` or with the table.
+            let element = array.get(at & array.len().wrapping_sub(1))?;
+            let pointer = element.load(order(Site::TablePublish, Ordering::Acquire));
+            if pointer != tombstone() {
+                // SAFETY: null, or an entry that was released and is dropped only by `drop_later`
+                // or with the table.
                 let entry = unsafe { pointer.as_ref() }?;
-                if entry.hash() == hash && is_it(entry) {
-                    return Some((place, pointer));
+                if entry.hash() == hash && is_match(entry) {
+                    return Some((element, pointer));
                 }
             }
             at = at.wrapping_add(1);
@@ -83,24 +91,29 @@ impl<V: Hashed> Table<V> {
         &'a self,
         _: &'a impl Inside,
         hash: u64,
-        is_it: impl Fn(&V) -> bool,
+        is_match: impl Fn(&V) -> bool,
     ) -> Option<&'a V> {
         // SAFETY: as in `search`.
-        self.search(hash, is_it).map(|(_, entry)| unsafe { &*entry })
+        self.search(hash, is_match).map(|(_, entry)| unsafe { &*entry })
     }
 
     /// Finds an entry, and returns a reference that outlasts the update.
     #[inline(always)]
-    pub fn share(&self, _: &impl Inside, hash: u64, is_it: impl Fn(&V) -> bool) -> Option<Arc<V>> {
-        let (_, entry) = self.search(hash, is_it)?;
+    pub fn share(
+        &self,
+        _: &impl Inside,
+        hash: u64,
+        is_match: impl Fn(&V) -> bool,
+    ) -> Option<Arc<V>> {
+        let (_, entry) = self.search(hash, is_match)?;
         // SAFETY: the array's reference is not dropped before the caller's update has ended.
         Some(unsafe { share(entry) })
     }
 
     /// Finds an entry, under the mutex.
-    pub fn find(&self, hash: u64, is_it: impl Fn(&V) -> bool) -> Option<Arc<V>> {
+    pub fn find(&self, hash: u64, is_match: impl Fn(&V) -> bool) -> Option<Arc<V>> {
         let _used = lock(&self.used);
-        let (_, entry) = self.search(hash, is_it)?;
+        let (_, entry) = self.search(hash, is_match)?;
         // SAFETY: the array owns a reference, and keeps it while the mutex is held.
         Some(unsafe { share(entry) })
     }
@@ -119,14 +132,14 @@ impl<V: Hashed> Table<V> {
             *used = self.entries().count();
             self.rebuild((5 * (*used + 1)).next_power_of_two());
         }
-        place(self.array(), entry.hash(), Arc::into_raw(entry).cast_mut());
+        store_entry(self.array(), entry.hash(), Arc::into_raw(entry).cast_mut());
         *used += 1;
     }
 
     fn rebuild(&self, len: usize) {
         let array: Array<V> = (0..len).map(|_| AtomicPtr::new(null_mut())).collect();
         // SAFETY: the mutex is held.
-        self.entries().for_each(|entry| place(&array, unsafe { &*entry }.hash(), entry));
+        self.entries().for_each(|entry| store_entry(&array, unsafe { &*entry }.hash(), entry));
         let old = self.array.swap(Box::into_raw(Box::new(array)), Ordering::Release);
         if !old.is_null() {
             drop_later(Box::new(OldArray(old)));
@@ -136,9 +149,10 @@ impl<V: Hashed> Table<V> {
     /// Removes an entry, if the table has it.
     pub fn remove(&self, entry: &V) {
         let _used = lock(&self.used);
-        if let Some((place, entry)) = self.search(entry.hash(), |other| std::ptr::eq(other, entry))
+        if let Some((element, entry)) =
+            self.search(entry.hash(), |other| std::ptr::eq(other, entry))
         {
-            place.store(removed(), Ordering::Relaxed);
+            element.store(tombstone(), Ordering::Relaxed);
             // SAFETY: takes over the array's reference.
             drop_later(Box::new(unsafe { Arc::from_raw(entry) }));
         }
@@ -158,10 +172,10 @@ unsafe fn share<V>(entry: *mut V) -> Arc<V> {
     }
 }
 
-/// Stores an entry in the first empty place from its hash on.
-fn place<V>(array: &[AtomicPtr<V>], hash: u64, entry: *mut V) {
+/// Stores an entry in the first empty element at or after the position of its hash.
+fn store_entry<V>(array: &[AtomicPtr<V>], hash: u64, entry: *mut V) {
     let (before, from) = array.split_at(hash as usize % array.len());
-    let empty = from.iter().chain(before).find(|place| place.load(Ordering::Relaxed).is_null());
+    let empty = from.iter().chain(before).find(|element| element.load(Ordering::Relaxed).is_null());
     let release = order(Site::TablePublish, Ordering::Release);
     empty.expect("the array is at most a quarter full").store(entry, release);
 }

@@ -1,8 +1,8 @@
-//! An update of one series, as the slow path takes it.
+//! The description of one update, which is the input of the general path.
 
 pub use crate::bank::exemplars::Traced;
 
-/// What to do to the series in a slot.
+/// An update of the series in a slot.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum Update {

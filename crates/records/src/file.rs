@@ -15,16 +15,16 @@ pub struct LogFile {
 }
 
 impl LogFile {
-    /// Creates a file that starts with `first` and that only this user can read. Syncs the
+    /// Creates a file that starts with `header` and that only this user can read. Syncs the
     /// directory, so that the file still exists after a power failure.
     ///
     /// # Errors
     /// Returns an error if the file already exists or cannot be written. No new file is left
     /// behind.
-    pub fn create(path: &Path, first: &[u8]) -> io::Result<LogFile> {
-        let file = system::private().write(true).create_new(true).open(path)?;
+    pub fn create(path: &Path, header: &[u8]) -> io::Result<LogFile> {
+        let file = system::private_file_options().write(true).create_new(true).open(path)?;
         let mut log = LogFile { file, length: 0, is_synced: true };
-        let result = log.append(first).and_then(|()| path.parent().map_or(Ok(()), sync_directory));
+        let result = log.append(header).and_then(|()| path.parent().map_or(Ok(()), sync_directory));
         if result.is_err() {
             let _ = std::fs::remove_file(path);
         }
@@ -57,14 +57,14 @@ impl LogFile {
     /// Returns the operating system's error. The file is then unchanged.
     pub fn append(&mut self, records: &[u8]) -> io::Result<()> {
         self.is_synced = false;
-        let written = system::write_at(&self.file, records, self.length);
-        match written {
+        let result = system::write_at(&self.file, records, self.length);
+        match result {
             Ok(()) => self.length += records.len() as u64,
             // A partial record would hide all later ones. If truncating also fails, the next write
-            // overwrites it.
+            // overwrites the partial record.
             Err(_) => drop(self.file.set_len(self.length)),
         }
-        written
+        result
     }
 
     /// Truncates the file to `length` bytes. This works on a full disk.
@@ -92,10 +92,10 @@ impl LogFile {
 /// # Errors
 /// Returns the operating system's error.
 pub fn open_or_create(path: &Path) -> io::Result<File> {
-    system::private().read(true).write(true).create(true).truncate(false).open(path)
+    system::private_file_options().read(true).write(true).create(true).truncate(false).open(path)
 }
 
-/// A file that is locked until this is dropped, or the process ends.
+/// A file that stays locked until this value is dropped or the process exits.
 #[derive(Debug)]
 pub struct LockedFile {
     file: File,

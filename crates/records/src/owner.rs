@@ -1,7 +1,8 @@
 //! Ownership and write status of the files that a process maintains while it runs.
 //!
-//! Only the holder of its [`WriteLock`] writes a file. If its disk is full, read-only or missing,
-//! the process continues in memory, reports the failure through [`WriteStatus`], and retries.
+//! A file is written only by the holder of its [`WriteLock`]. If the disk is full, read-only or
+//! missing, the process continues in memory, reports the failure through [`WriteStatus`], and
+//! retries.
 
 use crate::{LockedFile, open_or_create};
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -14,8 +15,8 @@ use tachometer_support::sync::Mutex;
 /// The exclusive right to write a file: a lock on `PATH.lock`, which contains the owner's process
 /// ID.
 ///
-/// The lock is released when the process exits, or when this is dropped, which also removes the
-/// lock file. A copy of the files is not locked.
+/// The lock is released when the process exits, or when this value is dropped, which also removes
+/// the lock file. A copy of the files is not locked.
 #[derive(Debug)]
 pub struct WriteLock {
     lock: LockedFile,
@@ -47,7 +48,7 @@ impl WriteLock {
         };
         // The previous owner removed the lock file between our open and lock. The next attempt
         // creates a new one.
-        if !crate::system::is_at(&file, &lock_path)? {
+        if !crate::system::is_same_file(&file, &lock_path)? {
             return Err(io::Error::new(
                 ErrorKind::ResourceBusy,
                 "another process is writing to the file",
@@ -82,7 +83,7 @@ pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     name.into()
 }
 
-/// Tracks whether a file can be written. While it cannot, monitoring is reported as degraded.
+/// Tracks whether a file can be written. While writes fail, monitoring is reported as degraded.
 #[derive(Debug)]
 pub struct WriteStatus {
     what: &'static str,
@@ -104,11 +105,11 @@ impl WriteStatus {
     ) -> Arc<WriteStatus> {
         let recovery = format!("{what} ({}) can be written again", path.display());
         let (path, condition) = (path.to_owned(), engine.condition(part, recovery));
-        let new = Arc::new(WriteStatus { what, path, last_error: Mutex::default(), condition });
-        let mut all = TRACKERS.lock();
-        all.retain(|tracker| tracker.strong_count() > 0);
-        all.push(Arc::downgrade(&new));
-        new
+        let tracker = Arc::new(WriteStatus { what, path, last_error: Mutex::default(), condition });
+        let mut trackers = TRACKERS.lock();
+        trackers.retain(|tracker| tracker.strong_count() > 0);
+        trackers.push(Arc::downgrade(&tracker));
+        tracker
     }
 
     /// Records the outcome of the last write: the reason for its failure, or `None`.
@@ -134,7 +135,7 @@ impl WriteStatus {
 
 /// Returns a description of each file that this process currently cannot write, with the reason.
 pub fn write_errors() -> Vec<(&'static str, String)> {
-    let all = TRACKERS.lock();
-    let alive = all.iter().filter_map(Weak::upgrade);
+    let trackers = TRACKERS.lock();
+    let alive = trackers.iter().filter_map(Weak::upgrade);
     alive.filter_map(|tracker| Some((tracker.what, tracker.last_error()?))).collect()
 }

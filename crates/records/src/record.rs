@@ -87,41 +87,42 @@ impl fmt::Display for Stopped {
     }
 }
 
-/// Reads the records in the range `bytes` of a file, and calls `each` with their payloads. `from`
+/// Reads the records in the range `bytes` of a file, and calls `each` with their payloads. `reader`
 /// must be positioned at the start of the range.
 ///
-/// Stops at the first record that is invalid, is longer than `longest`, or is rejected by `each`.
+/// Stops at the first record that is invalid, is longer than `max_payload_len`, or is rejected by
+/// `each`.
 pub fn scan(
-    mut from: impl Read,
+    mut reader: impl Read,
     bytes: Range<u64>,
     mut checksum: Checksum,
-    longest: usize,
+    max_payload_len: usize,
     mut each: impl FnMut(&[u8]) -> Result<(), &'static str>,
 ) -> Scanned {
     let (mut end, mut payload) = (bytes.start, Vec::new());
-    let mut next = |left: u64| {
+    let mut read_record = |remaining: u64| {
         let mut frame = [0; FRAME];
-        from.read_exact(&mut frame)?;
-        let [a, b, c, d, sum @ ..] = frame;
+        reader.read_exact(&mut frame)?;
+        let [a, b, c, d, stored_checksum @ ..] = frame;
         let length = u32::from_le_bytes([a, b, c, d]) as usize;
         // After a power failure, a part of the file that was appended but not synced can read as
         // zeros.
-        if length == 0 || length > longest {
+        if length == 0 || length > max_payload_len {
             return Err(Stopped::Damaged("a record has an invalid length"));
         }
-        if (FRAME + length) as u64 > left {
+        if (FRAME + length) as u64 > remaining {
             return Err(Stopped::Torn);
         }
         payload.resize(length, 0);
-        from.read_exact(&mut payload)?;
-        if checksum.next(&frame[..4], &payload) != sum {
+        reader.read_exact(&mut payload)?;
+        if checksum.next(&frame[..4], &payload) != stored_checksum {
             return Err(Stopped::Damaged("a record has an incorrect checksum"));
         }
         each(&payload).map_err(Stopped::Damaged)?;
         Ok((FRAME + length) as u64)
     };
     while end < bytes.end {
-        match next(bytes.end - end) {
+        match read_record(bytes.end - end) {
             Ok(read) => end += read,
             Err(stopped) => return Scanned { end, stopped: Some(stopped) },
         }

@@ -1,8 +1,8 @@
 //! Writes a file atomically: under a temporary name in the same directory, which is then renamed.
 //!
 //! Readers see either the old file or the complete new one. A failure removes the temporary file.
-//! Its name is fixed, so the next attempt reuses one that a killed process left behind. A lock
-//! excludes concurrent writers.
+//! The temporary name is fixed, so the next attempt reuses a file that a killed process left
+//! behind. A lock excludes concurrent writers.
 
 use crate::{LockedFile, system, with_suffix};
 use std::fs::{self, File, Permissions};
@@ -24,11 +24,11 @@ pub struct StagedFile(Target);
 #[derive(Debug)]
 enum Target {
     Direct(File),
-    Staged(Temporary),
+    Staged(TemporaryFile),
 }
 
 #[derive(Debug)]
-struct Temporary {
+struct TemporaryFile {
     file: LockedFile,
     path: PathBuf,
     destination: PathBuf,
@@ -44,14 +44,14 @@ impl StagedFile {
     /// Returns [`ErrorKind::ResourceBusy`] if another writer has the same file open, or the
     /// operating system's error.
     pub fn create(path: &Path, suffix: &str) -> io::Result<StagedFile> {
-        let Some(destination) = replaceable(path)? else {
+        let Some(destination) = resolve_destination(path)? else {
             return File::create(path).map(|file| StagedFile(Target::Direct(file)));
         };
         let path = with_suffix(&destination, suffix);
         let file = open_locked(&path)?;
         let old = fs::metadata(&destination).ok();
         let permissions = old.as_ref().map(fs::Metadata::permissions);
-        let temporary = Temporary { file, path, destination, permissions, is_renamed: false };
+        let temporary = TemporaryFile { file, path, destination, permissions, is_renamed: false };
         if temporary.file.metadata()?.len() > 0 {
             temporary.file.set_len(0)?;
         }
@@ -109,7 +109,7 @@ impl Write for StagedFile {
     }
 }
 
-impl Temporary {
+impl TemporaryFile {
     fn is_regular(&self) -> bool {
         self.path.symlink_metadata().is_ok_and(|metadata| metadata.is_file())
     }
@@ -124,7 +124,7 @@ impl Temporary {
     }
 }
 
-impl Drop for Temporary {
+impl Drop for TemporaryFile {
     fn drop(&mut self) {
         // The lock is still held, so the file at this path is not another writer's.
         if !self.is_renamed && self.file.is_own() && self.is_regular() {
@@ -133,9 +133,9 @@ impl Drop for Temporary {
     }
 }
 
-/// Follows symbolic links to the path that a rename has to replace. Returns `None` if that is not a
-/// regular file or a free name.
-fn replaceable(path: &Path) -> io::Result<Option<PathBuf>> {
+/// Follows symbolic links to the path that a rename has to replace. Returns `None` if that path
+/// exists and is not a regular file.
+fn resolve_destination(path: &Path) -> io::Result<Option<PathBuf>> {
     let mut path = path.to_owned();
     for _ in 0..MAX_LINKS {
         match path.symlink_metadata() {
@@ -164,13 +164,13 @@ fn open_locked(path: &Path) -> io::Result<LockedFile> {
             Err(error) if error.kind() == ErrorKind::WouldBlock => break,
             Err(error) => return Err(error),
         };
-        // Another writer may have renamed it before it was locked.
-        if !system::is_at(&file, path).unwrap_or(false) {
+        // Another writer may have renamed the file before this writer locked it.
+        if !system::is_same_file(&file, path).unwrap_or(false) {
             continue;
         }
         // A process that was killed in `commit_new` left this path as a hard link to the finished
         // file.
-        if system::links(&file)? > 1 {
+        if system::hard_link_count(&file)? > 1 {
             fs::remove_file(path)?;
             continue;
         }

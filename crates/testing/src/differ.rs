@@ -152,7 +152,7 @@ impl fmt::Display for SeriesChange {
 }
 
 /// Returns all series that changed: first those in `later`, then the removed ones.
-pub(super) fn changed(earlier: &Snapshot, later: &Snapshot) -> Vec<SeriesChange> {
+pub(super) fn changed_series(earlier: &Snapshot, later: &Snapshot) -> Vec<SeriesChange> {
     let present = later.series().map(|series| SeriesChange::new(earlier, &series));
     let mut all: Vec<SeriesChange> =
         present.filter(|series| series.change != Change::Unchanged).collect();
@@ -175,7 +175,7 @@ pub(super) fn series_text(name: &str, labels: &[(&str, &str)]) -> String {
 }
 
 /// Formats up to [`MAX_TEST_LINES`] items as indented lines, and counts the rest.
-pub(super) fn list(lines: impl Iterator<Item = String>) -> String {
+pub(super) fn format_list(lines: impl Iterator<Item = String>) -> String {
     let mut lines = lines.fuse();
     let mut text: String =
         lines.by_ref().take(MAX_TEST_LINES).map(|line| format!("\n  {line}")).collect();
@@ -196,7 +196,7 @@ struct Suggestion {
 
 /// Returns the message for a series that does not exist. It lists the existing series, with the
 /// most similar name first.
-pub(super) fn missing(
+pub(super) fn missing_series_message(
     earlier: &Snapshot,
     later: &Snapshot,
     name: &str,
@@ -222,5 +222,5 @@ pub(super) fn missing(
         Some(_) => "no metric has a similar name.".to_owned(),
     };
     let lines = all.into_iter().map(|suggestion| suggestion.line);
-    format!("there is no {series_name}: {advice} Available series:{}", list(lines))
+    format!("there is no {series_name}: {advice} Available series:{}", format_list(lines))
 }

@@ -89,10 +89,12 @@ impl RecordedHistogram {
     /// Panics if the quantile is outside the range, or if there are no values.
     #[track_caller]
     pub fn quantile_in(self, q: f64, expected: impl RangeBounds<u64> + Debug) -> Self {
-        self.require_detail();
+        self.require_hdr_buckets();
         match self.histogram.quantile(q) {
             Some(actual) if expected.contains(&actual) => self,
-            actual => panic!("{}", self.mismatch(&format!("quantile {q}"), &actual, &expected)),
+            actual => {
+                panic!("{}", self.mismatch_message(&format!("quantile {q}"), &actual, &expected))
+            }
         }
     }
 
@@ -105,7 +107,7 @@ impl RecordedHistogram {
     /// Panics if they do not match. The message shows the largest error.
     #[track_caller]
     pub fn workload(self, expected: &Workload) -> Self {
-        self.require_detail();
+        self.require_hdr_buckets();
         let accuracy = expected.accuracy(&self.histogram);
         if !accuracy.holds() {
             panic!("{}: {accuracy}", self.series);
@@ -114,7 +116,7 @@ impl RecordedHistogram {
     }
 
     #[track_caller]
-    fn require_detail(&self) {
+    fn require_hdr_buckets(&self) {
         if let Some(buckets) = self.histogram.explicit().filter(|_| !self.histogram.has_detail()) {
             panic!(
                 "{} has no extremes or quantiles, because some of its {} values are known only by \
@@ -130,23 +132,23 @@ impl RecordedHistogram {
     #[track_caller]
     fn assert_equal<T: PartialEq + Debug>(self, statistic: &str, actual: T, expected: T) -> Self {
         if actual != expected {
-            panic!("{}", self.mismatch(statistic, &Some(actual), &expected));
+            panic!("{}", self.mismatch_message(statistic, &Some(actual), &expected));
         }
         self
     }
 
     #[track_caller]
     fn assert_same_bucket(self, statistic: &str, actual: Option<u64>, expected: u64) -> Self {
-        self.require_detail();
+        self.require_hdr_buckets();
         let (low, high) = bucket_of(&self.histogram, expected);
         if !actual.is_some_and(|actual| (low..=high).contains(&actual)) {
-            let mismatch = self.mismatch(statistic, &actual, &expected);
-            panic!("{mismatch} (whose bucket is {low} to {high})");
+            let mismatch_message = self.mismatch_message(statistic, &actual, &expected);
+            panic!("{mismatch_message} (whose bucket is {low} to {high})");
         }
         self
     }
 
-    fn mismatch(
+    fn mismatch_message(
         &self,
         statistic: &str,
         actual: &Option<impl Debug>,

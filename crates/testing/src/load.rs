@@ -1,7 +1,8 @@
 //! Generates reproducible load from a seed: when operations arrive, and their values.
 //!
-//! Nothing here reads a clock or sleeps. The caller asks what is due at a given time, so a test can
-//! run an hour of load in a millisecond, and a soak can run the same load in an hour.
+//! Nothing here reads a clock or sleeps. The caller requests the operations that are due at a given
+//! time, so a test can run an hour of load in a millisecond, and a soak test can run the same load
+//! in an hour.
 
 use super::invalid;
 use super::random::{Random, exp};
@@ -21,10 +22,10 @@ use tachometer_support::limits::{MAX_LOAD_RATE, MIN_LOAD_RATE};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug, PartialEq)]
-pub struct Values(Shape);
+pub struct Values(Distribution);
 
 #[derive(Clone, Debug, PartialEq)]
-enum Shape {
+enum Distribution {
     Fixed(u64),
     Uniform { low: u64, count: u64 },
     Exponential { mean: f64 },
@@ -32,7 +33,7 @@ enum Shape {
     Known(Arc<[u64]>),
 }
 
-fn positive(what: &str, value: f64) -> Result<f64, Error> {
+fn checked_positive(what: &str, value: f64) -> Result<f64, Error> {
     // A test for `value <= 0.0` would accept NaN.
     if value.is_normal() && value > 0.0 {
         return Ok(value);
@@ -43,7 +44,7 @@ fn positive(what: &str, value: f64) -> Result<f64, Error> {
 impl Values {
     /// Creates a distribution that always yields `value`.
     pub const fn fixed(value: u64) -> Values {
-        Values(Shape::Fixed(value))
+        Values(Distribution::Fixed(value))
     }
 
     /// Creates a uniform distribution over `low..=high`.
@@ -52,7 +53,7 @@ impl Values {
     /// Returns an error if `low` is greater than `high`, or if the range has 2⁶⁴ values.
     pub fn uniform(low: u64, high: u64) -> Result<Values, Error> {
         match high.checked_sub(low).and_then(|span| span.checked_add(1)) {
-            Some(count) => Ok(Values(Shape::Uniform { low, count })),
+            Some(count) => Ok(Values(Distribution::Uniform { low, count })),
             None => invalid(
                 "values",
                 format!("{low} to {high} must span between 1 and 2^64-1 integers"),
@@ -66,7 +67,7 @@ impl Values {
     /// # Errors
     /// Returns an error if `mean` is not a finite, positive number.
     pub fn exponential(mean: f64) -> Result<Values, Error> {
-        Ok(Values(Shape::Exponential { mean: positive("the mean", mean)? }))
+        Ok(Values(Distribution::Exponential { mean: checked_positive("the mean", mean)? }))
     }
 
     /// Creates a log-normal distribution, which models typical latencies. Half of the values are
@@ -75,9 +76,9 @@ impl Values {
     /// # Errors
     /// Returns an error if `median` or `sigma` is not a finite, positive number.
     pub fn log_normal(median: f64, sigma: f64) -> Result<Values, Error> {
-        let log_median = super::random::ln(positive("the median", median)?);
-        let sigma = positive("sigma", sigma)?;
-        Ok(Values(Shape::LogNormal { log_median, sigma }))
+        let log_median = super::random::ln(checked_positive("the median", median)?);
+        let sigma = checked_positive("sigma", sigma)?;
+        Ok(Values(Distribution::LogNormal { log_median, sigma }))
     }
 
     /// Creates a distribution that replays the given values in order and then repeats them.
@@ -89,7 +90,7 @@ impl Values {
         if values.is_empty() {
             return invalid("values", "a known workload needs at least one value".to_owned());
         }
-        Ok(Values(Shape::Known(values)))
+        Ok(Values(Distribution::Known(values)))
     }
 
     /// Draws the next value using `random`. Values that do not fit in 64 bits saturate.
@@ -98,14 +99,14 @@ impl Values {
     /// instead.
     pub fn draw(&self, random: &mut Random, number: u64) -> u64 {
         match &self.0 {
-            Shape::Fixed(value) => *value,
-            Shape::Uniform { low, count } => low + random.below(*count),
+            Distribution::Fixed(value) => *value,
+            Distribution::Uniform { low, count } => low + random.below(*count),
             // The cast saturates.
-            Shape::Exponential { mean } => (mean * random.exponential()).round() as u64,
-            Shape::LogNormal { log_median, sigma } => {
+            Distribution::Exponential { mean } => (mean * random.exponential()).round() as u64,
+            Distribution::LogNormal { log_median, sigma } => {
                 exp(log_median + sigma * random.normal()).round() as u64
             }
-            Shape::Known(values) => values[(number % values.len() as u64) as usize],
+            Distribution::Known(values) => values[(number % values.len() as u64) as usize],
         }
     }
 }
@@ -183,6 +184,7 @@ impl Arrivals {
         let rate = |rate: f64| if rate == 0.0 { Ok(0.0) } else { checked_rate(rate) };
         let (from, to, over_ns) = (rate(from)?, rate(to)?, checked_span("the ramp", over)? as f64);
         if from == 0.0 && to == 0.0 {
+            // Reports the usual error for a rate that is out of range.
             checked_rate(0.0)?;
         }
         Ok(Arrivals(Pattern::Ramp { from, to, over_ns }))
@@ -198,12 +200,12 @@ impl Arrivals {
             Pattern::Bursts { size, every_ns } => (number / size + 1) as f64 * every_ns as f64,
             Pattern::Ramp { from, to, over_ns } => {
                 let seconds = over_ns / SECOND_NS;
-                let in_ramp = (from + to) / 2.0 * seconds;
-                if nth > in_ramp {
+                let ramp_operations = (from + to) / 2.0 * seconds;
+                if nth > ramp_operations {
                     if to == 0.0 {
                         return None;
                     }
-                    over_ns + (nth - in_ramp) / to * SECOND_NS
+                    over_ns + (nth - ramp_operations) / to * SECOND_NS
                 } else {
                     // After t seconds, `from * t + slope * t² / 2` operations have arrived. This
                     // form of the solution for t avoids subtracting nearly equal numbers.

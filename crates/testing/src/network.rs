@@ -1,7 +1,8 @@
 //! Simulates network conditions from a seed: delay, loss, duplication, reordering and partitions.
 //!
-//! Nothing is sent here. A test's own transport asks a [`Link`] for the fate of each message, and
-//! acts on it. So the same seed gives the same network with any transport and any clock.
+//! Nothing is sent here. A test's own transport calls [`Link::send`] for each message, and delivers
+//! or drops the message according to the result. So the same seed gives the same network with any
+//! transport and any clock.
 
 use super::invalid;
 use super::load::Values;
@@ -274,13 +275,13 @@ impl NetworkBuilder {
                 return invalid("partition", reason);
             }
         }
-        check_count(conditions.partitions.len())?;
+        check_partition_count(conditions.partitions.len())?;
         conditions.partitions.sort_by_key(|partition| partition.start);
         Ok(Network(Arc::new(conditions)))
     }
 }
 
-fn check_count(partitions: usize) -> Result<(), Error> {
+fn check_partition_count(partitions: usize) -> Result<(), Error> {
     if partitions <= MAX_NETWORK_PARTITIONS {
         return Ok(());
     }
@@ -301,10 +302,10 @@ fn add_random_partitions(
         let reason = "partitions need at least two nodes and a nonzero interval".to_owned();
         return invalid("random_partitions", reason);
     }
-    let mut from = Duration::ZERO;
+    let mut earliest = Duration::ZERO;
     loop {
         let gap = every.as_nanos() as f64 * random.exponential();
-        let start = from.saturating_add(Duration::from_nanos(gap as u64));
+        let start = earliest.saturating_add(Duration::from_nanos(gap as u64));
         if start >= until {
             return Ok(());
         }
@@ -316,8 +317,8 @@ fn add_random_partitions(
             side.swap(at, other);
         }
         side.truncate(size);
-        check_count(conditions.partitions.len() + 1)?;
+        check_partition_count(conditions.partitions.len() + 1)?;
         conditions.partitions.push(Partition { start, lasts, side });
-        from = start.saturating_add(lasts);
+        earliest = start.saturating_add(lasts);
     }
 }

@@ -118,7 +118,7 @@ pub(super) fn ln(x: f64) -> f64 {
         mantissa /= 2.0;
         exponent += 1;
     }
-    // 2 artanh(s) = 2 (s + s³/3 + s⁵/5 + …), with |s| below 0.172: the term after the last is below
+    // 2 artanh(s) = 2 (s + s³/3 + s⁵/5 + …), with |s| below 0.172: the first omitted term is below
     // 2⁻⁶⁰.
     let s = (mantissa - 1.0) / (mantissa + 1.0);
     let square = s * s;
@@ -133,7 +133,7 @@ pub(super) fn exp(x: f64) -> f64 {
     // Split ln 2 into two parts, so that the subtraction keeps its precision.
     let (high, low) = (0.693_147_180_369_123_8, 1.908_214_929_270_587_7e-10);
     let rest = x - power * high - power * low;
-    // 1 + r (1 + r/2 (1 + r/3 …)), with |r| below 0.347: the term after the last is below 2⁻⁵⁸.
+    // 1 + r (1 + r/2 (1 + r/3 …)), with |r| below 0.347: the first omitted term is below 2⁻⁵⁸.
     let series = (1..=14).rev().fold(1.0, |sum, k| 1.0 + sum * rest / f64::from(k));
     series * f64::from_bits(((power as i64 + 1023) as u64) << 52)
 }

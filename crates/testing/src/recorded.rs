@@ -1,6 +1,6 @@
 //! Assertions on what was recorded between two cuts.
 
-use super::differ::{self, Increase, SeriesChange, list, series_text};
+use super::differ::{self, Increase, SeriesChange, format_list, series_text};
 use super::histogram::RecordedHistogram;
 use std::fmt::{Debug, Display};
 use std::ops::RangeBounds;
@@ -79,7 +79,8 @@ impl Recorded {
     #[track_caller]
     pub fn assert_up_down_counter(&self, name: &str, labels: Labels<'_>, expected: i64) {
         let actual = self.later.up_down_counter_with(name, labels);
-        let actual = or_panic(actual.map_err(|_| self.missing(name, labels, Kind::UpDownCounter)));
+        let actual =
+            or_panic(actual.map_err(|_| self.lookup_error(name, labels, Kind::UpDownCounter)));
         if actual != expected {
             self.panic_with_mismatch(name, labels, &actual, &expected);
         }
@@ -96,7 +97,7 @@ impl Recorded {
             _ => None,
         });
         let sum = found.reduce(|sum, value| sum + value);
-        let actual = or_panic(sum.ok_or_else(|| self.missing(name, labels, Kind::Gauge)));
+        let actual = or_panic(sum.ok_or_else(|| self.lookup_error(name, labels, Kind::Gauge)));
         if actual != expected && !(actual.is_nan() && expected.is_nan()) {
             self.panic_with_mismatch(name, labels, &actual, &expected);
         }
@@ -130,7 +131,7 @@ impl Recorded {
     #[track_caller]
     pub fn assert_histogram(&self, name: &str, labels: Labels<'_>) -> RecordedHistogram {
         let found = self.since().histogram_with(name, labels);
-        let found = or_panic(found.map_err(|_| self.missing(name, labels, Kind::Histogram)));
+        let found = or_panic(found.map_err(|_| self.lookup_error(name, labels, Kind::Histogram)));
         RecordedHistogram::new(series_text(name, labels), found)
     }
 
@@ -211,7 +212,7 @@ impl Recorded {
     /// Panics if an unlisted series changed or a listed one did not.
     #[track_caller]
     pub fn assert_only_changed(&self, expected: &[(&str, Labels<'_>)]) {
-        let changed = differ::changed(&self.earlier, &self.later);
+        let changed = differ::changed_series(&self.earlier, &self.later);
         let selects = |series: &SeriesChange, (name, labels): &(&str, Labels<'_>)| {
             series.name == *name && has_labels(&series.labels, labels)
         };
@@ -235,7 +236,7 @@ impl Recorded {
         ]
         .into_iter()
         .filter(|(_, series)| !series.is_empty())
-        .map(|(text, series)| format!("{text}{}", list(series.into_iter())))
+        .map(|(text, series)| format!("{text}{}", format_list(series.into_iter())))
         .collect();
         if !problems.is_empty() {
             panic!("{}", problems.join("\n"));
@@ -249,17 +250,17 @@ impl Recorded {
             }
             _ => self.since().counter_with(name, labels).map(Increase::Integer),
         };
-        found.map_err(|_| self.missing(name, labels, Kind::Counter))
+        found.map_err(|_| self.lookup_error(name, labels, Kind::Counter))
     }
 
     /// Describes the change of each series of a metric, for the end of a message.
     fn describe_family(&self, name: &str) -> String {
         let describe =
             |series: SeriesView<'_>| SeriesChange::new(&self.earlier, &series).to_string();
-        format!(":{}", list(self.later.select(name, &[]).map(describe)))
+        format!(":{}", format_list(self.later.select(name, &[]).map(describe)))
     }
 
-    fn missing(&self, name: &str, labels: Labels<'_>, kind: Kind) -> String {
+    fn lookup_error(&self, name: &str, labels: Labels<'_>, kind: Kind) -> String {
         let selector = series_text(name, labels);
         match self.later.select(name, &[]).next().map(|series| series.definition.kind) {
             Some(other) if !has_same_assertions(other, kind) => {
@@ -274,7 +275,7 @@ impl Recorded {
     }
 
     fn no_such_series(&self, name: &str, labels: Labels<'_>) -> String {
-        differ::missing(&self.earlier, &self.later, name, labels)
+        differ::missing_series_message(&self.earlier, &self.later, name, labels)
     }
 }
 

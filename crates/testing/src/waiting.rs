@@ -56,17 +56,17 @@ pub fn try_wait_until<T: Debug>(
 ) -> Result<T, Waited> {
     let started = Instant::now();
     let mut waited = Waited::new(what, limit);
-    let mut met = None;
+    let mut matching_value = None;
     let found = engine.wait_for(limit, |snapshot| {
         let value = read(snapshot);
         if is_met(&value) {
-            met = Some(value);
+            matching_value = Some(value);
             return true;
         }
         waited.add(started.elapsed(), &value);
         false
     });
-    match (found, met) {
+    match (found, matching_value) {
         (Ok(_), Some(value)) => Ok(value),
         _ => Err(waited),
     }
@@ -112,6 +112,7 @@ impl fmt::Display for Waited {
     }
 }
 
+/// The number of earliest values that are always kept.
 const KEPT_FIRST: usize = MAX_WAITED_VALUES / 2;
 
 impl Waited {

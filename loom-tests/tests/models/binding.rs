@@ -1,9 +1,9 @@
 //! A `static` handle is registered by one thread while another records through it.
 
-use crate::{canaries, models};
+use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Histogram, SetGauge};
 use loom_tests::Start::{self, Cold, Guest, Warm};
-use loom_tests::{JOURNAL, Process, Series, Thread, sometimes};
+use loom_tests::{JOURNAL, Process, Series, Thread, assert_reachable};
 use std::sync::Arc;
 use tachometer_kernel::binding::{Binding, Route};
 use tachometer_kernel::record::gauge;
@@ -16,7 +16,7 @@ fn first_use(kind: Kind, start: Start) {
     let handle = binding.clone();
     let thread = thread.spawn(move || {
         if start == Cold {
-            // Its shard is created while the slot is being opened.
+            // The thread's shard is created while the slot is being opened.
             drop(tachometer_kernel::record::Access::enter());
         }
         let route = handle.load();
@@ -28,7 +28,7 @@ fn first_use(kind: Kind, start: Start) {
     let series = Series::register(&mut process.slots, kind);
     binding.publish(Route::new(series.slot as usize, 0));
     let has_recorded = thread.join().unwrap();
-    sometimes("the thread sees the slot", has_recorded);
+    assert_reachable("the thread sees the slot", has_recorded);
     if start != Guest {
         let overflow = tachometer_kernel::statistic(tachometer_kernel::Statistic::OverflowRecords);
         assert_eq!(overflow, 0, "the slot is not open in the shard");
@@ -36,7 +36,7 @@ fn first_use(kind: Kind, start: Start) {
     process.assert_totals(&[(series, has_recorded.into())]);
 }
 
-/// Reading a gauge has no fence that could make up for a weak binding.
+/// A thread reads a gauge. That path has no fence, which would otherwise hide a weakened binding.
 fn read_gauge() {
     let (mut process, []) = Process::new(JOURNAL, []);
     let binding = Arc::new(Binding::new(Route::UNBOUND));
@@ -60,7 +60,7 @@ models! {
     a_gauge_is_read: 3, read_gauge();
 }
 
-canaries! {
-    canary_binding_publish: BindingPublish, "not visible", 3, read_gauge();
-    canary_binding_load: BindingLoad, "not visible", 3, read_gauge();
+mutation_tests! {
+    weakened_binding_publish: BindingPublish, "not visible", 3, read_gauge();
+    weakened_binding_load: BindingLoad, "not visible", 3, read_gauge();
 }

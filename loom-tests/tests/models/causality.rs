@@ -1,9 +1,10 @@
-//! Claim 3: a cut that has an update also has those that happened before it, on any thread.
+//! Claim 3: a cut that contains an update also contains every update that happened before it, on
+//! any thread.
 
-use crate::{canaries, models};
+use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram, SetGauge};
 use loom_tests::Start::{self, Cold, Guest, Idle, Warm};
-use loom_tests::{Message, Process, SCALARS, Thread, finish, sometimes};
+use loom_tests::{Message, Process, SCALARS, Thread, assert_reachable, finish};
 
 /// One thread commits something and signals the commit, and another thread then applies it.
 fn commit_and_apply(kinds: [Kind; 2], starts: [Start; 2]) {
@@ -23,14 +24,14 @@ fn commit_and_apply(kinds: [Kind; 2], starts: [Start; 2]) {
     });
     assert!(process.cut().is_complete());
     assert!(process.value(applied) <= process.value(committed), "applied but not committed");
-    sometimes("the cut has both", process.value(applied) == 1);
+    assert_reachable("the cut has both", process.value(applied) == 1);
     finish(leader);
     let received = finish(follower);
     process.assert_totals(&[(committed, 1), (applied, received)]);
 }
 
-/// A gauge is changed in the old epoch while another thread saves it for the new one. An update
-/// follows the first change.
+/// A gauge is changed in the old epoch while another thread saves it for the new epoch. The first
+/// thread then increments a counter, which must not be in a cut without the gauge change.
 fn late_gauge(start: Start) {
     let (mut process, [gauge, applied]) = Process::new(SCALARS, [Gauge, Counter]);
     let [late, other] = [start, Guest].map(|start| Thread::new(&mut process, start));
@@ -76,6 +77,6 @@ models! {
     gauge_and_counter_of_one_guest: 1, alternating([Gauge, Counter], Guest);
 }
 
-canaries! {
-    canary_save_gauge: SaveGauge, "not a prefix", 2, alternating([Gauge, Counter], Warm);
+mutation_tests! {
+    weakened_save_gauge: SaveGauge, "not a prefix", 2, alternating([Gauge, Counter], Warm);
 }

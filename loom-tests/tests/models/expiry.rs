@@ -1,11 +1,11 @@
 //! Series are added to a table and removed from it while a thread looks them up. Their memory and
 //! slots are reused.
 
-use crate::{RACE, canaries, models};
+use crate::{RACE, models, mutation_tests};
 use loom::cell::UnsafeCell;
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
 use loom_tests::Start::{self, Guest, Warm};
-use loom_tests::{Process, SCALARS, Series, Thread, close, finish, group, sometimes};
+use loom_tests::{Process, SCALARS, Series, Thread, assert_reachable, close, finish, group};
 use std::sync::Arc;
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::record::{Access, Entry};
@@ -37,7 +37,7 @@ impl Labelled {
         self.series.with(|series| unsafe { *series }).expect("the entry was freed")
     }
 
-    /// Stands for freeing the entry.
+    /// Simulates freeing the entry.
     fn poison(&self) {
         // SAFETY: loom checks the access.
         self.series.with_mut(|series| unsafe { *series = None });
@@ -46,18 +46,20 @@ impl Labelled {
 
 /// Returns `false` if the table does not have the key.
 fn increment(table: &Table<Labelled>, key: u8) -> bool {
-    let is_it = |labelled: &Labelled| labelled.key == key;
+    let is_match = |labelled: &Labelled| labelled.key == key;
     if let Some(entry) = Entry::try_enter()
-        && table.get(&entry, 0, is_it).is_some_and(|found| entry.try_apply(found.series().update()))
+        && table
+            .get(&entry, 0, is_match)
+            .is_some_and(|found| entry.try_apply(found.series().update()))
     {
         return true;
     }
     let access = Access::enter();
-    table.get(&access, 0, is_it).map(|found| access.apply(found.series().update())).is_some()
+    table.get(&access, 0, is_match).map(|found| access.apply(found.series().update())).is_some()
 }
 
 /// The third entry replaces the table's array, and a cut frees the old one.
-fn growing() {
+fn table_grows() {
     let (mut process, [old, new]) = Process::new(SCALARS, [Counter; 2]);
     let table = Arc::new(Table::new());
     table.insert(Labelled::new(0, old));
@@ -69,13 +71,13 @@ fn growing() {
     process.cut();
     let [has_new, has_old] = finish(thread);
     assert!(has_old, "an entry was not found");
-    sometimes("the new entry is found", has_new);
+    assert_reachable("the new entry is found", has_new);
     process.assert_totals(&[(old, 1), (new, has_new.into())]);
 }
 
 /// A series is removed and its slot is retired. The next series in that slot does not inherit its
 /// updates.
-fn reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Process) -> Cut) {
+fn slot_is_reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Process) -> Cut) {
     let (mut process, [old]) = Process::new(SCALARS, [kind]);
     let (table, entry) = (Arc::new(Table::new()), Labelled::new(0, old));
     table.insert(entry.clone());
@@ -85,7 +87,7 @@ fn reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Process) -> C
         false => increment(&reader, 0),
     });
     if is_grouped {
-        // Lets the group be staged.
+        // The group can open during this extra cut, and is then staged.
         cut(&mut process);
     }
     table.remove(&entry);
@@ -98,13 +100,13 @@ fn reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Process) -> C
     assert_eq!(new == old, is_complete, "a slot is reused after a complete cut");
     new.increment();
     let has_recorded = finish(thread);
-    sometimes("the slot is reused after an update", has_recorded && new == old);
+    assert_reachable("the slot is reused after an update", has_recorded && new == old);
     process.assert_totals(&[(new, 1)]);
     assert_eq!(Arc::strong_count(&entry), 1, "the entry was never freed");
 }
 
 /// A group holds back an update of a series whose slot is retired.
-fn reused_after_staging(kind: Kind) {
+fn slot_is_reused_after_staging(kind: Kind) {
     let (mut process, [old]) = Process::new(SCALARS, [kind]);
     let (thread, group) = Thread::with_staged_group(&[old]);
     let thread = thread.spawn(move || close(group));
@@ -116,18 +118,18 @@ fn reused_after_staging(kind: Kind) {
 }
 
 models! {
-    a_table_grows: 2, growing();
-    counter: 2, reused(Counter, Warm, false, Process::cut);
-    gauge: 2, reused(Gauge, Warm, false, Process::cut);
-    histogram: 2, reused(Histogram, Warm, false, Process::cut);
-    gauge_of_a_guest: 2, reused(Gauge, Guest, false, Process::cut);
-    a_group: 1, reused(Counter, Warm, true, Process::cut);
-    a_staged_group: 3, reused_after_staging(Counter);
-    a_staged_gauge: 3, reused_after_staging(Gauge);
-    a_stuck_group: 1, reused(Counter, Warm, true, Process::cut_without_waiting);
-    a_stuck_guest: 2, reused(Counter, Guest, true, Process::cut_without_waiting);
+    a_table_grows: 2, table_grows();
+    counter: 2, slot_is_reused(Counter, Warm, false, Process::cut);
+    gauge: 2, slot_is_reused(Gauge, Warm, false, Process::cut);
+    histogram: 2, slot_is_reused(Histogram, Warm, false, Process::cut);
+    gauge_of_a_guest: 2, slot_is_reused(Gauge, Guest, false, Process::cut);
+    a_group: 1, slot_is_reused(Counter, Warm, true, Process::cut);
+    a_staged_group: 3, slot_is_reused_after_staging(Counter);
+    a_staged_gauge: 3, slot_is_reused_after_staging(Gauge);
+    a_stuck_group: 1, slot_is_reused(Counter, Warm, true, Process::cut_without_waiting);
+    a_stuck_guest: 2, slot_is_reused(Counter, Guest, true, Process::cut_without_waiting);
 }
 
-canaries! {
-    canary_table_publish: TablePublish, RACE, 2, growing();
+mutation_tests! {
+    weakened_table_publish: TablePublish, RACE, 2, table_grows();
 }

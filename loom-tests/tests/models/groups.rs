@@ -1,10 +1,10 @@
-//! Claim 5: a complete cut has all of a group or none of it.
+//! Claim 5: a complete cut contains all of a group or none of it.
 
-use crate::{RACE, canaries, models};
+use crate::{RACE, models, mutation_tests};
 use loom::thread::yield_now;
 use loom_tests::Kind::{self, Counter, Gauge, Histogram, SetGauge};
 use loom_tests::Start::{self, Guest, Idle, Warm};
-use loom_tests::{Process, SCALARS, Series, Thread, close, finish, group, sometimes};
+use loom_tests::{Process, SCALARS, Series, Thread, assert_reachable, close, finish, group};
 use tachometer_kernel::model::{Settings, during_empty_cut};
 use tachometer_kernel::record::{GaugeChange, Group, Update, is_staging};
 use tachometer_kernel::sync::barrier::Mode;
@@ -12,7 +12,7 @@ use tachometer_kernel::sync::barrier::Mode;
 const FENCES: Settings = Settings { mode: Mode::Fence, ..SCALARS };
 
 /// Runs `body`, which increments each series once in a group, during a cut.
-fn whole<const N: usize>(
+fn group_is_atomic<const N: usize>(
     settings: Settings,
     kinds: [Kind; N],
     start: Start,
@@ -34,7 +34,7 @@ fn plain<const N: usize>(series: [Series; N]) {
 fn staged(series: [Series; 2]) {
     group(|group| {
         series.into_iter().for_each(|one| one.increment_in(group));
-        sometimes("the group is staged", is_staging());
+        assert_reachable("the group is staged", is_staging());
     });
 }
 
@@ -47,12 +47,12 @@ fn nested([first, second, third]: [Series; 3]) {
     });
 }
 
-/// A model has room for two staged updates, until a cut lends it more.
+/// In a model, the small log holds two staged updates, so the third does not fit.
 fn overflowing([first, second, third]: [Series; 3]) {
     group(|group| {
         first.increment_in(group);
         second.increment_in(group);
-        sometimes("the staging is full", is_staging());
+        assert_reachable("the staging is full", is_staging());
         third.increment_in(group);
     });
 }
@@ -75,18 +75,18 @@ fn back_to_back(kinds: [Kind; 2]) {
     // Adding to a gauge can tear a staged group, but only if another thread changes that gauge too.
     assert!(cut.is_complete(), "gave up on a thread that makes progress");
     assert_eq!(process.value(first), process.value(second), "part of a group");
-    sometimes("a group is deferred across the last flip", cut.deferred > 0);
+    assert_reachable("a group is deferred across the last flip", cut.deferred > 0);
     finish(thread);
     process.assert_totals(&[(first, 3), (second, 3)]);
 }
 
-/// The same with groups that outgrow the small log, so that the cut must lend the large one while
-/// they run.
+/// Like `back_to_back`, with groups that outgrow the small log, so that the cut must lend the large
+/// log while they run.
 fn large_back_to_back() {
     let (mut process, series) = Process::new(SCALARS, [Counter; 3]);
     let increment = move |group: &Group| series.into_iter().for_each(|one| one.increment_in(group));
     let mut thread = Thread::new(&mut process, Idle);
-    // The first group finds no room, so it asks for the log and will be torn.
+    // The first group does not fit in the small log, so it requests the large log and will be torn.
     let first = during_empty_cut(|| {
         let first = thread.run(Group::open);
         thread.run(|| increment(&first));
@@ -97,7 +97,7 @@ fn large_back_to_back() {
         for _ in 0..2 {
             group(|group| {
                 increment(group);
-                sometimes("a large group is staged", is_staging());
+                assert_reachable("a large group is staged", is_staging());
                 yield_now();
             });
         }
@@ -128,13 +128,13 @@ fn flips_without_a_barrier() {
     assert!(cut.is_complete());
     let values = [grouped, plain].map(|one| process.value(one));
     assert!(values[0] == 2 || values[1] == 0, "an update without an earlier group");
-    sometimes("a flip has no barrier", cut.read == 3 && cut.barriers == 2 && values[1] == 1);
+    assert_reachable("a flip has no barrier", cut.read == 3 && cut.barriers == 2 && values[1] == 1);
     finish(thread);
     process.assert_totals(&[(grouped, 2), (plain, 1)]);
 }
 
 /// A group adds to a gauge that another thread saves and changes. That thread's changes are even,
-/// so the lowest bit is the group's.
+/// so the gauge's lowest bit shows whether the group's addition is included.
 fn contended_gauge(is_staged: bool) {
     let (mut process, [counter, gauge]) = Process::new(SCALARS, [Counter, Gauge]);
     let staged = is_staged.then(|| Thread::with_staged_group(&[counter, gauge]));
@@ -153,7 +153,7 @@ fn contended_gauge(is_staged: bool) {
 
 /// A group that was staged during an earlier cut closes during this one. It is committed to either
 /// epoch, or across the flip.
-fn committed(kinds: [Kind; 2]) {
+fn staged_group_commits(kinds: [Kind; 2]) {
     let (mut process, series) = Process::new(SCALARS, kinds);
     let (thread, group) = Thread::with_staged_group(&series);
     let thread = thread.spawn(move || close(group));
@@ -164,8 +164,9 @@ fn committed(kinds: [Kind; 2]) {
     process.assert_totals(&series.map(|one| (one, 1)));
 }
 
-/// The same group makes a third update, for which there is no room or no more need to stage.
-fn unstaged() {
+/// A staged group makes a third update, and switches to direct writes because the log is full or
+/// the cut has ended.
+fn staged_group_becomes_direct() {
     let (mut process, series) = Process::new(SCALARS, [Gauge, Counter, SetGauge]);
     let (thread, group) = Thread::with_staged_group(&series[..2]);
     let thread = thread.spawn(move || {
@@ -180,17 +181,17 @@ fn unstaged() {
 }
 
 models! {
-    counter_and_histogram: 2, whole(SCALARS, [Counter, Histogram], Warm, staged);
-    counter_and_gauge: 2, whole(SCALARS, [Counter, Gauge], Warm, staged);
-    two_gauges: 2, whole(SCALARS, [SetGauge, Gauge], Idle, staged);
-    of_a_guest: 3, whole(SCALARS, [Counter, Gauge], Guest, plain);
-    without_membarrier: 1, whole(FENCES, [Counter, Gauge], Warm, staged);
-    nested_groups: 1, whole(SCALARS, [Counter, Gauge, Counter], Warm, nested);
-    nested_groups_of_a_guest: 3, whole(SCALARS, [Counter, Gauge, Counter], Guest, nested);
-    too_large_to_stage: 1, whole(SCALARS, [Gauge, Counter, SetGauge], Warm, overflowing);
-    staged_counter_and_gauge: 3, committed([Counter, Gauge]);
-    staged_histogram_and_gauge: 3, committed([Histogram, SetGauge]);
-    staged_and_then_direct: 2, unstaged();
+    counter_and_histogram: 2, group_is_atomic(SCALARS, [Counter, Histogram], Warm, staged);
+    counter_and_gauge: 2, group_is_atomic(SCALARS, [Counter, Gauge], Warm, staged);
+    two_gauges: 2, group_is_atomic(SCALARS, [SetGauge, Gauge], Idle, staged);
+    of_a_guest: 3, group_is_atomic(SCALARS, [Counter, Gauge], Guest, plain);
+    without_membarrier: 1, group_is_atomic(FENCES, [Counter, Gauge], Warm, staged);
+    nested_groups: 1, group_is_atomic(SCALARS, [Counter, Gauge, Counter], Warm, nested);
+    nested_groups_of_a_guest: 3, group_is_atomic(SCALARS, [Counter, Gauge, Counter], Guest, nested);
+    too_large_to_stage: 1, group_is_atomic(SCALARS, [Gauge, Counter, SetGauge], Warm, overflowing);
+    staged_counter_and_gauge: 3, staged_group_commits([Counter, Gauge]);
+    staged_histogram_and_gauge: 3, staged_group_commits([Histogram, SetGauge]);
+    staged_and_then_direct: 2, staged_group_becomes_direct();
     counters_back_to_back: 0, back_to_back([Counter, Counter]);
     gauges_back_to_back: 0, back_to_back([Gauge, Counter]);
     large_groups_back_to_back: 0, large_back_to_back();
@@ -199,9 +200,9 @@ models! {
     staged_with_a_contended_gauge: 2, contended_gauge(true);
 }
 
-canaries! {
-    canary_amend_gauge: AmendGauge, "part of a group", 3, committed([Counter, Gauge]);
-    canary_stage: Stage, "gave up", 0, back_to_back([Counter, Counter]);
-    canary_lend_staging: LendStaging, "gave up", 0, large_back_to_back();
-    canary_keep_closed: KeepClosed, RACE, 1, flips_without_a_barrier();
+mutation_tests! {
+    weakened_amend_gauge: AmendGauge, "part of a group", 3, staged_group_commits([Counter, Gauge]);
+    weakened_stage: Stage, "gave up", 0, back_to_back([Counter, Counter]);
+    weakened_lend_staging: LendStaging, "gave up", 0, large_back_to_back();
+    weakened_keep_closed: KeepClosed, RACE, 1, flips_without_a_barrier();
 }

@@ -1,9 +1,11 @@
 //! Where histogram values go: the journal, the buckets of a shard, the shared bank, and exemplars.
 
-use crate::{RACE, canaries, models};
+use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::Histogram;
 use loom_tests::Start::{Guest, Warm};
-use loom_tests::{BUCKETS, JOURNAL, ONE_BLOCK, Process, Series, Thread, finish, sometimes, update};
+use loom_tests::{
+    BUCKETS, JOURNAL, ONE_BLOCK, Process, Series, Thread, assert_reachable, finish, update,
+};
 use std::time::Duration;
 use tachometer_kernel::model::Settings;
 use tachometer_kernel::record::{Traced, Update, apply, record_all};
@@ -14,12 +16,13 @@ type Weighted = (u64, u64);
 
 fn record(series: Series, (value, n): Weighted) {
     let record = Update::Record { slot: series.slot, value, n };
-    // A canary cannot unwind through the fast path's call for a weighted value.
+    // A weighted value makes the fast path call an `extern "C"` function, through which the panic
+    // of a mutation test cannot unwind.
     if n == 2 { apply(record) } else { update(record) }
 }
 
-/// Checks that the last cut has exactly the first few of `values`, and returns how many.
-fn prefix(process: &Process, series: Series, values: &[Weighted]) -> usize {
+/// Checks that the last cut contains exactly a prefix of `values`, and returns its length.
+fn assert_prefix(process: &Process, series: Series, values: &[Weighted]) -> usize {
     let totals = |len: usize| {
         values[..len].iter().fold((0, 0), |(count, sum), (value, n)| (count + n, sum + value * n))
     };
@@ -36,24 +39,24 @@ fn prefix(process: &Process, series: Series, values: &[Weighted]) -> usize {
 }
 
 /// The journal of a model holds three words, and a weighted value takes all of them.
-fn polled(values: &'static [Weighted], is_cut: bool) {
+fn polled(values: &'static [Weighted], makes_cut: bool) {
     let settings = Settings { shared_pool: 2 * ONE_BLOCK, ..JOURNAL };
     let (mut process, [series]) = Process::new(settings, [Histogram]);
     let thread = Thread::new(&mut process, Warm)
         .spawn(move || values.iter().for_each(|&value| record(series, value)));
     process.cutter.poll();
-    if is_cut {
+    if makes_cut {
         process.cut();
-        prefix(&process, series, values);
+        assert_prefix(&process, series, values);
     } else {
         process.cutter.poll();
     }
     thread.join().unwrap();
     let has_overflowed = statistic(Statistic::OverflowRecords) > 0;
-    sometimes("the journal wraps around", !has_overflowed);
-    sometimes("the journal is full", has_overflowed);
+    assert_reachable("the journal wraps around", !has_overflowed);
+    assert_reachable("the journal is full", has_overflowed);
     process.cut();
-    assert_eq!(prefix(&process, series, values), values.len(), "lost");
+    assert_eq!(assert_prefix(&process, series, values), values.len(), "lost");
 }
 
 /// The shard has room for one block, so the value of another magnitude goes to the shared bank.
@@ -65,12 +68,12 @@ fn dense() {
         .spawn(move || VALUES.into_iter().for_each(|value| record(series, value)));
     for _ in 0..2 {
         process.cut();
-        prefix(&process, series, &VALUES);
+        assert_prefix(&process, series, &VALUES);
     }
     finish(thread);
-    sometimes("a value goes to the shared bank", statistic(Statistic::OverflowRecords) > 0);
+    assert_reachable("a value goes to the shared bank", statistic(Statistic::OverflowRecords) > 0);
     process.cut();
-    assert_eq!(prefix(&process, series, &VALUES), VALUES.len(), "lost");
+    assert_eq!(assert_prefix(&process, series, &VALUES), VALUES.len(), "lost");
 }
 
 /// A busy pool keeps its blocks when it is drained, and the thread uses them again.
@@ -82,11 +85,11 @@ fn kept_blocks() {
     let thread = thread.spawn(move || VALUES[1..].iter().for_each(|&value| record(series, value)));
     for _ in 0..2 {
         process.cut();
-        prefix(&process, series, &VALUES);
+        assert_prefix(&process, series, &VALUES);
     }
     finish(thread);
     process.cut();
-    assert_eq!(prefix(&process, series, &VALUES), VALUES.len(), "lost");
+    assert_eq!(assert_prefix(&process, series, &VALUES), VALUES.len(), "lost");
 }
 
 /// A batch that is larger than the journal is one update.
@@ -108,7 +111,7 @@ fn shared_block() {
     let guests = guests.map(|(guest, value)| guest.spawn(move || record(series, (value, 1))));
     guests.into_iter().for_each(|guest| guest.join().unwrap());
     process.cut();
-    assert_eq!(prefix(&process, series, &[(4, 1), (7, 1)]), 2, "lost");
+    assert_eq!(assert_prefix(&process, series, &[(4, 1), (7, 1)]), 2, "lost");
 }
 
 /// The second exemplar overwrites the first if they are in the same epoch.
@@ -150,8 +153,8 @@ models! {
     exemplars_outlast_an_incomplete_cut: 2, exemplars(Process::cut_without_waiting);
 }
 
-canaries! {
-    canary_journal_head: JournalHead, RACE, 2, polled(SHORT, false);
-    canary_journal_tail: JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
-    canary_block_publish: BlockPublish, "not a prefix", 1, shared_block();
+mutation_tests! {
+    weakened_journal_head: JournalHead, RACE, 2, polled(SHORT, false);
+    weakened_journal_tail: JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
+    weakened_block_publish: BlockPublish, "not a prefix", 1, shared_block();
 }

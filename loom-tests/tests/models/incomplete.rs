@@ -1,13 +1,14 @@
-//! A cut that gives up on a thread still has every finished update, and the next complete cut is
-//! exact again.
+//! A cut that gives up on a thread still contains every finished update, and the next complete cut
+//! is exact again.
 
-use crate::{canaries, models};
+use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
 use loom_tests::Start::{self, Guest, Warm};
-use loom_tests::{BUCKETS, Message, Process, SCALARS, Thread, finish, group, sometimes};
+use loom_tests::{BUCKETS, Message, Process, SCALARS, Thread, assert_reachable, finish, group};
 use tachometer_kernel::model::Settings;
 
-/// A thread makes two updates during a cut that does not wait, and then during another one.
+/// A thread makes two updates during a cut that does not wait, or during a second cut, which waits
+/// if `second_waits` is set.
 fn stuck_update(settings: Settings, kind: Kind, start: Start, second_waits: bool) {
     let (mut process, [series]) = Process::new(settings, [kind]);
     let (progress, finished) = Message::pair();
@@ -21,7 +22,7 @@ fn stuck_update(settings: Settings, kind: Kind, start: Start, second_waits: bool
     for waits in [false, second_waits] {
         let finished = finished.receive();
         let cut = if waits { process.cut() } else { process.cut_without_waiting() };
-        sometimes("a cut gives up", !cut.is_complete());
+        assert_reachable("a cut gives up", !cut.is_complete());
         let now = process.value(series);
         assert!(now >= finished, "a finished update is missing");
         assert!((before..=2).contains(&now), "went from {before} to {now}");
@@ -31,8 +32,8 @@ fn stuck_update(settings: Settings, kind: Kind, start: Start, second_waits: bool
     process.assert_totals(&[(series, 2)]);
 }
 
-/// A cut gives up on a group. Any complete cut has it whole, and every cut has the update that a
-/// guest made earlier.
+/// A cut gives up on a group. Any complete cut contains all of the group or none of it, and every
+/// cut contains the update that a guest made earlier.
 fn stuck_group(start: Start, second_waits: bool) {
     let (mut process, [counter, gauge, earlier]) = Process::new(SCALARS, [Counter, Gauge, Counter]);
     earlier.increment();
@@ -41,7 +42,7 @@ fn stuck_group(start: Start, second_waits: bool) {
     });
     for waits in [false, second_waits] {
         let cut = if waits { process.cut() } else { process.cut_without_waiting() };
-        sometimes("a cut gives up", !cut.is_complete());
+        assert_reachable("a cut gives up", !cut.is_complete());
         assert_eq!(process.value(earlier), 1, "a finished update is missing");
         let is_whole = process.value(counter) == process.value(gauge);
         assert!(is_whole || !cut.is_complete(), "part of a group");
@@ -56,7 +57,7 @@ fn stuck_gauge(start: Start) {
     let (mut process, [gauge]) = Process::new(SCALARS, [Gauge]);
     let thread = Thread::new(&mut process, start).spawn(move || gauge.increment());
     loom::thread::yield_now();
-    sometimes("a cut gives up", !process.cut_without_waiting().is_complete());
+    assert_reachable("a cut gives up", !process.cut_without_waiting().is_complete());
     gauge.increment();
     process.cut();
     assert!(process.value(gauge) >= 1, "a finished update is missing");
@@ -79,6 +80,6 @@ models! {
     a_guest_that_is_saving_a_gauge: 2, stuck_gauge(Guest);
 }
 
-canaries! {
-    canary_shared_pending: SharedPending, "missing", 1, stuck_group(Warm, true);
+mutation_tests! {
+    weakened_shared_pending: SharedPending, "missing", 1, stuck_group(Warm, true);
 }

@@ -1,9 +1,9 @@
 //! Reading a counter without a cut, as a handle does.
 
-use crate::{canaries, models};
+use crate::{models, mutation_tests};
 use loom_tests::Kind::Counter;
 use loom_tests::Start::{self, Guest, Idle, Warm};
-use loom_tests::{Message, Process, SCALARS, Thread, close, finish, sometimes};
+use loom_tests::{Message, Process, SCALARS, Thread, assert_reachable, close, finish};
 use tachometer_kernel::cut::{Banks, Cut, latest};
 use tachometer_kernel::record::apply_shared;
 
@@ -26,7 +26,7 @@ fn around_a_cut(start: Start, cut: fn(&mut Process) -> Cut) {
     let first = read(&process, 0);
     cut(&mut process);
     let second = read(&process, first.max(process.value(counter)));
-    sometimes("an update is in no cut yet", second > process.value(counter));
+    assert_reachable("an update is in no cut yet", second > process.value(counter));
     finish(thread);
     assert_eq!(process.latest(counter), 2, "an update is missing or doubled");
     process.assert_totals(&[(counter, 2)]);
@@ -54,7 +54,8 @@ fn during_a_cut(start: Start) {
     assert_eq!(reader.join().unwrap(), 1, "an update is missing or doubled");
 }
 
-/// A thread updates one counter in its own bank and then another in a shared bank, and the reverse.
+/// A thread updates one counter in its own bank, another in a shared bank, and then the first
+/// again.
 fn sparse(start: Start) {
     let (mut process, [dense, sparse]) = Process::new(SCALARS, [Counter; 2]);
     let thread = Thread::new(&mut process, start).spawn(move || {
@@ -65,7 +66,7 @@ fn sparse(start: Start) {
     assert!(process.cut().is_complete());
     let seen = (process.value(dense), process.value(sparse));
     assert!([(0, 0), (1, 0), (1, 1), (2, 1)].contains(&seen), "out of order: {seen:?}");
-    sometimes("the cut ends with the shared update", seen == (1, 1));
+    assert_reachable("the cut ends with the shared update", seen == (1, 1));
     finish(thread);
     let slot = sparse.slot as usize;
     assert_eq!(latest(slot..slot + 1, Banks::Shared), 1, "an update is missing or doubled");
@@ -83,7 +84,7 @@ models! {
     of_a_staged_group: 2, staged();
 }
 
-canaries! {
-    canary_read_version: ReadVersion, "missing or doubled", 2, during_a_cut(Warm);
-    canary_earlier_banks: EarlierBanks, "missing", 2, staged();
+mutation_tests! {
+    weakened_read_version: ReadVersion, "missing or doubled", 2, during_a_cut(Warm);
+    weakened_earlier_banks: EarlierBanks, "missing", 2, staged();
 }

@@ -1,10 +1,10 @@
-//! An idle series expires while a thread uses its lease. The update prevents the expiry or learns
-//! of it, and is never lost.
+//! An idle series expires while a thread uses its lease. The update either prevents the expiry or
+//! detects it, and is never lost.
 
-use crate::{canaries, models};
+use crate::{models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
 use loom_tests::Start::{self, Guest, Idle, Warm};
-use loom_tests::{Process, SCALARS, Series, Thread, close, finish, group, sometimes};
+use loom_tests::{Process, SCALARS, Series, Thread, assert_reachable, close, finish, group};
 use std::sync::Arc;
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::lease::Lease;
@@ -20,7 +20,7 @@ fn increment(lease: &Lease, kind: Kind) -> bool {
     lease.claim().map(|slot| access.apply(update(slot))).is_some()
 }
 
-/// The same through the shorter path of a counter whose lease is known in advance.
+/// Like `increment`, but through the shorter path of a counter whose lease is known in advance.
 fn add(lease: &Lease, kind: Kind) -> bool {
     try_add_leased(lease, 1) || increment(lease, kind)
 }
@@ -29,18 +29,19 @@ fn increment_in_group(lease: &Lease, kind: Kind) -> bool {
     group(|_| increment(lease, kind))
 }
 
-/// `is_second`: an earlier cut lets the thread stage a group, or get stuck.
+/// Tries to expire a series while a thread runs `body`. With `has_earlier_cut`, an extra cut comes
+/// first, during which the thread can stage a group or get stuck.
 fn expire(
     (kind, start): (Kind, Start),
     body: fn(&Lease, Kind) -> bool,
     cut: fn(&mut Process) -> Cut,
-    is_second: bool,
+    has_earlier_cut: bool,
 ) {
     let (mut process, [series]) = Process::new(SCALARS, [kind]);
     let lease = Arc::new(Lease::new(series.slot));
     let handle = lease.clone();
     let thread = Thread::new(&mut process, start).spawn(move || body(&handle, kind));
-    if is_second {
+    if has_earlier_cut {
         cut(&mut process);
     }
     lease.revoke();
@@ -48,8 +49,8 @@ fn expire(
     let has_recorded = finish(thread);
     assert!(!(has_expired && has_recorded), "an update went to an expired series");
     assert!(has_expired || has_recorded, "a live lease was refused");
-    sometimes("the series expires", has_expired);
-    sometimes("the series is kept", has_recorded);
+    assert_reachable("the series expires", has_expired);
+    assert_reachable("the series is kept", has_recorded);
     process.assert_totals(&[(series, has_recorded.into())]);
 }
 
@@ -81,6 +82,6 @@ models! {
     a_stuck_guest: 2, expire((Counter, Guest), increment_in_group, GIVING_UP, true);
 }
 
-canaries! {
-    canary_lease: Lease, "expired series", 2, expire((Counter, Warm), increment, WAITING, false);
+mutation_tests! {
+    weakened_lease: Lease, "expired series", 2, expire((Counter, Warm), increment, WAITING, false);
 }

@@ -1,4 +1,5 @@
-//! The models, by topic. A canary weakens one step of the protocol, and its model must then fail.
+//! The models, by topic. A mutation test weakens one step of the protocol, and its model must then
+//! fail.
 #![cfg(tachometer_loom)]
 
 mod binding;
@@ -17,4 +18,4 @@ mod shards;
 mod slowest;
 mod totals;
 
-use loom_tests::{RACE, canaries, models};
+use loom_tests::{RACE, models, mutation_tests};

@@ -1,9 +1,11 @@
-//! Totals that pass from one series to another after a cut, while a thread keeps recording.
+//! Totals are moved from one series to another after a cut, while a thread keeps recording.
 
-use crate::{canaries, models};
+use crate::{models, mutation_tests};
 use loom_tests::Kind::{Counter, Histogram};
 use loom_tests::Start::{self, Guest, Warm};
-use loom_tests::{BUCKETS, JOURNAL, ONE_BLOCK, Process, SCALARS, Thread, close, finish, sometimes};
+use loom_tests::{
+    BUCKETS, JOURNAL, ONE_BLOCK, Process, SCALARS, Thread, assert_reachable, close, finish,
+};
 use tachometer_kernel::model::Settings;
 use tachometer_kernel::record::Group;
 
@@ -16,7 +18,7 @@ fn transferred(start: Start) {
     let thread = thread.spawn(move || [to, from].into_iter().for_each(|one| one.increment()));
     let cut = process.cut_without_waiting();
     let (moved, kept) = (process.value(from), process.value(to));
-    sometimes("a provisional update is moved", !cut.is_complete() && moved == 2);
+    assert_reachable("a provisional update is moved", !cut.is_complete() && moved == 2);
     process.cutter.transfer(from.slot as usize, to.slot as usize, moved);
     assert_eq!([from, to].map(|one| process.value(one)), [0, kept + moved]);
     finish(thread);
@@ -24,8 +26,8 @@ fn transferred(start: Start) {
     process.assert_totals(&[(from, 2 - moved), (to, 1 + moved)]);
 }
 
-/// A histogram that has ended is merged into one that a group records in. As in the engine, the cut
-/// is settled but may be incomplete.
+/// A histogram that has ended is merged into another histogram, in which a group is recording. As
+/// in the engine, the cut is settled but may be incomplete.
 fn merged(settings: Settings) {
     let settings = Settings { pool: 2 * settings.pool, shared_pool: 2 * ONE_BLOCK, ..settings };
     let (mut process, [from, to]) = Process::new(settings, [Histogram; 2]);
@@ -39,7 +41,7 @@ fn merged(settings: Settings) {
     });
     let cut = process.cut_without_waiting();
     let kept = process.value(to);
-    sometimes("the cut has part of the group", cut.is_settled() && kept == 1);
+    assert_reachable("the cut has part of the group", cut.is_settled() && kept == 1);
     let merged = u64::from(cut.is_settled());
     if cut.is_settled() {
         process.cutter.merge(from.slot as usize, to.slot as usize);
@@ -56,8 +58,8 @@ models! {
     merge_of_buckets: 1, merged(BUCKETS);
 }
 
-canaries! {
-    canary_roll_back: RollBack, "lost or doubled", 2, transferred(Warm);
-    canary_flush: Flush, "not merged", 2, merged(JOURNAL);
-    canary_merge_saved: MergeSaved, "lost", 1, merged(BUCKETS);
+mutation_tests! {
+    weakened_roll_back: RollBack, "lost or doubled", 2, transferred(Warm);
+    weakened_flush: Flush, "not merged", 2, merged(JOURNAL);
+    weakened_merge_saved: MergeSaved, "lost", 1, merged(BUCKETS);
 }

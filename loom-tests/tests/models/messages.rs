@@ -1,21 +1,22 @@
 //! Claims 5 and 6: messages that are received or sent inside a group.
 
-use crate::{canaries, models};
+use crate::{models, mutation_tests};
 use loom_tests::Kind::Counter;
 use loom_tests::Start::{self, Guest, Warm};
-use loom_tests::{Message, Process, SCALARS, Series, Thread, close, finish, sometimes};
+use loom_tests::{Message, Process, SCALARS, Series, Thread, assert_reachable, close, finish};
 use tachometer_kernel::record::Group;
 
-/// How the group begins.
+/// When the group is opened.
 #[derive(Clone, Copy)]
 enum Opened {
-    /// During the cut, by such a thread.
+    /// During the cut, by a thread with this initial state.
     By(Start),
     /// During an earlier cut.
     Staged,
 }
 
-/// A thread, and its group if that is open already and has incremented `series`.
+/// Prepares a thread. For `Opened::Staged`, also returns its open group, which has incremented
+/// `series`.
 fn prepare(process: &mut Process, opened: Opened, series: &[Series]) -> (Thread, Option<Group>) {
     match opened {
         Opened::By(start) => (Thread::new(process, start), None),
@@ -26,7 +27,8 @@ fn prepare(process: &mut Process, opened: Opened, series: &[Series]) -> (Thread,
     }
 }
 
-/// A worker takes a request inside its group. A cut that has the group has the request.
+/// A worker takes a request inside its group. A cut that contains the group also contains the
+/// request.
 fn received_inside(opened: Opened) {
     let (mut process, [started, finished]) = Process::new(SCALARS, [Counter; 2]);
     let (worker, staged) = prepare(&mut process, opened, &[]);
@@ -47,14 +49,14 @@ fn received_inside(opened: Opened) {
     });
     assert!(process.cut().is_complete());
     assert!(process.value(finished) <= process.value(started), "finished but not started");
-    sometimes("the cut has both", process.value(finished) == 1);
+    assert_reachable("the cut has both", process.value(finished) == 1);
     finish(client);
     let received = finish(worker);
     process.assert_totals(&[(started, 1), (finished, received)]);
 }
 
-/// A client sends a request inside the group that counts it. A cut that has the response has the
-/// group.
+/// A client sends a request inside the group that counts it. A cut that contains the response also
+/// contains the group.
 fn sent_inside(opened: Opened) {
     let (mut process, [started, finished]) = Process::new(SCALARS, [Counter; 2]);
     let (client, staged) = prepare(&mut process, opened, &[started]);
@@ -80,7 +82,7 @@ fn sent_inside(opened: Opened) {
     // One group cannot be open across every flip.
     assert!(cut.is_complete() && cut.deferred == 0);
     assert!(process.value(finished) <= process.value(started), "finished but not started");
-    sometimes("the cut has both", process.value(finished) == 1);
+    assert_reachable("the cut has both", process.value(finished) == 1);
     finish(client);
     let received = finish(worker);
     process.assert_totals(&[(started, 1), (finished, received)]);
@@ -95,6 +97,6 @@ models! {
     sent_by_a_guest: 2, sent_inside(Opened::By(Guest));
 }
 
-canaries! {
-    canary_straddle: Straddle, "not started", 2, received_inside(Opened::By(Warm));
+mutation_tests! {
+    weakened_straddle: Straddle, "not started", 2, received_inside(Opened::By(Warm));
 }

@@ -1,13 +1,13 @@
-//! Operations begin and end on several threads while the table is read. None that is open is
-//! missed, and none that has ended stays.
+//! Operations begin and end on several threads while the table is read. A reading includes every
+//! open operation, and no operation that has ended.
 
-use crate::{canaries, models};
+use crate::{models, mutation_tests};
 use loom::thread;
-use loom_tests::sometimes;
+use loom_tests::assert_reachable;
 use std::sync::Arc;
 use tachometer_kernel::operations::{Reading, Table};
 
-/// Two threads want the same slot, and a third ends their operations.
+/// Two threads compete for the same slot, and a third ends their operations.
 fn competing(capacity: usize) {
     let table = Arc::new(Table::new(capacity));
     let threads = [10, 20].map(|start| {
@@ -33,7 +33,7 @@ fn stalled() {
     });
     let reading = table.read();
     assert_eq!(reading.oldest, Some(10));
-    sometimes("another operation is seen", reading.timed == 2);
+    assert_reachable("another operation is seen", reading.timed == 2);
     threads.into_iter().for_each(|thread| thread.join().unwrap());
     assert_eq!(table.read(), Reading { timed: 1, untimed: 0, oldest: Some(10) });
     table.end(stalled);
@@ -46,6 +46,6 @@ models! {
     a_stalled_operation: 3, stalled();
 }
 
-canaries! {
-    canary_claim: OperationClaim, "is missing", 3, competing(2);
+mutation_tests! {
+    weakened_claim: OperationClaim, "is missing", 3, competing(2);
 }

@@ -2,17 +2,18 @@
 
 use loom::sync::atomic::{AtomicUsize, Ordering};
 use loom::thread;
-use loom_tests::{Site, canary, exhaustively};
+use loom_tests::{Site, assert_fails_if_weakened, exhaustively};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::publish::Publisher;
 
-/// A snapshot is memory that was written without any ordering before it was published.
+/// The model's snapshot is written with no ordering of its own, so only publishing makes it
+/// visible.
 fn snapshots() {
     let snapshot = |generation| Arc::new(AtomicUsize::new(generation));
     let publisher = Arc::new(Publisher::new(snapshot(0)));
     let reader = publisher.clone();
-    let reads = thread::spawn(move || {
+    let reader_thread = thread::spawn(move || {
         let mut before = 0;
         for _ in 0..2 {
             let now = reader.latest().load(Ordering::Relaxed);
@@ -23,7 +24,7 @@ fn snapshots() {
     for generation in 1..3 {
         publisher.publish(snapshot(generation));
     }
-    reads.join().unwrap();
+    reader_thread.join().unwrap();
     assert_eq!(publisher.latest().load(Ordering::Relaxed), 2);
 }
 
@@ -33,25 +34,26 @@ fn a_reader_sees_the_whole_snapshot() {
 }
 
 #[test]
-fn canary_publish() {
-    canary(Site::Publish, "Causality violation", None, snapshots);
+fn weakened_publish() {
+    assert_fails_if_weakened(Site::Publish, "Causality violation", None, snapshots);
 }
 
 fn waiting() {
     let publisher = Arc::new(Publisher::new(Arc::new(0)));
     let waiter = publisher.clone();
-    let waits = thread::spawn(move || *waiter.wait(Duration::MAX, |&now| now >= 2).unwrap());
+    let waiter_thread =
+        thread::spawn(move || *waiter.wait(Duration::MAX, |&now| now >= 2).unwrap());
     publisher.publish(Arc::new(1));
     publisher.publish(Arc::new(2));
-    assert_eq!(waits.join().unwrap(), 2);
+    assert_eq!(waiter_thread.join().unwrap(), 2);
 }
 
 #[test]
-fn whoever_waits_for_a_snapshot_wakes() {
+fn a_thread_that_waits_for_a_snapshot_wakes() {
     exhaustively(waiting);
 }
 
 #[test]
-fn canary_bell() {
-    canary(Site::Bell, "deadlock", None, waiting);
+fn weakened_wake_lock() {
+    assert_fails_if_weakened(Site::WakeLock, "deadlock", None, waiting);
 }

@@ -1,9 +1,9 @@
 //! Shards are created, passed on and trimmed while cuts run.
 
-use crate::{RACE, canaries, models};
+use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Histogram};
 use loom_tests::Start::{Cold, Warm};
-use loom_tests::{BUCKETS, Process, SCALARS, Thread, close, finish, sometimes};
+use loom_tests::{BUCKETS, Process, SCALARS, Thread, assert_reachable, close, finish};
 use tachometer_kernel::Usage;
 use tachometer_kernel::record::{Group, end_thread};
 
@@ -19,12 +19,11 @@ fn hand_over(kind: Kind) {
     });
     process.cut();
     threads.into_iter().for_each(|thread| thread.join().unwrap());
-    sometimes("the shard is passed on", Usage::now().shards == 1);
+    assert_reachable("the shard is passed on", Usage::now().shards == 1);
     process.assert_totals(&[(series, 2)]);
 }
 
-/// Destructors of thread-locals can close a group and record after the kernel has seen the thread
-/// end.
+/// Destructors of thread-locals can close a group and record after the thread's exit hook has run.
 fn ends_inside_a_group() {
     let (mut process, [first, second, later]) = Process::new(SCALARS, [Counter; 3]);
     let [ending, next] = [Warm, Cold].map(|start| Thread::new(&mut process, start));
@@ -41,7 +40,7 @@ fn ends_inside_a_group() {
     assert_eq!(process.value(first), process.value(second), "part of a group");
     [ending, next].into_iter().for_each(finish);
     assert_eq!(Usage::now().owned, 1, "the thread that ended has kept its shard");
-    sometimes("the shard is passed on", Usage::now().shards == 1);
+    assert_reachable("the shard is passed on", Usage::now().shards == 1);
     process.assert_totals(&[(first, 1), (second, 1), (later, 2)]);
 }
 
@@ -75,7 +74,7 @@ models! {
     a_bank_is_trimmed: 2, trimmed();
 }
 
-canaries! {
-    canary_hand_over: HandOver, RACE, 1, hand_over(Counter);
-    canary_register: Register, RACE, 3, created();
+mutation_tests! {
+    weakened_hand_over: HandOver, RACE, 1, hand_over(Counter);
+    weakened_register: Register, RACE, 3, created();
 }

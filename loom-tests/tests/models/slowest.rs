@@ -1,9 +1,9 @@
 //! Threads offer operations while the table is taken. The slowest are kept, none is torn or
 //! duplicated, and no floor outlives its interval.
 
-use crate::{canaries, models};
+use crate::{models, mutation_tests};
 use loom::thread::{self, JoinHandle};
-use loom_tests::sometimes;
+use loom_tests::assert_reachable;
 use std::sync::Arc;
 use tachometer_kernel::slowest::Table;
 
@@ -39,7 +39,7 @@ fn competing() {
 }
 
 /// Two offers overlap a take, and may reuse the record that it has read.
-fn taken_meanwhile() {
+fn offers_overlap_a_take() {
     let table = Arc::new(Table::new(1, 3));
     offer(&table, 10);
     let threads = [20, 30].map(|duration| spawn_offer(&table, duration));
@@ -48,7 +48,7 @@ fn taken_meanwhile() {
     all.extend(take(&table));
     assert_eq!(all.iter().filter(|duration| **duration == 30).count(), 1, "{all:?}");
     assert!(all.len() == 1 || all[0] != all[1], "an operation was taken twice");
-    sometimes("both intervals have a new operation", all == [20, 30]);
+    assert_reachable("both intervals have a new operation", all == [20, 30]);
 }
 
 /// A thread raises the floor while the table is taken.
@@ -60,16 +60,16 @@ fn next_interval() {
     offer(&table, 5);
     let expected = if first.is_empty() { 20 } else { 5 };
     assert_eq!(take(&table), [expected], "the floor is that of an earlier interval");
-    sometimes("the first take has the operation", !first.is_empty());
+    assert_reachable("the first take has the operation", !first.is_empty());
 }
 
 models! {
     competing_offers: 3, competing();
-    offers_during_a_take: 2, taken_meanwhile();
+    offers_during_a_take: 2, offers_overlap_a_take();
     the_floor_is_reset: 3, next_interval();
 }
 
-canaries! {
-    canary_publish: SlowestPublish, "is torn", 3, next_interval();
-    canary_interval: SlowestInterval, "an earlier interval", 3, next_interval();
+mutation_tests! {
+    weakened_publish: SlowestPublish, "is torn", 3, next_interval();
+    weakened_interval: SlowestInterval, "an earlier interval", 3, next_interval();
 }

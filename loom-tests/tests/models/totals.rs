@@ -1,6 +1,6 @@
 //! Claims 1, 2 and 4: every update is counted once, and is in each cut that begins after it.
 
-use crate::{RACE, canaries, models};
+use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
 use loom_tests::Start::{self, Guest, Idle, Warm};
 use loom_tests::{BUCKETS, Message, Process, SCALARS, Thread, finish};
@@ -57,14 +57,14 @@ models! {
     counter_of_two_guests: 1, contended(Counter, [Guest, Guest]);
 }
 
-canaries! {
-    canary_heavy_barrier: HeavyBarrier, RACE, 2, counted_once(SCALARS, Counter, Warm);
-    canary_flip_fence: FlipFence, RACE, 2, counted_once(SCALARS, Counter, Guest);
-    canary_close_gates: CloseGates, RACE, 2, counted_once(SCALARS, Counter, Warm);
-    canary_leave: Leave, RACE, 2, counted_once(SCALARS, Counter, Warm);
-    canary_recheck: Recheck, RACE, 2, counted_once(SCALARS, Counter, Idle);
-    canary_free_bank: FreeBank, "lost", 2, counted_once(SCALARS, Histogram, Warm);
-    canary_guest_recheck: GuestRecheck, RACE, 2, counted_once(SCALARS, Counter, Guest);
-    canary_guest_leave: GuestLeave, RACE, 2, counted_once(SCALARS, Counter, Guest);
-    canary_mark: Mark, "lost", 2, counted_once(SCALARS, Counter, Warm);
+mutation_tests! {
+    weakened_heavy_barrier: HeavyBarrier, RACE, 2, counted_once(SCALARS, Counter, Warm);
+    weakened_flip_fence: FlipFence, RACE, 2, counted_once(SCALARS, Counter, Guest);
+    weakened_close_gates: CloseGates, RACE, 2, counted_once(SCALARS, Counter, Warm);
+    weakened_leave: Leave, RACE, 2, counted_once(SCALARS, Counter, Warm);
+    weakened_recheck: Recheck, RACE, 2, counted_once(SCALARS, Counter, Idle);
+    weakened_free_bank: FreeBank, "lost", 2, counted_once(SCALARS, Histogram, Warm);
+    weakened_guest_recheck: GuestRecheck, RACE, 2, counted_once(SCALARS, Counter, Guest);
+    weakened_guest_leave: GuestLeave, RACE, 2, counted_once(SCALARS, Counter, Guest);
+    weakened_mark: Mark, "lost", 2, counted_once(SCALARS, Counter, Warm);
 }

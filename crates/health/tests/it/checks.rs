@@ -13,8 +13,8 @@ use test_support::forked::{End, in_child};
 use test_support::loopback::{wait, wait_until};
 use test_support::{by_hand_with, by_hand_with_own_metrics};
 
-const OFTEN: Duration = Duration::from_millis(5);
-const SOON: Duration = Duration::from_millis(50);
+const SHORT_INTERVAL: Duration = Duration::from_millis(5);
+const SHORT_TIMEOUT: Duration = Duration::from_millis(50);
 /// Longer than any test runs.
 const NEVER: Duration = Duration::from_secs(3_600);
 
@@ -51,8 +51,8 @@ fn hung_check_does_not_delay_others() {
         CheckOutcome::warning("above the threshold").value(0.5).threshold(">", 0.25)
     };
     let health = Health::builder()
-        .check("storage", "hangs", NEVER, SOON, hanging)
-        .check("ledger", "counts", OFTEN, NEVER, counting)
+        .check("storage", "hangs", NEVER, SHORT_TIMEOUT, hanging)
+        .check("ledger", "counts", SHORT_INTERVAL, NEVER, counting)
         .start(&engine)
         .unwrap();
     let report = wait_for_report(&health, |report| report.engine == "running");
@@ -76,9 +76,9 @@ fn hung_check_does_not_delay_others() {
     assert_eq!(component_of(&report, "storage").issues[0].since_ms, since_ms);
     // A late result is discarded.
     sender.send(CheckOutcome::healthy()).unwrap();
-    let late =
+    let has_late_result =
         |report: &HealthReport| issue_texts(report, "storage")[0].starts_with("the check took");
-    let report = wait_for_report(&health, late);
+    let report = wait_for_report(&health, has_late_result);
     assert_eq!(component_of(&report, "storage").issues[0].since_ms, since_ms);
     assert_eq!(
         component_of(&report, "storage").checks[0].timeouts,
@@ -114,8 +114,10 @@ fn panicking_check_is_failing() {
         Ok(payload) => std::panic::resume_unwind(payload),
         Err(_) => CheckOutcome::healthy(),
     };
-    let health =
-        Health::builder().check("ledger", "panics", OFTEN, NEVER, panics).start(&engine).unwrap();
+    let health = Health::builder()
+        .check("ledger", "panics", SHORT_INTERVAL, NEVER, panics)
+        .start(&engine)
+        .unwrap();
     let payloads: [(Box<dyn std::any::Any + Send>, &str); 3] = [
         (Box::new("on purpose"), "on purpose"),
         (Box::new("once \"again\"".to_owned()), "once \"again\""),
@@ -140,11 +142,11 @@ fn dropping_the_last_handle_stops_checks_without_waiting() {
     let (entered, has_entered) = channel();
     let (_release, released) = channel::<()>();
     let released = Mutex::new(released);
-    let alive = Arc::new(());
-    let held = alive.clone();
+    let reference = Arc::new(());
+    let check_reference = reference.clone();
     let health = Health::builder()
         .check("a", "idle", NEVER, NEVER, move || {
-            let _held = &held;
+            let _held = &check_reference;
             CheckOutcome::healthy()
         })
         .check("a", "hangs", NEVER, NEVER, move || {
@@ -158,10 +160,10 @@ fn dropping_the_last_handle_stops_checks_without_waiting() {
     let other = health.clone();
     drop(health);
     wait_for_report(&other, |report| component_of(report, "a").checks[0].state == Some(Healthy));
-    assert_eq!(Arc::strong_count(&alive), 2);
+    assert_eq!(Arc::strong_count(&reference), 2);
     // Dropping the last handle does not wait for the hung check.
     drop(other);
-    wait_until("the idle check to be dropped", || Arc::strong_count(&alive) == 1);
+    wait_until("the idle check to be dropped", || Arc::strong_count(&reference) == 1);
 }
 
 #[test]
@@ -174,14 +176,14 @@ fn manual_checks_run_on_demand_and_use_the_engine_clock() {
         CheckOutcome::critical("still no quorum"),
     ]
     .into_iter();
-    let (slow, delay_seconds) = (clock.clone(), Arc::new(AtomicU64::new(0)));
+    let (check_clock, delay_seconds) = (clock.clone(), Arc::new(AtomicU64::new(0)));
     let check_delay = delay_seconds.clone();
     let health = Health::builder()
         .check("consensus", "quorum", NEVER, NEVER, move || {
             outcomes.next().unwrap_or_else(CheckOutcome::healthy)
         })
         .check("storage", "slow", NEVER, Duration::from_secs(2), move || {
-            slow.advance(Duration::from_secs(check_delay.load(Ordering::Relaxed)));
+            check_clock.advance(Duration::from_secs(check_delay.load(Ordering::Relaxed)));
             CheckOutcome::healthy()
         })
         .start(&engine)
@@ -192,18 +194,22 @@ fn manual_checks_run_on_demand_and_use_the_engine_clock() {
         health.run_checks();
         health.report()
     };
-    let since = |report: &HealthReport, name: &str| {
+    let state_and_since = |report: &HealthReport, name: &str| {
         let component = component_of(report, name);
         (component.state, component.since_ms / 1_000 - 1_700_000_000)
     };
     assert_eq!(step().status, Healthy);
     let report = step();
-    assert_eq!(since(&report, "consensus"), (Critical, 2));
+    assert_eq!(state_and_since(&report, "consensus"), (Critical, 2));
     assert_eq!(component_of(&report, "consensus").issues[0].threshold.unwrap().value, 2.0);
     let report = step();
-    assert_eq!(since(&report, "consensus"), (Critical, 2), "a new text does not reset `since`");
+    assert_eq!(
+        state_and_since(&report, "consensus"),
+        (Critical, 2),
+        "a new text does not reset `since`"
+    );
     assert_eq!(issue_texts(&report, "consensus"), ["still no quorum"]);
-    assert_eq!(since(&step(), "consensus"), (Healthy, 4));
+    assert_eq!(state_and_since(&step(), "consensus"), (Healthy, 4));
     delay_seconds.store(3, Ordering::Relaxed);
     let report = step();
     assert_eq!(
@@ -257,15 +263,17 @@ fn health_metrics_are_current_in_each_snapshot() {
 fn timeout_is_counted_in_a_later_snapshot() {
     let (_registry, engine) = running_engine();
     let (_sender, hanging) = blocking_check();
-    let health =
-        Health::builder().check("a", "hangs", NEVER, SOON, hanging).start(&engine).unwrap();
+    let health = Health::builder()
+        .check("a", "hangs", NEVER, SHORT_TIMEOUT, hanging)
+        .start(&engine)
+        .unwrap();
     wait(|| {
         let snapshot = engine.refresh();
         let labels = [("component", "a"), ("check", "hangs")];
         let timeouts =
             snapshot.counter_with("tachometer_health_check_timeouts_total", &labels).unwrap();
         let state = snapshot.gauge_with("tachometer_health_state", &[("component", "a")]).unwrap();
-        // The counter may lag one snapshot behind the one that detected the timeout.
+        // The timeout may be counted one snapshot after it was detected.
         if (timeouts, state) == (1, 3.0) { Ok(()) } else { Err(format!("{timeouts}, {state}")) }
     });
     drop(health);

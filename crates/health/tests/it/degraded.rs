@@ -15,11 +15,11 @@ use test_support::http::client::get;
 use test_support::loopback::{wait_for, wait_until};
 use test_support::own_process;
 
-const QUIET: &str = "groups: [{name: g, rules: [{alert: A, expr: up == 0}]}]";
+const UP_RULES: &str = "groups: [{name: g, rules: [{alert: A, expr: up == 0}]}]";
 
 #[test]
 fn degradation_is_a_warning_and_never_affects_readiness() {
-    let mut fixture = Fixture::with(QUIET, Health::builder().unready_from(Warning));
+    let mut fixture = Fixture::with(UP_RULES, Health::builder().unready_from(Warning));
     assert_eq!(fixture.step().status, Healthy);
     assert!(!fixture.health.to_json().contains("degraded"));
     let disk = fixture.engine.handle().condition(Part::History, "written again");
@@ -47,7 +47,7 @@ fn degradation_is_a_warning_and_never_affects_readiness() {
 
 #[test]
 fn overdue_rules_fail_health_but_not_readiness() {
-    let mut fixture = Fixture::new(QUIET);
+    let mut fixture = Fixture::new(UP_RULES);
     fixture.step();
     fixture.clock.advance(Duration::from_secs(60));
     fixture.engine.refresh();
@@ -58,7 +58,7 @@ fn overdue_rules_fail_health_but_not_readiness() {
 #[test]
 fn an_alert_still_makes_the_node_unready() {
     let builder = Health::builder().unready_from(Warning);
-    let mut fixture = Fixture::with(QUIET, builder).series("up", &[0.0]);
+    let mut fixture = Fixture::with(UP_RULES, builder).series("up", &[0.0]);
     assert!(!fixture.step().ready);
 }
 
@@ -70,7 +70,7 @@ fn rules_throttled_by_the_cpu_budget_are_a_warning() {
         let engine = Engine::builder().registry(&registry).interval(interval).start().unwrap();
         let history = History::builder().start(&engine).unwrap();
         let health = Health::builder().start(&engine).unwrap();
-        let rules = RuleManager::builder().file(RuleFile::parse("r.yml", QUIET).unwrap());
+        let rules = RuleManager::builder().file(RuleFile::parse("r.yml", UP_RULES).unwrap());
         let _rules = rules.observer(Arc::new(health.clone())).start(&engine, &history).unwrap();
         Budget::new().processor(MIN_BUDGET_PROCESSOR).apply().unwrap();
         wait_until("throttling", || Processor::now().rules_step > 50 * interval);

@@ -43,7 +43,7 @@ impl Fixture {
     }
 
     /// Returns the wall-clock seconds since `START`.
-    pub fn second(&self) -> i64 {
+    pub fn elapsed_seconds(&self) -> i64 {
         self.clock.now().unix.as_secs() as i64 - START
     }
 
@@ -68,7 +68,7 @@ impl Fixture {
     /// Steps once per second up to and including `second`, and returns the last report.
     pub fn step_until(&mut self, second: i64) -> HealthReport {
         let mut report = self.step();
-        while self.second() < second {
+        while self.elapsed_seconds() < second {
             self.clock.advance(Duration::from_secs(1));
             report = self.step();
         }

@@ -20,7 +20,7 @@ fn parse_json(response: &Answer) -> Value {
 }
 
 /// The status codes of `/health`, `/health/ready` and `/health/live`.
-fn codes(address: SocketAddr) -> [u16; 3] {
+fn status_codes(address: SocketAddr) -> [u16; 3] {
     ["/health", "/health/ready", "/health/live"].map(|path| get(address, path).status)
 }
 
@@ -61,7 +61,7 @@ fn status_codes_follow_the_health_state() {
     let app = App::new(|builder| builder);
     let listener = app.listener();
     let address = listener.local_addr();
-    assert_eq!(codes(address), [503, 503, 200], "no check has run yet");
+    assert_eq!(status_codes(address), [503, 503, 200], "no check has run yet");
     let codes_by_state = |app: &App, address| {
         let outcomes = [
             CheckOutcome::healthy(),
@@ -71,14 +71,14 @@ fn status_codes_follow_the_health_state() {
         ];
         outcomes.map(|outcome| {
             app.set_outcome(outcome);
-            codes(address)
+            status_codes(address)
         })
     };
     let expected = [[200, 200, 200], [200, 200, 200], [503, 200, 200], [503, 503, 200]];
     assert_eq!(codes_by_state(&app, address), expected);
     app.set_outcome(CheckOutcome::healthy());
     app.engine.stop();
-    assert_eq!(codes(address), [503, 503, 200]);
+    assert_eq!(status_codes(address), [503, 503, 200]);
 
     let strict = |builder: HealthBuilder| {
         builder.unhealthy_from(HealthState::Warning).unready_from(HealthState::Critical)
@@ -190,7 +190,7 @@ fn unauthenticated_health_omits_details() {
     };
     assert!(get_authenticated(address).body.contains("a secret"));
     let listener = builder().protect_health(true).bind(&app.engine, "127.0.0.1:0").unwrap();
-    assert_eq!(codes(listener.local_addr()), [401; 3]);
+    assert_eq!(status_codes(listener.local_addr()), [401; 3]);
     assert!(get_authenticated(listener.local_addr()).body.contains("a secret"));
 }
 
@@ -199,13 +199,13 @@ fn stale_data_returns_503_even_if_checks_pass() {
     let app = App::new(|builder| builder);
     app.set_outcome(CheckOutcome::healthy());
     let listener = app.listener();
-    assert_eq!(codes(listener.local_addr()), [200; 3]);
+    assert_eq!(status_codes(listener.local_addr()), [200; 3]);
     app.clock.advance(Duration::from_secs(5));
     app.health.run_checks();
     let response = get(listener.local_addr(), "/health/ready");
     assert_eq!((response.status, parse_json(&response)["state"].as_str()), (503, Some("late")));
     app.engine.refresh();
-    assert_eq!(codes(listener.local_addr()), [200; 3]);
+    assert_eq!(status_codes(listener.local_addr()), [200; 3]);
 }
 
 #[test]
@@ -254,7 +254,7 @@ fn router_and_listener_respond_identically() {
     let socket = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let address = socket.local_addr().unwrap();
     runtime.spawn(async move { axum::serve(socket, router).await });
-    assert_eq!(codes(address), [503, 200, 200]);
+    assert_eq!(status_codes(address), [503, 200, 200]);
     for path in ["/health", "/health/ready", "/health/live"] {
         assert_eq!(
             get(address, path).body.trim_end(),

@@ -38,8 +38,8 @@ fn report_lists_the_worst_and_oldest_of_many_alerts() {
     assert_eq!(report.rules.unwrap().firing, 10_000);
     let first = &network.issues[0];
     assert_eq!((first.state, first.labels["i"].as_str()), (Failing, "7"), "the worst");
-    let oldest = |issue: &tachometer::health::Issue| issue.since_ms == START * 1_000;
-    assert!(network.issues[1..].iter().all(oldest), "then the oldest");
+    let is_oldest = |issue: &tachometer::health::Issue| issue.since_ms == START * 1_000;
+    assert!(network.issues[1..].iter().all(is_oldest), "then the oldest");
     let json = json(&fixture.health);
     let network = json["components"].as_array().unwrap().iter().find(|c| c["name"] == "network");
     let network = network.unwrap();
@@ -76,8 +76,8 @@ fn components_beyond_the_limit_are_merged_into_other() {
         "groups: [{name: g, rules: [{alert: A, expr: x, labels: {severity: critical, component: '{{ $labels.i }}'}}]}]",
         Health::builder().component("own"),
     );
-    let (many, long) = (2 * MAX_HEALTH_COMPONENTS, "x".repeat(MAX_HEALTH_NAME_BYTES + 1));
-    for name in (0..many).map(|index| format!("c{index:03}")).chain([long]) {
+    let (many, long_name) = (2 * MAX_HEALTH_COMPONENTS, "x".repeat(MAX_HEALTH_NAME_BYTES + 1));
+    for name in (0..many).map(|index| format!("c{index:03}")).chain([long_name]) {
         let floats = [(START * 1_000, 1.0)];
         fixture.source =
             std::mem::take(&mut fixture.source).with(&[("__name__", "x"), ("i", &name)], &floats);
@@ -90,6 +90,7 @@ fn components_beyond_the_limit_are_merged_into_other() {
     );
     assert_eq!(component_of(&report, "c000").state, Critical);
     let other = component_of(&report, "other");
+    // `own`, `metrics` and `other` take three of the places. The long name adds one alert.
     let left_out = many + 1 - (MAX_HEALTH_COMPONENTS - 3);
     assert_eq!((other.state, report.rules.unwrap().components_left_out), (Critical, left_out));
     assert_eq!(other.issues.len() + other.issues_left_out, left_out);
@@ -143,12 +144,12 @@ fn invalid_settings_are_rejected() {
         Health::builder().check(component, name, interval, limit, CheckOutcome::healthy)
     };
     let zero = Duration::ZERO;
-    let twice = check("a", "b", HOUR, HOUR).check("a", "b", HOUR, HOUR, CheckOutcome::healthy);
-    let long = "x".repeat(MAX_HEALTH_NAME_BYTES + 1);
+    let duplicate = check("a", "b", HOUR, HOUR).check("a", "b", HOUR, HOUR, CheckOutcome::healthy);
+    let long_name = "x".repeat(MAX_HEALTH_NAME_BYTES + 1);
     for (builder, expected) in [
         (check("", "b", HOUR, HOUR), "component: a name must have 1 to 128 bytes"),
-        (check("a", &long, HOUR, HOUR), "check: a name must have 1 to 128 bytes"),
-        (twice, "the name \"b\" is used twice for the component \"a\""),
+        (check("a", &long_name, HOUR, HOUR), "check: a name must have 1 to 128 bytes"),
+        (duplicate, "the name \"b\" is used twice for the component \"a\""),
         (check("a", "b", zero, HOUR), "the interval of \"b\" is 0ns"),
         (check("a", "b", HOUR, zero), "the timeout of \"b\" is 0ns"),
         (Health::builder().rules_every(zero), "rules_every: 0ns is below"),

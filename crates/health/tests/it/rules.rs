@@ -1,4 +1,4 @@
-//! How alerts become component issues, when those begin, and which of them affect the state.
+//! How alerts become component issues, when the issues begin, and which of them affect the state.
 
 use crate::fixture::{Fixture, START, component_of, issue_texts, second_of, state_of};
 use tachometer::health::HealthState::{Critical, Failing, Healthy, Warning};
@@ -192,6 +192,7 @@ fn component_defaults_to_other_and_can_be_a_template() {
         (Healthy, 3),
         "a resolved alert keeps its component listed"
     );
+    // The rules keep a resolved alert for 15 minutes.
     assert_eq!(names(&mut fixture, 3 + 900), ["metrics", "n1", "other"]);
     assert_eq!(names(&mut fixture, 3 + 902), ["metrics"]);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tachometer::health::HealthState::{Failing, Healthy};
 use tachometer::{Engine, Health, Registry};
 
-const QUIET: &str =
+const UP_RULES: &str =
     "groups: [{name: g, rules: [{alert: A, expr: up == 0, labels: {component: network}}]}]";
 
 fn advance(fixture: &Fixture, seconds: u64) {
@@ -14,7 +14,7 @@ fn advance(fixture: &Fixture, seconds: u64) {
 
 #[test]
 fn missing_snapshots_are_detected_when_a_report_is_requested() {
-    let mut fixture = Fixture::new(QUIET).series("up", &[1.0; 30]);
+    let mut fixture = Fixture::new(UP_RULES).series("up", &[1.0; 30]);
     assert_eq!(fixture.step_until(2).status, Healthy);
     advance(&fixture, 4);
     assert_eq!(fixture.health.report().status, Healthy, "exactly three intervals late");
@@ -37,7 +37,7 @@ fn missing_snapshots_are_detected_when_a_report_is_requested() {
 
 #[test]
 fn rules_that_are_no_longer_evaluated_are_failing() {
-    let mut fixture = Fixture::new(QUIET).series("up", &[1.0; 90]);
+    let mut fixture = Fixture::new(UP_RULES).series("up", &[1.0; 90]);
     fixture.step_until(2);
     for _ in 0..4 {
         advance(&fixture, 1);
@@ -58,9 +58,9 @@ fn rules_that_are_no_longer_evaluated_are_failing() {
 
 #[test]
 fn rules_every_sets_the_expected_evaluation_interval() {
-    let every = Duration::from_secs(15);
+    let interval = Duration::from_secs(15);
     let mut fixture =
-        Fixture::with(QUIET, Health::builder().rules_every(every)).series("up", &[1.0; 90]);
+        Fixture::with(UP_RULES, Health::builder().rules_every(interval)).series("up", &[1.0; 90]);
     fixture.engine.refresh();
     let report = fixture.health.report();
     assert_eq!((report.status, report.engine, report.ready), (Failing, "starting", false));
@@ -78,14 +78,14 @@ fn rules_every_sets_the_expected_evaluation_interval() {
 
 #[test]
 fn wall_clock_steps_do_not_affect_staleness() {
-    let mut fixture = Fixture::new(QUIET).series("up", &[1.0; 30]);
+    let mut fixture = Fixture::new(UP_RULES).series("up", &[1.0; 30]);
     fixture.step_until(2);
     for wall in [START - 86_400, START + 86_400, START + 3] {
         fixture.clock.set_wall(Duration::from_secs(wall as u64));
         let report = fixture.health.report();
         assert_eq!(report.status, Healthy);
-        let time = report.generated_at_ms - (START + 2) * 1_000;
-        assert!((0..=1_000).contains(&time), "large steps are ignored: {time}");
+        let drift_ms = report.generated_at_ms - (START + 2) * 1_000;
+        assert!((0..=1_000).contains(&drift_ms), "large steps are ignored: {drift_ms}");
         assert_eq!(report.rules.unwrap().age, Duration::ZERO);
     }
     assert_eq!(fixture.step().status, Healthy);
@@ -97,7 +97,7 @@ fn wall_clock_steps_do_not_affect_staleness() {
 
 #[test]
 fn stopped_engine_is_failing_even_after_it_is_dropped() {
-    let mut fixture = Fixture::new(QUIET).series("up", &[1.0; 30]);
+    let mut fixture = Fixture::new(UP_RULES).series("up", &[1.0; 30]);
     assert_eq!(fixture.step_until(1).status, Healthy);
     fixture.engine.stop();
     let assert_stopped = |health: &Health| {
@@ -114,7 +114,7 @@ fn stopped_engine_is_failing_even_after_it_is_dropped() {
 
 #[test]
 fn status_is_failing_before_the_first_snapshot() {
-    let fixture = Fixture::new(QUIET);
+    let fixture = Fixture::new(UP_RULES);
     let report = fixture.health.report();
     assert_eq!((report.status, report.engine, report.generation), (Failing, "starting", None));
     assert_eq!(report.why.as_deref(), Some("the first snapshot has not been taken yet"));

@@ -1,4 +1,5 @@
-//! The `metrics` component reports a thread that delays snapshots, and recovers when it finishes.
+//! The `metrics` component reports a thread that delays snapshots, and recovers when that thread
+//! closes its group.
 
 use crate::fixture::{START, component_of, issue_texts, state_of};
 use std::sync::mpsc::channel;
@@ -16,13 +17,14 @@ fn thread_that_delays_snapshots_is_named_in_a_warning() {
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
         let health = Health::builder().start(&engine).unwrap();
         engine.refresh();
-        let ((end, ended), (opened, is_open)) = (channel::<()>(), channel());
+        let ((stop_sender, stop_receiver), (opened_sender, opened_receiver)) =
+            (channel::<()>(), channel());
         let applier = Builder::new().name("applier".to_owned()).spawn(move || {
             let _group = group();
-            opened.send(()).unwrap();
-            ended.recv().unwrap_err();
+            opened_sender.send(()).unwrap();
+            stop_receiver.recv().unwrap_err();
         });
-        is_open.recv().unwrap();
+        opened_receiver.recv().unwrap();
         let after_a_second = || {
             clock.advance(Duration::from_secs(1));
             engine.refresh();
@@ -37,7 +39,7 @@ fn thread_that_delays_snapshots_is_named_in_a_warning() {
         assert!(what.starts_with(why), "{what}");
         assert_eq!(component_of(&report, "metrics").issues[0].since_ms, (START + 2) * 1_000);
         assert_eq!(state_of(&after_a_second(), "metrics"), (Warning, 2));
-        drop(end);
+        drop(stop_sender);
         applier.unwrap().join().unwrap();
         assert_eq!(state_of(&after_a_second(), "metrics"), (Healthy, 4));
     });

@@ -9,7 +9,7 @@
 //! count never wraps and is never moved, so a cut that reads a bank without draining it never sees
 //! a count decrease.
 
-use super::Read;
+use super::ReadMode;
 use super::pool::{MAX, MIN, Pool, acquire, follow, publish};
 use crate::histogram::{Extremes, Shape};
 use crate::storage::Cells;
@@ -75,8 +75,9 @@ pub(crate) fn own_head(bank: Cells, slot: usize) -> Cells {
     follow(bank, bank.read_own(head(slot)))
 }
 
-/// Records a value in the calling thread's own bank. Returns `false` if `head`, from [`own_head`],
-/// has no block for the value, if the count is full, or if `n` is not between 1 and 2³¹.
+/// Records a value `n` times in the calling thread's own bank. Returns `false` if `head`, from
+/// [`own_head`], has no block for the value, if the count is full, or if `n` is not between 1 and
+/// 2³¹.
 #[inline(always)]
 pub(crate) fn try_record(bank: Cells, head: Cells, value: u64, n: u64) -> bool {
     let entry = head.at(entry_offset(value));
@@ -152,7 +153,7 @@ fn indices(position: u32, shift: u32) -> std::ops::Range<u64> {
 }
 
 /// Returns the maximum number of bytes that one histogram can use in a shared pool.
-pub(crate) fn most_bytes(shape: Shape) -> usize {
+pub(crate) fn worst_case_bytes(shape: Shape) -> usize {
     if cfg!(tachometer_loom) {
         // A model sizes its pools for the values that it records.
         return POOL_UNIT;
@@ -162,30 +163,33 @@ pub(crate) fn most_bytes(shape: Shape) -> usize {
     HEAD_BYTES + (0..POSITIONS).map(block).sum::<usize>()
 }
 
-/// Consecutive buckets of one histogram, as [`Counts::add_block`](crate::histogram::Counts::add_block) takes them.
+/// Consecutive buckets of one histogram: the input of
+/// [`Counts::add_block`](crate::histogram::Counts::add_block).
 #[derive(Debug)]
 pub(crate) struct Block<'a> {
     pub(crate) slot: usize,
+    /// The lower bound of the first bucket.
     pub(crate) lowest: u64,
     pub(crate) buckets: &'a [u64],
+    /// The sum of the block's values modulo 2⁶⁴.
     pub(crate) sum: u64,
     /// The minimum and maximum of the whole histogram in this bank, not only of this block.
     pub(crate) extremes: Extremes,
 }
 
-/// Calls `each` for the blocks of a bank. Returns the number of blocks and of values.
+/// Calls `each` for each block of a bank. Returns the number of blocks and of values.
 pub(crate) fn read(
     pool: Pool<'_>,
-    how: Read,
+    read_mode: ReadMode,
     scratch: &mut Vec<u64>,
     mut each: impl FnMut(Block<'_>),
 ) -> (u64, u64) {
-    let (bank, drains) = (pool.bank, how == Read::Drain);
-    let get = |cells: Cells, at| if drains { cells.take(at) } else { cells.load(at) };
+    let (bank, is_draining) = (pool.bank, read_mode == ReadMode::Drain);
+    let read_word = |cells: Cells, at| if is_draining { cells.take(at) } else { cells.load(at) };
     let (mut blocks, mut values) = (0, 0u64);
     for (slot, head) in pool.heads() {
-        let (min, max) = (head.load(MIN), get(head, MAX));
-        if drains {
+        let (min, max) = (head.load(MIN), read_word(head, MAX));
+        if is_draining {
             head.store(MIN, u64::MAX);
         }
         for position in 0..POSITIONS as u32 {
@@ -197,7 +201,7 @@ pub(crate) fn read(
             blocks += 1;
             let (shift, mut used) = (layout.shift(), indices(position, layout.shift()));
             // The extremes of a bank that is being written can lag behind its counts.
-            if drains {
+            if is_draining {
                 used = used.start.max(min >> shift)..(used.end - 1).min(max >> shift) + 1;
             }
             if used.is_empty() {
@@ -206,13 +210,13 @@ pub(crate) fn read(
             let lowest = used.start << shift;
             scratch.clear();
             scratch.extend(used.map(|index| match layout.0 & Layout::WIDE {
-                0 if drains => bank.take_narrow(layout.offset(index, NARROW_BYTES)),
+                0 if is_draining => bank.take_narrow(layout.offset(index, NARROW_BYTES)),
                 0 => bank.load_narrow(layout.offset(index, NARROW_BYTES)),
-                _ => get(bank, layout.offset(index, 8)),
+                _ => read_word(bank, layout.offset(index, 8)),
             }));
             values = scratch.iter().fold(values, |sum, count| sum.saturating_add(*count));
             let extremes = Extremes::new(min, max);
-            each(Block { slot, lowest, buckets: scratch, sum: get(entry, SUM), extremes });
+            each(Block { slot, lowest, buckets: scratch, sum: read_word(entry, SUM), extremes });
         }
     }
     (blocks, values)

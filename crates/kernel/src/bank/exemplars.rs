@@ -1,17 +1,19 @@
-//! The last exemplar that a thread recorded in each factor of two of a histogram's values.
+//! The last exemplar that a thread recorded in each power-of-two range of a histogram's values.
 //!
-//! They form a list that begins in the histogram's head. The cut reads them only when it drains a bank, so it never sees half of one.
-//! Shared banks have none.
+//! The exemplars form a linked list that begins in the histogram's head. The cut reads them only
+//! when it drains a bank, so it never sees a partly written exemplar. Shared banks store no
+//! exemplars.
 
 use super::pool::{EXEMPLARS, Pool, follow};
 use crate::storage::Cells;
 
+// The offsets of the fields of a list entry.
 const NEXT: usize = 0;
 const VALUE: usize = 8;
 /// Two words, which are zero once the cut has taken the exemplar.
 const TRACE: usize = 16;
 const SPAN: usize = 32;
-const BYTES: usize = 40;
+const ENTRY_BYTES: usize = 40;
 
 /// A value and the trace that it came from. The IDs are big-endian.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,28 +37,31 @@ impl Traced {
         }
     }
 
-    /// Whether there is a trace. An ID of all zeros is invalid (<https://www.w3.org/TR/trace-context/#trace-id>).
+    /// Whether there is a trace. An ID of all zeros is invalid
+    /// (<https://www.w3.org/TR/trace-context/#trace-id>).
     pub(crate) fn has_trace(self) -> bool {
         self.trace != [0; 2]
     }
 }
 
-/// The factor of two that a value is in. Zero goes with one.
+/// Returns the index of the power-of-two range that contains `value`. Zero is in the same range as
+/// one.
 pub fn magnitude(value: u64) -> u32 {
     (value | 1).ilog2()
 }
 
-fn list(bank: Cells, head: Cells) -> impl Iterator<Item = Cells> {
+fn entries(bank: Cells, head: Cells) -> impl Iterator<Item = Cells> {
     let at = move |link| (link != 0).then(|| follow(bank, link));
     std::iter::successors(at(head.load(EXEMPLARS)), move |entry| at(entry.load(NEXT)))
 }
 
-/// Keeps an exemplar in the calling thread's own bank. Returns `None` if the pool has no room.
+/// Stores an exemplar in the calling thread's own bank. Returns `None` if the pool is full.
 pub(crate) fn keep(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
     let head = pool.head(slot)?;
-    let is_same = |entry: &Cells| magnitude(entry.load(VALUE)) == magnitude(traced.value);
-    let entry = list(pool.bank, head).find(is_same).or_else(|| {
-        let link = pool.allocate(BYTES)?;
+    let has_same_magnitude =
+        |entry: &Cells| magnitude(entry.load(VALUE)) == magnitude(traced.value);
+    let entry = entries(pool.bank, head).find(has_same_magnitude).or_else(|| {
+        let link = pool.allocate(ENTRY_BYTES)?;
         follow(pool.bank, link).store(NEXT, head.load(EXEMPLARS));
         head.store(EXEMPLARS, link);
         Some(follow(pool.bank, link))
@@ -68,10 +73,10 @@ pub(crate) fn keep(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
     Some(())
 }
 
-/// Takes the exemplars of a bank that no thread writes.
+/// Removes each exemplar of a bank and passes it to `each`. No thread may be writing the bank.
 pub(crate) fn drain(pool: Pool<'_>, mut each: impl FnMut(usize, Traced)) {
     for (slot, head) in pool.heads() {
-        for entry in list(pool.bank, head) {
+        for entry in entries(pool.bank, head) {
             let trace = [entry.take(TRACE), entry.take(TRACE + 8)];
             let traced = Traced { value: entry.load(VALUE), trace, span: entry.load(SPAN) };
             if traced.has_trace() {

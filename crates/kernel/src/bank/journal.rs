@@ -1,22 +1,26 @@
-//! The journal: a ring of histogram values with one writer, the bank's thread, and one reader, the aggregator.
+//! The journal: a ring of histogram values with one writer, the bank's thread, and one reader, the
+//! aggregator.
 //!
-//! Appending touches one cache line, whichever histogram the value is for. The aggregator sorts the values into buckets.
+//! Appending touches one cache line, whichever histogram the value is for. The aggregator sorts the
+//! values into buckets.
 //!
-//! The writer stores entries and then releases the head, which the reader acquires. The reader releases the tail, which the writer
-//! acquires before it reuses entries. So the aggregator can read between cuts, without a flip. One word always stays free, so equal
-//! positions mean that the ring is empty.
+//! The writer stores entries and then releases the head, which the reader acquires. The reader
+//! releases the tail, which the writer acquires before it reuses entries. So the aggregator can
+//! read between cuts, without a flip. One word always stays free, so equal positions mean that the
+//! ring is empty.
 
 use crate::storage::Cells;
 use crate::storage::layout::{JOURNAL, JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_TAIL};
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, order};
 
-/// A short entry is one word, with the value above this many bits and the slot below.
+/// A short entry is one word: the slot in this many low bits, and the value in the other bits.
 const SLOT_BITS: u32 = 20;
-/// Marks the first word of a long entry, which the value and its weight follow.
+/// Marks the first word of a long entry. The next two words are the value and its weight.
 const LONG: u64 = 1 << (SLOT_BITS - 1);
 
-/// Appends a short entry if the value fits one, and the writer knows that there is room.
+/// Appends a short entry. Returns `false` if the value is too large for one, or if the head has
+/// reached [`JOURNAL_END`].
 #[inline(always)]
 pub(crate) fn try_append(bank: Cells, slot: usize, value: u64) -> bool {
     let head = bank.read_own(JOURNAL_HEAD);
@@ -38,17 +42,18 @@ pub(crate) fn append(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
     let tail = bank.word(JOURNAL_TAIL).load(order(Site::JournalTail, Ordering::Acquire)) as usize;
     let mut head = bank.load(JOURNAL_HEAD) as usize % JOURNAL_BYTES;
     let free = (tail + JOURNAL_BYTES - head - 8) % JOURNAL_BYTES;
-    let Some(left) = free.checked_sub(8 * words.len()) else { return false };
+    let Some(free_after) = free.checked_sub(8 * words.len()) else { return false };
     for &word in words {
         bank.store(JOURNAL + head, word);
         head = (head + 8) % JOURNAL_BYTES;
     }
-    bank.store(JOURNAL_END, (head + left).min(JOURNAL_BYTES) as u64);
+    bank.store(JOURNAL_END, (head + free_after).min(JOURNAL_BYTES) as u64);
     bank.word(JOURNAL_HEAD).store(head as u64, order(Site::JournalHead, Ordering::Release));
     true
 }
 
-/// Calls `each` with the slot, value and weight of every new entry, and frees the entries. Returns their size in bytes.
+/// Calls `each` with the slot, value and weight of every new entry, and frees the entries. Returns
+/// their size in bytes.
 #[inline]
 pub(crate) fn read(bank: Cells, mut each: impl FnMut(usize, u64, u64)) -> usize {
     let head = bank.word(JOURNAL_HEAD).load(order(Site::JournalHead, Ordering::Acquire));
@@ -72,14 +77,16 @@ pub(crate) fn read(bank: Cells, mut each: impl FnMut(usize, u64, u64)) -> usize 
     bytes
 }
 
-/// Rewinds a journal that has been read and that no thread writes, so that a thread with few values keeps using the same pages.
+/// Rewinds a journal, so that a thread with few values keeps using the same pages. All entries must
+/// have been read, and no thread may be writing the journal.
 pub(crate) fn rewind(bank: Cells) {
     for word in [JOURNAL_HEAD, JOURNAL_END, JOURNAL_TAIL] {
         bank.store(word, 0);
     }
 }
 
-/// The bytes at the start of the ring that have been read since it was rewound or last wrapped.
+/// Returns the number of bytes that have been read since the ring was rewound or last wrapped
+/// around.
 pub(crate) fn written(bank: Cells) -> usize {
     bank.load(JOURNAL_TAIL) as usize
 }

@@ -3,7 +3,7 @@
 //!
 //! - [`scalars`]: counter increments, and marks for the scalars that changed.
 //! - [`journal`]: histogram values, in the order in which they were recorded.
-//! - [`buckets`]: dense histogram buckets, for values that come faster than the journal is read.
+//! - [`buckets`]: dense histogram buckets, for values that arrive faster than the journal is read.
 //! - [`exemplars`]: the traces of some values.
 //!
 //! Writers run inside an update. Accesses are relaxed unless documented otherwise: the end of the
@@ -20,9 +20,9 @@ pub(crate) use pool::Pool;
 
 /// How the cut reads a bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Read {
-    /// No thread writes it, and it is left empty.
+pub(crate) enum ReadMode {
+    /// Reads and empties the bank. No thread is writing it.
     Drain,
-    /// A stuck thread may write it, and it is left as it is.
+    /// Reads the bank without changing it. A stuck thread may be writing it.
     Peek,
 }

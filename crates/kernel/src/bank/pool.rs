@@ -1,7 +1,8 @@
 //! A bank's pool, and the *heads* in it through which a histogram finds its buckets and exemplars.
 //!
-//! Parts of the pool refer to each other by *links*, which are offsets from [`EMPTY`]. Allocation is lock-free, because several
-//! threads use the pool of a shared bank. A part is filled before its link is released, and links are acquired.
+//! Parts of the pool refer to each other by *links*, which are offsets from [`EMPTY`]. Allocation
+//! is lock-free, because several threads use the pool of a shared bank. A part is initialized
+//! before its link is stored with release ordering, and links are loaded with acquire ordering.
 
 use crate::storage::Cells;
 use crate::storage::arena::Arena;
@@ -11,18 +12,18 @@ use crate::storage::layout::{
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicU64, Ordering};
 
-/// Head: the link to the head that was allocated before it.
+/// The offset, within a head, of the link to the previously allocated head.
 const NEXT: usize = 0;
-/// Head: the histogram's slot.
+/// The offset, within a head, of the histogram's slot.
 const SLOT: usize = 8;
-/// Head: the link to its newest exemplar.
+/// The offset, within a head, of the link to the histogram's newest exemplar.
 pub(super) const EXEMPLARS: usize = 16;
-/// Head: the minimum and maximum of the values in its blocks, or `u64::MAX` and zero if it is
-/// empty.
+/// The offsets, within a head, of the minimum and maximum of the values in its blocks. An empty
+/// head holds `u64::MAX` and zero.
 pub(super) const MIN: usize = 24;
 pub(super) const MAX: usize = 32;
 
-/// The part that `link` leads to.
+/// Returns the part of the pool that `link` points to.
 #[inline(always)]
 pub(super) fn follow(bank: Cells, link: u64) -> Cells {
     bank.at(EMPTY + link as usize)
@@ -33,7 +34,8 @@ pub(super) fn acquire(word: &AtomicU64) -> u64 {
     word.load(order(Site::BlockPublish, Ordering::Acquire))
 }
 
-/// Publishes `link` unless another thread was first. Returns the link that is published.
+/// Publishes `link` unless another thread has already published one. Returns the link that `word`
+/// now holds.
 pub(super) fn publish(word: &AtomicU64, link: u64) -> u64 {
     let success = order(Site::BlockPublish, Ordering::Release);
     word.compare_exchange(0, link, success, Ordering::Acquire).err().unwrap_or(link)
@@ -47,7 +49,7 @@ pub(crate) struct Pool<'a> {
 }
 
 impl Pool<'_> {
-    /// Allocates zeroed bytes from what is open.
+    /// Allocates zeroed bytes from the open part of the pool, and returns the link to them.
     pub(super) fn allocate(self, bytes: usize) -> Option<u64> {
         let (bytes, open) = (bytes.next_multiple_of(POOL_UNIT) as u64, self.arena.pool() as u64);
         let grow = |used| Some(used + bytes).filter(|end| *end <= open);
@@ -65,7 +67,8 @@ impl Pool<'_> {
         let entry = self.bank.word(head(slot));
         let link = match acquire(entry) {
             0 => {
-                // It is listed before other threads can use it, so that the cut finds it even if this thread gets stuck.
+                // Add the head to the list before other threads can use it, so that the cut finds
+                // it even if this thread gets stuck.
                 let link = self.allocate(HEAD_BYTES)?;
                 let head = follow(self.bank, link);
                 head.store(SLOT, slot as u64);

@@ -1,6 +1,6 @@
 //! Counter deltas, and the dirty marks that select the lines of scalars that the cut reads.
 
-use super::Read;
+use super::ReadMode;
 use crate::floats;
 use crate::storage::Cells;
 use crate::storage::layout::{LINE, MARK_BYTES, cell, mark};
@@ -46,7 +46,7 @@ pub(crate) fn add_float_shared(bank: Cells, slot: usize, value: f64) {
     set_mark(bank, slot);
 }
 
-/// Notes that a counter or a gauge has changed.
+/// Marks the line of a counter or gauge as changed.
 #[inline(always)]
 pub(crate) fn set_mark(bank: Cells, slot: usize) {
     if !is_weak(Site::Mark) {
@@ -54,11 +54,16 @@ pub(crate) fn set_mark(bank: Cells, slot: usize) {
     }
 }
 
-/// Calls `line` with the first slot of each marked line among the first `scalars`.
+/// Calls `line` with the first slot of each marked line among the first `scalars` slots.
 #[inline]
-pub(crate) fn for_each_marked(bank: Cells, scalars: usize, how: Read, mut line: impl FnMut(usize)) {
+pub(crate) fn for_each_marked(
+    bank: Cells,
+    scalars: usize,
+    read_mode: ReadMode,
+    mut line: impl FnMut(usize),
+) {
     for first in (0..scalars).step_by(LINE * 8 / MARK_BYTES) {
-        let marks = get(bank, mark(first), how);
+        let marks = read_word(bank, mark(first), read_mode);
         let mut marks = if cfg!(tachometer_loom) { marks } else { u64::from_le(marks) };
         while marks != 0 {
             line(first + marks.trailing_zeros() as usize / 8 * LINE);
@@ -69,11 +74,11 @@ pub(crate) fn for_each_marked(bank: Cells, scalars: usize, how: Read, mut line: 
 
 /// The deltas of the line that begins at the slot `first`.
 #[inline]
-pub(crate) fn read_line(bank: Cells, first: usize, how: Read) -> [u64; LINE] {
-    std::array::from_fn(|at| get(bank, cell(first + at), how))
+pub(crate) fn read_line(bank: Cells, first: usize, read_mode: ReadMode) -> [u64; LINE] {
+    std::array::from_fn(|at| read_word(bank, cell(first + at), read_mode))
 }
 
 #[inline(always)]
-fn get(bank: Cells, offset: usize, how: Read) -> u64 {
-    if how == Read::Drain { bank.take(offset) } else { bank.load(offset) }
+fn read_word(bank: Cells, offset: usize, read_mode: ReadMode) -> u64 {
+    if read_mode == ReadMode::Drain { bank.take(offset) } else { bank.load(offset) }
 }

@@ -1,13 +1,15 @@
-//! The scalars that changed in the last cuts, with which an engine brings the values of an old snapshot up to date.
+//! Tracks the scalars that changed in recent cuts. An engine uses this to bring the values of an
+//! old snapshot up to date.
 
 use std::collections::VecDeque;
 
-/// An engine starts from its last snapshot but one, and other engines may cut in between.
+/// An engine updates the values of its second-to-last snapshot, and other engines may have cut
+/// since then.
 const REMEMBERED_CUTS: usize = 8;
 /// If more scalars change in one cut, reading all of them is as fast.
-const MOST_CHANGES: usize = 1 << 16;
+const MAX_CHANGES: usize = 1 << 16;
 
-/// The slots that changed in each cut, oldest first. `None` stands for too many.
+/// The slots that changed in each cut, oldest first. `None` means more than [`MAX_CHANGES`].
 #[derive(Debug)]
 pub(super) struct Changes(VecDeque<Option<Vec<u32>>>);
 
@@ -26,14 +28,15 @@ impl Changes {
     #[inline]
     pub(super) fn push(&mut self, slot: usize) {
         match self.0.back_mut() {
-            Some(Some(slots)) if slots.len() < MOST_CHANGES => slots.push(slot as u32),
+            Some(Some(slots)) if slots.len() < MAX_CHANGES => slots.push(slot as u32),
             Some(slots) => *slots = None,
             None => {}
         }
     }
 
-    /// The slots that changed in the last `cuts`, if they are known. A slot can occur more than once.
-    pub(super) fn in_last(&self, cuts: u64) -> Option<impl Iterator<Item = usize>> {
+    /// The slots that changed in the last `cuts` cuts, or `None` if they were not all tracked. A
+    /// slot can occur more than once.
+    pub(super) fn changed_in_last(&self, cuts: u64) -> Option<impl Iterator<Item = usize>> {
         let cuts = self.0.range(self.0.len().checked_sub(usize::try_from(cuts).ok()?)?..);
         let is_known = cuts.clone().all(Option::is_some);
         is_known.then(|| cuts.flatten().flatten().map(|&slot| slot as usize))

@@ -1,11 +1,11 @@
-//! The steps of a cut. One runs at a time in a process, for all of its registries.
+//! The steps of a cut. A process runs one cut at a time, which covers all of its registries.
 
 use super::exemplars::Exemplar;
 use super::histograms::Histograms;
 use super::scalars::Scalars;
 use super::trim::Trimmer;
-use super::wait::{Stamped, Stuck, Waiter};
-use crate::bank::{Pool, Read, journal};
+use super::wait::{StampedBank, Stuck, Waiter};
+use crate::bank::{Pool, ReadMode, journal};
 use crate::domain::domain;
 use crate::epoch::parity;
 use crate::histogram::{Extremes, SharedCounts};
@@ -23,11 +23,11 @@ use std::time::Duration;
 
 /// The maximum number of flips to find a gap between groups. It also limits the flips that end with
 /// a torn bank.
-const MOST_TURNS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
+const MAX_ROUNDS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
 /// The number of flips that may end with a torn bank even after the timeout has passed.
-const TORN_TURNS: u32 = 16;
-/// A pool is kept for the next epoch if its blocks had this many values on average.
-const HOT_VALUES: u64 = 64;
+const MIN_TORN_ROUNDS: u32 = 16;
+/// A pool is kept for the next epoch only if its blocks had more than this many values on average.
+const HOT_BLOCK_VALUES: u64 = 64;
 /// The largest pool that stays in the CPU's cache. Above this size, a thread records faster through
 /// its journal.
 const CACHED_POOL_BYTES: usize = 64 << 10;
@@ -38,19 +38,22 @@ const SATURATED_VALUES: u64 = 1 << 20;
 /// The outcome of a cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cut {
-    /// The threads that it gave up on. All guests count as one.
+    /// The number of stragglers: threads that the cut stopped waiting for, or whose groups the last
+    /// flip tore. All guests count as one.
     pub moving: usize,
-    /// The IDs of the first of them; zero for guests.
+    /// The thread IDs of the first stragglers. Zero stands for the guests.
     pub threads: [u32; MAX_STRAGGLERS],
-    /// The staged groups that were open across the last flip, and are left to the next cut.
+    /// The number of staged groups that were open across the last flip, and are left to the next
+    /// cut.
     pub deferred: usize,
-    /// The banks that it read.
+    /// The number of banks that the cut read.
     pub read: usize,
-    /// The heavy barriers that it made, each of which interrupts every running thread of the process.
+    /// The number of heavy barriers that the cut issued. Each one interrupts every running thread
+    /// of the process.
     pub barriers: usize,
-    /// The time that it spent flipping and waiting.
+    /// The time that the cut spent flipping and waiting.
     pub waited: Duration,
-    /// Whether it found that the system has withdrawn `membarrier`.
+    /// Whether the cut found that `membarrier` is no longer available.
     pub lost_barrier: bool,
     is_settled: bool,
 }
@@ -61,25 +64,27 @@ impl Cut {
         self.moving == 0
     }
 
-    /// Whether the totals have every update that had looked up its slot before the cut began.
+    /// Whether the totals include every update that had looked up its slot before the cut began.
     ///
-    /// This holds for a complete cut, and also if the stuck threads are between two updates of a group.
+    /// This holds for a complete cut, and also if the stuck threads are between two updates of a
+    /// group.
     pub fn is_settled(&self) -> bool {
         self.is_settled
     }
 }
 
-/// The totals of the process, and the means to advance them.
+/// The totals of the process, and the state that cuts need to update them.
 #[derive(Debug)]
 pub struct Cutter {
     pub(super) scalars: Scalars,
     histograms: Histograms,
     waiter: Waiter,
     trimmer: Trimmer,
-    /// By parity: whether a shared bank could not be drained, and whether that was because of a guest.
+    /// For each parity, `Some` if that shared bank could not be drained. The flag is set if a guest
+    /// was the cause.
     undrained: [Option<bool>; 2],
     retired: Retired,
-    /// The bytes that were read from all journals.
+    /// The total number of bytes read from journals.
     journal_bytes: u64,
     /// The number of times that a thread's dense buckets were discarded.
     discarded_pools: u64,
@@ -87,14 +92,14 @@ pub struct Cutter {
     pub(crate) recycled: Vec<Range>,
 }
 
-/// One flip.
-struct Turn {
-    /// The epoch that it ended.
+/// The result of one round of a cut: a flip, and the wait for the old epoch's updates.
+struct Round {
+    /// The epoch that the flip ended.
     epoch: u64,
     /// The banks that their threads have left.
-    left: Vec<Stamped>,
+    quiescent: Vec<StampedBank>,
     stuck: Stuck,
-    /// The threads whose groups wrote on both sides of the flip; zero for guests.
+    /// The threads whose groups wrote on both sides of the flip. Zero stands for the guests.
     torn: Vec<u32>,
     deferred: usize,
 }
@@ -114,7 +119,7 @@ impl Cutter {
         }
     }
 
-    /// Forgets the totals, in a forked child.
+    /// Resets the totals, in a forked child.
     pub(crate) fn restart(&mut self) {
         *self = Cutter { retired: std::mem::take(&mut self.retired), ..Cutter::new(self.cuts()) };
     }
@@ -125,44 +130,47 @@ impl Cutter {
         self.histograms.version - 1
     }
 
-    /// Whether slots are waiting for a cut.
+    /// Whether any retired slots are waiting for a cut to free them.
     pub(crate) fn has_retired(&self) -> bool {
         !(self.retired.slots.is_empty() && RETIRED.lock().slots.is_empty())
     }
 
-    /// Brings the totals up to date with every update that has ended. `timeout` is how long a thread may be stuck.
+    /// Brings the totals up to date with every update that has ended. `timeout` is how long to wait
+    /// for a stuck thread.
     pub fn cut(&mut self, timeout: Duration) -> Cut {
-        let newly = std::mem::take(&mut *RETIRED.lock());
-        self.retired.slots.extend(newly.slots);
-        self.retired.memory.extend(newly.memory);
+        let newly_retired = std::mem::take(&mut *RETIRED.lock());
+        self.retired.slots.extend(newly_retired.slots);
+        self.retired.memory.extend(newly_retired.memory);
         if !(is_weak(Site::RollBack) && self.cuts() > 0) {
             self.scalars.begin_cut();
         }
         self.histograms.roll_back();
-        let (began, mut cut, mut torn_turns) = (Instant::now(), Cut::default(), 0);
-        for turns in 1.. {
-            let turn = self.turn(turns, timeout, &mut cut);
-            if !turn.torn.is_empty() {
-                torn_turns += 1;
+        let (began, mut cut, mut torn_rounds) = (Instant::now(), Cut::default(), 0);
+        for rounds in 1.. {
+            let round = self.round(rounds, timeout, &mut cut);
+            if !round.torn.is_empty() {
+                torn_rounds += 1;
                 // The group may have been too large to be staged.
                 for shard in domain().shards.iter() {
                     shard.staging.lend();
                 }
             }
             let has_time = began.elapsed() < timeout;
-            // The shared bank of the new epoch may still have updates of an earlier one.
-            let is_mixed = self.undrained[parity(turn.epoch + 1)].is_some();
-            let is_last = turn.stuck.len() > 0
-                || match (turn.torn.is_empty(), turn.deferred) {
-                    _ if is_mixed && !is_weak(Site::SharedPending) => false,
-                    (false, _) => torn_turns >= MOST_TURNS || torn_turns >= TORN_TURNS && !has_time,
-                    // A group that is deferred in a later turn was opened after this cut began.
-                    (true, 1..) => turns >= MOST_TURNS || turns > 1 && !has_time,
+            // The shared bank of the new epoch may still hold updates of an earlier epoch.
+            let has_earlier_updates = self.undrained[parity(round.epoch + 1)].is_some();
+            let is_last = round.stuck.len() > 0
+                || match (round.torn.is_empty(), round.deferred) {
+                    _ if has_earlier_updates && !is_weak(Site::SharedPending) => false,
+                    (false, _) => {
+                        torn_rounds >= MAX_ROUNDS || torn_rounds >= MIN_TORN_ROUNDS && !has_time
+                    }
+                    // A group that is deferred in a later round was opened after this cut began.
+                    (true, 1..) => rounds >= MAX_ROUNDS || rounds > 1 && !has_time,
                     (true, 0) => true,
                 };
-            self.read(&turn, is_last);
+            self.read(&round, is_last);
             if is_last {
-                self.conclude(&turn, &mut cut);
+                self.conclude(&round, &mut cut);
                 break;
             }
         }
@@ -174,12 +182,13 @@ impl Cutter {
         cut
     }
 
-    /// Closes the gates, flips, and waits. `number` counts the turns of the cut from one.
+    /// Closes the gates, flips, and waits. `number` is the round's position in the cut, starting at
+    /// one.
     ///
     /// A cut that flips twice is likely to flip many times, so the gates then stay closed and the
-    /// next turn needs no barrier. Closed gates send every update down the slow path, so they
+    /// next round needs no barrier. Closed gates send every update down the slow path, so they
     /// reopen if the wait is long.
-    fn turn(&mut self, number: u32, timeout: Duration, cut: &mut Cut) -> Turn {
+    fn round(&mut self, number: u32, timeout: Duration, cut: &mut Cut) -> Round {
         let (began, cell) = (Instant::now(), &domain().epoch);
         let old = cell.load();
         let epoch = old.number();
@@ -192,112 +201,122 @@ impl Cutter {
         if !is_weak(Site::FlipFence) {
             fence(Ordering::SeqCst);
         }
-        let mut left: Vec<_> = Stamped::up_to(epoch).collect();
-        let stuck = self.waiter.wait(&left, epoch, timeout, || {
+        let mut quiescent: Vec<_> = StampedBank::up_to(epoch).collect();
+        let stuck = self.waiter.wait(&quiescent, epoch, timeout, || {
             if cell.load().is_closing() {
                 cell.store(cell.load().reopened());
             }
         });
         cut.waited += began.elapsed();
-        cut.read += left.len();
-        left.retain(|bank| stuck.banks.iter().all(|(other, _)| other.key() != bank.key()));
+        cut.read += quiescent.len();
+        quiescent.retain(|bank| stuck.banks.iter().all(|(other, _)| other.key() != bank.key()));
 
         let shared = domain().shared().filter(|_| stuck.len() == 0);
-        let own = left.iter().map(|bank| (bank.cells(), bank.shard.owner()));
+        let own = quiescent.iter().map(|bank| (bank.cells(), bank.shard.owner()));
         let (mut torn, mut deferred) = (Vec::new(), 0);
         for (bank, thread) in own.chain(shared.map(|shared| (shared.pool(epoch).bank, 0))) {
             let overlap = bank.take(OVERLAP);
             torn.extend((overlap & TORN != 0).then_some(thread));
             deferred += usize::from(overlap & DEFERRED != 0);
         }
-        Turn { epoch, left, stuck, torn, deferred }
+        Round { epoch, quiescent, stuck, torn, deferred }
     }
 
-    /// Reads the banks of a turn. Scalars come first, because gauges and groups are slow until they have been read.
-    fn read(&mut self, turn: &Turn, is_last: bool) {
-        let is_stuck = turn.stuck.len() > 0;
+    /// Reads the banks of a round. Scalars are read first, because gauge updates and groups take
+    /// the slow path until then.
+    fn read(&mut self, round: &Round, is_last: bool) {
+        let is_stuck = round.stuck.len() > 0;
         let shared = domain().shared();
-        shared.inspect(|shared| self.read_scalars(turn, shared));
+        shared.inspect(|shared| self.read_scalars(round, shared));
         if is_last {
             domain().epoch.store(domain().epoch.load().finished());
         }
-        turn.left.iter().for_each(|&bank| self.drain_histograms(bank));
-        let undrained = &mut self.undrained[parity(turn.epoch)];
-        *undrained = is_stuck.then_some(turn.stuck.guests.is_some());
+        round.quiescent.iter().for_each(|&bank| self.drain_histograms(bank));
+        let undrained = &mut self.undrained[parity(round.epoch)];
+        *undrained = is_stuck.then_some(round.stuck.guests.is_some());
         if let Some(shared) = shared.filter(|_| !is_stuck) {
-            self.histograms.read_pool(shared.pool(turn.epoch), Read::Drain);
-            self.trimmer.clear_shared(shared, turn.epoch);
+            self.histograms.read_pool(shared.pool(round.epoch), ReadMode::Drain);
+            self.trimmer.clear_shared(shared, round.epoch);
         }
-        for &(bank, _) in &turn.stuck.banks {
+        for &(bank, _) in &round.stuck.banks {
             self.read_journal(bank);
         }
         if is_last && !is_weak(Site::Flush) {
             self.histograms.flush();
         }
-        let stuck = turn.stuck.banks.iter().map(|(bank, _)| pool(*bank));
+        let stuck = round.stuck.banks.iter().map(|(bank, _)| pool(*bank));
         let shared = shared.into_iter().flat_map(|shared| [0, 1].map(|epoch| shared.pool(epoch)));
         for pool in stuck.chain(shared).filter(|_| is_stuck) {
-            self.histograms.read_pool(pool, Read::Peek);
+            self.histograms.read_pool(pool, ReadMode::Peek);
         }
     }
 
-    fn read_scalars(&mut self, turn: &Turn, shared: &Shared) {
+    fn read_scalars(&mut self, round: &Round, shared: &Shared) {
         let open = shared.arena.scalars();
-        let left = turn.left.iter().map(|&bank| (bank, Read::Drain));
-        for (bank, how) in left.chain(turn.stuck.banks.iter().map(|&(bank, _)| (bank, Read::Peek)))
+        let quiescent = round.quiescent.iter().map(|&bank| (bank, ReadMode::Drain));
+        for (bank, read_mode) in
+            quiescent.chain(round.stuck.banks.iter().map(|&(bank, _)| (bank, ReadMode::Peek)))
         {
-            self.scalars.read(bank.cells(), open.min(bank.shard.arena.scalars()), how, |_| ());
+            self.scalars.read(
+                bank.cells(),
+                open.min(bank.shard.arena.scalars()),
+                read_mode,
+                |_| (),
+            );
         }
-        if turn.stuck.len() > 0 {
-            // A stuck thread can write to either shared bank, so neither is drained, and saved gauges may be stale.
+        if round.stuck.len() > 0 {
+            // A stuck thread can write to either shared bank, so neither is drained, and saved
+            // gauges may be stale.
             for bank in shared.arena.banks {
-                self.scalars.read(bank, open, Read::Peek, |_| ());
+                self.scalars.read(bank, open, ReadMode::Peek, |_| ());
             }
             return self.scalars.read_gauges(shared, None);
         }
-        self.scalars.read(shared.pool(turn.epoch).bank, open, Read::Drain, |first| {
-            (first..first + LINE).for_each(|slot| shared.forget_saved(turn.epoch, slot));
+        self.scalars.read(shared.pool(round.epoch).bank, open, ReadMode::Drain, |first| {
+            (first..first + LINE).for_each(|slot| shared.clear_saved(round.epoch, slot));
         });
-        self.scalars.read_gauges(shared, Some(turn.epoch));
+        self.scalars.read_gauges(shared, Some(round.epoch));
     }
 
-    /// Empties what is left of a bank, and returns it to its thread.
-    fn drain_histograms(&mut self, bank: Stamped) {
+    /// Drains the journal and the pool of a bank whose scalars have been drained, and returns the
+    /// bank to its thread.
+    fn drain_histograms(&mut self, bank: StampedBank) {
         self.read_journal(bank);
         journal::rewind(bank.cells());
         let pool = pool(bank);
-        let (blocks, values) = self.histograms.read_pool(pool, Read::Drain);
+        let (blocks, values) = self.histograms.read_pool(pool, ReadMode::Drain);
         if pool.take_exhausted() {
             pool.arena.open_pool(2 * pool.arena.pool());
         }
         let prefers_journal = pool.used() > CACHED_POOL_BYTES && values < SATURATED_VALUES;
-        if values <= HOT_VALUES * blocks || prefers_journal {
+        if values <= HOT_BLOCK_VALUES * blocks || prefers_journal {
             self.discarded_pools += u64::from(blocks > 0);
             pool.clear();
         }
         bank.shard.free_bank(bank.index);
     }
 
-    fn read_journal(&mut self, bank: Stamped) -> usize {
+    fn read_journal(&mut self, bank: StampedBank) -> usize {
         let bytes = self.histograms.read_journal(bank.cells());
         self.journal_bytes += bytes as u64;
         let written = journal::written(bank.cells()).max(bytes);
-        self.trimmer.note(bank, self.histograms.version, written, pool(bank).used());
+        self.trimmer.record_use(bank, self.histograms.version, written, pool(bank).used());
         bytes
     }
 
-    /// Describes the last turn, and frees what was retired before the cut if no update can still use it.
-    fn conclude(&mut self, turn: &Turn, cut: &mut Cut) {
-        let stuck = turn.stuck.banks.iter().map(|(bank, _)| bank.shard.owner());
-        let mut threads: Vec<_> = stuck.chain(turn.stuck.guests.map(|_| 0)).collect();
-        cut.deferred = turn.deferred;
+    /// Fills in `cut` from the last round. Frees the slots and memory that were retired before the
+    /// cut, if no update can still use them.
+    fn conclude(&mut self, round: &Round, cut: &mut Cut) {
+        let stuck = round.stuck.banks.iter().map(|(bank, _)| bank.shard.owner());
+        let mut threads: Vec<_> = stuck.chain(round.stuck.guests.map(|_| 0)).collect();
+        cut.deferred = round.deferred;
         cut.is_settled = threads.is_empty()
-            || turn.deferred == 0
+            || round.deferred == 0
                 && !self.undrained.contains(&Some(true))
-                && turn.stuck.banks.iter().all(|(_, state)| *state == GROUPED);
+                && round.stuck.banks.iter().all(|(_, state)| *state == GROUPED);
         if threads.is_empty() {
             self.recycle();
-            threads.clone_from(&turn.torn);
+            threads.clone_from(&round.torn);
         }
         cut.moving = threads.len();
         cut.threads.iter_mut().zip(threads).for_each(|(id, thread)| *id = thread);
@@ -319,12 +338,13 @@ impl Cutter {
         }
     }
 
-    /// Reads the journals between two cuts, so that they do not fill up. Returns how full the fullest was, from 0 to 1.
+    /// Reads the journals between two cuts, so that they do not fill up. Returns the fill level of
+    /// the fullest journal, from 0 to 1.
     ///
-    /// Histograms must not be looked at again before the next cut.
+    /// The caller must not read any histogram until after the next cut.
     pub fn poll(&mut self) -> f64 {
         self.histograms.roll_back();
-        let banks = Stamped::up_to(domain().epoch.load().number());
+        let banks = StampedBank::up_to(domain().epoch.load().number());
         banks.map(|bank| self.read_journal(bank)).max().unwrap_or(0) as f64 / JOURNAL_BYTES as f64
     }
 
@@ -334,8 +354,8 @@ impl Cutter {
         self.journal_bytes as f64 / JOURNAL_BYTES as f64
     }
 
-    /// Returns how often a cut has discarded a thread's dense buckets, because they were too many
-    /// or too rarely used to be faster than its journal.
+    /// Returns how often a cut has discarded a thread's dense buckets, because they were too large
+    /// or too rarely used to be faster than the thread's journal.
     pub fn discarded_pools(&self) -> u64 {
         self.discarded_pools
     }
@@ -356,9 +376,10 @@ impl Cutter {
         self.histograms.merge(from, to);
     }
 
-    /// The scalars that have changed since [`Cutter::cuts`] was `since`, if that is still known.
+    /// The scalars that have changed since [`Cutter::cuts`] was `since`, or `None` if those changes
+    /// are no longer tracked.
     pub fn changed_scalars(&self, since: u64) -> Option<impl Iterator<Item = usize>> {
-        self.scalars.changes.in_last(self.cuts().checked_sub(since)?)
+        self.scalars.changes.changed_in_last(self.cuts().checked_sub(since)?)
     }
 
     /// Returns the counts of a histogram, or `None` if they have not been allocated.
@@ -374,30 +395,32 @@ impl Cutter {
 
     /// The extremes of a histogram since the last call.
     pub fn take_extremes(&mut self, slot: usize) -> Extremes {
-        self.histograms.take_recent(slot)
+        self.histograms.take_recent_extremes(slot)
     }
 
-    /// The latest exemplars of a histogram. Those that are new since the last call get the time `now`.
+    /// The latest exemplars of a histogram. Exemplars added since the last call get the timestamp
+    /// `now`.
     pub fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {
         self.histograms.exemplars(slot, now)
     }
 }
 
-/// Closes the gates of `epoch` and of earlier ones, after the cut has announced it.
+/// Closes the gates of the banks of `epoch` and of earlier epochs. The cut must already have
+/// announced closing.
 fn close_all_gates(epoch: u64, cut: &mut Cut) {
     // Pairs with the fence in `Local::enter`; see claim 1.
     fence(Ordering::SeqCst);
-    let close = |bank: &Stamped| {
+    let close = |bank: &StampedBank| {
         if !is_weak(Site::CloseGates) {
             close_gates(bank.cells());
         }
     };
-    if Stamped::up_to(epoch).inspect(close).count() > 0 {
+    if StampedBank::up_to(epoch).inspect(close).count() > 0 {
         cut.barriers += 1;
         cut.lost_barrier |= !barrier::heavy();
     }
 }
 
-fn pool(bank: Stamped) -> Pool<'static> {
+fn pool(bank: StampedBank) -> Pool<'static> {
     Pool { arena: &bank.shard.arena, bank: bank.cells() }
 }

@@ -1,7 +1,7 @@
 //! The cumulative counts of all histograms. Snapshots share them.
 
 use super::exemplars::{Exemplar, Exemplars};
-use crate::bank::{Pool, Read, buckets, exemplars, journal};
+use crate::bank::{Pool, ReadMode, buckets, exemplars, journal};
 use crate::domain::domain;
 use crate::histogram::{Counts, Extremes, SharedCounts};
 use crate::storage::Cells;
@@ -9,15 +9,16 @@ use crate::sync::weaken::{Site, is_weak};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Journal values wait in one list for this many histograms, so that appending stays within the CPU's cache.
+/// The number of histograms that share a *bin*. Journal values are buffered in bins, so that
+/// appending stays within the CPU's cache.
 const BIN: usize = 64;
-/// A list is sorted into its histograms when it has this many values, and at each cut.
+/// A bin is sorted into its histograms when it has this many values, and at each cut.
 const BIN_VALUES: usize = 8_192;
 
 #[derive(Debug, Default)]
 struct Histogram {
     counts: Option<SharedCounts>,
-    /// The extremes since the histogram's engine last asked.
+    /// The extremes since the histogram's engine last took them.
     recent: Extremes,
     version: u64,
     exemplars: Option<Box<Exemplars>>,
@@ -29,9 +30,10 @@ pub(super) struct Histograms {
     /// Each element is a value times [`BIN`], plus the position of its histogram in the bin.
     bins: Vec<Vec<u64>>,
     scratch: Vec<u64>,
-    /// The counts from before banks that could not be drained were added. They are restored before anything else is added.
+    /// The counts of each histogram as they were before the values of undrained banks were added.
+    /// They are restored before any other value is added.
     provisional: Vec<(usize, Option<SharedCounts>)>,
-    /// The version of whatever changes before the end of the next cut.
+    /// The version given to each histogram that changes before the end of the next cut.
     pub(super) version: u64,
 }
 
@@ -55,18 +57,18 @@ impl Histograms {
 
     /// Returns the counts of a histogram, so that the caller can add a batch of `values` values
     /// that lie within `extremes`.
-    fn change(&mut self, slot: usize, extremes: Extremes, values: usize) -> &mut SharedCounts {
+    fn counts_mut(&mut self, slot: usize, extremes: Extremes, values: usize) -> &mut SharedCounts {
         self.get(slot).recent.widen(extremes);
         let histogram = &mut self.all[slot];
         histogram.version = self.version;
-        let empty = || SharedCounts::expecting(domain().shape(slot), values);
+        let empty = || SharedCounts::for_batches_of(domain().shape(slot), values);
         histogram.counts.get_or_insert_with(empty)
     }
 
     /// Returns the buckets of a histogram, so that the caller can add values that lie within
     /// `extremes`.
-    fn change_buckets(&mut self, slot: usize, extremes: Extremes) -> &mut Counts {
-        self.change(slot, extremes, usize::MAX).make_mut()
+    fn buckets_mut(&mut self, slot: usize, extremes: Extremes) -> &mut Counts {
+        self.counts_mut(slot, extremes, usize::MAX).make_mut()
     }
 
     /// Ends a cut.
@@ -74,7 +76,7 @@ impl Histograms {
         self.version += 1;
     }
 
-    /// Takes back what the last cut added provisionally.
+    /// Removes the values that the last cut added provisionally.
     pub(super) fn roll_back(&mut self) {
         while let Some((slot, counts)) = self.provisional.pop() {
             (self.all[slot].counts, self.all[slot].version) = (counts, self.version);
@@ -85,7 +87,7 @@ impl Histograms {
     pub(super) fn read_journal(&mut self, bank: Cells) -> usize {
         journal::read(bank, |slot, value, n| {
             let Some(scaled) = value.checked_mul(BIN as u64).filter(|_| n == 1) else {
-                return self.change_buckets(slot, Extremes::new(value, value)).record_n(value, n);
+                return self.buckets_mut(slot, Extremes::new(value, value)).record_n(value, n);
             };
             if slot / BIN >= self.bins.len() {
                 self.bins.resize_with(slot / BIN + 1, Vec::new);
@@ -93,24 +95,25 @@ impl Histograms {
             let bin = &mut self.bins[slot / BIN];
             bin.push(scaled + (slot % BIN) as u64);
             if bin.len() == BIN_VALUES {
-                self.sort(slot / BIN);
+                self.flush_bin(slot / BIN);
             }
         })
     }
 
-    /// Adds the values that are waiting. Frees the lists that were not used since the last call.
+    /// Adds the buffered values to their histograms. Frees the bins that were not used since the
+    /// last call.
     pub(super) fn flush(&mut self) {
         for index in 0..self.bins.len() {
             match self.bins[index].is_empty() {
                 true => self.bins[index] = Vec::new(),
-                false => self.sort(index),
+                false => self.flush_bin(index),
             }
         }
     }
 
     /// Empties a bin with a counting sort.
     #[inline(never)]
-    fn sort(&mut self, index: usize) {
+    fn flush_bin(&mut self, index: usize) {
         let (mut sorted, bin) = (std::mem::take(&mut self.scratch), &mut self.bins[index]);
         let mut next = [0; BIN];
         bin.iter().for_each(|&word| next[word as usize % BIN] += 1);
@@ -124,7 +127,7 @@ impl Histograms {
         let changing = (index * BIN..).zip(next).scan(0, |start, (slot, end)| {
             Some(self.all.get(slot).filter(|_| std::mem::replace(start, end) < end))
         });
-        let changing = changing.flatten().filter_map(|one| one.counts.as_ref());
+        let changing = changing.flatten().filter_map(|histogram| histogram.counts.as_ref());
         changing.clone().for_each(SharedCounts::prefetch);
         changing.for_each(SharedCounts::prefetch_buckets);
         let mut start = 0;
@@ -133,39 +136,41 @@ impl Histograms {
             if !values.is_empty() {
                 let widen = |(max, min): (u64, u64), &value| (max.max(value), min.min(value));
                 let (max, min) = values.iter().fold((0, u64::MAX), widen);
-                self.change(slot, Extremes::new(min, max), values.len()).record_all(values);
+                self.counts_mut(slot, Extremes::new(min, max), values.len()).record_all(values);
             }
         }
         self.scratch = sorted;
     }
 
-    /// Reads the buckets of a pool, and if it is drained its exemplars. Returns the number of blocks and of values.
+    /// Reads the buckets of a pool. Draining also takes its exemplars. Returns the number of blocks
+    /// and of values.
     ///
     /// Peeking comes last in a cut, after [`Histograms::flush`].
-    pub(super) fn read_pool(&mut self, pool: Pool<'_>, how: Read) -> (u64, u64) {
+    pub(super) fn read_pool(&mut self, pool: Pool<'_>, read_mode: ReadMode) -> (u64, u64) {
         let mut scratch = std::mem::take(&mut self.scratch);
-        let read = buckets::read(pool, how, &mut scratch, |block| {
+        let read = buckets::read(pool, read_mode, &mut scratch, |block| {
             if block.buckets.iter().all(|count| *count == 0) {
                 return;
             }
-            if how == Read::Peek && self.provisional.last().is_none_or(|last| last.0 != block.slot)
+            if read_mode == ReadMode::Peek
+                && self.provisional.last().is_none_or(|last| last.0 != block.slot)
             {
                 let counts = self.get(block.slot).counts.clone();
                 self.provisional.push((block.slot, counts));
             }
-            let counts = self.change_buckets(block.slot, block.extremes);
+            let counts = self.buckets_mut(block.slot, block.extremes);
             counts.add_block(
                 block.lowest,
                 block.buckets,
                 block.sum,
                 block.extremes,
-                how == Read::Drain,
+                read_mode == ReadMode::Drain,
             );
         });
         self.scratch = scratch;
-        if how == Read::Drain {
+        if read_mode == ReadMode::Drain {
             exemplars::drain(pool, |slot, traced| {
-                self.get(slot).exemplars.get_or_insert_default().find(traced);
+                self.get(slot).exemplars.get_or_insert_default().add(traced);
             });
         }
         read
@@ -174,8 +179,8 @@ impl Histograms {
     /// Adds the values of one histogram to another of the same shape.
     pub(super) fn merge(&mut self, from: usize, to: usize) {
         if let Some(counts) = self.counts(from).cloned() {
-            let extremes = self.take_recent(from);
-            self.change_buckets(to, extremes).merge(&counts);
+            let extremes = self.take_recent_extremes(from);
+            self.buckets_mut(to, extremes).merge(&counts);
             // The values must survive the rollback of an incomplete cut.
             let saved = self.provisional.iter_mut().filter(|(slot, _)| *slot == to);
             for (_, saved) in saved.filter(|_| !is_weak(Site::MergeSaved)) {
@@ -185,7 +190,7 @@ impl Histograms {
         }
     }
 
-    /// Forgets a retired histogram.
+    /// Clears a retired histogram.
     pub(super) fn reset(&mut self, slot: usize) {
         if let Some(histogram) = self.all.get_mut(slot) {
             *histogram = Histogram { version: self.version, ..Histogram::default() };
@@ -201,8 +206,11 @@ impl Histograms {
         self.all.get(slot).map_or(0, |histogram| histogram.version)
     }
 
-    pub(super) fn take_recent(&mut self, slot: usize) -> Extremes {
-        self.all.get_mut(slot).map(|one| std::mem::take(&mut one.recent)).unwrap_or_default()
+    pub(super) fn take_recent_extremes(&mut self, slot: usize) -> Extremes {
+        self.all
+            .get_mut(slot)
+            .map(|histogram| std::mem::take(&mut histogram.recent))
+            .unwrap_or_default()
     }
 
     pub(super) fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {

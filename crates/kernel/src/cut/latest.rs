@@ -1,15 +1,19 @@
 //! Reading counters without a cut, and without waiting for one.
 //!
-//! Only a cut moves deltas from banks to the totals, one line of one bank at a time. It publishes each total in the shared storage,
-//! and makes the line's *version* odd for the duration of the move. A reader adds the total and the deltas, and starts again if the
-//! version was odd or has changed: a sequence lock. So it counts each update in the total or in one bank, and never in both.
+//! Only a cut moves deltas from banks to the totals, one line of one bank at a time. It publishes
+//! each total in the shared storage, and makes the line's *version* odd for the duration of the
+//! move. A reader adds the total and the deltas, and starts again if the version was odd or has
+//! changed: a sequence lock. So it counts each update in the total or in one bank, and never in
+//! both.
 //!
-//! An update that happens before the read has stamped its bank and stored its cell, and the loads here see those stores or later
-//! ones. A reader that finds a bank freed has acquired the moves out of it, and so sees their versions. No bank is written, so the
-//! protocol is unaffected. A move neither allocates nor blocks, so a reader waits only while the cutting thread is preempted in one.
+//! An update that happens before the read has stamped its bank and stored its cell, and the loads
+//! here see those stores or later ones. A reader that finds a bank free has acquired the moves out
+//! of that bank, and so sees their versions. A reader writes no bank, so the recording protocol is
+//! unaffected. A move neither allocates nor blocks, so a reader waits only while the cutting thread
+//! is preempted during a move.
 
 use super::Cutter;
-use super::wait::Stamped;
+use super::wait::StampedBank;
 use crate::domain::domain;
 use crate::floats;
 use crate::shared::Shared;
@@ -24,17 +28,20 @@ const SPINS: u32 = 64;
 /// The banks that can hold updates of some slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Banks {
-    /// Those of all threads, and the shared ones.
+    /// The banks of all threads, and the shared banks.
     All,
-    /// Only the shared ones, because every update has gone through [`apply_shared`](crate::record::apply_shared).
+    /// Only the shared banks, because every update has gone through
+    /// [`apply_shared`](crate::record::apply_shared).
     Shared,
 }
 
-/// The sum of the counters in `slots`, or the bits of one float cell, with every update that happens before this call.
+/// The sum of the counters in `slots`, or the bits of one float cell, including every update that
+/// happens before this call.
 ///
 /// The values of different slots do not form a consistent cut. Slots that are not open are zero.
 pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
-    let Some(shared) = domain().shared().filter(|it| slots.end <= it.arena.scalars()) else {
+    let Some(shared) = domain().shared().filter(|shared| slots.end <= shared.arena.scalars())
+    else {
         return 0;
     };
     // Versions only increase, so an unchanged sum means that none of them changed.
@@ -48,8 +55,9 @@ pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
     loop {
         if let Some(before) = versions(Ordering::Acquire) {
             let totals = slots.clone().map(|slot| shared.total(slot).load(Ordering::Relaxed));
-            let sum = add(slots.start, totals.chain(deltas(shared, slots.clone(), banks)));
-            // Pairs with the fence in `move_line`: if a load has seen a part of a move, the next ones see its version.
+            let sum = sum_words(slots.start, totals.chain(deltas(shared, slots.clone(), banks)));
+            // Pairs with the fence in `move_line`: if a load above has seen any part of a move, the
+            // loads below see that move's version.
             fence(Ordering::Acquire);
             if versions(Ordering::Relaxed) == Some(before) || is_weak(Site::ReadVersion) {
                 return sum;
@@ -63,7 +71,8 @@ pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
     }
 }
 
-/// Calls `write`, which changes the totals or the deltas of the line that holds `slot`, as one step for readers.
+/// Calls `write`, which changes the totals or the deltas of the line that holds `slot`, so that
+/// readers see the change as atomic.
 #[inline]
 pub(super) fn move_line(shared: &Shared, slot: usize, write: impl FnOnce()) {
     let version = shared.version(slot);
@@ -77,9 +86,9 @@ pub(super) fn move_line(shared: &Shared, slot: usize, write: impl FnOnce()) {
 }
 
 /// Sums `words` as floats if `slot` is a float cell, and otherwise as integers.
-fn add(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
+fn sum_words(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
     if floats::is_float(slot) {
-        words.fold(0, |total, word| floats::add(total, f64::from_bits(word)))
+        words.fold(0, |total, word| floats::sum_words(total, f64::from_bits(word)))
     } else {
         words.fold(0, u64::wrapping_add)
     }
@@ -87,7 +96,7 @@ fn add(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
 
 /// The cells of `slots`, which are open, in each bank that can hold updates.
 fn deltas(shared: &Shared, slots: Range<usize>, banks: Banks) -> impl Iterator<Item = u64> {
-    let own = (banks == Banks::All).then(|| Stamped::up_to(domain().epoch.load().number()));
+    let own = (banks == Banks::All).then(|| StampedBank::up_to(domain().epoch.load().number()));
     let own = own.into_iter().flatten().map(|bank| (bank.cells(), bank.shard.arena.scalars()));
     own.chain(shared.arena.banks.map(|bank| (bank, usize::MAX))).flat_map(move |(bank, open)| {
         (slots.start..slots.end.min(open)).map(move |slot| bank.load(cell(slot)))
@@ -100,12 +109,14 @@ impl Cutter {
         latest(slot..slot + 1, Banks::All)
     }
 
-    /// Adds the total of one counter or float cell to that of another of the same type. Call it right after a cut.
+    /// Adds the total of one counter or float cell to that of another of the same type. Call it
+    /// right after a cut.
     pub fn merge_scalar(&mut self, from: usize, to: usize) {
         self.scalars.merge(from, to);
     }
 
-    /// The [scalars](Cutter::scalar) in `slots`, without those at the end that have never been updated.
+    /// The [scalars](Cutter::scalar) in `slots`, without those at the end that have never been
+    /// updated.
     pub fn scalars(&self, slots: Range<usize>) -> &[u64] {
         self.scalars.values(slots)
     }
@@ -115,13 +126,15 @@ impl Cutter {
         self.pending(slot).any(|delta| delta != 0)
     }
 
-    /// Makes the [`latest`] value of a counter or float cell zero, by cancelling what is pending.
+    /// Makes the [`latest`] value of a counter or float cell zero, by setting its total to the
+    /// negated sum of its pending deltas.
     ///
-    /// In a float cell, that can leave a rounding error unless nothing [is pending](Cutter::is_pending).
+    /// In a float cell, that can leave a rounding error unless nothing [is
+    /// pending](Cutter::is_pending).
     pub fn clear(&mut self, slot: usize) {
-        let pending = add(slot, self.pending(slot));
+        let pending = sum_words(slot, self.pending(slot));
         let total = match floats::is_float(slot) {
-            true => floats::add(0, -f64::from_bits(pending)),
+            true => floats::sum_words(0, -f64::from_bits(pending)),
             false => pending.wrapping_neg(),
         };
         self.scalars.set_drained(slot, total);

@@ -2,7 +2,7 @@
 
 use super::changes::Changes;
 use super::latest::move_line;
-use crate::bank::{Read, scalars};
+use crate::bank::{ReadMode, scalars};
 use crate::domain::domain;
 use crate::floats;
 use crate::shared::Shared;
@@ -29,10 +29,12 @@ fn add(slot: usize, left: u64, right: u64) -> u64 {
 pub(super) struct Scalars {
     /// By slot: the total of a counter, or the bits of a gauge.
     values: Vec<u64>,
-    /// By line: a bit for each gauge whose value is not zero. A counter's word among the shared gauges is always zero.
-    set_gauges: Vec<u8>,
-    /// The first slots of the lines whose gauges must be read, and for each line whether it is among them.
+    /// For each line, a bit for each gauge whose value is not zero. Counters never have their bit
+    /// set, because their words in the shared gauge array are always zero.
+    nonzero_gauges: Vec<u8>,
+    /// The first slot of each line whose gauges must be read.
     marked: Vec<u32>,
+    /// For each line, whether it is in `marked`.
     is_marked: Vec<bool>,
     /// The deltas that were added from banks that could not be drained. They are subtracted again
     /// before the next cut.
@@ -44,7 +46,7 @@ impl Scalars {
     pub(super) const fn new() -> Self {
         Scalars {
             values: Vec::new(),
-            set_gauges: Vec::new(),
+            nonzero_gauges: Vec::new(),
             marked: Vec::new(),
             is_marked: Vec::new(),
             provisional: Vec::new(),
@@ -60,24 +62,25 @@ impl Scalars {
         }
     }
 
-    /// Adds the deltas of a bank that has `open` scalars. Calls `marked` with the first slot of each line that changed.
+    /// Adds the deltas of a bank that has `open` scalars. Calls `marked` with the first slot of
+    /// each line that changed.
     pub(super) fn read(
         &mut self,
         bank: Cells,
         open: usize,
-        how: Read,
+        read_mode: ReadMode,
         mut marked: impl FnMut(usize),
     ) {
         let Some(shared) = domain().shared() else { return };
-        scalars::for_each_marked(bank, open, how, |first| {
-            self.make_room(first);
+        scalars::for_each_marked(bank, open, read_mode, |first| {
+            self.grow_to_line(first);
             if !std::mem::replace(&mut self.is_marked[first / LINE], true) {
                 self.marked.push(first as u32);
             }
             marked(first);
-            match how {
-                Read::Drain => self.drain_line(shared, bank, first),
-                Read::Peek => self.peek_line(bank, first),
+            match read_mode {
+                ReadMode::Drain => self.drain_line(shared, bank, first),
+                ReadMode::Peek => self.peek_line(bank, first),
             }
         });
     }
@@ -85,21 +88,21 @@ impl Scalars {
     fn drain_line(&mut self, shared: &Shared, bank: Cells, first: usize) {
         let mut deltas = [0; LINE];
         move_line(shared, first, || {
-            deltas = scalars::read_line(bank, first, Read::Drain);
+            deltas = scalars::read_line(bank, first, ReadMode::Drain);
             for (slot, delta) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
                 // Nothing is provisional yet: a cut peeks only after its last drain.
                 self.values[slot] = add(slot, self.values[slot], delta);
                 shared.total(slot).store(self.values[slot], Ordering::Relaxed);
             }
         });
-        // Afterwards, because this allocates, and the allocator may read a counter.
+        // This must follow the move, because it allocates, and the allocator may read a counter.
         for (slot, _) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
             self.changes.push(slot);
         }
     }
 
     fn peek_line(&mut self, bank: Cells, first: usize) {
-        for (slot, delta) in (first..).zip(scalars::read_line(bank, first, Read::Peek)) {
+        for (slot, delta) in (first..).zip(scalars::read_line(bank, first, ReadMode::Peek)) {
             // A float addition cannot be undone exactly, so it is deferred until the bank is
             // drained.
             if delta != 0 && !floats::is_float(slot) {
@@ -110,14 +113,15 @@ impl Scalars {
         }
     }
 
-    /// Reads the gauges of the lines that were marked: as of the end of `epoch`, or else their latest values.
+    /// Reads the gauges of the lines that were marked: their values at the end of `epoch`, or their
+    /// latest values if `epoch` is `None`.
     pub(super) fn read_gauges(&mut self, shared: &Shared, epoch: Option<u64>) {
         for first in self.marked.drain(..).map(|first| first as usize) {
             self.is_marked[first / LINE] = false;
             for slot in (first..first + LINE).filter(|slot| *slot != SINK) {
                 let at_end = |epoch| shared.gauge_at_end(epoch, slot);
                 let value = epoch.map_or_else(|| shared.gauge(slot), at_end);
-                let (set, bit) = (&mut self.set_gauges[first / LINE], 1 << (slot % LINE));
+                let (set, bit) = (&mut self.nonzero_gauges[first / LINE], 1 << (slot % LINE));
                 if value == 0 && *set & bit == 0 {
                     continue;
                 }
@@ -157,8 +161,10 @@ impl Scalars {
 
     /// Replaces the [drained](Scalars::drained) total of a counter or float cell.
     pub(super) fn set_drained(&mut self, slot: usize, total: u64) {
-        let Some(shared) = domain().shared().filter(|it| slot < it.arena.scalars()) else { return };
-        self.make_room(slot / LINE * LINE);
+        let Some(shared) = domain().shared().filter(|shared| slot < shared.arena.scalars()) else {
+            return;
+        };
+        self.grow_to_line(slot / LINE * LINE);
         let provisional = self.values[slot].wrapping_sub(self.drained(slot));
         self.values[slot] = total.wrapping_add(provisional);
         move_line(shared, slot, || shared.total(slot).store(total, Ordering::Relaxed));
@@ -166,21 +172,21 @@ impl Scalars {
     }
 
     #[inline]
-    fn make_room(&mut self, first: usize) {
+    fn grow_to_line(&mut self, first: usize) {
         if first >= self.values.len() {
             self.values.resize(first + LINE, 0);
-            self.set_gauges.resize(first / LINE + 1, 0);
+            self.nonzero_gauges.resize(first / LINE + 1, 0);
             self.is_marked.resize(first / LINE + 1, false);
         }
     }
 
-    /// Makes a retired slot zero.
+    /// Resets a retired slot to zero.
     pub(super) fn reset(&mut self, shared: &Shared, slot: usize) {
         floats::set(slot, false);
         INHERITED.set(slot, false);
         if slot < self.values.len() {
             self.values[slot] = 0;
-            self.set_gauges[slot / LINE] &= !(1 << (slot % LINE));
+            self.nonzero_gauges[slot / LINE] &= !(1 << (slot % LINE));
             shared.gauges.take(8 * slot);
             shared.arena.column(Shared::TOTALS).take(8 * slot);
             self.changes.push(slot);

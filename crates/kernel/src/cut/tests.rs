@@ -7,7 +7,7 @@ use std::time::Duration;
 #[test]
 fn changes_are_known_for_the_last_eight_cuts() {
     let mut changes = Changes::new();
-    let last = |changes: &Changes, cuts| changes.in_last(cuts).map(Vec::from_iter);
+    let last = |changes: &Changes, cuts| changes.changed_in_last(cuts).map(Vec::from_iter);
     assert_eq!((last(&changes, 0), last(&changes, 1)), (Some(vec![]), None));
     for slot in 0..10 {
         changes.begin_cut();
@@ -16,7 +16,7 @@ fn changes_are_known_for_the_last_eight_cuts() {
     assert_eq!((last(&changes, 8), last(&changes, 9)), (Some((2..10).collect()), None));
 
     (1..1 << 16).for_each(|slot| changes.push(slot));
-    assert!(changes.in_last(1).is_some());
+    assert!(changes.changed_in_last(1).is_some());
     changes.push(0);
     changes.begin_cut();
     assert_eq!((last(&changes, 1), last(&changes, 2)), (Some(vec![]), None));
@@ -29,7 +29,7 @@ fn the_largest_new_exemplar_of_a_magnitude_replaces_the_old_one() {
         |value, time| Exemplar { value, trace_id, span_id, unix_time: Duration::from_secs(time) };
     let mut exemplars = Exemplars::default();
     let mut latest = |values: &[u64], time| {
-        values.iter().for_each(|&value| exemplars.find(Traced::new(value, trace_id, span_id)));
+        values.iter().for_each(|&value| exemplars.add(Traced::new(value, trace_id, span_id)));
         exemplars.latest(Duration::from_secs(time))
     };
     assert_eq!(latest(&[], 0), None);

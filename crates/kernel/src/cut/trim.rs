@@ -1,6 +1,6 @@
-//! Returns the memory of banks that are no longer used to the system.
+//! Releases the memory of idle banks to the operating system.
 
-use super::wait::Stamped;
+use super::wait::StampedBank;
 use crate::bank::Pool;
 use crate::epoch::parity;
 use crate::shard::TRIMMING;
@@ -8,23 +8,25 @@ use crate::shared::Shared;
 use crate::storage::layout::{JOURNAL, JOURNAL_BYTES, MARKS};
 use std::collections::BTreeMap;
 
-/// A busy thread uses each of its banks in every other cut.
+/// A bank is idle after this many cuts without use. A busy thread uses each of its banks in every
+/// other cut.
 const IDLE_CUTS: u64 = 2;
-/// The part of a live thread's journal that is not worth returning.
+/// The size of the start of a live thread's journal, which is too small to be worth releasing.
 const KEPT_JOURNAL_BYTES: usize = 16 << 10;
 
 #[derive(Debug)]
-struct Used {
-    bank: Stamped,
-    /// The cut that drained it last.
+struct BankUsage {
+    bank: StampedBank,
+    /// The number of the last cut that read the bank.
     cut: u64,
-    /// Whether it has used its pool, or more of its journal than is kept, since it was last trimmed.
+    /// Whether the bank's pool, or more than [`KEPT_JOURNAL_BYTES`] of its journal, has been used
+    /// since the bank was last trimmed.
     is_large: bool,
 }
 
 #[derive(Debug)]
 pub(super) struct Trimmer {
-    banks: BTreeMap<(usize, usize), Used>,
+    banks: BTreeMap<(usize, usize), BankUsage>,
     /// Whether each shared pool has been used since it was last trimmed.
     shared: [bool; 2],
 }
@@ -34,31 +36,33 @@ impl Trimmer {
         Trimmer { banks: BTreeMap::new(), shared: [false; 2] }
     }
 
-    /// Notes what was read from a bank during or before `cut`.
-    pub(super) fn note(
+    /// Records how much was read from a bank during or before `cut`.
+    pub(super) fn record_use(
         &mut self,
-        bank: Stamped,
+        bank: StampedBank,
         cut: u64,
         journal_bytes: usize,
         pool_bytes: usize,
     ) {
-        let used = self.banks.entry(bank.key()).or_insert(Used { bank, cut, is_large: false });
-        used.cut = cut;
-        used.is_large |= journal_bytes > KEPT_JOURNAL_BYTES || pool_bytes > 0;
+        let usage =
+            self.banks.entry(bank.key()).or_insert(BankUsage { bank, cut, is_large: false });
+        usage.cut = cut;
+        usage.is_large |= journal_bytes > KEPT_JOURNAL_BYTES || pool_bytes > 0;
     }
 
     /// Releases the memory of free banks that have been idle. If the thread has exited, all of it
-    /// is released. Otherwise only the histogram storage is, and a prepared thread keeps that too.
+    /// is released. Otherwise only the histogram storage is released, unless the thread was
+    /// prepared.
     pub(super) fn trim(&mut self, cut: u64) {
-        self.banks.retain(|_, used| {
-            let Stamped { shard, index } = used.bank;
+        self.banks.retain(|_, usage| {
+            let StampedBank { shard, index } = usage.bank;
             let is_owned = shard.is_owned();
-            let is_due =
-                cut - used.cut >= IDLE_CUTS && (used.is_large && !shard.is_prepared() || !is_owned);
+            let is_due = cut - usage.cut >= IDLE_CUTS
+                && (usage.is_large && !shard.is_prepared() || !is_owned);
             if !(is_due && shard.take_bank(index, TRIMMING)) {
                 return true;
             }
-            let (arena, bank) = (&shard.arena, used.bank.cells());
+            let (arena, bank) = (&shard.arena, usage.bank.cells());
             Pool { arena, bank }.clear();
             let pool = arena.plan.pool_start()..arena.plan.pool_start() + arena.pool();
             if is_owned {
@@ -70,12 +74,13 @@ impl Trimmer {
                 shard.sampling.release(0..8 * arena.histograms());
             }
             shard.free_bank(index);
-            used.is_large = false;
+            usage.is_large = false;
             is_owned
         });
     }
 
-    /// Empties the shared pool of an epoch that has been drained. Its memory is returned if that epoch did not use it.
+    /// Empties the shared pool of an epoch that has been drained. The pool's memory is released if
+    /// that epoch did not use it.
     pub(super) fn clear_shared(&mut self, shared: &Shared, epoch: u64) {
         let pool = shared.pool(epoch);
         let is_used = pool.used() > 0;

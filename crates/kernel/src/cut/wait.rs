@@ -1,4 +1,5 @@
-//! Waiting for the updates of the old epoch, and telling a stuck thread from one that was only preempted.
+//! Waits for the updates of the old epoch, and distinguishes a stuck thread from one that was only
+//! preempted.
 
 use crate::domain::domain;
 use crate::epoch::parity;
@@ -6,7 +7,7 @@ use crate::limits::MAX_PREEMPTION;
 use crate::platform::thread::{self, Activity};
 use crate::platform::time::{HAS_CLOCK, Instant};
 use crate::shard::{FREE, Shard};
-use crate::shared::Visit;
+use crate::shared::SectionKind;
 use crate::storage::Cells;
 use crate::storage::layout::{STATE, UPDATING};
 use crate::sync::weaken::{Site, is_weak};
@@ -17,21 +18,24 @@ use std::time::Duration;
 const SPINS: u32 = 64;
 const SHORTEST_SLEEP: Duration = Duration::from_micros(20);
 const LONGEST_SLEEP: Duration = Duration::from_millis(1);
-/// A thread that has used less CPU time may have spent it on being scheduled.
-const LEAST_CPU_TIME: Duration = Duration::from_millis(10);
+/// A runnable thread must use at least this much CPU time to count as stuck. Less could be
+/// scheduling overhead alone.
+const MIN_CPU_TIME: Duration = Duration::from_millis(10);
 
 /// A bank that holds updates.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Stamped {
+pub(super) struct StampedBank {
     pub(super) shard: &'static Shard,
     pub(super) index: usize,
 }
 
-impl Stamped {
-    /// The banks of `epoch` and of earlier ones.
-    pub(super) fn up_to(epoch: u64) -> impl Iterator<Item = Stamped> {
-        let all =
-            domain().shards.iter().flat_map(|shard| [0, 1].map(|index| Stamped { shard, index }));
+impl StampedBank {
+    /// The banks that are stamped with `epoch` or an earlier epoch.
+    pub(super) fn up_to(epoch: u64) -> impl Iterator<Item = StampedBank> {
+        let all = domain()
+            .shards
+            .iter()
+            .flat_map(|shard| [0, 1].map(|index| StampedBank { shard, index }));
         let first = if is_weak(Site::EarlierBanks) { epoch } else { FREE + 1 };
         all.filter(move |bank| (first..=epoch).contains(&bank.shard.stamp(bank.index)))
     }
@@ -45,12 +49,12 @@ impl Stamped {
     }
 }
 
-/// Who did not leave the old epoch.
+/// The threads that have not left the old epoch.
 #[derive(Debug, Default)]
 pub(super) struct Stuck {
-    /// With their states.
-    pub(super) banks: Vec<(Stamped, u64)>,
-    pub(super) guests: Option<Visit>,
+    /// Each bank that its thread has not left, and the bank's state.
+    pub(super) banks: Vec<(StampedBank, u64)>,
+    pub(super) guests: Option<SectionKind>,
 }
 
 impl Stuck {
@@ -58,8 +62,9 @@ impl Stuck {
         self.banks.len() + usize::from(self.guests.is_some())
     }
 
-    /// Forgets those that have left. Acquires what they have written.
-    fn look(&mut self, epoch: u64) -> bool {
+    /// Removes the threads that have left, and acquires their writes. Returns `true` if any thread
+    /// remains.
+    fn poll(&mut self, epoch: u64) -> bool {
         self.banks.retain_mut(|(bank, state)| {
             *state = bank.cells().word(STATE).load(Ordering::Acquire);
             *state != 0
@@ -71,21 +76,21 @@ impl Stuck {
 
 /// How long cuts have been waiting for one thread.
 #[derive(Debug)]
-struct Patience {
+struct WaitTimer {
     since: Instant,
-    /// Its CPU time when the timeout was first exceeded.
+    /// The thread's CPU time when the timeout was first exceeded.
     cpu_time: Option<Duration>,
 }
 
-impl Patience {
-    fn is_over(&mut self, timeout: Duration, activity: impl FnOnce() -> Activity) -> bool {
+impl WaitTimer {
+    fn has_expired(&mut self, timeout: Duration, activity: impl FnOnce() -> Activity) -> bool {
         let Some(overdue) = self.since.elapsed().checked_sub(timeout) else { return false };
         timeout.is_zero()
             || overdue >= MAX_PREEMPTION
             || match activity() {
                 Activity::Runnable(now) => {
                     now.saturating_sub(*self.cpu_time.get_or_insert(now))
-                        >= timeout.max(LEAST_CPU_TIME)
+                        >= timeout.max(MIN_CPU_TIME)
                 }
                 Activity::Blocked => true,
                 Activity::Unknown => false,
@@ -93,16 +98,18 @@ impl Patience {
     }
 }
 
-/// Without the scheduler's word, only a group can be stuck, because only a group runs the application's code.
-fn or_guess(activity: Activity, is_group: bool) -> Activity {
+/// If the scheduler state is unknown, assumes that a thread in a group is blocked. Only a group
+/// runs the application's code, so a single update is not assumed to be stuck.
+fn guess_if_unknown(activity: Activity, is_group: bool) -> Activity {
     if activity == Activity::Unknown && is_group { Activity::Blocked } else { activity }
 }
 
-/// Remembers the threads that cuts have given up on, so that the next cut does not wait for them again.
+/// Remembers the threads that cuts have given up on, so that the next cut does not wait for them
+/// again.
 #[derive(Debug)]
 pub(super) struct Waiter {
-    banks: BTreeMap<(usize, usize), Patience>,
-    guests: [Option<Patience>; 2],
+    banks: BTreeMap<(usize, usize), WaitTimer>,
+    guests: [Option<WaitTimer>; 2],
 }
 
 impl Waiter {
@@ -112,20 +119,22 @@ impl Waiter {
 
     /// Waits until every thread has left `banks` and every guest has left `epoch`, or is stuck.
     ///
-    /// Calls `on_long_wait` before each further sleep once it has slept for more than [`LONGEST_SLEEP`].
+    /// Calls `on_long_wait` before each further sleep once it has slept for more than
+    /// [`LONGEST_SLEEP`].
     pub(super) fn wait(
         &mut self,
-        banks: &[Stamped],
+        banks: &[StampedBank],
         epoch: u64,
         timeout: Duration,
         on_long_wait: impl Fn(),
     ) -> Stuck {
         let banks = banks.iter().map(|&bank| (bank, UPDATING)).collect();
-        let mut stuck = Stuck { banks, guests: Some(Visit::Update) };
+        let mut stuck = Stuck { banks, guests: Some(SectionKind::Update) };
         let (began, mut spins, mut sleep) = (Instant::now(), 0, SHORTEST_SLEEP);
-        // madsim's clock stands still during a cut, so there the sleeps measure the wait.
+        // madsim's clock does not advance during a cut, so under madsim the wait is measured by
+        // adding up the sleeps.
         let mut sleep_left = timeout.saturating_add(MAX_PREEMPTION);
-        while stuck.look(epoch) {
+        while stuck.poll(epoch) {
             if cfg!(tachometer_loom) && timeout.is_zero() {
                 break;
             }
@@ -141,8 +150,8 @@ impl Waiter {
                 || self.are_all_stuck(&stuck, epoch, began, timeout)
                 || cfg!(madsim) && sleep_left.is_zero()
             {
-                // A thread may have left before it went to sleep.
-                stuck.look(epoch);
+                // A thread that now looks blocked may have left the epoch before it blocked.
+                stuck.poll(epoch);
                 break;
             } else {
                 std::thread::sleep(sleep);
@@ -164,18 +173,22 @@ impl Waiter {
         since: Instant,
         timeout: Duration,
     ) -> bool {
-        let new = || Patience { since, cpu_time: None };
+        let new_timer = || WaitTimer { since, cpu_time: None };
         let are_banks_stuck = stuck.banks.iter().all(|&(bank, state)| {
             let owner = bank.shard.owner();
             // The calling thread cannot close its own group while it waits.
             (thread::HAS_IDS && owner == thread::id())
-                || (self.banks.entry(bank.key()).or_insert_with(new))
-                    .is_over(timeout, || or_guess(thread::activity(owner), state != UPDATING))
+                || (self.banks.entry(bank.key()).or_insert_with(new_timer))
+                    .has_expired(timeout, || {
+                        guess_if_unknown(thread::activity(owner), state != UPDATING)
+                    })
         });
         are_banks_stuck
-            && stuck.guests.is_none_or(|visit| {
-                let patience = self.guests[parity(epoch)].get_or_insert_with(new);
-                patience.is_over(timeout, || or_guess(Activity::Unknown, visit == Visit::Group))
+            && stuck.guests.is_none_or(|section| {
+                let timer = self.guests[parity(epoch)].get_or_insert_with(new_timer);
+                timer.has_expired(timeout, || {
+                    guess_if_unknown(Activity::Unknown, section == SectionKind::Group)
+                })
             })
     }
 }

@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-/// Evaluates `$body` with `$cells` bound to the contents of a [`Cells`] or a [`CellVec`], whatever its width.
+/// Evaluates `$body` with `$cells` bound to the contents of a [`Cells`] or a [`CellVec`], whatever
+/// its width.
 macro_rules! any_width {
     ($kind:ident, $value:expr, $cells:ident => $body:expr) => {
         match $value {
@@ -22,7 +23,8 @@ pub(super) trait Cell: Copy + Default + Into<u64> + TryFrom<u64> {
         self.into()
     }
 
-    /// Adds `n`, saturating at `u64::MAX`. Returns `false`, and changes nothing, if the result needs a wider type.
+    /// Adds `n`, saturating at `u64::MAX`. Returns `false`, and changes nothing, if the result
+    /// needs a wider type.
     #[inline]
     fn try_add(&mut self, n: u64) -> bool {
         Self::try_from(self.get().saturating_add(n)).map(|sum| *self = sum).is_ok()
@@ -73,8 +75,9 @@ impl<'a> Cells<'a> {
         any_width!(Cells, self, cells => out.extend(cells.iter().map(|count| count.get())));
     }
 
-    /// Calls `changed` with the index, the count here and the count in `before` of each bucket where they differ, ascending.
-    /// `before` is the same octave of another histogram.
+    /// Calls `changed` for each bucket whose count differs from that in `before`, in ascending
+    /// order. The arguments are the index, the count in `self` and the count in `before`. `before`
+    /// is the same octave of another histogram.
     #[inline]
     pub fn for_each_change(self, before: Cells<'_>, changed: impl FnMut(usize, u64, u64)) {
         any_width!(Cells, self, now => {
@@ -85,7 +88,8 @@ impl<'a> Cells<'a> {
     /// The sum of the counts in `range`.
     #[inline]
     pub(super) fn sum(self, range: Range<usize>) -> u64 {
-        // An octave has at most 2¹¹ buckets, so narrow cells add up in 32 bits, which vectorizes better.
+        // An octave has at most 2¹¹ buckets, so narrow cells add up in 32 bits, which vectorizes
+        // better.
         match self {
             Cells::U8(cells) => cells[range].iter().map(|&n| u32::from(n)).sum::<u32>().into(),
             Cells::U16(cells) => cells[range].iter().map(|&n| u32::from(n)).sum::<u32>().into(),
@@ -101,7 +105,8 @@ fn for_each_change<A: Cell, B: Cell>(
     mut changed: impl FnMut(usize, u64, u64),
 ) {
     for (chunk, (now, before)) in now.chunks(64).zip(before.chunks(64)).enumerate() {
-        // Comparing into bytes vectorizes, and packing them into bits leaves no branch for an unchanged cell.
+        // Comparing into bytes vectorizes, and packing them into bits leaves no branch for an
+        // unchanged cell.
         let mut bytes = [0; 64];
         for (differs, (now, before)) in bytes.iter_mut().zip(now.iter().zip(before)) {
             *differs = u8::from(now.get() != before.get());
@@ -181,11 +186,11 @@ impl CellVec {
         }
     }
 
-    /// Lowers the counts so that their sum fits in 64 bits. That of narrower cells always does.
+    /// Lowers the counts so that their sum fits in 64 bits. The sum of narrower cells always fits.
     pub(super) fn limit(&mut self) {
         if let CellVec::U64(cells) = self {
-            let most = u64::MAX / cells.len() as u64;
-            cells.iter_mut().for_each(|count| *count = (*count).min(most));
+            let max_count = u64::MAX / cells.len() as u64;
+            cells.iter_mut().for_each(|count| *count = (*count).min(max_count));
         }
     }
 }

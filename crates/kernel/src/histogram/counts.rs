@@ -12,11 +12,13 @@ use std::ops::Range;
 
 /// The buckets of a histogram, with its exact count, sum and extremes.
 ///
-/// Only octaves that have values take memory. All buckets have the same width, from 8 to 64 bits, which grows when a count
-/// needs it. There is no spare capacity, and only a new octave or a new width allocates. Equality ignores the width.
+/// Only octaves that have values take memory. All buckets have the same width, from 8 to 64 bits,
+/// which grows when a count needs it. There is no spare capacity, and only a new octave or a new
+/// width allocates. Equality ignores the width.
 ///
-/// The counts of all buckets add up to [`Counts::count`] without overflow. When the total reaches `u64::MAX`, which takes an
-/// absurd weight, each bucket is limited to an equal share of that. Sums saturate.
+/// The counts of all buckets add up to [`Counts::count`] without overflow. When the total reaches
+/// `u64::MAX`, which requires an unrealistically large weight, each bucket is limited to an equal
+/// share of `u64::MAX`. Sums saturate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counts {
     shape: Shape,
@@ -97,7 +99,7 @@ impl Counts {
         self.extremes
     }
 
-    /// The bytes that it has allocated.
+    /// The size of the heap allocations in bytes.
     pub fn heap(&self) -> usize {
         self.entries.capacity() * size_of::<Entry>() + self.cells.heap()
     }
@@ -113,7 +115,8 @@ impl Counts {
         self.entries.iter().map(|entry| self.view(entry))
     }
 
-    /// The smallest value, the largest value and the count of each bucket that is not empty, ascending.
+    /// The smallest value, the largest value and the count of each bucket that is not empty,
+    /// ascending.
     #[inline]
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> {
         self.octaves().flat_map(move |octave| {
@@ -124,7 +127,8 @@ impl Counts {
         })
     }
 
-    /// The upper bound of the bucket that holds the `rank`th smallest value, counted from 1. `None` if there are fewer values.
+    /// The upper bound of the bucket that holds the `rank`th smallest value, counted from 1. `None`
+    /// if there are fewer values.
     pub fn bound_at_rank(&self, rank: u64) -> Option<u64> {
         let mut below = 0;
         for octave in self.octaves() {
@@ -141,11 +145,13 @@ impl Counts {
         None
     }
 
-    /// For each of the ascending `bounds`, the number of values up to and including the bucket that holds it.
+    /// For each of the ascending `bounds`, the number of values in the buckets up to and including
+    /// the one that contains the bound.
     #[inline]
     pub fn cumulative(&self, bounds: &[u64]) -> impl Iterator<Item = u64> {
         let mut entries = &self.entries[..];
-        // Counted so far: `below` in the octaves before `entries`, and `partial` in the first `counted` buckets of the next.
+        // `below` counts the values in the octaves before `entries`. `partial` counts those in the
+        // first `counted` buckets of `entries[0]`.
         let (mut below, mut partial, mut counted) = (0, 0, 0);
         bounds.iter().map(move |&bound| {
             let (octave, index) = self.shape.locate(bound);
@@ -155,7 +161,8 @@ impl Counts {
                 below += entry.count;
                 (entries, partial, counted) = (rest, 0, 0);
             }
-            if let Some(entry) = entries.first().filter(|it| usize::from(it.octave) == octave) {
+            if let Some(entry) = entries.first().filter(|entry| usize::from(entry.octave) == octave)
+            {
                 partial += self.view(entry).cells.sum(counted..index + 1);
                 counted = index + 1;
             }
@@ -163,7 +170,7 @@ impl Counts {
         })
     }
 
-    /// [Requests](prefetch) the memory of its octaves and buckets.
+    /// [Prefetches](prefetch) the octaves and buckets.
     #[inline]
     pub fn prefetch(&self) {
         prefetch::slice(&self.entries);

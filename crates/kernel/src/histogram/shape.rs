@@ -1,14 +1,16 @@
 //! Maps values to octaves and buckets.
 
-/// The bucket layout of a histogram: that of the `hdrhistogram` crate, cut into octaves.
+/// The bucket layout of a histogram: that of the `hdrhistogram` crate, divided into *octaves*,
+/// which are power-of-two ranges of values.
 ///
-/// `2^half_bits` buckets an octave. Octave 0 holds the values below `2^(half_bits + 1)`, each in a bucket of its own
-/// (so it has two halves); octave `o > 0` holds `[2^(half_bits + o), 2^(half_bits + o + 1))` in buckets `2^o` wide.
+/// Octave 0 has `2^(half_bits + 1)` buckets, one for each value below that number. Octave `o > 0`
+/// covers `[2^(half_bits + o), 2^(half_bits + o + 1))` with `2^half_bits` buckets of width `2^o`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(C)]
 pub struct Shape {
     half_bits: u32,
-    /// Derived, and kept because every record needs it: see [`Shape::linear_max`].
+    /// Derived from `half_bits`, and cached because every update needs it. See
+    /// [`Shape::linear_max`].
     linear_max: u32,
 }
 
@@ -50,12 +52,12 @@ impl Shape {
     /// The octave of `value`.
     #[inline(always)]
     pub const fn octave(self, value: u64) -> u32 {
-        // `^ 63`, not `63 -`: the position of the highest bit as one instruction gives it, which the optimizer would
-        // otherwise take apart and subtract in another order.
+        // `leading_zeros() ^ 63` compiles to one instruction that finds the highest set bit. With
+        // `63 - leading_zeros()`, the optimizer reorders the subtractions and loses that pattern.
         ((value | self.linear_max()).leading_zeros() ^ 63) - self.half_bits
     }
 
-    /// Buckets that octave `octave` has.
+    /// The number of buckets in `octave`.
     #[inline]
     pub const fn buckets(self, octave: usize) -> usize {
         if octave == 0 { 2 << self.half_bits } else { 1 << self.half_bits }

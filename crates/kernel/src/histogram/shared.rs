@@ -30,8 +30,9 @@ pub struct SharedCounts {
     merged: OnceLock<Box<Counts>>,
 }
 
-/// All accesses are relaxed. An entry is written once, by the handle that claimed it, and is read only through that handle and its
-/// later clones, which another thread can obtain only by synchronizing.
+/// All accesses are relaxed. An entry is written once, by the handle that claimed it, and is read
+/// only through that handle and its later clones, which another thread can obtain only by
+/// synchronizing.
 #[repr(C)]
 struct Inner<Log: ?Sized = [AtomicU64]> {
     /// The number of log entries in use, or [`CLOSED`]. It is the first field so that it is
@@ -55,7 +56,7 @@ impl SharedCounts {
     }
 
     /// Creates an empty histogram that is sized for batches of about `values` values.
-    pub(crate) fn expecting(shape: Shape, values: usize) -> Self {
+    pub(crate) fn for_batches_of(shape: Shape, values: usize) -> Self {
         SharedCounts::sized_for(Counts::new(shape), values)
     }
 
@@ -98,7 +99,8 @@ impl SharedCounts {
         2 * size_of::<usize>() + size_of_val(&*self.inner) + self.inner.counts.heap()
     }
 
-    /// For each of the ascending `bounds`, the number of values up to and including the bucket that holds it.
+    /// For each of the ascending `bounds`, the number of values in the buckets up to and including
+    /// the one that contains the bound.
     pub fn cumulative(&self, bounds: &[u64]) -> impl Iterator<Item = u64> {
         let shape = self.shape();
         let mut lows = [0; LOG_VALUES];
@@ -179,7 +181,7 @@ impl SharedCounts {
             *self = SharedCounts::sized_for(self.to_counts().into_owned(), values);
         }
         self.merged.take();
-        let inner = Arc::get_mut(&mut self.inner).expect("it has just been unshared");
+        let inner = Arc::get_mut(&mut self.inner).expect("the counts have just been unshared");
         record_log(&mut inner.counts, &inner.log[..std::mem::take(&mut self.len)]);
         *inner.claimed.get_mut() = CLOSED;
         inner
@@ -268,7 +270,7 @@ mod tests {
         let mut logged = 0;
         for round in 0..40 {
             let shape = Shape::new(1 + round % 2);
-            let mut all = vec![(SharedCounts::expecting(shape, 1), Counts::new(shape))];
+            let mut all = vec![(SharedCounts::for_batches_of(shape, 1), Counts::new(shape))];
             for _ in 0..100 {
                 let at = all.len() - 1 - (random(all.len() as u64) * random(2)) as usize;
                 let earlier = (random(3) > 0).then(|| all[at].clone());

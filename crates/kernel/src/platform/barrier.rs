@@ -1,7 +1,7 @@
 //! A memory barrier that the system runs on all threads of the process.
 //!
-//! `register` prepares the process for `run`, and can sleep for milliseconds. `run` makes every thread pass a full barrier. Both return
-//! `false` if the system refuses.
+//! `register` prepares the process for `run`, and can sleep for milliseconds. `run` makes every
+//! thread pass a full barrier. Both return `false` if the system refuses.
 
 pub(crate) use system::{register, run};
 
@@ -27,9 +27,11 @@ mod system {
     use windows_sys::Win32::System::LibraryLoader::{GetModuleHandleA, GetProcAddress};
     use windows_sys::Win32::System::Threading::FlushProcessWriteBuffers;
 
-    /// Refuses under Wine, where `FlushProcessWriteBuffers` can be a stub that does nothing.
+    /// Returns `false` under Wine, where `FlushProcessWriteBuffers` can be a stub that does
+    /// nothing.
     pub(crate) fn register() -> bool {
-        // SAFETY: both names end with a zero, and `ntdll` is loaded for as long as the process runs.
+        // SAFETY: both names end with a zero, and `ntdll` is loaded for as long as the process
+        // runs.
         unsafe {
             let library = GetModuleHandleA(c"ntdll.dll".as_ptr().cast());
             GetProcAddress(library, c"wine_get_version".as_ptr().cast()).is_none()
@@ -48,11 +50,12 @@ mod system {
 mod system {
     use libc::{kern_return_t, mach_port_t};
 
-    /// More than a thread has on either architecture.
+    /// An upper bound on the number of registers of a thread, on x86-64 and on ARM.
     const REGISTERS: usize = 128;
     const MACH_SEND_INVALID_DEST: kern_return_t = 0x1000_0003;
     const MIG_SERVER_DIED: kern_return_t = -308;
-    /// The maximum number of attempts to read a thread's registers. The call can be aborted, or can race with the thread's exit.
+    /// The maximum number of attempts to read a thread's registers. The call can be aborted, or can
+    /// race with the thread's exit.
     const ATTEMPTS: usize = 3;
 
     unsafe extern "C" {
@@ -66,7 +69,8 @@ mod system {
         ) -> kern_return_t;
     }
 
-    /// Returns `false` under Rosetta, where reading a thread's registers can hang (<https://github.com/dotnet/runtime/issues/133797>).
+    /// Returns `false` under Rosetta, where reading a thread's registers can hang
+    /// (<https://github.com/dotnet/runtime/issues/133797>).
     pub(crate) fn register() -> bool {
         !is_translated() && run()
     }
@@ -85,7 +89,8 @@ mod system {
 
     pub(crate) fn run() -> bool {
         let (mut threads, mut count) = (std::ptr::null_mut(), 0);
-        // SAFETY: on success, `task_threads` returns `count` ports in memory that the caller must free, and a reference to each.
+        // SAFETY: on success, `task_threads` returns `count` ports in memory that the caller must
+        // free, and a reference to each.
         unsafe {
             let task = mach_task_self_;
             if libc::task_threads(task, &mut threads, &mut count) != libc::KERN_SUCCESS {
@@ -121,8 +126,9 @@ mod system {
         result == libc::KERN_SUCCESS
     }
 
-    /// An exiting thread returns various errors as its port is torn down. One of them, `KERN_INVALID_ARGUMENT`, could also mean that
-    /// the request for registers is unsupported, so this calls `thread_info`, which succeeds for every live thread.
+    /// An exiting thread returns various errors as its port is torn down. One of them,
+    /// `KERN_INVALID_ARGUMENT`, could also mean that the request for registers is unsupported, so
+    /// this calls `thread_info`, which succeeds for every live thread.
     fn has_ended(thread: mach_port_t) -> bool {
         let mut info = [0; libc::THREAD_BASIC_INFO_COUNT as usize];
         let (flavor, mut count) = (libc::THREAD_BASIC_INFO as _, libc::THREAD_BASIC_INFO_COUNT);

@@ -39,10 +39,10 @@ type GetTimes = unsafe extern "system" fn(
 ) -> i32;
 
 #[cfg(all(windows, not(miri)))]
-fn cpu_time(get: GetTimes, of: HANDLE) -> Duration {
+fn cpu_time(get: GetTimes, handle: HANDLE) -> Duration {
     let [mut start, mut end, mut system, mut user] = [FILETIME::default(); 4];
     // SAFETY: writes only to the four times, which stay zero if it fails.
-    unsafe { get(of, &mut start, &mut end, &mut system, &mut user) };
+    unsafe { get(handle, &mut start, &mut end, &mut system, &mut user) };
     let ticks =
         |time: FILETIME| u64::from(time.dwHighDateTime) << 32 | u64::from(time.dwLowDateTime);
     Duration::from_nanos((ticks(system) + ticks(user)) * 100)
@@ -74,7 +74,8 @@ pub fn monotonic() -> Duration {
 
 #[cfg(all(unix, not(miri)))]
 pub(super) fn read(clock: libc::clockid_t) -> Option<Duration> {
-    // madsim replaces `clock_gettime`, and panics on CPU clocks. A thread's has a negative ID.
+    // madsim replaces `clock_gettime`, and panics on CPU clocks. The CPU clock of another thread
+    // has a negative ID.
     let cpu_clocks = [libc::CLOCK_THREAD_CPUTIME_ID, libc::CLOCK_PROCESS_CPUTIME_ID];
     if cfg!(madsim) && (cpu_clocks.contains(&clock) || i64::from(clock) < 0) {
         return None;
@@ -82,6 +83,6 @@ pub(super) fn read(clock: libc::clockid_t) -> Option<Duration> {
     // SAFETY: the structure is plain data. Some 32-bit targets give it private padding.
     let mut time: libc::timespec = unsafe { std::mem::zeroed() };
     // SAFETY: writes only to `time`.
-    let is_known = unsafe { libc::clock_gettime(clock, &mut time) } == 0;
-    is_known.then(|| Duration::new(time.tv_sec as u64, time.tv_nsec as u32))
+    let succeeded = unsafe { libc::clock_gettime(clock, &mut time) } == 0;
+    succeeded.then(|| Duration::new(time.tv_sec as u64, time.tv_nsec as u32))
 }

@@ -1,6 +1,7 @@
-//! Address space that is reserved once and *opened*, that is made writable, as it is needed.
+//! Address space that is reserved once and *opened* (made writable) on demand.
 //!
-//! Closed pages count neither under strict overcommit nor under `mlockall`. On Unix, every function here is async-signal-safe.
+//! Closed pages are not charged under strict overcommit, and `mlockall` does not make them
+//! resident. On Unix, every function here is async-signal-safe.
 
 pub(crate) use system::*;
 
@@ -36,7 +37,8 @@ mod system {
         unsafe { libc::mprotect(base.as_ptr().add(start).cast(), end - start, access) == 0 }
     }
 
-    /// Offers the pages that lie entirely within `range` back to the system. They stay open, and keep their content or become zero.
+    /// Offers the pages that lie entirely within `range` back to the system. They stay open, and
+    /// keep their content or become zero.
     ///
     /// # Safety
     /// As for [`open`]. Nothing relies on non-zero content there.
@@ -44,7 +46,7 @@ mod system {
         let page = page_bytes();
         let (start, end) = (range.start.next_multiple_of(page), range.end / page * page);
         let bytes = end.saturating_sub(start);
-        // SAFETY: the caller's contract. Locked pages are refused, which is harmless.
+        // SAFETY: the caller's contract. The call fails for locked pages, which is harmless.
         unsafe { libc::madvise(base.as_ptr().add(start).cast(), bytes, libc::MADV_DONTNEED) };
     }
 
@@ -78,8 +80,8 @@ mod system {
     pub(crate) fn address_space_limit() -> Option<usize> {
         let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
         // SAFETY: writes only to `limit`.
-        let is_known = unsafe { libc::getrlimit(libc::RLIMIT_AS, &mut limit) } == 0;
-        (is_known && limit.rlim_cur != libc::RLIM_INFINITY).then_some(limit.rlim_cur as usize)
+        let succeeded = unsafe { libc::getrlimit(libc::RLIMIT_AS, &mut limit) } == 0;
+        (succeeded && limit.rlim_cur != libc::RLIM_INFINITY).then_some(limit.rlim_cur as usize)
     }
 
     fn page_bytes() -> usize {
@@ -96,11 +98,12 @@ mod system {
         if base == libc::MAP_FAILED {
             return None;
         }
-        // SAFETY: our own mapping. After `mlockall(MCL_FUTURE)`, opening a page would otherwise make it resident.
+        // SAFETY: our own mapping. After `mlockall(MCL_FUTURE)`, opening a page would otherwise
+        // make it resident.
         unsafe { libc::munlock(base, bytes) };
         #[cfg(target_os = "linux")]
-        // SAFETY: advice on our own mapping. A huge page would cost a thread with one counter 2 MiB, and debuggers write
-        // closed pages to core dumps.
+        // SAFETY: advice on our own mapping. With huge pages, a thread with one counter would use 2
+        // MiB. Debuggers would otherwise write closed pages to core dumps.
         unsafe {
             libc::madvise(base, bytes, libc::MADV_NOHUGEPAGE);
             libc::madvise(base, bytes, libc::MADV_DONTDUMP);
@@ -135,7 +138,8 @@ mod system {
     }
 
     pub(crate) unsafe fn open(base: NonNull<u8>, range: Range<usize>) -> bool {
-        // SAFETY: pages of our own reservation. Those that are already committed keep their content.
+        // SAFETY: pages of our own reservation. Those that are already committed keep their
+        // content.
         range.is_empty()
             || !unsafe {
                 VirtualAlloc(
@@ -151,7 +155,8 @@ mod system {
     pub(crate) unsafe fn release(base: NonNull<u8>, range: Range<usize>) {
         let pages = range.start.next_multiple_of(PAGE)..range.end / PAGE * PAGE;
         if !pages.is_empty() {
-            // SAFETY: the caller's contract. The system ignores the protection, and keeps a page that is written again.
+            // SAFETY: the caller's contract. The system ignores the protection, and keeps a page
+            // that is written again.
             unsafe {
                 VirtualAlloc(
                     base.as_ptr().add(pages.start).cast(),

@@ -1,4 +1,4 @@
-//! The start, the identity, the scheduler state and the end of threads.
+//! Spawning threads, their IDs and scheduler states, and exit and fork hooks.
 //!
 //! Miri lacks most of these system calls, so it is treated like an unknown system.
 
@@ -10,9 +10,11 @@ use std::time::Duration;
 /// Whether this process can start threads. WebAssembly has none, and madsim forbids them.
 pub const HAS_THREADS: bool = !cfg!(any(target_family = "wasm", madsim));
 
-/// Starts a background thread that blocks asynchronous signals, so that they go to the application's threads.
+/// Starts a background thread that blocks asynchronous signals, so that they go to the
+/// application's threads.
 ///
-/// The thread inherits its mask from the caller, so there is no moment at which it could take a signal.
+/// The thread inherits its mask from the caller, so there is no moment at which it could take a
+/// signal.
 pub fn spawn<T: Send + 'static>(
     name: &str,
     run: impl FnOnce() -> T + Send + 'static,
@@ -22,14 +24,15 @@ pub fn spawn<T: Send + 'static>(
     Builder::new().name(name.to_owned()).spawn(run)
 }
 
-/// Blocks asynchronous signals on the calling thread, and restores the previous mask when it is dropped.
+/// Blocks asynchronous signals on the calling thread, and restores the previous mask when it is
+/// dropped.
 #[cfg(all(unix, not(miri)))]
 struct BlockedSignals(libc::sigset_t);
 
 #[cfg(all(unix, not(miri)))]
 impl BlockedSignals {
-    /// The signals that a thread causes itself. Blocking a fault would bypass crash handlers, and blocking a profiling timer would
-    /// charge this thread's CPU time to another one.
+    /// The signals that a thread causes itself. Blocking a fault would bypass crash handlers, and
+    /// blocking a profiling timer would charge this thread's CPU time to another one.
     const SYNCHRONOUS: [libc::c_int; 9] = [
         libc::SIGABRT,
         libc::SIGBUS,
@@ -43,7 +46,8 @@ impl BlockedSignals {
     ];
 
     fn new() -> Self {
-        // SAFETY: a signal set is plain data, and each call writes only to the sets that it is given.
+        // SAFETY: a signal set is plain data, and each call writes only to the sets that it is
+        // given.
         unsafe {
             let [mut blocked, mut previous]: [libc::sigset_t; 2] = std::mem::zeroed();
             libc::sigfillset(&mut blocked);
@@ -77,7 +81,8 @@ pub(crate) fn id() -> u32 {
         let mut id = 0;
         // SAFETY: writes only to `id`.
         unsafe { libc::pthread_threadid_np(libc::pthread_self(), &mut id) };
-        // The ID has 64 bits and counts the threads since the system started. Zero stands for no thread.
+        // The ID has 64 bits and counts the threads since the system started. Zero stands for no
+        // thread.
         (id as u32).max(1)
     }
     #[cfg(any(miri, not(any(target_os = "linux", target_os = "macos", windows))))]
@@ -91,13 +96,13 @@ pub(crate) const HAS_IDS: bool =
 /// The scheduling state of a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Activity {
-    /// It runs, waits for a CPU or waits for a page, and has used this much CPU time.
+    /// The thread is running, waits for a CPU or waits for a page, and has used this much CPU time.
     #[cfg_attr(
         any(miri, not(target_os = "linux")),
         allow(dead_code, reason = "only Linux reports it")
     )]
     Runnable(Duration),
-    /// It sleeps, is stopped or has ended.
+    /// The thread is sleeping, is stopped or has exited.
     Blocked,
     Unknown,
 }
@@ -123,12 +128,15 @@ pub(crate) fn activity(_: u32) -> Activity {
     Activity::Unknown
 }
 
-/// Calls `hook` with `token` when the calling thread ends. Returns `false` if that cannot be arranged.
+/// Calls `hook` with `token` when the calling thread ends. Returns `false` if that cannot be
+/// arranged.
 ///
-/// All calls in the process must pass the same `hook`. A later call on the same thread replaces the token, and cannot fail.
+/// All calls in the process must pass the same `hook`. A later call on the same thread replaces the
+/// token, and cannot fail.
 ///
-/// A thread-local destructor would allocate when it is registered, which a signal handler must not do. A key does not, if it is
-/// among the first 32 of the process. The token is the key's value, because macOS frees thread-locals before it calls the hook.
+/// A thread-local destructor would allocate when it is registered, which a signal handler must not
+/// do. A pthread key does not allocate if it is among the first 32 of the process. The token is the
+/// key's value, because macOS frees thread-locals before it calls the hook.
 #[cfg(all(unix, not(miri)))]
 pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
     // Relaxed: the value never changes, and each thread stores it before it loads it.
@@ -172,14 +180,16 @@ fn exit_key() -> Option<libc::pthread_key_t> {
         if unsafe { libc::pthread_key_create(&mut key, Some(run)) } != 0 {
             return None;
         }
-        // Threads that race here each create a key, and all use the first. Release: publishes the key to the acquire loads.
+        // Threads that race here each create a key, and all use the first. Release: publishes the
+        // key to the acquire loads.
         let _ = KEY.compare_exchange(NONE, key as usize, Ordering::Release, Ordering::Relaxed);
         keep_loaded(run as *const libc::c_void);
     }
     Some(KEY.load(Ordering::Acquire) as libc::pthread_key_t)
 }
 
-/// Prevents `dlclose` from unloading the shared library that contains `code`, which threads call when they end.
+/// Prevents `dlclose` from unloading the shared library that contains `code`, which threads call
+/// when they end.
 #[cfg(all(unix, not(miri)))]
 fn keep_loaded(code: *const libc::c_void) {
     #[cfg(all(target_os = "linux", target_env = "gnu", not(target_feature = "crt-static")))]
@@ -206,7 +216,7 @@ pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
     }
     fn ignore(_: usize) {}
     thread_local!(static HOOK: Hook = const { Hook(std::cell::Cell::new((ignore as fn(usize), 0))) });
-    HOOK.try_with(|known| known.0.set((hook, token))).is_ok()
+    HOOK.try_with(|current| current.0.set((hook, token))).is_ok()
 }
 
 /// Thread-locals outlive the hook on this platform, so nothing has to be recovered.
@@ -218,7 +228,8 @@ pub(crate) fn exit_token() -> Option<usize> {
 #[cfg(any(miri, not(unix)))]
 pub(crate) fn prepare_exit_hooks() {}
 
-/// Has `fork` call `prepare` before it, and `parent` or `child` after it. `child` must be async-signal-safe.
+/// Installs fork handlers: `prepare` runs before a fork, and `parent` or `child` after it. `child`
+/// must be async-signal-safe.
 pub(crate) fn on_fork(prepare: extern "C" fn(), parent: extern "C" fn(), child: extern "C" fn()) {
     #[cfg(all(unix, not(miri)))]
     // SAFETY: the handlers are safe functions.

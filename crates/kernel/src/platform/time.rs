@@ -1,6 +1,6 @@
 //! The standard library's clocks, with a substitute for targets that have none.
 //!
-//! On `wasm32-unknown-unknown`, reading a clock panics. Time stands still there instead: every
+//! On `wasm32-unknown-unknown`, reading a clock panics. The substitute never advances: every
 //! duration is zero, and the wall clock shows the Unix epoch.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -1,10 +1,10 @@
 //! The general path of an update. It works on any thread and in any state, at the cost of a fence.
 
 use super::fork;
-use super::local::{LOCAL, Seat, leave, usable};
+use super::local::{ActiveBank, LOCAL, leave, usable_slots};
 use crate::bank::{Pool, buckets, exemplars, journal, scalars};
 use crate::domain::domain;
-use crate::shared::{Shared, Statistic, Visit};
+use crate::shared::{SectionKind, Shared, Statistic};
 use crate::storage::layout::{
     Extent, GAUGE_GATE, GROUPED, HISTOGRAM_GATE, OVERLAP, SCALAR_GATE, STAGED, STATE, TORN,
     UPDATING,
@@ -27,76 +27,80 @@ pub struct Access {
 /// The action to take when an [`Access`] ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exit {
-    /// The bank returns to this state: zero, or that of the group that the update is part of.
+    /// Restore the bank to this state: zero, or the state of the enclosing group.
     State(u64),
-    Guest(Visit),
-    /// It is part of a guest's group.
+    /// Leave the epoch as a guest.
+    Guest(SectionKind),
+    /// Do nothing, because the update is part of a guest's group.
     Nothing,
 }
 
 impl Access {
     /// Begins an update, as part of the thread's open group if it has one.
     pub fn enter() -> Access {
-        Access::enter_for(Visit::Update)
+        Access::enter_for(SectionKind::Update)
     }
 
-    pub(super) fn enter_for(visit: Visit) -> Access {
+    pub(super) fn enter_for(section: SectionKind) -> Access {
         LOCAL.with(|local| {
             if let (1.., epoch) = local.guest_groups.get() {
                 return Access::new(None, epoch, Exit::Nothing);
             }
-            match local.seat().map(|seat| (seat, seat.bank.load(STATE))) {
-                Some((seat, state @ (GROUPED | STAGED))) => Access::join(seat, state),
+            match local.active().map(|active| (active, active.bank.load(STATE))) {
+                Some((active, state @ (GROUPED | STAGED))) => Access::join(active, state),
                 // A signal handler has interrupted an update.
-                Some((_, UPDATING)) => Access::guest(visit),
-                _ => Access::enter_epoch(visit),
+                Some((_, UPDATING)) => Access::guest(section),
+                _ => Access::enter_epoch(section),
             }
         })
     }
 
-    /// Enters the current epoch, whatever else the thread is in.
-    pub(super) fn enter_epoch(visit: Visit) -> Access {
+    /// Enters the current epoch, ignoring any group or update that the thread has open.
+    pub(super) fn enter_epoch(section: SectionKind) -> Access {
         if !domain().has_recorded.load(Ordering::Relaxed) {
-            fork::watch();
+            fork::install_handlers();
             domain().has_recorded.store(true, Ordering::Relaxed);
         }
-        let Some((seat, epoch)) = LOCAL.with(|local| local.enter()) else {
-            return Access::guest(visit);
+        let Some((active, epoch)) = LOCAL.with(|local| local.enter()) else {
+            return Access::guest(section);
         };
-        let mut access = Access::new(Some(seat), epoch.number(), Exit::State(0));
+        let mut access = Access::new(Some(active), epoch.number(), Exit::State(0));
         access.is_cutting = epoch.is_cutting();
         access
     }
 
-    fn guest(visit: Visit) -> Access {
-        Access::new(None, domain().guests.enter(&domain().epoch, visit), Exit::Guest(visit))
+    fn guest(section: SectionKind) -> Access {
+        Access::new(None, domain().guests.enter(&domain().epoch, section), Exit::Guest(section))
     }
 
-    fn join(seat: Seat, state: u64) -> Access {
-        seat.bank.store(STATE, UPDATING);
+    /// Begins an update inside the thread's open group, whose state is `state`.
+    fn join(active: ActiveBank, state: u64) -> Access {
+        active.bank.store(STATE, UPDATING);
         // A cut that gives up on this group still lets series expire, unless it sees this store.
         barrier::light_in_any_mode();
-        let gates = [SCALAR_GATE, HISTOGRAM_GATE].map(|gate| seat.bank.load(gate) as usize);
-        if usable(seat.shard) != (Extent { scalars: gates[0], histograms: gates[1] }) {
-            // Slots were opened since. The next group takes the slow path, which widens the gates.
-            seat.bank.store(GAUGE_GATE, 0);
+        let gates = [SCALAR_GATE, HISTOGRAM_GATE].map(|gate| active.bank.load(gate) as usize);
+        if usable_slots(active.shard) != (Extent { scalars: gates[0], histograms: gates[1] }) {
+            // More slots were opened after the gates were set. The next group takes the slow path,
+            // which widens the gates.
+            active.bank.store(GAUGE_GATE, 0);
         }
-        Access::new(Some(seat), seat.epoch(), Exit::State(state))
+        Access::new(Some(active), active.epoch(), Exit::State(state))
     }
 
-    fn new(seat: Option<Seat>, epoch: u64, exit: Exit) -> Access {
-        let target = Target { seat, epoch };
+    fn new(active: Option<ActiveBank>, epoch: u64, exit: Exit) -> Access {
+        let target = Target { active, epoch };
         Access { target, exit: Cell::new(exit), is_cutting: false, not_send: PhantomData }
     }
 
-    /// Makes an update.
+    /// Applies an update.
     pub fn apply(&self, update: Update) {
-        if let (Exit::State(STAGED), Some(seat)) = (self.exit.get(), self.target.seat) {
-            if domain().epoch.load().is_cutting() && seat.shard.staging.push(update) {
+        if let (Exit::State(STAGED), Some(active)) = (self.exit.get(), self.target.active) {
+            if domain().epoch.load().is_cutting() && active.shard.staging.push(update) {
                 return;
             }
-            // There is no room, or no more need. From here on it is an ordinary group.
-            self.target.write_staged(seat, false);
+            // The log is full, or the cut has ended. The group writes its bank directly from now
+            // on.
+            self.target.write_staged(active, false);
             self.exit.set(Exit::State(GROUPED));
         }
         self.target.write(update, false);
@@ -105,9 +109,9 @@ impl Access {
 
 impl Drop for Access {
     fn drop(&mut self) {
-        match (self.exit.get(), self.target.seat) {
-            (Exit::State(state), Some(seat)) => leave(seat.bank, state),
-            (Exit::Guest(visit), _) => domain().guests.leave(self.target.epoch, visit),
+        match (self.exit.get(), self.target.active) {
+            (Exit::State(state), Some(active)) => leave(active.bank, state),
+            (Exit::Guest(section), _) => domain().guests.leave(self.target.epoch, section),
             _ => {}
         }
     }
@@ -123,31 +127,34 @@ pub fn apply(update: Update) {
 /// The latest bits of a gauge, including the changes that the calling thread has staged.
 pub fn gauge(slot: u32) -> u64 {
     let bits = domain().shared().map_or(0, |shared| shared.gauge(slot as usize));
-    let seat = LOCAL.with(|local| local.seat()).filter(|seat| seat.bank.load(STATE) == STAGED);
+    let active =
+        LOCAL.with(|local| local.active()).filter(|active| active.bank.load(STATE) == STAGED);
     // Holding the access keeps signal handlers from touching the staged updates.
-    let access = seat.map(|seat| Access::join(seat, STAGED));
-    let change = seat.and_then(|seat| seat.shard.staging.gauge_change(slot));
+    let access = active.map(|active| Access::join(active, STAGED));
+    let change = active.and_then(|active| active.shard.staging.gauge_change(slot));
     drop(access);
     change.map_or(bits, |change| change.apply(bits))
 }
 
-/// Where the updates of a thread that is inside an epoch go: to its own bank if that has room, and otherwise to the shared one.
+/// The destination of the updates of a thread that is inside an epoch: its own bank if that has
+/// capacity, and otherwise the shared bank.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Target {
-    pub(super) seat: Option<Seat>,
+    pub(super) active: Option<ActiveBank>,
     pub(super) epoch: u64,
 }
 
 impl Target {
-    /// Writes the staged updates of `from`. `is_commit`: nothing else will check whether they straddle a flip.
-    pub(super) fn write_staged(self, from: Seat, is_commit: bool) {
+    /// Writes the staged updates of `from`. `is_commit` is set if the group is closing, in which
+    /// case no later step checks whether the writes straddle a flip.
+    pub(super) fn write_staged(self, from: ActiveBank, is_commit: bool) {
         from.shard.staging.drain(|update| self.write(update, is_commit));
     }
 
     /// Reports to the cut that a group was open across its flip.
     pub(super) fn report(self, overlap: u64) {
         let shared = || domain().shared().map(|shared| shared.pool(self.epoch).bank);
-        if let Some(bank) = self.seat.map(|seat| seat.bank).or_else(shared) {
+        if let Some(bank) = self.active.map(|active| active.bank).or_else(shared) {
             bank.word(OVERLAP).fetch_or(overlap, Ordering::Relaxed);
         }
     }
@@ -156,12 +163,12 @@ impl Target {
         // Without the shared storage nothing is registered, so the slot is a sink.
         let Some(shared) = domain().shared() else { return };
         match update {
-            Update::Add { slot, n } => match self.with_scalar(slot) {
-                Some(seat) => scalars::add(seat.bank, slot as usize, n),
+            Update::Add { slot, n } => match self.bank_for_scalar(slot) {
+                Some(active) => scalars::add(active.bank, slot as usize, n),
                 None => shared.add(self.epoch, slot as usize, n),
             },
-            Update::AddFloat { slot, value } => match self.with_scalar(slot) {
-                Some(seat) => scalars::add_float(seat.bank, slot as usize, value),
+            Update::AddFloat { slot, value } => match self.bank_for_scalar(slot) {
+                Some(active) => scalars::add_float(active.bank, slot as usize, value),
                 None => shared.add_float(self.epoch, slot as usize, value),
             },
             Update::Gauge { slot, change } => self.change_gauge(shared, slot, change, is_commit),
@@ -169,28 +176,30 @@ impl Target {
             Update::Record { slot, value, n } => self.record(shared, slot, value, n),
             Update::Traced { slot, traced } => {
                 self.record(shared, slot, traced.value, 1);
-                let keep = |pool| exemplars::keep(pool, slot as usize, traced);
-                if traced.has_trace() && self.pool_for(slot).and_then(keep).is_none() {
+                let store_exemplar = |pool| exemplars::store_exemplar(pool, slot as usize, traced);
+                if traced.has_trace() && self.pool_for(slot).and_then(store_exemplar).is_none() {
                     shared.count(Statistic::DroppedExemplars, 1);
                 }
             }
         }
     }
 
-    fn with_scalar(self, slot: u32) -> Option<Seat> {
-        self.seat.filter(|seat| (slot as usize) < usable(seat.shard).scalars)
+    fn bank_for_scalar(self, slot: u32) -> Option<ActiveBank> {
+        self.active.filter(|active| (slot as usize) < usable_slots(active.shard).scalars)
     }
 
     fn pool_for(self, slot: u32) -> Option<Pool<'static>> {
-        let seat = self.seat.filter(|seat| (slot as usize) < usable(seat.shard).histograms)?;
-        Some(Pool { arena: &seat.shard.arena, bank: seat.bank })
+        let active =
+            self.active.filter(|active| (slot as usize) < usable_slots(active.shard).histograms)?;
+        Some(Pool { arena: &active.shard.arena, bank: active.bank })
     }
 
     fn change_gauge(self, shared: &Shared, slot: u32, change: GaugeChange, is_commit: bool) {
         if slot as usize >= shared.arena.scalars() {
             return;
         }
-        let bank = self.with_scalar(slot).map_or(shared.pool(self.epoch).bank, |seat| seat.bank);
+        let bank =
+            self.bank_for_scalar(slot).map_or(shared.pool(self.epoch).bank, |active| active.bank);
         scalars::set_mark(bank, slot as usize);
         if !shared.change_gauge((&domain().epoch, self.epoch), slot as usize, change, is_commit) {
             self.report(TORN);

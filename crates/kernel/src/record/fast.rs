@@ -1,7 +1,8 @@
 //! The fast paths, which are inlined into the application.
 //!
-//! Each takes a slot, and returns `false` without an effect unless that is below the bank's gate. So one comparison rules out a handle
-//! that is not registered, a thread without a shard, an open group, an interrupted update, and a cut in progress.
+//! Each takes a slot, and returns `false` without an effect unless the slot is below the bank's
+//! gate. So one comparison rules out a handle that is not registered, a thread without a shard, an
+//! open group, an interrupted update, and a cut in progress.
 
 use super::access::{Access, Target};
 use super::local::{LOCAL, current_bank, leave};
@@ -17,13 +18,14 @@ use crate::sync::barrier;
 use crate::update::{GaugeChange, Update};
 use std::marker::PhantomData;
 
-/// Announces an update. Returns the bank and the slot if the update may proceed, and otherwise takes the announcement back.
+/// Sets the bank's state and checks the gate. Returns the bank and the slot if the update may
+/// proceed, and otherwise restores the state.
 #[inline(always)]
 fn enter<const GATE: usize>(slot: u32) -> Option<(Cells, usize)> {
     enter_with::<GATE>(|| slot)
 }
 
-/// Like [`enter`], for a slot that may be read only after the announcement.
+/// Like [`enter`], for a slot that may be read only after the state is set.
 #[inline(always)]
 fn enter_with<const GATE: usize>(slot: impl FnOnce() -> u32) -> Option<(Cells, usize)> {
     let bank = current_bank();
@@ -32,7 +34,7 @@ fn enter_with<const GATE: usize>(slot: impl FnOnce() -> u32) -> Option<(Cells, u
     barrier::light();
     // Every state but zero is above every gate.
     let slot = u64::from(slot());
-    if bank.is_above::<GATE>(slot + state) {
+    if bank.gate_admits::<GATE>(slot + state) {
         // Return `slot`, not `slot + state`. They are equal here, but the sum would make the
         // update's addresses depend on the previous update's store to the state.
         return Some((bank, slot as usize));
@@ -68,7 +70,8 @@ pub fn try_add_float(slot: u32, value: f64) -> bool {
     true
 }
 
-/// Adds `value` to the float cell in `slot` and one to the counter `offset` slots after it, as one update.
+/// Adds `value` to the float cell in `slot` and one to the counter `offset` slots after it, as one
+/// update.
 #[inline(always)]
 pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
     // The gate is above the counter, and so it is above the float cell too.
@@ -85,7 +88,7 @@ pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
 pub fn try_observe_in_detail(slot: u32, offset: u16, value: f64, detail: u32, whole: u64) -> bool {
     let Some((bank, detail)) = enter::<HISTOGRAM_GATE>(detail) else { return false };
     let counter = u64::from(slot) + u64::from(offset);
-    if !bank.is_above::<SCALAR_GATE>(counter) {
+    if !bank.gate_admits::<SCALAR_GATE>(counter) {
         leave(bank, 0);
         return false;
     }
@@ -113,18 +116,19 @@ pub fn try_record(slot: u32, value: u64, n: u64) -> bool {
     true
 }
 
-/// Records in the current bank, which the thread has entered through its histogram gate, and then sets its state.
+/// Records in the current bank, which the thread has entered through its histogram gate, and then
+/// sets the bank's state to `state`.
 #[inline(always)]
 pub(super) fn record(bank: Cells, slot: usize, value: u64, n: u64, state: u64) {
-    if record_quickly(bank, slot, value, n) {
+    if try_record_fast(bank, slot, value, n) {
         return leave(bank, state);
     }
-    // The last thing that the caller does, so its fast path need not save registers.
-    record_slowly(slot, value, n, state);
+    // This is a tail call, so the caller's fast path need not save registers.
+    record_slow(slot, value, n, state);
 }
 
 #[inline(always)]
-fn record_quickly(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
+fn try_record_fast(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
     bank.read_own(FIRST_HEAD) != 0
         && buckets::try_record(bank, buckets::own_head(bank, slot), value, n)
         || n == 1 && journal::try_append(bank, slot, value)
@@ -133,19 +137,19 @@ fn record_quickly(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
 /// An `extern "C"` function cannot unwind, so a caller need not keep its group in memory.
 #[cold]
 #[inline(never)]
-extern "C" fn record_slowly(slot: usize, value: u64, n: u64, state: u64) {
+extern "C" fn record_slow(slot: usize, value: u64, n: u64, state: u64) {
     write(Update::Record { slot: slot as u32, value, n });
     leave(current_bank(), state);
 }
 
 /// Makes any update in the current bank, which the thread has entered.
 fn write(update: Update) {
-    if let Some(seat) = LOCAL.with(|local| local.seat()) {
-        Target { seat: Some(seat), epoch: seat.epoch() }.write(update, false);
+    if let Some(active) = LOCAL.with(|local| local.active()) {
+        Target { active: Some(active), epoch: active.epoch() }.write(update, false);
     }
 }
 
-/// Records each of `values` once, [`BATCH_VALUES`] in one update.
+/// Records each of `values` once. Each chunk of [`BATCH_VALUES`] values is one update.
 pub fn record_all(slot: u32, values: &[u64]) {
     for values in values.chunks(BATCH_VALUES) {
         let Some((bank, index)) = enter::<HISTOGRAM_GATE>(slot) else {
@@ -181,7 +185,8 @@ fn record_in_batch(bank: Cells, slot: usize, head: &mut Cells, value: u64) {
     }
 }
 
-/// An update in progress on the fast path, whose slot is looked up only now. The cut waits until it is dropped.
+/// An update in progress on the fast path, for callers that look up the slot inside the update. The
+/// cut waits until the `Entry` is dropped.
 #[derive(Debug)]
 pub struct Entry {
     bank: Cells,
@@ -200,19 +205,21 @@ impl Entry {
     pub fn try_apply(&self, update: Update) -> bool {
         let bank = self.bank;
         match update {
-            Update::Add { slot, n } if bank.is_above::<SCALAR_GATE>(slot.into()) => {
+            Update::Add { slot, n } if bank.gate_admits::<SCALAR_GATE>(slot.into()) => {
                 scalars::add(bank, slot as usize, n);
             }
-            Update::Gauge { slot, change } if bank.is_above::<GAUGE_GATE>(slot.into()) => {
+            Update::Gauge { slot, change } if bank.gate_admits::<GAUGE_GATE>(slot.into()) => {
                 change_gauge(bank.gauges(), slot as usize, change);
                 scalars::set_mark(bank, slot as usize);
             }
-            Update::Record { slot, value, n } if bank.is_above::<HISTOGRAM_GATE>(slot.into()) => {
-                if !record_quickly(bank, slot as usize, value, n) {
-                    record_slowly(slot as usize, value, n, UPDATING);
+            Update::Record { slot, value, n }
+                if bank.gate_admits::<HISTOGRAM_GATE>(slot.into()) =>
+            {
+                if !try_record_fast(bank, slot as usize, value, n) {
+                    record_slow(slot as usize, value, n, UPDATING);
                 }
             }
-            Update::Traced { slot, .. } if bank.is_above::<HISTOGRAM_GATE>(slot.into()) => {
+            Update::Traced { slot, .. } if bank.gate_admits::<HISTOGRAM_GATE>(slot.into()) => {
                 write(update)
             }
             _ => return false,

@@ -1,10 +1,11 @@
-//! What `fork` does to recorded data: the child starts from zero, so it never reports what its parent has recorded.
+//! Fork handlers for recorded data. The child starts from zero, so it never reports what its parent
+//! has recorded.
 
 use super::local::{LOCAL, Ownership};
 use crate::bank::scalars;
 use crate::domain::domain;
 use crate::platform;
-use crate::shared::Visit;
+use crate::shared::SectionKind;
 use crate::slot_set::INHERITED;
 use crate::storage::layout::STATE;
 use std::cell::Cell;
@@ -14,7 +15,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 thread_local! {
     /// The state of the forking thread's bank, which the system wipes before the child can read it.
     static STATE_AT_FORK: Cell<u64> = const { Cell::new(0) };
-    /// The slots and values of the gauges that the child keeps. Without a destructor, a thread that is exiting can still fork.
+    /// The slots and values of the gauges that the child keeps. The value has no destructor, so
+    /// that an exiting thread can still fork.
     static GAUGES_AT_FORK: Cell<ManuallyDrop<Vec<(usize, u64)>>> = const { Cell::new(ManuallyDrop::new(Vec::new())) };
 }
 
@@ -27,21 +29,24 @@ fn replace_gauges(gauges: Vec<(usize, u64)>) -> Vec<(usize, u64)> {
     ManuallyDrop::into_inner(GAUGES_AT_FORK.replace(ManuallyDrop::new(gauges)))
 }
 
-/// Installs the handlers. Threads that race here both do, which is harmless; waiting for each other would hang a forked child.
-pub(super) fn watch() {
-    static IS_WATCHED: AtomicBool = AtomicBool::new(cfg!(tachometer_loom));
-    if !IS_WATCHED.load(Ordering::Acquire) {
+/// Installs the handlers. Racing threads may each install them, which is harmless. Waiting for
+/// another thread could hang a forked child.
+pub(super) fn install_handlers() {
+    static IS_INSTALLED: AtomicBool = AtomicBool::new(cfg!(tachometer_loom));
+    if !IS_INSTALLED.load(Ordering::Acquire) {
         platform::thread::on_fork(prepare, parent, child);
-        IS_WATCHED.store(true, Ordering::Release);
+        IS_INSTALLED.store(true, Ordering::Release);
     }
 }
 
 extern "C" fn prepare() {
     if let Some(shared) = domain().shared() {
-        let gauges = INHERITED.below(shared.arena.scalars()).map(|slot| (slot, shared.gauge(slot)));
+        let gauges =
+            INHERITED.members_below(shared.arena.scalars()).map(|slot| (slot, shared.gauge(slot)));
         replace_gauges(gauges.collect());
     }
-    STATE_AT_FORK.set(LOCAL.with(|local| local.seat()).map_or(0, |seat| seat.bank.load(STATE)));
+    STATE_AT_FORK
+        .set(LOCAL.with(|local| local.active()).map_or(0, |active| active.bank.load(STATE)));
 }
 
 extern "C" fn parent() {
@@ -64,19 +69,20 @@ extern "C" fn child() {
             scalars::set_mark(shared.pool(epoch).bank, slot);
         }
     }
-    // The handlers can be installed twice, and the second wipes everything again.
+    // The handlers can be installed twice, and the second call wipes everything again, so it needs
+    // the gauges too.
     replace_gauges(gauges);
     LOCAL.with(|local| {
-        if let Ownership::Owns(shard) | Ownership::Orphan(shard) = local.ownership.get() {
+        if let Ownership::Owns(shard) | Ownership::Orphaned(shard) = local.ownership.get() {
             shard.claim(platform::thread::id());
         }
-        if let Some(seat) = local.seat().filter(|_| STATE_AT_FORK.get() != 0) {
-            seat.shard.take_bank(seat.shard.index_of(seat.bank), epoch);
-            seat.bank.store(STATE, STATE_AT_FORK.get());
+        if let Some(active) = local.active().filter(|_| STATE_AT_FORK.get() != 0) {
+            active.shard.take_bank(active.shard.index_of(active.bank), epoch);
+            active.bank.store(STATE, STATE_AT_FORK.get());
         }
         if let (depth @ 1.., _) = local.guest_groups.get() {
             local.guest_groups.set((depth, epoch));
-            domain.guests.join(epoch, Visit::Group);
+            domain.guests.join(epoch, SectionKind::Group);
         }
     });
 }

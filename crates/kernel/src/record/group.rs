@@ -1,17 +1,19 @@
 //! Groups: several updates that are in a snapshot together or not at all.
 //!
-//! A group is normally one long update of the current bank. If it is still open when the epoch flips, it may have received messages
-//! from the new epoch, so it reports the bank as torn and the cut flips again.
+//! A group is normally one long update of the current bank. If it is still open when the epoch
+//! flips, it may have received messages from the new epoch, so it reports the bank as torn and the
+//! cut flips again.
 //!
-//! With threads that are nearly always inside groups, that could go on for ever. So a group that opens during a cut is *staged*: its
-//! updates are held back, and written as one update when it closes, to the epoch of that moment.
+//! With threads that are nearly always inside groups, the cut could flip forever. So a group that
+//! opens during a cut is *staged*: its updates are held back, and written as one update when it
+//! closes, to the epoch of that moment.
 
 use super::access::{Access, Exit, Target};
 use super::fast;
-use super::local::{LOCAL, Local, Ownership, Seat, current_bank, leave};
+use super::local::{ActiveBank, LOCAL, Local, Ownership, current_bank, leave};
 use crate::bank::scalars;
 use crate::domain::domain;
-use crate::shared::Visit;
+use crate::shared::SectionKind;
 use crate::storage::Cells;
 use crate::storage::layout::{
     DEFERRED, GAUGE_GATE, GROUPED, HISTOGRAM_GATE, SCALAR_GATE, STAGED, STATE, TORN, UPDATING,
@@ -25,7 +27,8 @@ use std::sync::atomic::compiler_fence;
 #[derive(Debug)]
 #[repr(transparent)]
 pub struct Group {
-    /// The bank that it may write directly while the gates are open. Nested, staged and guest groups have a closed one.
+    /// The bank that the group may write directly while the gates are open. For nested, staged and
+    /// guest groups, this is [`Cells::closed`].
     bank: Cells,
     not_send: PhantomData<*const ()>,
 }
@@ -36,7 +39,8 @@ impl Group {
     pub fn open() -> Group {
         let bank = current_bank();
         if bank.is_idle() {
-            // Not `GROUPED` yet: a signal handler would join the group, in a bank that the cut may be draining.
+            // The state must not be `GROUPED` yet, because a signal handler would join the group,
+            // in a bank that the cut may be draining.
             bank.store(STATE, UPDATING);
             barrier::light();
             if bank.is_open::<GAUGE_GATE>() {
@@ -46,20 +50,22 @@ impl Group {
             }
             leave(bank, 0);
         }
-        open_slowly()
+        open_slow()
     }
 
-    /// Adds to a counter. Returns `false` without an effect if the update must take the general path.
+    /// Adds to a counter. Returns `false` without an effect if the update must take the general
+    /// path.
     #[inline(always)]
     pub fn try_add(&self, slot: u32, n: u64) -> bool {
-        let is_open = self.bank.is_above::<SCALAR_GATE>(slot.into());
+        let is_open = self.bank.gate_admits::<SCALAR_GATE>(slot.into());
         if is_open {
             self.add(slot as usize, n);
         }
         is_open
     }
 
-    /// A signal handler joins the group and may add to the same counter, so it must not run between a load and a store.
+    /// A signal handler joins the group and may add to the same counter, so it must not run between
+    /// a load and a store.
     #[inline(always)]
     fn add(&self, slot: usize, n: u64) {
         #[cfg(all(target_arch = "x86_64", not(any(tachometer_portable, tachometer_loom))))]
@@ -76,7 +82,7 @@ impl Group {
     /// Records a value `n` times in a histogram, like [`Group::try_add`].
     #[inline(always)]
     pub fn try_record(&self, slot: u32, value: u64, n: u64) -> bool {
-        let is_open = self.announce_histogram(slot);
+        let is_open = self.try_enter_histogram(slot);
         if is_open {
             fast::record(self.bank, slot as usize, value, n, GROUPED);
         }
@@ -85,7 +91,7 @@ impl Group {
 
     /// Records each of `values` once in a histogram, like [`Group::try_add`].
     pub fn try_record_all(&self, slot: u32, values: &[u64]) -> bool {
-        let is_open = self.announce_histogram(slot);
+        let is_open = self.try_enter_histogram(slot);
         if is_open {
             fast::record_batch(self.bank, slot as usize, values);
             leave(self.bank, GROUPED);
@@ -94,10 +100,10 @@ impl Group {
     }
 
     #[inline(always)]
-    fn announce_histogram(&self, slot: u32) -> bool {
-        let is_open = self.bank.is_above::<HISTOGRAM_GATE>(slot.into());
+    fn try_enter_histogram(&self, slot: u32) -> bool {
+        let is_open = self.bank.gate_admits::<HISTOGRAM_GATE>(slot.into());
         if is_open {
-            // Keeps a signal handler away from the journal.
+            // Prevents a signal handler from writing the journal.
             self.bank.store(STATE, UPDATING);
             compiler_fence(Ordering::SeqCst);
         }
@@ -107,7 +113,7 @@ impl Group {
     /// Closes the group. Nested groups can be closed in any order; the last one ends them all.
     ///
     /// # Safety
-    /// It is called once for each group, and not while the thread has an [`Access`].
+    /// This must be called exactly once for each group, and not while the thread has an [`Access`].
     #[inline(always)]
     pub unsafe fn close(&self) {
         // If the gate is still open, nothing that the group has observed comes after the flip, and
@@ -115,7 +121,7 @@ impl Group {
         barrier::light();
         match self.bank.is_open::<GAUGE_GATE>() {
             true => leave(self.bank, 0),
-            false => close_slowly(),
+            false => close_slow(),
         }
     }
 }
@@ -125,22 +131,22 @@ impl Group {
 
 #[cold]
 #[inline(never)]
-extern "C" fn open_slowly() -> Group {
-    let access = Access::enter_for(Visit::Group);
-    let Target { seat, epoch } = access.target;
+extern "C" fn open_slow() -> Group {
+    let access = Access::enter_for(SectionKind::Group);
+    let Target { active, epoch } = access.target;
     let mut bank = Cells::closed();
-    LOCAL.with(|local| match (access.exit.get(), seat) {
+    LOCAL.with(|local| match (access.exit.get(), active) {
         (Exit::State(0), Some(_)) if access.is_cutting && !is_weak(Site::Stage) => {
             access.exit.set(Exit::State(STAGED));
         }
-        (Exit::State(0), Some(seat)) => {
+        (Exit::State(0), Some(active)) => {
             access.exit.set(Exit::State(GROUPED));
-            bank = seat.bank;
+            bank = active.bank;
         }
-        (_, Some(seat)) => {
+        (_, Some(active)) => {
             local.nested.set(local.nested.get() + 1);
-            // The outermost group must now close by the slow path, which counts.
-            seat.bank.store(GAUGE_GATE, 0);
+            // The outermost group must now close by the slow path, which tracks the nesting depth.
+            active.bank.store(GAUGE_GATE, 0);
         }
         (_, None) => {
             access.exit.set(Exit::Nothing);
@@ -152,35 +158,36 @@ extern "C" fn open_slowly() -> Group {
 
 #[cold]
 #[inline(never)]
-extern "C" fn close_slowly() {
+extern "C" fn close_slow() {
     LOCAL.with(|local| {
         if let (depth @ 1.., epoch) = local.guest_groups.get() {
             local.guest_groups.set((depth - 1, epoch));
             if depth == 1 {
-                report_if_torn(Target { seat: None, epoch });
-                domain().guests.leave(epoch, Visit::Group);
+                report_if_torn(Target { active: None, epoch });
+                domain().guests.leave(epoch, SectionKind::Group);
             }
         } else if let Some(nested) = local.nested.get().checked_sub(1) {
             local.nested.set(nested);
-        } else if let Some(seat) = local.seat() {
-            close_outermost(local, seat);
+        } else if let Some(active) = local.active() {
+            close_outermost(local, active);
         }
     });
 }
 
-fn close_outermost(local: &Local, seat: Seat) {
-    let (state, target) = (seat.bank.load(STATE), Target { seat: Some(seat), epoch: seat.epoch() });
-    seat.bank.store(STATE, UPDATING);
+fn close_outermost(local: &Local, active: ActiveBank) {
+    let (state, target) =
+        (active.bank.load(STATE), Target { active: Some(active), epoch: active.epoch() });
+    active.bank.store(STATE, UPDATING);
     if state == GROUPED {
         report_if_torn(target);
     } else if !has_flipped(target) {
-        target.write_staged(seat, true);
+        target.write_staged(active, true);
     } else {
         target.report(DEFERRED);
-        Access::enter_epoch(Visit::Update).target.write_staged(seat, true);
+        Access::enter_epoch(SectionKind::Update).target.write_staged(active, true);
     }
-    leave(seat.bank, 0);
-    if let Ownership::Orphan(shard) = local.ownership.get() {
+    leave(active.bank, 0);
+    if let Ownership::Orphaned(shard) = local.ownership.get() {
         local.release(shard);
     }
 }
@@ -191,8 +198,8 @@ fn report_if_torn(target: Target) {
     }
 }
 
-/// Whether the cut has flipped past the epoch of `target`. If not, any thread that observes the flip
-/// also observes all of this thread's writes so far.
+/// Whether the cut has flipped past the epoch of `target`. If not, any thread that observes the
+/// flip also observes all of this thread's writes so far.
 fn has_flipped(target: Target) -> bool {
     fence(Ordering::SeqCst);
     domain().epoch.load().number() != target.epoch

@@ -1,6 +1,7 @@
 //! The calling thread's state: its shard, its current bank and its open groups.
 //!
-//! It has no destructor, so it can be used at any time: in the allocator, in a signal handler, or while the thread ends.
+//! The state has no destructor, so it can be used at any time: in the allocator, in a signal
+//! handler, or while the thread ends.
 
 use crate::domain::domain;
 use crate::epoch::Epoch;
@@ -14,7 +15,7 @@ use crate::sync::{AtomicU64, Ordering, fence};
 use std::cell::Cell;
 use std::sync::atomic::compiler_fence;
 
-/// The updates that a thread without a shard makes before it asks for one again.
+/// The number of updates after which a thread without a shard tries again to get one.
 const RETRY_AFTER: u32 = 1024;
 
 /// The exit token of a thread without a shard. Other tokens are a shard's index plus one.
@@ -22,24 +23,25 @@ const NO_SHARD: usize = 0;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Ownership {
-    /// It has no shard, and asks for one after this many updates.
+    /// The thread has no shard, and tries to get one after this many updates.
     Wanted(u32),
     Owns(&'static Shard),
-    /// It has ended with a group open, and releases its shard when that closes.
-    Orphan(&'static Shard),
+    /// The thread is exiting with a group open, and releases its shard when the group closes.
+    Orphaned(&'static Shard),
     Ended,
 }
 
 #[derive(Debug)]
 pub(super) struct Local {
-    /// The bank that it entered last, or one whose gates never open.
+    /// The bank that the thread entered last, or [`Cells::closed`].
     pub(super) bank: Cell<Cells>,
     pub(super) ownership: Cell<Ownership>,
-    /// Whether it is choosing a shard or a bank, which a signal handler must not interfere with.
+    /// Whether the thread is choosing a shard or a bank, which a signal handler must not interfere
+    /// with.
     is_choosing: Cell<bool>,
-    /// The groups that are open inside the outermost one.
+    /// The number of groups that are open inside the outermost one.
     pub(super) nested: Cell<u32>,
-    /// How many groups it has open as a guest, and in which epoch.
+    /// The number of groups that the thread has open as a guest, and their epoch.
     pub(super) guest_groups: Cell<(u32, u64)>,
 }
 
@@ -65,14 +67,15 @@ pub(super) fn current_bank() -> Cells {
     LOCAL.with(|local| local.bank.get())
 }
 
-/// Sets the state after an update or a group, and releases what it wrote to the cut.
+/// Sets the state after an update or a group, with release ordering, which publishes the thread's
+/// writes to the cut.
 #[inline(always)]
 pub(super) fn leave(bank: Cells, state: u64) {
     bank.word(STATE).store(state, order(Site::Leave, Ordering::Release));
 }
 
 /// The slots that a thread may use in its shard.
-pub(super) fn usable(shard: &Shard) -> Extent {
+pub(super) fn usable_slots(shard: &Shard) -> Extent {
     let open = domain().extent();
     Extent {
         scalars: open.scalars.min(shard.arena.scalars()),
@@ -82,12 +85,12 @@ pub(super) fn usable(shard: &Shard) -> Extent {
 
 /// A bank that the thread has entered.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Seat {
+pub(super) struct ActiveBank {
     pub(super) shard: &'static Shard,
     pub(super) bank: Cells,
 }
 
-impl Seat {
+impl ActiveBank {
     /// The number of the bank's epoch.
     pub(super) fn epoch(self) -> u64 {
         self.shard.stamp(self.shard.index_of(self.bank))
@@ -96,11 +99,11 @@ impl Seat {
 
 impl Local {
     /// The shard and the current bank, if the thread has both.
-    pub(super) fn seat(&self) -> Option<Seat> {
+    pub(super) fn active(&self) -> Option<ActiveBank> {
         let bank = self.bank.get();
         match self.ownership.get() {
-            Ownership::Owns(shard) | Ownership::Orphan(shard) if bank != Cells::closed() => {
-                Some(Seat { shard, bank })
+            Ownership::Owns(shard) | Ownership::Orphaned(shard) if bank != Cells::closed() => {
+                Some(ActiveBank { shard, bank })
             }
             _ => None,
         }
@@ -122,16 +125,18 @@ impl Local {
     /// allocates nor locks.
     pub(super) fn shard(&self) -> Option<&'static Shard> {
         match self.ownership.get() {
-            Ownership::Owns(shard) | Ownership::Orphan(shard) => return Some(shard),
+            Ownership::Owns(shard) | Ownership::Orphaned(shard) => return Some(shard),
             Ownership::Ended => return None,
             Ownership::Wanted(0) => self.ownership.set(Ownership::Wanted(RETRY_AFTER)),
-            Ownership::Wanted(left) => {
-                self.ownership.set(Ownership::Wanted(left - 1));
+            Ownership::Wanted(remaining) => {
+                self.ownership.set(Ownership::Wanted(remaining - 1));
                 return None;
             }
         }
         if !cfg!(tachometer_loom) {
-            if let Some(shard) = platform::thread::exit_token().and_then(|it| self.recover(it)) {
+            if let Some(shard) =
+                platform::thread::exit_token().and_then(|token| self.recover(token))
+            {
                 return Some(shard);
             }
             // Without the hook, the shard would never be released.
@@ -149,8 +154,9 @@ impl Local {
 
     /// Restores the ownership of the shard that `token` names, and the bank of an open group.
     ///
-    /// macOS frees the thread-locals of an exiting thread before it runs the destructors of later keys. Those destructors, including
-    /// the exit hook, then find a `Local` that has never recorded.
+    /// macOS frees the thread-locals of an exiting thread before it runs the destructors of later
+    /// keys. Those destructors, including the exit hook, then find a `Local` that has never
+    /// recorded.
     #[cold]
     fn recover(&self, token: usize) -> Option<&'static Shard> {
         let index = token.checked_sub(1)?;
@@ -164,13 +170,15 @@ impl Local {
 
     /// Enters the bank of the current epoch, and opens the gates that the epoch allows.
     ///
-    /// Returns `None` if the thread has no shard, or if both banks hold earlier epochs because a cut gave up on this thread.
-    pub(super) fn enter(&self) -> Option<(Seat, Epoch)> {
+    /// Returns `None` if the thread has no shard, or if both banks hold earlier epochs because a
+    /// cut gave up on this thread.
+    pub(super) fn enter(&self) -> Option<(ActiveBank, Epoch)> {
         self.exclusively(|| {
             let shard = self.shard()?;
             loop {
                 let epoch = domain().epoch.load();
-                // The same bank again, if it is free, keeps the other one's pages out of memory.
+                // Prefer the bank that was used last, so that the other bank's pages need not be
+                // resident.
                 let current = shard.index_of(self.bank.get());
                 let banks = || [current, 1 - current].into_iter();
                 let index = banks()
@@ -181,10 +189,11 @@ impl Local {
                 compiler_fence(Ordering::SeqCst);
                 self.bank.set(bank);
                 open_gates(shard, bank, epoch);
-                // With the cut's fences: either it sees the stamp, the state and the gates, or this sees what it has stored.
+                // Pairs with the cut's fences: either the cut sees the stamp, the state and the
+                // gates, or this thread sees the cut's store to the epoch.
                 fence(Ordering::SeqCst);
                 if domain().epoch.load() == epoch || is_weak(Site::Recheck) {
-                    return Some((Seat { shard, bank }, epoch));
+                    return Some((ActiveBank { shard, bank }, epoch));
                 }
                 close_gates(bank);
                 leave(bank, 0);
@@ -192,7 +201,7 @@ impl Local {
         })
     }
 
-    /// Gives the shard to the next thread.
+    /// Releases the shard, so that another thread can claim it.
     pub(super) fn release(&self, shard: &Shard) {
         self.ownership.set(Ownership::Ended);
         self.bank.set(Cells::closed());
@@ -206,7 +215,7 @@ fn open_gates(shard: &Shard, bank: Cells, epoch: Epoch) {
         return;
     }
     let Some(shared) = domain().shared() else { return };
-    let Extent { scalars, histograms } = usable(shard);
+    let Extent { scalars, histograms } = usable_slots(shard);
     bank.store(SCALAR_GATE, scalars as u64);
     bank.store(HISTOGRAM_GATE, histograms as u64);
     if !epoch.is_cutting() {
@@ -215,7 +224,7 @@ fn open_gates(shard: &Shard, bank: Cells, epoch: Epoch) {
     }
 }
 
-/// Runs when a thread that has asked for a shard ends.
+/// Runs at the exit of each thread that has tried to get a shard.
 fn exit_hook(token: usize) {
     LOCAL.with(|local| {
         if let Ownership::Wanted(_) = local.ownership.get() {
@@ -240,17 +249,18 @@ pub fn end_thread() {
         let Ownership::Owns(shard) = local.ownership.get() else {
             return local.ownership.set(Ownership::Ended);
         };
-        match local.seat().filter(|seat| seat.bank.load(STATE) != 0) {
+        match local.active().filter(|active| active.bank.load(STATE) != 0) {
             None => local.release(shard),
-            Some(seat) => {
-                local.ownership.set(Ownership::Orphan(shard));
-                seat.bank.store(GAUGE_GATE, 0);
+            Some(active) => {
+                local.ownership.set(Ownership::Orphaned(shard));
+                active.bank.store(GAUGE_GATE, 0);
             }
         }
     });
 }
 
-/// A word that the calling thread has to itself for the sampled timers of a histogram. It can become zero at any time.
+/// Returns the calling thread's private word for the sampled timers of a histogram. The word can be
+/// reset to zero at any time.
 #[inline]
 pub fn sampling_word(slot: u32) -> Option<&'static AtomicU64> {
     let Ownership::Owns(shard) = LOCAL.with(|local| local.ownership.get()) else { return None };
@@ -265,12 +275,12 @@ pub struct ThreadState(Local);
 
 #[cfg(tachometer_loom)]
 impl ThreadState {
-    /// That of a thread which has not recorded.
+    /// Creates the state of a thread that has not recorded.
     pub fn new() -> Self {
         ThreadState(new_local!())
     }
 
-    /// Exchanges it with the state of the calling thread.
+    /// Exchanges this state with the state of the calling thread.
     pub fn swap(&mut self) {
         LOCAL.with(|local| {
             let Local { bank, ownership, is_choosing, nested, guest_groups } = &self.0;
@@ -286,5 +296,5 @@ impl ThreadState {
 /// Whether the calling thread is holding updates back.
 #[cfg(tachometer_loom)]
 pub fn is_staging() -> bool {
-    LOCAL.with(|local| local.seat()).is_some_and(|seat| !seat.shard.staging.is_empty())
+    LOCAL.with(|local| local.active()).is_some_and(|active| !active.shard.staging.is_empty())
 }

@@ -1,9 +1,11 @@
 //! Recording: how a thread enters a bank, updates it, and leaves.
 //!
-//! [`fast`] has the inlined paths, [`access`] the general one, [`group`] several updates as one, and [`local`] the thread's own state.
-//! The protocol and its proof are in the documentation of [the crate](crate).
+//! [`fast`] has the inlined paths, and [`access`] the general path. [`group`] makes several updates
+//! atomic, and [`local`] holds the thread's own state. The protocol and its proof are in the
+//! documentation of [the crate](crate).
 //!
-//! Slots are bounds-checked, so no slot can corrupt memory. The caller is responsible for passing the slot of the right series.
+//! Slots are bounds-checked, so no slot can corrupt memory. The caller is responsible for passing
+//! the slot of the right series.
 
 mod access;
 mod fast;

@@ -11,7 +11,7 @@ pub(crate) fn prepare_thread() -> Option<&'static Shard> {
     if !cfg!(tachometer_loom) {
         barrier::prepare();
         platform::thread::prepare_exit_hooks();
-        fork::watch();
+        fork::install_handlers();
     }
     LOCAL.with(|local| {
         if let Ownership::Wanted(_) = local.ownership.get() {

@@ -1,9 +1,10 @@
 //! Updates of counters that are too numerous and too rarely updated to justify memory in every
 //! thread's shard.
 //!
-//! They go to the shared bank of the thread's epoch, with an atomic addition. The thread enters its own bank as for any update, and
-//! the cut drains a shared bank only after it has waited for all threads of that epoch. So the protocol's claims hold for them. A slot
-//! can take both kinds of update at once, because the cut adds up all banks.
+//! They go to the shared bank of the thread's epoch, with an atomic addition. The thread enters its
+//! own bank as for any update, and the cut drains a shared bank only after it has waited for all
+//! threads of that epoch. So the protocol's claims hold for them. A slot can take both kinds of
+//! update at once, because the cut adds up all banks.
 
 use super::access::{Access, Exit, Target};
 use super::fast::Entry;
@@ -15,15 +16,16 @@ use crate::update::Update;
 
 /// Applies `updates` atomically, adding to a shared bank, and returns the number of their epoch.
 ///
-/// Returns `None` without an effect if the thread is holding back a group, which writes its own bank when it closes.
+/// Returns `None` without an effect if the thread has a staged group open, because such a group
+/// writes the thread's own bank when it closes.
 #[inline]
 pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
     let entry = Entry::try_enter();
-    let seat = entry.as_ref().and_then(|_| LOCAL.with(|local| local.seat()));
-    let entry = entry.filter(|_| seat.is_some());
+    let active = entry.as_ref().and_then(|_| LOCAL.with(|local| local.active()));
+    let entry = entry.filter(|_| active.is_some());
     let mut access = None;
-    let target = match seat {
-        Some(seat) => Target { seat: Some(seat), epoch: seat.epoch() },
+    let target = match active {
+        Some(active) => Target { active: Some(active), epoch: active.epoch() },
         None => access.insert(Access::enter()).target,
     };
     if access.as_ref().is_some_and(|access| access.exit.get() == Exit::State(STAGED)) {

@@ -1,7 +1,8 @@
 //! A sequence of updates in a fixed array of words.
 //!
-//! An entry is a [`Header`] and some words of data. All updates of a scalar are combined in one entry, which a hash index finds.
-//! Consecutive values of a histogram share an entry, and take one word each.
+//! An entry is a [`Header`] and some words of data. All updates of a scalar are combined in one
+//! entry, which a hash index finds. Consecutive values of a histogram share an entry, and take one
+//! word each.
 
 use crate::floats;
 use crate::update::{GaugeChange, Traced, Update};
@@ -37,7 +38,8 @@ impl Kind {
         [Add, AddFloat, SetGauge, AddGauge, AddIntegerGauge, Values, Weighted, Traced]
     };
 
-    /// Whether entries of these kinds can be combined. Handles of several kinds share the sink, so a slot does not imply a kind.
+    /// Whether entries of these kinds can be combined. Handles of several kinds share the sink, so
+    /// a slot does not imply a kind.
     fn combines_with(self, other: Kind) -> bool {
         let is_gauge =
             |kind| matches!(kind, Kind::SetGauge | Kind::AddGauge | Kind::AddIntegerGauge);
@@ -50,7 +52,8 @@ impl Kind {
 pub(super) struct Header {
     kind: Kind,
     slot: u32,
-    /// For a scalar, the [link](Log::index) to the next entry with the same hash. For a histogram, the words of data. 24 bits.
+    /// For a scalar, the [link](Log::index) to the next entry with the same hash. For a histogram,
+    /// the number of data words. It is stored in 24 bits.
     extra: usize,
 }
 
@@ -72,14 +75,14 @@ pub(super) struct Log {
     /// the entry's data, or zero.
     index: &'static [Cell<u64>],
     entries: &'static [Cell<u64>],
-    /// The words of `entries` that are in use.
+    /// The number of words of `entries` that are in use.
     len: usize,
     /// The position of the last entry, if there is one.
     last: usize,
 }
 
 impl Log {
-    /// Creates an empty log in zeroed `words`, of which the first `index` are for its index.
+    /// Creates an empty log in zeroed `words`, the first `index` of which hold the hash index.
     pub(super) fn new(words: &'static [Cell<u64>], index: usize) -> Log {
         debug_assert!(words.len() < 1 << 24);
         let (index, entries) = words.split_at(index);
@@ -94,7 +97,7 @@ impl Log {
         std::ptr::eq(self.index, other.index)
     }
 
-    /// Adds an update. Returns `false` without an effect if there is no room.
+    /// Adds an update. Returns `false` without an effect if the log is full.
     pub(super) fn push(&mut self, update: Update) -> bool {
         match update {
             Update::Add { slot, n } => self.push_scalar(Kind::Add, slot, n),
@@ -169,7 +172,8 @@ impl Log {
         Header::decode(self.entries[position].get())
     }
 
-    /// The word of the index for `slot`. Fibonacci hashing spreads both neighbouring and evenly spaced slots.
+    /// The word of the index for `slot`. Fibonacci hashing spreads both neighbouring and evenly
+    /// spaced slots.
     fn bucket(self, slot: u32) -> &'static Cell<u64> {
         let hash = u64::from(slot.wrapping_mul(0x9E37_79B9));
         &self.index[((hash * self.index.len() as u64) >> 32) as usize]
@@ -192,7 +196,7 @@ impl Log {
         Some(gauge_change(header.kind, self.entries[link].get()))
     }
 
-    /// Passes on the updates in the order of their entries, and leaves the log empty.
+    /// Passes each update to `each`, in the order of the entries, and empties the log.
     pub(super) fn drain(&mut self, mut each: impl FnMut(Update)) {
         let mut rest = &self.entries[..std::mem::take(&mut self.len)];
         while let Some((header, after)) = rest.split_first() {
@@ -224,7 +228,8 @@ impl Log {
         }
     }
 
-    /// Clears the index without relying on the entries. Words that are zero are not written, so their pages are not copied.
+    /// Clears the index without relying on the entries. Words that are zero are not written, so
+    /// their pages are not copied.
     pub(super) fn wipe(self) {
         for word in self.index.iter().filter(|word| word.get() != 0) {
             word.set(0);

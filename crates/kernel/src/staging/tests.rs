@@ -29,8 +29,8 @@ fn traced(slot: u32, value: u64) -> Update {
     Update::Traced { slot, traced: Traced { value, trace: [!value, 2], span: 3 } }
 }
 
-/// Does what a log does, by linear search.
-fn push_plainly(updates: &mut Vec<Update>, new: Update) {
+/// Adds an update to a plain list, combining updates as a log does.
+fn push_to_model(updates: &mut Vec<Update>, new: Update) {
     use GaugeChange::{Add, AddInteger, Set};
     for old in updates.iter_mut() {
         match (old, new) {
@@ -85,7 +85,7 @@ fn random_updates_match_a_plain_list() {
                 _ => value(slot, n),
             };
             assert!(staging.push(update));
-            push_plainly(&mut expected, update);
+            push_to_model(&mut expected, update);
         }
         assert_eq!(staging.loan.load(Ordering::Relaxed) == IN_USE, len >= 3_000);
         for update in &expected {
@@ -133,19 +133,19 @@ fn finding_a_scalar_takes_few_steps_however_many_are_staged() {
 fn the_large_log_is_lent_on_request_and_freed_when_idle() {
     let staging = staging();
     let fits = || (0..5_000).all(|n| staging.push(value(1, n)));
-    let cuts = |count| (0..count).for_each(|_| staging.trim());
+    let run_cuts = |count| (0..count).for_each(|_| staging.trim());
     for _ in 0..2 {
         staging.lend();
         assert!(staging.large.get().is_none() && !fits());
         drain(&staging);
         staging.lend();
-        cuts(KEPT_CUTS - 1);
+        run_cuts(KEPT_CUTS - 1);
         assert!(fits());
-        cuts(2 * KEPT_CUTS);
+        run_cuts(2 * KEPT_CUTS);
         assert_eq!(drain(&staging).len(), 5_000);
-        cuts(KEPT_CUTS - 1);
+        run_cuts(KEPT_CUTS - 1);
         assert!(staging.large.get().is_some());
-        cuts(1);
+        run_cuts(1);
     }
 }
 

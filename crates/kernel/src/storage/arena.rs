@@ -1,7 +1,8 @@
 //! A reservation with two banks, and how much of it is open.
 //!
-//! Memory is opened before anything can refer to it, so an update never has to ask the system. The parts of an arena only grow, and
-//! opening is idempotent, so several threads may grow it at once.
+//! Memory is opened before anything can refer to it, so an update never needs a system call to
+//! access it. The parts of an arena only grow, and opening is idempotent, so several threads may
+//! grow it at once.
 
 use super::Cells;
 use super::layout::{
@@ -10,25 +11,28 @@ use super::layout::{
 use crate::sync::{AtomicUsize, Ordering};
 use std::cell::Cell;
 
-/// The room for the structure that owns an arena. Its [scratch array](Arena::scratch) follows.
+/// The space for the structure that owns an arena. Its [scratch array](Arena::scratch) follows.
 const OWNER_BYTES: usize = 512;
-/// The room for both. It is always writable, so it is resident in a process that locks its memory.
+/// The space for the owning structure and its scratch array. It is always writable, so it is
+/// resident in a process that locks its memory.
 const PREFIX_BYTES: usize = 32 << 10;
 
 /// The sizes of an arena's parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
-    /// The slots that it has room for.
+    /// The maximum number of slots of each class.
     pub(crate) capacity: Extent,
-    /// Arrays beside the banks, with a word for each scalar or for each histogram.
+    /// The number of *columns*: arrays beside the banks, with a word for each scalar or for each
+    /// histogram.
     pub(crate) columns: Extent,
-    /// Bytes of each bank's pool.
+    /// The size of each bank's pool in bytes.
     pub(crate) pool: usize,
     pub(crate) has_journal: bool,
 }
 
 impl Plan {
-    /// The plan that gives the pools whatever the other parts leave of `bytes`.
+    /// Returns a plan for an arena of `bytes` bytes, in which the pools get all space that the
+    /// other parts do not need.
     pub(crate) fn within(bytes: usize, capacity: Extent, columns: Extent) -> Plan {
         let bare = Plan { capacity, columns, pool: 0, has_journal: false };
         Plan { pool: bytes.saturating_sub(bare.bytes()) / 2 / POOL_UNIT * POOL_UNIT, ..bare }
@@ -39,7 +43,8 @@ impl Plan {
         self.column(self.columns.scalars + self.columns.histograms)
     }
 
-    /// The bytes between the last link and the journal. A bank has its journal at a fixed offset, whatever its capacity.
+    /// The bytes between the last link and the journal. A bank has its journal at a fixed offset,
+    /// whatever its capacity.
     pub(crate) const fn gap(self) -> usize {
         JOURNAL.saturating_sub(self.gap_start()) / ALIGNMENT * ALIGNMENT
     }
@@ -61,7 +66,7 @@ impl Plan {
         cell(self.capacity.scalars) + if self.is_pool_in_gap() { 0 } else { pool }
     }
 
-    /// The offset of a bank. Before the first is room for the structure that owns the arena.
+    /// The offset of a bank. The structure that owns the arena lies before the first bank.
     const fn bank(self, index: usize) -> usize {
         ALIGNMENT + index * self.bank_end(self.pool).next_multiple_of(ALIGNMENT)
     }
@@ -88,7 +93,8 @@ pub(crate) struct Arena {
 }
 
 impl Arena {
-    /// Reserves an arena and moves its `owner` into it, so that nothing is allocated. Returns `None` if there is no memory.
+    /// Reserves an arena and moves its `owner` into it, so that nothing is allocated. Returns
+    /// `None` if there is no memory.
     pub(crate) fn create<T: 'static>(
         plan: Plan,
         owner: impl FnOnce(Arena) -> T,
@@ -125,13 +131,13 @@ impl Arena {
         self.base.at(self.plan.column(index))
     }
 
-    /// The scalars that are open.
+    /// The number of scalar slots that are open.
     #[inline]
     pub(crate) fn scalars(&self) -> usize {
         self.scalars.load(Ordering::Acquire)
     }
 
-    /// The histograms that are open. If there are any, so is the journal.
+    /// The number of histogram slots that are open. If it is not zero, the journal is open too.
     #[inline]
     pub(crate) fn histograms(&self) -> usize {
         self.histograms.load(Ordering::Acquire)
@@ -142,10 +148,11 @@ impl Arena {
         self.pool.load(Ordering::Acquire)
     }
 
-    /// Opens the first slots of each class, as far as there is room. Returns `false` if the system has no memory.
+    /// Opens the first slots of each class, up to the arena's capacity. Returns `false` if the
+    /// system has no memory.
     pub(crate) fn open_slots(&self, wanted: Extent) -> bool {
         let Plan { capacity, columns, has_journal, .. } = self.plan;
-        let in_columns =
+        let open_columns =
             |count, from, to| (0..count).all(|at| self.column(at).open(8 * from..8 * to));
         let scalars = wanted.scalars.next_multiple_of(LINE).min(capacity.scalars);
         let histograms = wanted.histograms.min(capacity.histograms);
@@ -153,21 +160,23 @@ impl Arena {
         self.grow(&self.scalars, scalars, |bank, from| {
             bank.open(mark(from)..mark(scalars))
                 && bank.open(cell(from)..cell(scalars))
-                && in_columns(columns.scalars, from, scalars)
+                && open_columns(columns.scalars, from, scalars)
         }) && self.grow(&self.histograms, histograms, |bank, from| {
             bank.open(head(from)..head(histograms))
                 && bank.open(journal.clone())
-                && in_columns(columns.histograms, from, histograms)
+                && open_columns(columns.histograms, from, histograms)
         })
     }
 
-    /// Opens `bytes` of each pool, as far as there is room. Returns `false` if the system has no memory.
+    /// Opens `bytes` of each pool, up to the pool's size. Returns `false` if the system has no
+    /// memory.
     pub(crate) fn open_pool(&self, bytes: usize) -> bool {
         let (start, bytes) = (self.plan.pool_start(), bytes.min(self.plan.pool));
         self.grow(&self.pool, bytes, |bank, from| bank.open(start + from..start + bytes))
     }
 
-    /// Opens everything, which needs only one of the mappings that the system allows a process.
+    /// Opens the whole arena, which then takes only one of the process's limited number of memory
+    /// mappings.
     pub(crate) fn open_all(&self) -> bool {
         self.base.open(0..self.plan.bytes())
             && self.open_slots(self.plan.capacity)

@@ -9,8 +9,9 @@ use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering};
 
 /// A position in an arena, whose words are addressed by byte offsets from it.
 ///
-/// The crate keeps this invariant: every offset that is accessed is aligned and open. It is a header word, the cell of a slot that was
-/// compared with a gate or with the arena's extent, or part of an allocation from the bank's pool. Arenas are never unmapped.
+/// The crate keeps this invariant: every offset that is accessed is aligned and open. It is a
+/// header word, the cell of a slot that was compared with a gate or with the arena's extent, or
+/// part of an allocation from the bank's pool. Arenas are never unmapped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(transparent)]
 pub(crate) struct Cells(NonNull<u8>);
@@ -22,7 +23,7 @@ unsafe impl Sync for Cells {}
 
 static CLOSED: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
 
-/// Marks the path to it as unlikely.
+/// Returns `value`, and hints to the compiler that the calling branch is unlikely.
 #[cfg(target_arch = "x86_64")]
 #[cold]
 #[inline(always)]
@@ -57,9 +58,11 @@ impl Cells {
         }
     }
 
-    /// `len` words at `offset`, for one thread at a time. They take no memory until they are written.
+    /// Returns `len` words at `offset`, which only one thread at a time may use. They take no
+    /// memory until they are written.
     pub(crate) fn scratch(self, offset: usize, len: usize) -> &'static [Cell<u64>] {
-        // SAFETY: the caller has opened enough aligned bytes that nothing else uses, and stops using them before it ends the reservation.
+        // SAFETY: the caller has opened enough aligned bytes that nothing else uses, and stops
+        // using them before it ends the reservation.
         unsafe { NonNull::slice_from_raw_parts(self.0.add(offset).cast(), len).as_ref() }
     }
 
@@ -76,18 +79,19 @@ impl Cells {
         unsafe { self.0.add(offset).cast().as_ref() }
     }
 
-    /// Reads a word as plain memory, which the compiler can use as an operand. Only for words of a bank that the calling thread has
-    /// entered, and that no other thread writes meanwhile.
+    /// Reads a word as plain memory, which the compiler can use as an operand. Only for words of a
+    /// bank that the calling thread has entered, and that no other thread writes meanwhile.
     #[inline(always)]
     pub(crate) fn read_own(self, offset: usize) -> u64 {
         // SAFETY: the type's invariant, and there is no concurrent write.
         unsafe { self.0.add(offset).cast().read() }
     }
 
-    /// Whether the gate at offset `GATE` is above `value`. A relaxed load, which the compiler would not fold into the comparison.
+    /// Whether the gate at offset `GATE` is above `value`. This is equivalent to a relaxed load,
+    /// but the compiler would not fold an atomic load into the comparison.
     #[cfg(target_arch = "x86_64")]
     #[inline(always)]
-    pub(crate) fn is_above<const GATE: usize>(self, value: u64) -> bool {
+    pub(crate) fn gate_admits<const GATE: usize>(self, value: u64) -> bool {
         // SAFETY: an aligned load of a header word, which is atomic on this architecture.
         unsafe {
             std::arch::asm!(
@@ -103,12 +107,13 @@ impl Cells {
         true
     }
 
-    /// Adds to word `index` of the array at offset `ARRAY`, which no other thread writes now. Unlike [`Cells::bump`], this is one
-    /// instruction at every level of optimization.
+    /// Adds to word `index` of the array at offset `ARRAY`, which no other thread writes now.
+    /// Unlike [`Cells::bump`], this is one instruction at every level of optimization.
     #[cfg(all(target_arch = "x86_64", not(miri)))]
     #[inline(always)]
     pub(crate) fn bump_in_one_instruction<const ARRAY: usize>(self, index: usize, n: u64) {
-        // SAFETY: the type's invariant. An aligned load and an aligned store are each atomic on this architecture.
+        // SAFETY: the type's invariant. An aligned load and an aligned store are each atomic on
+        // this architecture.
         unsafe {
             std::arch::asm!(
                 "add qword ptr [{bank} + 8 * {index} + {array}], {n}",
@@ -121,11 +126,11 @@ impl Cells {
         }
     }
 
-    /// Whether the gate at offset `GATE` is above zero, like [`Cells::is_above`].
+    /// Whether the gate at offset `GATE` is above zero, like [`Cells::gate_admits`].
     #[cfg(target_arch = "x86_64")]
     #[inline(always)]
     pub(crate) fn is_open<const GATE: usize>(self) -> bool {
-        // SAFETY: as in `is_above`.
+        // SAFETY: as in `gate_admits`.
         unsafe {
             std::arch::asm!(
                 "cmp qword ptr [{bank} + {gate}], 0",
@@ -139,11 +144,11 @@ impl Cells {
         true
     }
 
-    /// Whether the bank's state is zero, like [`Cells::is_above`].
+    /// Whether the bank's state is zero, like [`Cells::gate_admits`].
     #[cfg(target_arch = "x86_64")]
     #[inline(always)]
     pub(crate) fn is_idle(self) -> bool {
-        // SAFETY: as in `is_above`.
+        // SAFETY: as in `gate_admits`.
         unsafe {
             std::arch::asm!(
                 "cmp qword ptr [{bank} + {state}], 0",
@@ -165,17 +170,17 @@ impl Cells {
         unsafe { self.0.add(offset).cast().as_ref() }
     }
 
-    /// Like [`Cells::bump`], for a count of 32 bits and an `n` of at most 2³¹. Returns `false` without an effect if the count has
-    /// reached 2³¹, so it never wraps.
+    /// Like [`Cells::bump`], for a count of 32 bits and an `n` of at most 2³¹. Returns `false`
+    /// without an effect if the count has reached 2³¹, so it never wraps.
     #[inline(always)]
     pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
         let count = self.narrow(offset);
         // SAFETY: as in `read_own`.
-        let has_room = unsafe { count.as_ptr().read() } < 1 << 31;
-        if has_room {
+        let has_capacity = unsafe { count.as_ptr().read() } < 1 << 31;
+        if has_capacity {
             count.store(count.load(Ordering::Relaxed).wrapping_add(n), Ordering::Relaxed);
         }
-        has_room
+        has_capacity
     }
 
     /// Like [`Cells::load`], for a count of 32 bits.
@@ -196,7 +201,8 @@ impl Cells {
     #[inline(always)]
     pub(crate) fn prefetch_for_write<const START: usize>(self, offset: usize) {
         #[cfg(all(target_arch = "x86_64", not(miri)))]
-        // SAFETY: the instruction accepts any address and changes nothing. CPUs that do not implement it skip it.
+        // SAFETY: the instruction accepts any address and changes nothing. CPUs that do not
+        // implement it skip it.
         unsafe {
             std::arch::asm!(
                 "prefetchw [{bank} + {offset} + {start}]",
@@ -217,12 +223,13 @@ impl Cells {
         unsafe { self.0.add(offset).cast::<AtomicU8>().as_ref() }.store(1, Ordering::Relaxed);
     }
 
-    /// Notes in a bank's header where the gauges are, which saves a gauge update one cache line.
+    /// Stores the address of the gauges in a bank's header, so that a gauge update touches one
+    /// cache line fewer.
     pub(crate) fn set_gauges(self, gauges: Cells) {
         self.store(GAUGES, gauges.0.as_ptr().expose_provenance() as u64);
     }
 
-    /// What [`Cells::set_gauges`] has noted. That happens before the gauge gate opens.
+    /// Returns the address that [`Cells::set_gauges`] stored before the gauge gate opened.
     #[inline(always)]
     pub(crate) fn gauges(self) -> Cells {
         let pointer = std::ptr::with_exposed_provenance_mut(self.read_own(GAUGES) as usize);
@@ -246,7 +253,7 @@ impl Cells {
         range.is_empty() || unsafe { memory::open(self.0, range) }
     }
 
-    /// Gives the memory of a range whose content is not needed back to the system.
+    /// Releases the memory of a range to the system. Its content must no longer be needed.
     pub(crate) fn release(self, range: Range<usize>) {
         // SAFETY: see above.
         unsafe { memory::release(self.0, range) };

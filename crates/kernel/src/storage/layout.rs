@@ -1,4 +1,4 @@
-//! The layout of a bank, in bytes. All zeros are an empty bank.
+//! The layout of a bank, in bytes. A zeroed bank is empty.
 //!
 //! ```text
 //! 0        header: the state, the gates and the journal's position share the first cache line
@@ -24,7 +24,7 @@ pub(crate) const GAUGE_GATE: usize = 16;
 pub(crate) const HISTOGRAM_GATE: usize = 24;
 /// Where the thread writes its next journal entry, relative to [`JOURNAL`].
 pub(crate) const JOURNAL_HEAD: usize = 32;
-/// How far it may write before it must look at the tail again.
+/// The journal position up to which the thread may write without reloading the tail.
 pub(crate) const JOURNAL_END: usize = 40;
 /// The link to the newest head in the pool.
 pub(crate) const FIRST_HEAD: usize = 48;
@@ -37,16 +37,16 @@ pub(crate) const JOURNAL_TAIL: usize = 64;
 pub(crate) const POOL_USED: usize = 72;
 /// Not zero if an allocation from the pool has failed.
 pub(crate) const POOL_EXHAUSTED: usize = 80;
-/// [`TORN`] and [`DEFERRED`].
+/// Flags for groups that were open across a flip: [`TORN`] and [`DEFERRED`].
 pub(crate) const OVERLAP: usize = 88;
 
 // States are above every route and gate, so that one comparison checks both the slot and the state.
 
 /// The thread is in the middle of an update.
 pub(crate) const UPDATING: u64 = 1 << 30;
-/// It has a group open whose updates go straight to this bank.
+/// The thread has a group open whose updates go straight to this bank.
 pub(crate) const GROUPED: u64 = 1 << 29;
-/// It has a group open whose updates are held back until it closes.
+/// The thread has a group open whose updates are held back until it closes.
 pub(crate) const STAGED: u64 = 1 << 28;
 
 /// A group wrote this bank both before and after the flip.
@@ -54,7 +54,7 @@ pub(crate) const TORN: u64 = 1;
 /// A staged group was open across the flip, and belongs to the next epoch.
 pub(crate) const DEFERRED: u64 = 2;
 
-/// The positions that a value's highest bit can have.
+/// The number of positions that a value's highest bit can have.
 pub(crate) const POSITIONS: usize = if MODEL { 3 } else { 64 };
 /// A head in the pool has this many bytes before its directory.
 pub(crate) const DIRECTORY: usize = if MODEL { 40 } else { 64 };
@@ -69,14 +69,15 @@ pub(crate) const POOL_UNIT: usize = if MODEL { 8 } else { 64 };
 /// blocks.
 pub(crate) const EMPTY: usize = if MODEL { 96 } else { 128 };
 
-/// Scalars that share a mark: one cache line of cells.
+/// The number of scalars that share a mark: one cache line of cells.
 pub(crate) const LINE: usize = if MODEL { 2 } else { 8 };
 pub(crate) const MARK_BYTES: usize = if MODEL { 8 } else { 1 };
 pub(crate) const MARKS: usize = EMPTY + HEAD_BYTES;
 
 /// A multiple of every page size.
 pub(crate) const ALIGNMENT: usize = if MODEL { 8 } else { 64 << 10 };
-// Parts begin at different offsets within a page, so that their first words do not compete for one set of the CPU's cache.
+// Parts begin at different offsets within a page, so that their first words do not compete for one
+// set of the CPU's cache.
 const STAGGER: usize = if MODEL { 0 } else { 1024 };
 
 pub(crate) const HEADS: usize = mark(MAX_SCALARS).next_multiple_of(ALIGNMENT) + STAGGER;
@@ -112,10 +113,10 @@ pub(crate) struct Extent {
 impl Extent {
     /// The slots of a process that has enough address space.
     pub(crate) const LARGE: Extent = Extent { scalars: MAX_SCALARS, histograms: MAX_HISTOGRAMS };
-    /// The slots of a shard or a process that has less.
+    /// The slots of a shard or a process that has less address space.
     pub(crate) const MEDIUM: Extent =
         if MODEL { Extent::LARGE } else { Extent { scalars: 1 << 20, histograms: 1 << 17 } };
-    /// The slots of one that has very little.
+    /// The slots of a shard or a process that has very little address space.
     pub(crate) const SMALL: Extent =
         if MODEL { Extent::LARGE } else { Extent { scalars: 1 << 17, histograms: 1 << 13 } };
 }

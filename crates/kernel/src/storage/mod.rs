@@ -36,7 +36,7 @@ impl Cells {
     /// Whether the gate at offset `GATE` is above `value`. A relaxed load.
     #[cfg(any(tachometer_loom, tachometer_portable, not(target_arch = "x86_64")))]
     #[inline(always)]
-    pub(crate) fn is_above<const GATE: usize>(self, value: u64) -> bool {
+    pub(crate) fn gate_admits<const GATE: usize>(self, value: u64) -> bool {
         self.load(GATE) > value
     }
 
@@ -44,7 +44,7 @@ impl Cells {
     #[cfg(any(tachometer_loom, tachometer_portable, not(target_arch = "x86_64")))]
     #[inline(always)]
     pub(crate) fn is_open<const GATE: usize>(self) -> bool {
-        self.is_above::<GATE>(0)
+        self.gate_admits::<GATE>(0)
     }
 
     /// Whether the bank's state is zero. A relaxed load.
@@ -60,14 +60,15 @@ impl Cells {
         self.word(offset).store(value, Ordering::Relaxed);
     }
 
-    /// Adds to a word that no other thread writes now. This compiles to one instruction without a lock prefix.
+    /// Adds to a word that no other thread writes now. This compiles to one instruction without a
+    /// lock prefix.
     #[inline(always)]
     pub(crate) fn bump(self, offset: usize, n: u64) {
         self.store(offset, self.load_stable(offset).wrapping_add(n));
     }
 
-    /// Returns a word that no other thread writes now, and leaves zero. A word that is zero is not written, so its page need not be
-    /// resident.
+    /// Returns a word that no other thread writes now, and leaves zero. A word that is zero is not
+    /// written, so its page need not be resident.
     #[inline(always)]
     pub(crate) fn take(self, offset: usize) -> u64 {
         let value = self.load_stable(offset);

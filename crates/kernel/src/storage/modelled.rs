@@ -1,4 +1,5 @@
-//! [`Cells`] under loom, whose atomics cannot be laid over bytes. Each word is an object, and every access is bounds-checked.
+//! [`Cells`] under loom, whose atomics cannot be laid over bytes. Each word is an object, and every
+//! access is bounds-checked.
 
 use super::layout::HISTOGRAM_GATE;
 use crate::sync::AtomicU64;
@@ -7,7 +8,7 @@ use std::cell::{Cell, RefCell};
 use std::ops::Range;
 
 thread_local! {
-    // Loom runs all threads of a model on one thread of the system.
+    // Loom runs all threads of a model on one operating system thread.
     static KEPT: RefCell<Vec<Box<dyn Any>>> = const { RefCell::new(Vec::new()) };
     static CLOSED: Cell<Option<Cells>> = const { Cell::new(None) };
     static GAUGES: Cell<Option<Cells>> = const { Cell::new(None) };
@@ -65,16 +66,16 @@ impl Cells {
 
     /// Fails the model if a store races with it.
     pub(crate) fn read_own(self, offset: usize) -> u64 {
-        // SAFETY: loom checks for a race instead of having one.
+        // SAFETY: loom only simulates the load, and reports any race.
         unsafe { self.word(offset).unsync_load() }
     }
 
     pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
-        let has_room = self.read_own(offset) < 1 << 31;
-        if has_room {
+        let has_capacity = self.read_own(offset) < 1 << 31;
+        if has_capacity {
             self.bump(offset, n.into());
         }
-        has_room
+        has_capacity
     }
 
     pub(crate) fn prefetch_for_write<const START: usize>(self, _: usize) {}

@@ -117,11 +117,11 @@ impl Cells {
     }
 
     pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
-        let has_room = self.load_narrow(offset) < 1 << 31;
-        if has_room {
+        let has_capacity = self.load_narrow(offset) < 1 << 31;
+        if has_capacity {
             self.bump(offset, u64::from(n) << narrow_shift(offset));
         }
-        has_room
+        has_capacity
     }
 
     pub(crate) fn load_narrow(self, offset: usize) -> u64 {

@@ -1,12 +1,15 @@
 //! The asymmetric barrier: free for the threads that record, and paid for by the cut.
 //!
-//! An update announces itself with a plain store and then loads its gate. The cut closes the gate and then loads the announcement.
-//! For one of them to see the other, both need a full fence between the store and the load. With `membarrier`, the cut makes every
-//! thread pass such a fence ([`heavy`]), so an update only has to restrain the compiler ([`light`]).
+//! An update sets its bank's state with a plain store and then loads its gate. The cut closes the
+//! gate and then loads the state. For one of them to see the other, both need a full fence between
+//! the store and the load. With `membarrier`, the cut makes every thread pass such a fence
+//! ([`heavy`]), so an update only has to restrain the compiler ([`light`]).
 //!
-//! Without `membarrier` the process is in [`Mode::Fence`]: gates never open, and every update passes a real fence.
+//! Without `membarrier` the process is in [`Mode::Fence`]: gates never open, and every update
+//! passes a real fence.
 //!
-//! Loom runs a model of `membarrier`. The stress tests cover what that leaves out: the system and the compiler.
+//! Loom runs a model of `membarrier`. The stress tests cover what that leaves out: the system and
+//! the compiler.
 
 #[cfg(tachometer_loom)]
 pub(crate) mod modelled;
@@ -23,7 +26,8 @@ use std::time::Duration;
 /// How updates and snapshots are ordered in this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// A snapshot calls `membarrier(PRIVATE_EXPEDITED)` or its equivalent on macOS or Windows, and an update needs only a compiler fence.
+    /// A snapshot calls `membarrier(PRIVATE_EXPEDITED)` or its equivalent on macOS or Windows, and
+    /// an update needs only a compiler fence.
     Membarrier,
     /// Every update passes a sequentially consistent fence, which is slower.
     Fence,
@@ -39,20 +43,22 @@ impl Mode {
     }
 }
 
-/// Nothing is known yet.
+/// The process has not tried to register for `membarrier` yet.
 const UNKNOWN: u8 = 0;
 /// The process is registered for `membarrier`, but can still choose fences.
 const AVAILABLE: u8 = 1;
 const MEMBARRIER: u8 = 2;
 const FENCE: u8 = 3;
 
-// Relaxed throughout: a change after the first decision is published by the cut's next store to the epoch.
+// Relaxed throughout: a change after the first decision is published by the cut's next store to the
+// epoch.
 static MODE: AtomicU8 = AtomicU8::new(UNKNOWN);
 
-/// How long the cut waits in place of a `membarrier` that failed. A CPU drains its store buffer within microseconds.
+/// How long the cut waits in place of a `membarrier` that failed. A CPU drains its store buffer
+/// within microseconds.
 const STORE_BUFFER_DELAY: Duration = Duration::from_millis(20);
 
-/// The half of a thread whose gate is open.
+/// The light half of the barrier, for a thread whose gate is open.
 #[inline(always)]
 pub(crate) fn light() {
     #[cfg(not(tachometer_loom))]
@@ -69,10 +75,11 @@ pub(crate) fn light_in_any_mode() {
     }
 }
 
-/// The cut's half, called after it has closed all gates.
+/// The heavy half of the barrier, which the cut calls after it has closed all gates.
 ///
-/// Returns `false`, once, if the system has withdrawn `membarrier`, as a sandbox may. The process is then in [`Mode::Fence`], and
-/// the updates that passed a gate earlier have had [`STORE_BUFFER_DELAY`] to become visible.
+/// Returns `false`, once, if `membarrier` has stopped working, for example because a sandbox now
+/// forbids it. The process is then in [`Mode::Fence`], and the updates that passed a gate earlier
+/// have had [`STORE_BUFFER_DELAY`] to become visible.
 pub(crate) fn heavy() -> bool {
     if is_weak(Site::HeavyBarrier) {
         return true;
@@ -112,7 +119,8 @@ pub fn mode() -> Mode {
     }
 }
 
-/// Chooses the mode before the first update. Returns `false` if it is not available, or another one has been decided.
+/// Chooses the mode before the first update. Returns `false` if `wanted` is not available, or if
+/// the other mode is already in effect.
 pub fn choose(wanted: Mode) -> bool {
     if wanted == Mode::Fence {
         advance(UNKNOWN, FENCE);

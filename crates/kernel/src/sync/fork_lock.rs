@@ -1,38 +1,40 @@
-//! A mutex that `fork` can hold: for the few process-wide tables of set-up and aggregation, never for a record.
+//! A mutex that is held across `fork`. It guards the few process-wide tables of registration and
+//! aggregation. Updates never take it.
 //!
-//! `pthread_atfork` handlers take it before the fork and release it after, in the parent and in the child, so that a
-//! child never inherits a lock whose holder does not exist there.
+//! `pthread_atfork` handlers take it before the fork and release it after, in the parent and in the
+//! child, so that a child never inherits a lock whose holder does not exist there.
 
 use super::held::{Held, lock};
 use std::cell::UnsafeCell;
 use std::sync::Mutex;
 
-/// What `fork` does with a lock, whatever that guards.
+/// The operations that the fork handlers need on a lock, independent of the type that it guards.
 pub trait AcrossForks: Sync {
-    /// Locks and keeps the guard until [`AcrossForks::let_go`] by the same thread.
+    /// Takes the lock and keeps it until the same thread calls [`AcrossForks::let_go`].
     fn hold(&'static self);
 
-    /// Releases what [`AcrossForks::hold`] took.
+    /// Releases the lock that [`AcrossForks::hold`] took.
     fn let_go(&'static self);
 }
 
-/// See the module.
+/// A mutex that the fork handlers can hold.
 #[derive(Debug)]
 pub struct ForkLock<T: 'static> {
     inner: Mutex<T>,
     held: UnsafeCell<Option<Held<'static, T>>>,
 }
 
-// SAFETY: `held` is touched by `hold` and `let_go` alone, both while the forking thread holds `inner`.
+// SAFETY: `held` is accessed only by `hold` and `let_go`, both while the forking thread holds
+// `inner`.
 unsafe impl<T: Send> Sync for ForkLock<T> {}
 
 impl<T> ForkLock<T> {
-    /// Not locked.
+    /// Creates an unlocked mutex.
     pub const fn new(value: T) -> Self {
         ForkLock { inner: Mutex::new(value), held: UnsafeCell::new(None) }
     }
 
-    /// Locks.
+    /// Takes the lock.
     pub fn lock(&self) -> Held<'_, T> {
         lock(&self.inner)
     }
@@ -46,7 +48,7 @@ impl<T: Send> AcrossForks for ForkLock<T> {
     }
 
     fn let_go(&'static self) {
-        // SAFETY: the calling thread holds the lock since `hold`.
+        // SAFETY: the calling thread has held the lock since `hold`.
         drop(unsafe { (*self.held.get()).take() });
     }
 }

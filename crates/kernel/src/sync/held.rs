@@ -1,7 +1,8 @@
-//! Locks of set-up, and whether the calling thread has one.
+//! Tracks whether the calling thread holds one of the engine's locks.
 //!
-//! The engine allocates while it holds them. If the host's allocator records, it comes back to the engine on the same thread, and
-//! must not wait for what that thread holds. So a handle that is not registered yet asks [`Busy::begin`] before it registers.
+//! The engine allocates while it holds these locks. If the application's allocator records a
+//! metric, it re-enters the engine on the same thread, and must not wait for a lock that the thread
+//! already holds. So a handle that is not registered yet calls [`Busy::begin`] before it registers.
 
 use std::cell::Cell;
 use std::ops::{Deref, DerefMut};
@@ -11,17 +12,17 @@ thread_local! {
     static DEPTH: Cell<usize> = const { Cell::new(0) };
 }
 
-/// While one exists, its thread is at the engine's own work.
+/// A guard that marks the calling thread as running the engine's internal code.
 #[derive(Debug)]
 pub struct Busy(());
 
 impl Busy {
-    /// `None` if the thread is at it already.
+    /// Marks the thread as busy. Returns `None` if it already is.
     pub fn begin() -> Option<Busy> {
-        (DEPTH.get() == 0).then(Busy::deeper)
+        (DEPTH.get() == 0).then(Busy::enter_nested)
     }
 
-    fn deeper() -> Busy {
+    fn enter_nested() -> Busy {
         DEPTH.set(DEPTH.get() + 1);
         Busy(())
     }
@@ -36,14 +37,15 @@ impl Drop for Busy {
 /// A lock that the calling thread holds.
 #[derive(Debug)]
 pub struct Held<'a, T> {
-    // First, so that the thread is busy for as long as it holds it.
+    // Declared first so that it is dropped first, which keeps the thread busy for as long as it
+    // holds the lock.
     guard: MutexGuard<'a, T>,
     _busy: Busy,
 }
 
-/// Locks. A panic of an earlier holder does not matter: every holder leaves the value fit for use at each step.
+/// Locks `mutex`, ignoring poisoning: every holder keeps the value valid at each step.
 pub fn lock<T>(mutex: &Mutex<T>) -> Held<'_, T> {
-    let busy = Busy::deeper();
+    let busy = Busy::enter_nested();
     Held { guard: mutex.lock().unwrap_or_else(PoisonError::into_inner), _busy: busy }
 }
 

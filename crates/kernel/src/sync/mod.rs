@@ -1,7 +1,8 @@
 //! Atomics and locks: the standard library's in a normal build, and loom's in a model.
 //!
-//! The rest of the crate takes them from here, so `loom-tests` explores the code that runs in production. [`weaken`] lets a model
-//! break one step of a protocol on purpose, to show that the model can fail.
+//! The rest of the crate takes them from here, so `loom-tests` explores the code that runs in
+//! production. [`weaken`] lets a model break one step of a protocol on purpose, to show that the
+//! model can fail.
 
 pub mod barrier;
 pub mod fork_lock;
@@ -26,7 +27,7 @@ pub use swap::ArcSwap;
 
 pub use std::sync::atomic::Ordering;
 
-/// One turn of a spin loop. Under loom it lets another thread run.
+/// One iteration of a spin loop. Under loom it lets another thread run.
 #[inline]
 pub(crate) fn relax() {
     #[cfg(not(tachometer_loom))]

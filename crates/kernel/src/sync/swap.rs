@@ -1,4 +1,5 @@
-//! Under loom, in the place of `arc_swap::ArcSwap`: a pointer with the orderings that arc-swap promises.
+//! The substitute for `arc_swap::ArcSwap` under loom: a pointer with the orderings that arc-swap
+//! promises.
 //!
 //! Stored values are never freed, so the model can omit arc-swap's debt tracking. Verifying that
 //! mechanism is left to arc-swap.
@@ -12,16 +13,17 @@ use std::sync::Arc;
 pub struct ArcSwap<T>(AtomicPtr<T>);
 
 impl<T> ArcSwap<T> {
-    /// Creates one that holds `first`.
+    /// Creates a pointer to `first`.
     pub fn new(first: Arc<T>) -> Self {
         ArcSwap(AtomicPtr::new(Arc::into_raw(first).cast_mut()))
     }
 
     /// Returns the current value.
     pub fn load_full(&self) -> Arc<T> {
-        // Acquire, partner `store`: everything that made the value is visible.
+        // Acquire: pairs with `store`, so the value is fully initialized.
         let latest = self.0.load(order(Site::Publish, Ordering::Acquire));
-        // SAFETY: from `Arc::into_raw`, by `new` or `store`, which gave up the one count that is never taken back.
+        // SAFETY: `new` or `store` got the pointer from `Arc::into_raw`, and that reference is
+        // never dropped.
         unsafe {
             Arc::increment_strong_count(latest);
             Arc::from_raw(latest)
@@ -30,7 +32,7 @@ impl<T> ArcSwap<T> {
 
     /// Replaces the value.
     pub fn store(&self, next: Arc<T>) {
-        // Release, partner `load_full`.
+        // Release: pairs with `load_full`.
         self.0.store(Arc::into_raw(next).cast_mut(), order(Site::Publish, Ordering::Release));
     }
 }

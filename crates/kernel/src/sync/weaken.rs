@@ -1,12 +1,14 @@
-//! Canaries: in a model, one named ordering can be weakened to show that the model would notice.
+//! Mutation testing: in a model, one named ordering can be weakened to show that the model would
+//! notice.
 //!
-//! A model that passes proves little until the same model fails on broken code. Each protocol names the sites its
-//! correctness rests on; a canary in `loom-tests` weakens one and must see the model fail. In a real build every
-//! function here is a constant that the optimizer removes.
+//! A model that passes proves little until the same model fails on broken code. Each protocol names
+//! the sites that its correctness depends on. A mutation test in `loom-tests` weakens one site and
+//! expects the model to fail. In a real build every function here is a constant that the optimizer
+//! removes.
 
 use super::Ordering;
 
-/// An ordering (or a fence) that a protocol rests on.
+/// An ordering, a fence or another step that a protocol depends on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(not(tachometer_loom), allow(dead_code))]
 pub enum Site {
@@ -62,7 +64,7 @@ pub enum Site {
     Flush,
     /// Merging a histogram also into the counts that the next cut restores.
     MergeSaved,
-    /// The extra turn for a shared bank that could not be drained.
+    /// The extra round of a cut for a shared bank that could not be drained.
     SharedPending,
     /// Revoking a lease.
     Lease,
@@ -72,8 +74,8 @@ pub enum Site {
     ReadVersion,
     /// The swap of a snapshot.
     Publish,
-    /// Passing through the lock between publishing a snapshot and waking its waiters.
-    Bell,
+    /// Taking the lock between publishing a snapshot and waking its waiters.
+    WakeLock,
     /// The release store that gives a handle its slot.
     BindingPublish,
     /// The acquire load by which an update learns its slot.
@@ -91,7 +93,8 @@ thread_local! {
     static WEAK: std::cell::Cell<Site> = const { std::cell::Cell::new(Site::None) };
 }
 
-/// Weakens one site for the models that this thread runs from now on (loom runs all threads of a model on one).
+/// Weakens one site for the models that this thread runs from now on. Loom runs all threads of a
+/// model on the calling thread.
 #[cfg(tachometer_loom)]
 pub fn set(site: Site) {
     WEAK.set(site);
@@ -109,7 +112,7 @@ pub(crate) fn is_weak(site: Site) -> bool {
     }
 }
 
-/// The ordering `strong`, or `Relaxed` where a canary weakened `site`.
+/// The ordering `strong`, or `Relaxed` if a mutation test has weakened `site`.
 #[inline(always)]
 pub(crate) fn order(site: Site, strong: Ordering) -> Ordering {
     if is_weak(site) { Ordering::Relaxed } else { strong }

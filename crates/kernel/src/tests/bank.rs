@@ -1,8 +1,8 @@
-//! The structures of a bank, in arenas of their own.
+//! Tests of a bank's structures. Each test creates its own arena.
 
 use super::Random;
 use crate::bank::exemplars::{self, Traced, magnitude};
-use crate::bank::{Pool, Read, buckets, journal, scalars};
+use crate::bank::{Pool, ReadMode, buckets, journal, scalars};
 use crate::histogram::{Counts, Shape};
 use crate::limits::MAX_HISTOGRAMS;
 use crate::storage::Cells;
@@ -28,9 +28,14 @@ fn entries(bank: Cells) -> (Vec<(usize, u64, u64)>, usize) {
 
 #[test]
 fn journal_entries_wrap_around_at_any_word() {
-    let (bank, short) = (pool(0).bank, (1 << 44) - 1);
-    let written =
-        [(3, short, 1), (MAX_HISTOGRAMS - 1, short + 1, 1), (0, 0, 1), (5, 7, 2), (1, !0, !0)];
+    let (bank, max_short) = (pool(0).bank, (1 << 44) - 1);
+    let written = [
+        (3, max_short, 1),
+        (MAX_HISTOGRAMS - 1, max_short + 1, 1),
+        (0, 0, 1),
+        (5, 7, 2),
+        (1, !0, !0),
+    ];
     for start in (JOURNAL_BYTES - 96..JOURNAL_BYTES).step_by(8) {
         journal::rewind(bank);
         assert_eq!(journal::written(bank), 0);
@@ -48,10 +53,10 @@ fn journal_entries_wrap_around_at_any_word() {
 
 #[test]
 fn the_fast_path_appends_values_of_up_to_44_bits() {
-    let (bank, most) = (pool(0).bank, (1 << 44) - 1);
+    let (bank, max) = (pool(0).bank, (1 << 44) - 1);
     assert!(!journal::try_append(bank, 1, 0) && journal::append(bank, 1, 0, 1));
-    assert!(journal::try_append(bank, 2, most) && !journal::try_append(bank, 3, most + 1));
-    assert_eq!(entries(bank), (vec![(1, 0, 1), (2, most, 1)], 16));
+    assert!(journal::try_append(bank, 2, max) && !journal::try_append(bank, 3, max + 1));
+    assert_eq!(entries(bank), (vec![(1, 0, 1), (2, max, 1)], 16));
 }
 
 #[test]
@@ -73,10 +78,10 @@ fn a_full_journal_keeps_one_word_free() {
 #[test]
 fn only_marked_lines_of_scalars_are_read() {
     let bank = pool(0).bank;
-    let read = |how| {
+    let read = |read_mode| {
         let mut lines = Vec::new();
-        scalars::for_each_marked(bank, 256, how, |first| {
-            lines.push((first, scalars::read_line(bank, first, how)));
+        scalars::for_each_marked(bank, 256, read_mode, |first| {
+            lines.push((first, scalars::read_line(bank, first, read_mode)));
         });
         lines
     };
@@ -86,17 +91,17 @@ fn only_marked_lines_of_scalars_are_read() {
     scalars::add_shared(bank, 255, 4);
     scalars::add_shared(bank, 255, 5);
     let lines = [(0, [0, 2, 0, 0, 0, 0, 0, 0]), (56, [0; 8]), (248, [0, 0, 0, 0, 0, 0, 0, 9])];
-    assert_eq!(read(Read::Peek), lines);
-    assert_eq!(read(Read::Drain), lines);
-    assert_eq!(read(Read::Peek), []);
+    assert_eq!(read(ReadMode::Peek), lines);
+    assert_eq!(read(ReadMode::Drain), lines);
+    assert_eq!(read(ReadMode::Peek), []);
     scalars::set_mark(bank, 1);
-    assert_eq!(read(Read::Drain), [(0, [0; 8])]);
+    assert_eq!(read(ReadMode::Drain), [(0, [0; 8])]);
 }
 
 /// The counts of histogram 3, and the number of blocks and of values.
-fn counts(pool: Pool<'_>, shape: Shape, how: Read) -> (Counts, (u64, u64)) {
+fn counts(pool: Pool<'_>, shape: Shape, read_mode: ReadMode) -> (Counts, (u64, u64)) {
     let mut counts = Counts::new(shape);
-    let read = buckets::read(pool, how, &mut Vec::new(), |block| {
+    let read = buckets::read(pool, read_mode, &mut Vec::new(), |block| {
         assert_eq!(block.slot, 3);
         counts.add_block(block.lowest, block.buckets, block.sum, block.extremes, true);
     });
@@ -122,9 +127,9 @@ fn buckets_equal_their_values_at_each_precision() {
                     expected.record_n(value, n);
                     count += n;
                 }
-                assert_eq!(counts(pool, shape, Read::Peek), (expected.clone(), (7, count)));
-                assert_eq!(counts(pool, shape, Read::Drain), (expected, (7, count)));
-                assert_eq!(counts(pool, shape, Read::Drain), (Counts::new(shape), (7, 0)));
+                assert_eq!(counts(pool, shape, ReadMode::Peek), (expected.clone(), (7, count)));
+                assert_eq!(counts(pool, shape, ReadMode::Drain), (expected, (7, count)));
+                assert_eq!(counts(pool, shape, ReadMode::Drain), (Counts::new(shape), (7, 0)));
             }
         }
     }
@@ -144,30 +149,30 @@ fn the_fast_path_accepts_the_values_of_existing_blocks() {
     assert!(buckets::record(pool, 3, shape, 600, 1));
     assert_eq!([0, 511, 1_024].map(|value| try_record(3, value, 1)), [false; 3]);
     assert!(!try_record(4, 600, 1) && try_record(3, 512, 1) && try_record(3, 1_023, 2));
-    assert_eq!(counts(pool, shape, Read::Drain).0, expected(&[600, 512, 1_023, 1_023]));
-    // The block is kept, and its extremes begin again. A weight of zero does not change them.
+    assert_eq!(counts(pool, shape, ReadMode::Drain).0, expected(&[600, 512, 1_023, 1_023]));
+    // The block is kept, and its extremes are reset. A weight of zero does not change them.
     assert!(try_record(3, 700, 1) && !try_record(3, 800, 0));
-    assert_eq!(counts(pool, shape, Read::Drain).0, expected(&[700]));
+    assert_eq!(counts(pool, shape, ReadMode::Drain).0, expected(&[700]));
 }
 
 #[test]
 fn a_narrow_count_rejects_values_once_it_is_full() {
-    let (pool, shape, most) = (pool(1 << 16), Shape::COMMON, 1 << 31);
+    let (pool, shape, max) = (pool(1 << 16), Shape::COMMON, 1 << 31);
     let record = |value, n| buckets::record(pool, 3, shape, value, n);
-    assert!(!record(100, most + 1) && record(101, most - 1) && record(101, most));
+    assert!(!record(100, max + 1) && record(101, max - 1) && record(101, max));
     assert!(!record(101, 1) && record(102, 1));
     let mut expected = Counts::new(shape);
     expected.record_n(101, u32::MAX.into());
     expected.record_n(102, 1);
-    assert_eq!(counts(pool, shape, Read::Drain).0, expected);
+    assert_eq!(counts(pool, shape, ReadMode::Drain).0, expected);
 }
 
 #[test]
 fn a_pool_of_the_worst_case_size_is_exactly_enough() {
     for shape in [1, 2, 3].map(Shape::new) {
-        let pool = pool(buckets::most_bytes(shape));
+        let pool = pool(buckets::worst_case_bytes(shape));
         assert!((0..64).all(|position| buckets::record_shared(pool, 3, shape, 1 << position, 1)));
-        assert_eq!(pool.used(), buckets::most_bytes(shape));
+        assert_eq!(pool.used(), buckets::worst_case_bytes(shape));
         assert!(!pool.take_exhausted());
         assert!(!buckets::record(pool, 4, shape, 1, 1));
         assert!(!buckets::record_shared(pool, 4, shape, 1, 1));
@@ -180,9 +185,9 @@ fn a_cleared_pool_is_empty() {
     let (pool, shape) = (pool(1 << 16), Shape::COMMON);
     assert!(buckets::record(pool, 4, shape, 9, 1) && buckets::record(pool, 3, shape, 1_023, 5));
     pool.clear();
-    assert_eq!((pool.used(), counts(pool, shape, Read::Peek).1), (0, (0, 0)));
+    assert_eq!((pool.used(), counts(pool, shape, ReadMode::Peek).1), (0, (0, 0)));
     assert!(buckets::record(pool, 3, shape, 9, 1) && buckets::record(pool, 3, shape, 1_000, 1));
-    assert_eq!(counts(pool, shape, Read::Peek).1, (2, 2));
+    assert_eq!(counts(pool, shape, ReadMode::Peek).1, (2, 2));
 }
 
 #[test]

@@ -9,27 +9,27 @@ use crate::sync::AtomicU64;
 
 #[test]
 fn a_cut_has_the_gauges_as_of_its_flip() {
-    fresh(|| {
-        let (slot, holder) = (scalar(), Worker::new());
+    in_new_process(|| {
+        let (slot, blocker) = (scalar(), Worker::new());
         for round in 1..5 {
             let value = f64::from(round);
             set(slot, value);
-            holder.run(begin_update);
+            blocker.run(begin_update);
             let running = begin_cut();
             set(slot, 100.0);
-            raise(slot, value);
-            holder.run(|| end_update(Update::Add { slot: 0, n: 0 }));
+            add_to_gauge(slot, value);
+            blocker.run(|| end_update(Update::Add { slot: 0, n: 0 }));
             running.join().unwrap();
-            assert_eq!(level(slot), value);
+            assert_eq!(gauge_value(slot), value);
             if round > 2 {
                 cut();
-                assert_eq!(level(slot), 100.0 + value);
+                assert_eq!(gauge_value(slot), 100.0 + value);
             }
         }
         for value in [7.0, 8.0] {
             set(slot, value);
             cut();
-            assert_eq!(level(slot), value);
+            assert_eq!(gauge_value(slot), value);
         }
     });
 }
@@ -53,10 +53,10 @@ fn only_a_group_amends_a_saved_gauge() {
     assert_eq!(change(2, GaugeChange::Add(2.0), false), [0.0, 2.0]);
     cell.store(cell.load().finished());
     assert_eq!(change(1, GaugeChange::Add(4.0), true), [0.0, 6.0]);
-    shared.forget_saved(2, 3);
+    shared.clear_saved(2, 3);
     assert_eq!(change(2, GaugeChange::Add(1.0), false), [7.0, 7.0]);
 
-    // The NaN that stands for "nothing saved" is saved as another one.
+    // The NaN that means "not saved" is saved as a different NaN.
     change(2, GaugeChange::Set(0x7FF8_7461_6368_6F6D), false);
     cell.store(cell.load().flipped());
     change(3, GaugeChange::Set(0), false);

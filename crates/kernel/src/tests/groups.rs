@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::Usage;
-use crate::shared::Visit;
+use crate::shared::SectionKind;
 use crate::staging::KEPT_CUTS;
 use crate::storage::layout::{DEFERRED, GROUPED, OVERLAP, STAGED, STATE, TORN};
 
@@ -15,7 +15,7 @@ fn state() -> u64 {
 
 #[test]
 fn a_direct_group_uses_the_fast_paths() {
-    fresh(|| {
+    in_new_process(|| {
         let (counter, histogram) = (scalar(), histogram());
         // The first group opens the gates, and the second finds them open.
         for _ in 0..2 {
@@ -28,21 +28,21 @@ fn a_direct_group_uses_the_fast_paths() {
             assert!(!group.try_record_all(1 << 16, &[1]) && !record::try_add(counter, 1));
             record::apply(Update::Add { slot: counter, n: 10 });
             assert_eq!(state(), GROUPED);
-            // SAFETY: it is open.
+            // SAFETY: the group is open.
             unsafe { group.close() };
             assert_eq!((state(), record::try_add(counter, 0)), (0, has_fast_paths()));
             assert_eq!(record::try_change_gauge(0, GaugeChange::Set(1)), has_fast_paths());
         }
         assert!(cut().is_complete());
         let expected = if has_fast_paths() { (24, (10, 44)) } else { (20, (0, 0)) };
-        assert_eq!((total(counter), summary(histogram)), expected);
+        assert_eq!((total(counter), count_and_sum(histogram)), expected);
         assert_eq!((epoch(), total(0)), (2, 0));
     });
 }
 
 #[test]
 fn a_group_after_a_registration_gets_wider_gates() {
-    fresh(|| {
+    in_new_process(|| {
         add(scalar(), 1);
         let slot = allot(Class::Scalar, 1_000) + 999;
         for is_fast in [false, has_fast_paths()] {
@@ -57,7 +57,7 @@ fn a_group_after_a_registration_gets_wider_gates() {
 
 #[test]
 fn the_last_of_nested_groups_ends_them_all() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = scalar();
         let guest = Worker::guest();
         for (worker, sum) in [(guest, 3), (Worker::new(), 6)] {
@@ -75,7 +75,7 @@ fn the_last_of_nested_groups_ends_them_all() {
 
 #[test]
 fn a_torn_group_brings_its_causes_into_the_cut() {
-    fresh(|| {
+    in_new_process(|| {
         let (cause, effect) = (scalar(), scalar());
         let guest = Worker::guest();
         for (worker, sum) in [(guest, 1), (Worker::new(), 2)] {
@@ -92,35 +92,35 @@ fn a_torn_group_brings_its_causes_into_the_cut() {
 
 #[test]
 fn a_staged_group_is_written_when_it_closes() {
-    fresh(|| {
+    in_new_process(|| {
         let (counter, gauge, other, histogram) = (scalar(), scalar(), scalar(), histogram());
-        let holder = Worker::new();
+        let blocker = Worker::new();
         set(gauge, 1.0);
-        holder.run(begin_update);
+        blocker.run(begin_update);
         let running = begin_cut();
         open();
         for _ in 0..MANY {
             add(counter, 1);
         }
         add(other, 5);
-        raise(gauge, 2.0);
+        add_to_gauge(gauge, 2.0);
         observe(histogram, 7);
         assert_eq!(state(), STAGED);
         assert_eq!((record::gauge(gauge), record::gauge(other)), (3f64.to_bits(), 0));
-        holder.run(move || assert_eq!(record::gauge(gauge), 1f64.to_bits()));
+        blocker.run(move || assert_eq!(record::gauge(gauge), 1f64.to_bits()));
         close();
-        holder.run(move || assert_eq!(record::gauge(gauge), 3f64.to_bits()));
+        blocker.run(move || assert_eq!(record::gauge(gauge), 3f64.to_bits()));
         open();
         close();
-        holder.run(move || end_update(Update::Add { slot: other, n: 1 }));
+        blocker.run(move || end_update(Update::Add { slot: other, n: 1 }));
         assert!(running.join().unwrap().is_complete());
         assert_eq!(
-            (total(counter), total(other), level(gauge), summary(histogram).0),
+            (total(counter), total(other), gauge_value(gauge), count_and_sum(histogram).0),
             (0, 1, 1.0, 0)
         );
         cut();
         assert_eq!(
-            (total(counter), total(other), level(gauge), summary(histogram).0),
+            (total(counter), total(other), gauge_value(gauge), count_and_sum(histogram).0),
             (MANY, 6, 3.0, 1)
         );
         assert_eq!(epoch(), 3);
@@ -129,71 +129,75 @@ fn a_staged_group_is_written_when_it_closes() {
 
 #[test]
 fn a_staged_group_holds_a_large_batch() {
-    fresh(|| {
-        let (slot, holder) = (histogram(), Worker::new());
-        holder.run(begin_update);
+    in_new_process(|| {
+        let (slot, blocker) = (histogram(), Worker::new());
+        blocker.run(begin_update);
         let running = begin_cut();
         open();
         record::record_all(slot, &Vec::from_iter(1..=3_000));
         assert_eq!(state(), STAGED);
         close();
-        holder.run(|| end_update(Update::Add { slot: 0, n: 0 }));
+        blocker.run(|| end_update(Update::Add { slot: 0, n: 0 }));
         assert!(running.join().unwrap().is_complete() && cut().is_complete());
-        assert_eq!(summary(slot), (3_000, 4_501_500));
+        assert_eq!(count_and_sum(slot), (3_000, 4_501_500));
     });
 }
 
 #[test]
 fn a_staged_group_becomes_direct_when_the_cut_is_over() {
-    fresh(|| {
-        let (slot, holder) = (histogram(), Worker::new());
-        holder.run(begin_update);
+    in_new_process(|| {
+        let (slot, blocker) = (histogram(), Worker::new());
+        blocker.run(begin_update);
         let running = begin_cut();
         open();
         observe(slot, 1);
-        holder.run(|| end_update(Update::Add { slot: 0, n: 0 }));
+        blocker.run(|| end_update(Update::Add { slot: 0, n: 0 }));
         running.join().unwrap();
         assert_eq!(state(), STAGED);
         observe(slot, 1);
         assert_eq!(state(), GROUPED);
         close();
         cut();
-        assert_eq!(summary(slot).0, 2);
+        assert_eq!(count_and_sum(slot).0, 2);
     });
 }
 
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "the log is never freed")]
 fn large_groups_are_staged_once_one_has_been_torn() {
-    fresh(|| {
+    in_new_process(|| {
         let (first, histogram) = (allot(Class::Scalar, 2 * MANY as usize), histogram());
         let float = locks::setup().allot_sums(1, true).unwrap().slot as u32;
         let workers = [Worker::new(), Worker::new()];
-        let begin = move || {
+        let begin_group = move || {
             open();
             record::record_all(histogram, &[2; MANY as usize]);
             for slot in (first..).step_by(2).take(MANY as usize) {
                 add(slot, 1);
-                raise(slot + 1, 1.0);
+                add_to_gauge(slot + 1, 1.0);
                 observe(histogram, 3);
                 update(Update::AddFloat { slot: float, value: 0.5 });
             }
         };
         let check = |groups: u64| {
-            assert_eq!(summary(histogram), (2 * MANY * groups, u128::from(5 * MANY * groups)));
-            assert_eq!(level(float), (MANY * groups / 2) as f64);
+            assert_eq!(
+                count_and_sum(histogram),
+                (2 * MANY * groups, u128::from(5 * MANY * groups))
+            );
+            assert_eq!(gauge_value(float), (MANY * groups / 2) as f64);
             for slot in (first..).step_by(2).take(MANY as usize) {
-                assert_eq!((total(slot), level(slot + 1)), (groups, groups as f64));
+                assert_eq!((total(slot), gauge_value(slot + 1)), (groups, groups as f64));
             }
         };
-        // The groups overlap. The first opens before the cut, and the next two are the first of their threads to need more room.
-        workers[0].run(begin);
+        // The groups overlap. The first opens before the cut. Each of the next two is the first
+        // group on its thread to need the large log, so it is not staged.
+        workers[0].run(begin_group);
         let running = begin_cut();
-        for (turn, expected) in (1..).zip([GROUPED, GROUPED, STAGED, STAGED]) {
-            workers[turn % 2].run(begin);
-            workers[turn % 2].run(move || assert_eq!(state(), expected));
-            workers[(turn + 1) % 2].run(close);
-            wait_for_epoch(turn as u64 + 2, &running);
+        for (round, expected) in (1..).zip([GROUPED, GROUPED, STAGED, STAGED]) {
+            workers[round % 2].run(begin_group);
+            workers[round % 2].run(move || assert_eq!(state(), expected));
+            workers[(round + 1) % 2].run(close);
+            wait_for_epoch(round as u64 + 2, &running);
         }
         workers[0].run(close);
         assert!(running.join().unwrap().is_complete());
@@ -203,7 +207,7 @@ fn large_groups_are_staged_once_one_has_been_torn() {
         (0..KEPT_CUTS).for_each(|_| _ = cut());
         workers[0].run(begin_update);
         let running = begin_cut();
-        workers[1].run(begin);
+        workers[1].run(begin_group);
         workers[1].run(|| assert_eq!(state(), GROUPED));
         workers[1].run(close);
         workers[0].run(|| end_update(Update::Add { slot: 0, n: 0 }));
@@ -214,39 +218,39 @@ fn large_groups_are_staged_once_one_has_been_torn() {
 
 #[test]
 fn a_deferred_group_makes_the_cut_flip_again() {
-    fresh(|| {
+    in_new_process(|| {
         let (slot, gauge, torn) = (scalar(), scalar(), Worker::new());
         torn.run(open);
         let cut = begin_cut();
         open();
         add(slot, 1);
-        raise(gauge, 2.0);
+        add_to_gauge(gauge, 2.0);
         torn.run(close);
         wait_for_epoch(3, &cut);
         close();
         let cut = cut.join().unwrap();
         assert_eq!((cut.moving, cut.deferred, epoch()), (0, 0, 4));
-        assert_eq!((total(slot), level(gauge)), (1, 2.0));
+        assert_eq!((total(slot), gauge_value(gauge)), (1, 2.0));
     });
 }
 
 #[test]
 fn groups_that_overlap_without_a_gap_are_left_whole_to_the_next_cut() {
-    fresh(|| {
+    in_new_process(|| {
         let (slot, workers) = (scalar(), [Worker::new(), Worker::new()]);
-        let begin = move || {
+        let begin_group = move || {
             open();
             add(slot, 1);
         };
-        workers[0].run(begin);
+        workers[0].run(begin_group);
         let running = begin_cut();
-        for turn in 1..=64 {
-            wait_for_epoch(turn as u64 + 1, &running);
-            if turn < 64 {
-                workers[turn % 2].run(begin);
+        for round in 1..=64 {
+            wait_for_epoch(round as u64 + 1, &running);
+            if round < 64 {
+                workers[round % 2].run(begin_group);
             }
-            workers[(turn + 1) % 2].run(move || add(slot, 1));
-            workers[(turn + 1) % 2].run(close);
+            workers[(round + 1) % 2].run(move || add(slot, 1));
+            workers[(round + 1) % 2].run(close);
         }
         let last = running.join().unwrap();
         assert_eq!((last.moving, last.deferred, total(slot)), (0, 1, 126));
@@ -259,7 +263,7 @@ fn groups_that_overlap_without_a_gap_are_left_whole_to_the_next_cut() {
 
 #[test]
 fn gates_open_again_during_a_long_wait() {
-    fresh(|| {
+    in_new_process(|| {
         let (slot, workers) = (scalar(), [Worker::new(), Worker::new()]);
         workers[0].run(open);
         let running = begin_cut();
@@ -281,27 +285,27 @@ fn gates_open_again_during_a_long_wait() {
 
 #[test]
 fn the_flips_of_one_cut_are_limited() {
-    fresh(|| {
+    in_new_process(|| {
         scalar();
-        let (guests, brief) = (&domain().guests, Duration::from_nanos(1));
+        let (guests, short_timeout) = (&domain().guests, Duration::from_nanos(1));
         let torn_while_looking_for_a_gap = [vec![DEFERRED; 63], vec![TORN, DEFERRED]].concat();
         for (overlaps, timeout, outcome) in [
             (vec![TORN; 64], FOREVER, (1, 0)),
-            (vec![TORN; 16], brief, (1, 0)),
-            (vec![DEFERRED; 2], brief, (0, 1)),
+            (vec![TORN; 16], short_timeout, (1, 0)),
+            (vec![DEFERRED; 2], short_timeout, (0, 1)),
             (torn_while_looking_for_a_gap, FOREVER, (0, 1)),
         ] {
-            // A guest in the middle of an update holds up each turn, and reports the overlap.
+            // A guest in the middle of an update delays each round, and reports the overlap.
             let (first, flips) = (epoch(), overlaps.len() as u64);
-            guests.join(first, Visit::Update);
+            guests.join(first, SectionKind::Update);
             let cut = thread::spawn(move || locks::cut(&mut locks::cutter(), timeout));
             for (old, overlap) in (first..).zip(overlaps) {
                 wait_for_epoch(old + 1, &cut);
                 if old + 1 < first + flips {
-                    guests.join(old + 1, Visit::Update);
+                    guests.join(old + 1, SectionKind::Update);
                 }
                 domain().shared().unwrap().pool(old).bank.store(OVERLAP, overlap);
-                guests.leave(old, Visit::Update);
+                guests.leave(old, SectionKind::Update);
             }
             let cut = cut.join().unwrap();
             assert_eq!((epoch(), (cut.moving, cut.deferred)), (first + flips, outcome));
@@ -312,7 +316,7 @@ fn the_flips_of_one_cut_are_limited() {
 
 #[test]
 fn a_group_that_outlives_its_thread_keeps_the_shard_until_it_closes() {
-    fresh(|| {
+    in_new_process(|| {
         let (slot, worker) = (scalar(), Worker::new());
         worker.run(move || {
             open();

@@ -54,7 +54,7 @@ fn the_parts_of_an_arena_do_not_overlap() {
 }
 
 #[test]
-fn an_arena_that_is_open_whole_has_as_few_mappings_after_it_is_wiped() {
+fn a_fully_open_arena_stays_fully_open_after_it_is_wiped() {
     let plan = Plan { has_journal: true, ..Plan::within(11 << 20, Extent::SMALL, Shard::COLUMNS) };
     let arena = &*Arena::create(plan, |arena| arena).unwrap();
     let start = std::ptr::from_ref(arena).addr();
@@ -70,7 +70,8 @@ fn an_arena_that_is_open_whole_has_as_few_mappings_after_it_is_wiped() {
     assert_eq!(closed_mappings(), 0);
 }
 
-/// The plans of the first shard and of the shared storage under `ulimit -v`. A sanitizer could not allocate meanwhile.
+/// The plans of the first shard and of the shared storage under `ulimit -v`. The limit is restored
+/// at once, because a sanitizer cannot allocate under it.
 fn plans_within(bytes: u64) -> [Plan; 2] {
     let mut old = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
     // SAFETY: the calls access only their arguments.
@@ -85,7 +86,7 @@ fn plans_within(bytes: u64) -> [Plan; 2] {
 
 #[test]
 fn sizes_follow_the_number_of_shards_and_the_address_space() {
-    fresh(|| {
+    in_new_process(|| {
         let size = |plan: Plan| ((plan.bytes() + (1 << 19)) >> 20, plan.capacity);
         let (large, medium, small) = (Extent::LARGE, Extent::MEDIUM, Extent::SMALL);
         let shards = [0, 63, 64, 1_023, 1_024].map(sizes::shard_plan).map(size);
@@ -107,7 +108,7 @@ fn sizes_follow_the_number_of_shards_and_the_address_space() {
 
 #[test]
 fn a_shard_passes_to_the_next_thread() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = scalar();
         let usage = |shards, owned| Usage {
             shards,
@@ -140,15 +141,16 @@ fn the_shared_pool_opens_on_demand_and_counts_what_it_loses() {
     assert_eq!(sizes, [1, 3, 4]);
 }
 
-// The system refills returned pages with zeros, which shows what was returned.
+// Released pages read as zero, which is how the following tests detect a release.
 
 #[test]
 fn an_idle_bank_returns_its_histogram_storage() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = histogram();
         let (kept, returned) = (JOURNAL + (16 << 10) - 8, JOURNAL + JOURNAL_BYTES - (64 << 10));
         let pool = own_shard().arena.plan.pool_start() + (128 << 10);
-        // Values for the journal, values for the pool, and whether that is worth trimming.
+        // Each case has the number of journal values, the number of pool values, and whether the
+        // bank is then trimmed.
         for (values, n, is_trimmed) in
             [(2_048, 0, false), (2_049, 0, true), (1, 0, false), (0, 99, true)]
         {
@@ -160,17 +162,20 @@ fn an_idle_bank_returns_its_histogram_storage() {
             cut();
             assert_eq!([kept, returned, pool].map(|offset| bank.load(offset)), [1; 3]);
             cut();
-            let left = u64::from(!is_trimmed);
-            assert_eq!([kept, returned, pool].map(|offset| bank.take(offset)), [1, left, left]);
+            let expected = u64::from(!is_trimmed);
+            assert_eq!(
+                [kept, returned, pool].map(|offset| bank.take(offset)),
+                [1, expected, expected]
+            );
             assert_eq!((bank.load(POOL_USED), own_bank()), (0, bank));
         }
-        assert_eq!(summary(slot).0, 4_197);
+        assert_eq!(count_and_sum(slot).0, 4_197);
     });
 }
 
 #[test]
 fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
-    fresh(|| {
+    in_new_process(|| {
         let first = allot(Class::Histogram(2), 40);
         locks::setup().prepare_thread().unwrap();
         let pool = own_shard().arena.plan.pool_start();
@@ -182,19 +187,19 @@ fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
         assert!(resident(journal.clone()) && resident(buckets.clone()));
         let five_decades = Vec::from_iter((10..27).map(|bit| 1u64 << bit));
         with_full_journal(|| {
-            (first..first + 40).for_each(|it| record::record_all(it, &five_decades))
+            (first..first + 40).for_each(|slot| record::record_all(slot, &five_decades))
         });
         let bank = own_bank();
         assert!((380 << 10..420 << 10).contains(&bank.load(POOL_USED)));
         (0..4).for_each(|_| _ = cut());
         assert!(resident(journal) && resident(buckets));
-        assert_eq!((summary(first).0, statistic(Statistic::OverflowRecords)), (17, 0));
+        assert_eq!((count_and_sum(first).0, statistic(Statistic::OverflowRecords)), (17, 0));
     });
 }
 
 #[test]
 fn the_bank_of_an_ended_thread_is_returned_whole() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = allot(Class::Histogram(1), 8_192) + 8_000;
         Worker::new().run(move || {
             observe(slot, 1);
@@ -208,13 +213,13 @@ fn the_bank_of_an_ended_thread_is_returned_whole() {
         }
         Worker::new().run(move || observe(slot, 2));
         cut();
-        assert_eq!((summary(slot), statistic(Statistic::OverflowRecords)), ((2, 3), 0));
+        assert_eq!((count_and_sum(slot), statistic(Statistic::OverflowRecords)), ((2, 3), 0));
     });
 }
 
 #[test]
 fn a_shared_pool_is_returned_after_an_epoch_that_did_not_use_it() {
-    fresh(|| {
+    in_new_process(|| {
         let (slot, guest) = (allot(Class::Histogram(3), 1), Worker::guest());
         let pool = domain().shared().unwrap().pool(epoch());
         let far = pool.arena.plan.pool_start() + (256 << 10);
@@ -234,7 +239,7 @@ fn a_shared_pool_is_returned_after_an_epoch_that_did_not_use_it() {
 
 fn is_resident(bank: Cells, offset: usize) -> bool {
     let mut state = 0;
-    // SAFETY: asks about one page of an arena, and writes one byte.
+    // SAFETY: queries one page of an arena, and writes one byte.
     unsafe {
         let page = libc::sysconf(libc::_SC_PAGESIZE) as usize;
         let start = bank.word(offset).as_ptr().map_addr(|address| address / page * page);
@@ -245,7 +250,7 @@ fn is_resident(bank: Cells, offset: usize) -> bool {
 
 #[test]
 fn a_registration_makes_only_its_own_cells_resident() {
-    fresh(|| {
+    in_new_process(|| {
         allot(Class::Scalar, 100_000);
         allot(Class::Histogram(1), 998);
         Worker::new().run(|| {

@@ -1,4 +1,5 @@
-//! Tests of the recording core. Those that use the state of the process run in a [`fresh`] one, and drive [`Worker`]s step by step.
+//! Tests of the recording core. Those that use the state of the process use [`in_new_process`], and
+//! drive [`Worker`]s step by step.
 
 mod bank;
 mod gauges;
@@ -34,8 +35,8 @@ use std::time::Duration;
 /// A timeout that is never reached.
 const FOREVER: Duration = Duration::from_secs(3_600);
 
-/// Runs the calling test again in a process of its own, and `test` there.
-fn fresh(test: fn()) {
+/// Runs `test` in a new process, by executing the calling test again.
+fn in_new_process(test: fn()) {
     const IS_FRESH: &str = "TACHOMETER_KERNEL_TEST_IS_FRESH";
     if std::env::var_os(IS_FRESH).is_some() {
         #[cfg(target_os = "linux")]
@@ -138,6 +139,7 @@ thread_local! {
     static ACCESS: RefCell<Option<Access>> = const { RefCell::new(None) };
 }
 
+/// Opens a group on the calling thread.
 fn open() {
     GROUPS.with_borrow_mut(|groups| groups.push(Group::open()));
 }
@@ -158,7 +160,7 @@ fn end_update(update: Update) {
     ACCESS.take().unwrap().apply(update);
 }
 
-/// Makes an update like a handle: by a fast path if possible. Returns whether it was.
+/// Makes an update like a handle: by a fast path if possible. Returns whether a fast path was used.
 fn update(update: Update) -> bool {
     let is_fast = GROUPS.with_borrow(|groups| match (update, groups.first()) {
         (Update::Add { slot, n }, Some(group)) => group.try_add(slot, n),
@@ -187,11 +189,11 @@ fn set(slot: u32, value: f64) {
     update(Update::Gauge { slot, change: GaugeChange::Set(value.to_bits()) });
 }
 
-fn raise(slot: u32, value: f64) {
+fn add_to_gauge(slot: u32, value: f64) {
     update(Update::Gauge { slot, change: GaugeChange::Add(value) });
 }
 
-/// Whether the system has what the fast paths need.
+/// Whether the asymmetric barrier, which the fast paths need, is in use.
 fn has_fast_paths() -> bool {
     mode() == Mode::Membarrier
 }
@@ -200,10 +202,12 @@ fn allot(class: Class, len: usize) -> u32 {
     locks::setup().allot(class, len).unwrap().slot as u32
 }
 
+/// Allocates a scalar slot.
 fn scalar() -> u32 {
     allot(Class::Scalar, 1)
 }
 
+/// Allocates a histogram slot.
 fn histogram() -> u32 {
     allot(Class::Histogram(2), 1)
 }
@@ -213,7 +217,8 @@ fn cut() -> Cut {
     locks::cut(&mut locks::cutter(), Duration::ZERO)
 }
 
-/// Starts a cut that waits for everybody, and returns once it has flipped. Some thread must be inside the current epoch.
+/// Starts a cut that waits for every thread, and returns once it has flipped. Some thread must be
+/// inside the current epoch.
 fn begin_cut() -> JoinHandle<Cut> {
     let next = epoch() + 1;
     let cut = thread::spawn(|| locks::cut(&mut locks::cutter(), FOREVER));
@@ -236,12 +241,12 @@ fn total(slot: u32) -> u64 {
     locks::cutter().scalar(slot as usize)
 }
 
-fn level(slot: u32) -> f64 {
+fn gauge_value(slot: u32) -> f64 {
     f64::from_bits(total(slot))
 }
 
 /// The count and the sum of a histogram.
-fn summary(slot: u32) -> (u64, u128) {
+fn count_and_sum(slot: u32) -> (u64, u128) {
     locks::cutter().counts(slot as usize).map_or((0, 0), |counts| (counts.count(), counts.sum()))
 }
 
@@ -258,7 +263,8 @@ fn own_bank() -> Cells {
     shard.arena.banks[index]
 }
 
-/// Runs `record` while the calling thread's journal appears full, which is much faster than filling it.
+/// Runs `record` while the calling thread's journal appears full, which is much faster than filling
+/// it.
 fn with_full_journal(record: impl FnOnce()) {
     let bank = own_bank();
     let (head, bytes) = (bank.load(JOURNAL_HEAD), JOURNAL_BYTES as u64);

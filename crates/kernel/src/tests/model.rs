@@ -5,15 +5,16 @@ use crate::histogram::{Counts, Extremes, Shape};
 use crate::record::Entry;
 use crate::sync::barrier;
 
-/// Makes `updates` by one of the paths that an application has.
-fn make(path: usize, updates: &[Update]) {
-    let each = || {
+/// Applies `updates` by one of the paths that an application can take: 0 is a handle, 1 the general
+/// path, 2 an `Entry`, 3 a group, 4 nested groups, and any other a handle with a full journal.
+fn apply_by_path(path: usize, updates: &[Update]) {
+    let apply_each = || {
         for &one in updates {
             update(one);
         }
     };
     match path {
-        0 => each(),
+        0 => apply_each(),
         1 => updates.iter().for_each(|&update| record::apply(update)),
         2 => {
             for &update in updates {
@@ -24,10 +25,10 @@ fn make(path: usize, updates: &[Update]) {
         }
         3 | 4 => {
             (2..path).for_each(|_| open());
-            each();
+            apply_each();
             (2..path).for_each(|_| close());
         }
-        _ => with_full_journal(each),
+        _ => with_full_journal(apply_each),
     }
 }
 
@@ -59,17 +60,17 @@ fn compare_with_totals(seed: u64) {
                     Update::Add { slot: scalars[at], n }
                 } else {
                     let value = (n % 100) as f64;
-                    let (change, level) = match random.below(2) {
+                    let (change, gauge_value) = match random.below(2) {
                         0 => (GaugeChange::Set(value.to_bits()), value),
                         _ => (GaugeChange::Add(value), f64::from_bits(totals[at]) + value),
                     };
-                    totals[at] = level.to_bits();
+                    totals[at] = gauge_value.to_bits();
                     Update::Gauge { slot: scalars[at], change }
                 });
             }
             let worker = random.below(3);
             let path = random.below(if worker == 2 { 5 } else { 7 });
-            workers[worker].run(move || make(path, &updates));
+            workers[worker].run(move || apply_by_path(path, &updates));
             match random.below(12) {
                 0 => workers[0] = Worker::new(),
                 1 => assert!(locks::cutter().poll() < 0.01),
@@ -102,12 +103,12 @@ fn compare_with_totals(seed: u64) {
 
 #[test]
 fn cuts_match_plain_totals() {
-    fresh(|| compare_with_totals(3));
+    in_new_process(|| compare_with_totals(3));
 }
 
 #[test]
 fn cuts_match_plain_totals_with_fences() {
-    fresh(|| {
+    in_new_process(|| {
         assert!(barrier::choose(Mode::Fence) && !barrier::choose(Mode::Membarrier));
         compare_with_totals(4);
         add(1, 1);

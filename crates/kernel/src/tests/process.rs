@@ -22,18 +22,22 @@ fn in_child(test: impl FnOnce()) {
 
 #[test]
 fn a_forked_child_starts_from_zero() {
-    fresh(|| {
-        static ABOVE: ForkLock<u8> = ForkLock::new(7);
-        static LOCKS: [&dyn AcrossForks; 1] = [&ABOVE];
+    in_new_process(|| {
+        static OUTER_LOCK: ForkLock<u8> = ForkLock::new(7);
+        static LOCKS: [&dyn AcrossForks; 1] = [&OUTER_LOCK];
         locks::join(&LOCKS);
         let (counter, gauge, histogram) = (scalar(), scalar(), histogram());
         let record = move || {
             add(counter, 1);
-            raise(gauge, 1.0);
+            add_to_gauge(gauge, 1.0);
             observe(histogram, 1);
         };
-        let check =
-            |n| assert_eq!((total(counter), level(gauge), summary(histogram).0), (n, n as f64, n));
+        let check = |n| {
+            assert_eq!(
+                (total(counter), gauge_value(gauge), count_and_sum(histogram).0),
+                (n, n as f64, n)
+            )
+        };
         let workers = [Worker::guest(), Worker::new()];
         record();
         cut();
@@ -46,7 +50,7 @@ fn a_forked_child_starts_from_zero() {
         crate::retire(crate::slots::Range { class: Class::Scalar, slot: retired as usize, len: 1 });
         cut();
         in_child(|| {
-            assert_eq!((locks::forks(), *ABOVE.lock(), Usage::now().owned), (1, 7, 1));
+            assert_eq!((locks::forks(), *OUTER_LOCK.lock(), Usage::now().owned), (1, 7, 1));
             assert_eq!((statistic(Statistic::OverflowRecords), locks::cutter().cuts()), (0, 2));
             assert!(Busy::begin().is_some());
             check(0);
@@ -59,14 +63,14 @@ fn a_forked_child_starts_from_zero() {
         });
         workers.iter().for_each(|worker| worker.run(close));
         assert!(cut().is_complete());
-        assert_eq!((locks::forks(), *ABOVE.lock()), (0, 7));
+        assert_eq!((locks::forks(), *OUTER_LOCK.lock()), (0, 7));
         check(4);
     });
 }
 
 #[test]
 fn a_fork_before_the_first_update_frees_the_shards_of_other_threads() {
-    fresh(|| {
+    in_new_process(|| {
         let worker = Worker::new();
         worker.run(|| _ = scalar());
         in_child(|| assert_eq!((Usage::now().shards, Usage::now().owned), (1, 0)));
@@ -75,7 +79,7 @@ fn a_fork_before_the_first_update_frees_the_shards_of_other_threads() {
 
 #[test]
 fn a_group_stays_open_in_a_forked_child() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = scalar();
         for worker in [Worker::guest(), Worker::new()] {
             worker.run(move || {
@@ -101,7 +105,9 @@ fn a_group_stays_open_in_a_forked_child() {
 fn scheduler_state_distinguishes_running_and_blocked_threads() {
     let (own, worker) = (platform::thread::id(), Worker::new());
     let before = crate::thread_time();
-    let Activity::Runnable(used) = platform::thread::activity(own) else { panic!("it is running") };
+    let Activity::Runnable(used) = platform::thread::activity(own) else {
+        panic!("this thread is running")
+    };
     assert!(before <= used && used <= crate::thread_time() && !crate::uptime().is_zero());
     let id = worker.id();
     assert_ne!(id, own);
@@ -110,31 +116,33 @@ fn scheduler_state_distinguishes_running_and_blocked_threads() {
     }
 }
 
-/// Makes `membarrier` fail for the calling thread, as a sandbox may. Returns `false` if the system has no such filters.
-fn withdraw_membarrier() -> bool {
+/// Makes `membarrier` fail for the calling thread, as a sandbox may. Returns `false` if seccomp
+/// filters are unavailable.
+fn forbid_membarrier() -> bool {
     use libc::{BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET, BPF_W, c_ulong};
-    let step = |code: u32, k, jf| libc::sock_filter { code: code as u16, jt: 0, jf, k };
-    let mut steps = [
-        step(BPF_LD | BPF_W | BPF_ABS, 0, 0),
-        step(BPF_JMP | BPF_JEQ, libc::SYS_membarrier as u32, 1),
-        step(BPF_RET, libc::SECCOMP_RET_ERRNO | libc::EPERM as u32, 0),
-        step(BPF_RET, libc::SECCOMP_RET_ALLOW, 0),
+    let instruction = |code: u32, k, jf| libc::sock_filter { code: code as u16, jt: 0, jf, k };
+    let mut instructions = [
+        instruction(BPF_LD | BPF_W | BPF_ABS, 0, 0),
+        instruction(BPF_JMP | BPF_JEQ, libc::SYS_membarrier as u32, 1),
+        instruction(BPF_RET, libc::SECCOMP_RET_ERRNO | libc::EPERM as u32, 0),
+        instruction(BPF_RET, libc::SECCOMP_RET_ALLOW, 0),
     ];
-    let program = libc::sock_fprog { len: steps.len() as u16, filter: steps.as_mut_ptr() };
-    let (yes, unused, filter): (c_ulong, c_ulong, c_ulong) =
+    let program =
+        libc::sock_fprog { len: instructions.len() as u16, filter: instructions.as_mut_ptr() };
+    let (enable, unused, filter): (c_ulong, c_ulong, c_ulong) =
         (1, 0, libc::SECCOMP_MODE_FILTER.into());
     // SAFETY: the system copies the program.
     unsafe {
-        libc::prctl(libc::PR_SET_NO_NEW_PRIVS, yes, unused, unused, unused) == 0
+        libc::prctl(libc::PR_SET_NO_NEW_PRIVS, enable, unused, unused, unused) == 0
             && libc::prctl(libc::PR_SET_SECCOMP, filter, &raw const program) == 0
     }
 }
 
 #[test]
 fn a_process_that_loses_membarrier_continues_with_fences() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = scalar();
-        let is_lost = has_fast_paths() && withdraw_membarrier();
+        let is_lost = has_fast_paths() && forbid_membarrier();
         // No gate is open, so this cut needs no barrier.
         assert!(!cut().lost_barrier);
         add(slot, 1);
@@ -148,7 +156,7 @@ fn a_process_that_loses_membarrier_continues_with_fences() {
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "no address space is reserved")]
 fn a_thread_without_address_space_gets_an_error() {
-    fresh(|| {
+    in_new_process(|| {
         sizes::configure(None, 0);
         scalar();
         sizes::configure(None, 8);
@@ -164,7 +172,7 @@ fn a_thread_without_address_space_gets_an_error() {
 
 #[test]
 fn a_shard_is_released_after_its_thread_has_lost_its_thread_locals() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = scalar();
         let owned = Usage::now().owned;
         for updates_afterwards in [0, 1, 0, 1] {
@@ -184,7 +192,7 @@ fn a_shard_is_released_after_its_thread_has_lost_its_thread_locals() {
 
 #[test]
 fn a_leaked_group_keeps_its_shard_after_the_thread_locals_are_lost() {
-    fresh(|| {
+    in_new_process(|| {
         scalar();
         let owned = Usage::now().owned;
         Worker::new().run(|| {

@@ -20,7 +20,7 @@ fn traced(slot: u32, value: u64, id: u8) -> Update {
 
 #[test]
 fn the_first_update_of_an_epoch_opens_the_gates() {
-    fresh(|| {
+    in_new_process(|| {
         let (counter, gauge, histogram) = (scalar(), scalar(), histogram());
         assert!(!has_recorded());
         let updates = one_of_each(counter, gauge, histogram);
@@ -36,7 +36,10 @@ fn the_first_update_of_an_epoch_opens_the_gates() {
             }
             assert_eq!(cut().read, 1);
         }
-        assert_eq!((total(counter), level(gauge), summary(histogram)), (7, 7.0, (7, 7)));
+        assert_eq!(
+            (total(counter), gauge_value(gauge), count_and_sum(histogram)),
+            (7, 7.0, (7, 7))
+        );
         assert_eq!((cut().read, statistic(Statistic::OverflowRecords)), (0, 0));
         assert!(has_recorded());
     });
@@ -44,7 +47,7 @@ fn the_first_update_of_an_epoch_opens_the_gates() {
 
 #[test]
 fn slots_that_are_not_open_are_ignored() {
-    fresh(|| {
+    in_new_process(|| {
         one_of_each(0, 0, 0).into_iter().for_each(record::apply);
         assert!(cut().is_complete() && record::gauge(0) == 0);
         let (_, histogram) = (scalar(), histogram());
@@ -63,7 +66,10 @@ fn slots_that_are_not_open_are_ignored() {
         }
         update(Update::Record { slot: histogram, value: 9, n: 0 });
         cut();
-        assert_eq!((total(edge.0), summary(edge.1), summary(histogram)), (0, (0, 0), (1, 5)));
+        assert_eq!(
+            (total(edge.0), count_and_sum(edge.1), count_and_sum(histogram)),
+            (0, (0, 0), (1, 5))
+        );
         assert_eq!(locks::cutter().take_extremes(histogram as usize).max, 5);
         assert_eq!(statistic(Statistic::OverflowRecords), 0);
     });
@@ -71,24 +77,24 @@ fn slots_that_are_not_open_are_ignored() {
 
 #[test]
 fn a_full_journal_overflows_into_buckets() {
-    fresh(|| {
-        let (slot, room) = (histogram(), JOURNAL_BYTES as u64 / 8 - 1);
-        record::record_all(slot, &vec![3; room as usize]);
+    in_new_process(|| {
+        let (slot, capacity) = (histogram(), JOURNAL_BYTES as u64 / 8 - 1);
+        record::record_all(slot, &vec![3; capacity as usize]);
         let bank = own_bank();
         assert_eq!((bank.load(POOL_USED), bank.load(STATE)), (0, 0));
         record::record_all(slot, &[2, 3, 2, 900]);
         assert!(bank.load(POOL_USED) > 0);
-        assert_eq!(locks::cutter().poll(), room as f64 / (room + 1) as f64);
+        assert_eq!(locks::cutter().poll(), capacity as f64 / (capacity + 1) as f64);
         cut();
-        assert_eq!(locks::cutter().journals_read(), room as f64 / (room + 1) as f64);
-        assert_eq!(summary(slot), (room + 4, u128::from(room) * 3 + 907));
+        assert_eq!(locks::cutter().journals_read(), capacity as f64 / (capacity + 1) as f64);
+        assert_eq!(count_and_sum(slot), (capacity + 4, u128::from(capacity) * 3 + 907));
         assert_eq!((bank.load(JOURNAL_HEAD), statistic(Statistic::OverflowRecords)), (0, 0));
     });
 }
 
 #[test]
 fn a_value_goes_to_its_block_if_that_exists() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = histogram();
         with_full_journal(|| observe(slot, 600));
         let bank = own_bank();
@@ -98,27 +104,27 @@ fn a_value_goes_to_its_block_if_that_exists() {
         observe(slot, u64::MAX);
         record::record_all(slot, &[1; BATCH_VALUES + 1]);
         cut();
-        assert_eq!(summary(slot), (9 + 4_097, 4_550 + u128::from(u64::MAX) + 4_097));
+        assert_eq!(count_and_sum(slot), (9 + 4_097, 4_550 + u128::from(u64::MAX) + 4_097));
     });
 }
 
 #[test]
 fn a_full_count_overflows_into_the_shared_bank() {
-    fresh(|| {
-        let (slot, most) = (histogram(), 1 << 31);
+    in_new_process(|| {
+        let (slot, max_count) = (histogram(), 1 << 31);
         with_full_journal(|| {
-            update(Update::Record { slot, value: 600, n: most });
+            update(Update::Record { slot, value: 600, n: max_count });
             observe(slot, 601);
         });
         assert_eq!(statistic(Statistic::OverflowRecords), 1);
         cut();
-        assert_eq!(summary(slot), (most + 1, u128::from(most) * 600 + 601));
+        assert_eq!(count_and_sum(slot), (max_count + 1, u128::from(max_count) * 600 + 601));
     });
 }
 
 #[test]
 fn only_a_hot_pool_is_kept() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = histogram();
         for (n, is_kept) in [(65, true), (64, false)] {
             with_full_journal(|| {
@@ -130,13 +136,13 @@ fn only_a_hot_pool_is_kept() {
             cut();
             assert_eq!(bank.load(POOL_USED) > 0, is_kept);
         }
-        assert_eq!(summary(slot), (3 * 129, 111 * 129));
+        assert_eq!(count_and_sum(slot), (3 * 129, 111 * 129));
     });
 }
 
 #[test]
 fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = allot(Class::Histogram(3), 1);
         for (n, is_kept) in [(1 << 15, true), (1 << 14, false)] {
             let record = |bit: u32| _ = update(Update::Record { slot, value: 1 << bit, n });
@@ -145,13 +151,13 @@ fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
             cut();
             assert_eq!(bank.load(POOL_USED) > 0, is_kept);
         }
-        assert_eq!(summary(slot).0, 3 << 19);
+        assert_eq!(count_and_sum(slot).0, 3 << 19);
     });
 }
 
 #[test]
 fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = allot(Class::Histogram(3), 8);
         let fill = |slot| (10..50).for_each(|bit| observe(slot, 1 << bit));
         let burst = || with_full_journal(|| (slot..slot + 8).for_each(fill));
@@ -164,28 +170,34 @@ fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
         assert_eq!(own_shard().arena.pool(), 2 * open);
         burst();
         cut();
-        assert_eq!(summary(slot + 7), (80, 2 * ((1 << 50) - (1 << 10))));
+        assert_eq!(count_and_sum(slot + 7), (80, 2 * ((1 << 50) - (1 << 10))));
         assert_eq!(own_shard().arena.pool(), 2 * open);
         assert_eq!(statistic(Statistic::OverflowRecords), overflowed);
     });
 }
 
 #[test]
-fn the_smallest_shard_uses_the_shared_bank_for_the_rest() {
-    fresh(|| {
-        let (far, histogram) = (allot(Class::Scalar, 1 << 17) + (1 << 17) - 1, histogram());
+fn the_smallest_shard_uses_the_shared_bank_beyond_its_capacity() {
+    in_new_process(|| {
+        let (beyond_shard, histogram) =
+            (allot(Class::Scalar, 1 << 17) + (1 << 17) - 1, histogram());
         let gauge = scalar();
         sizes::configure(Some(0), 8);
         Worker::new().run(move || {
-            add(far - 1, 1);
+            add(beyond_shard - 1, 1);
             assert_eq!(statistic(Statistic::OverflowRecords), 0);
-            one_of_each(far, gauge, histogram)
+            one_of_each(beyond_shard, gauge, histogram)
                 .into_iter()
                 .for_each(|one| assert!(!update(one) || matches!(one, Update::Record { .. })));
         });
         cut();
         assert_eq!(
-            (total(far - 1), total(far), level(gauge), summary(histogram)),
+            (
+                total(beyond_shard - 1),
+                total(beyond_shard),
+                gauge_value(gauge),
+                count_and_sum(histogram)
+            ),
             (1, 1, 1.0, (1, 1))
         );
         assert_eq!(statistic(Statistic::OverflowRecords), 2);
@@ -194,7 +206,7 @@ fn the_smallest_shard_uses_the_shared_bank_for_the_rest() {
 
 #[test]
 fn an_update_that_interrupts_another_is_a_guest() {
-    fresh(|| {
+    in_new_process(|| {
         let (counter, gauge, histogram) = (scalar(), scalar(), histogram());
         begin_update();
         for one in one_of_each(counter, gauge, histogram) {
@@ -204,13 +216,16 @@ fn an_update_that_interrupts_another_is_a_guest() {
         assert!(!record::try_add(UPDATING as u32 | counter, 1));
         end_update(Update::Add { slot: counter, n: 10 });
         assert!(cut().is_complete());
-        assert_eq!((total(counter), level(gauge), summary(histogram)), (11, 1.0, (1, 1)));
+        assert_eq!(
+            (total(counter), gauge_value(gauge), count_and_sum(histogram)),
+            (11, 1.0, (1, 1))
+        );
     });
 }
 
 #[test]
-fn a_guest_asks_for_a_shard_again() {
-    fresh(|| {
+fn a_guest_retries_getting_a_shard() {
+    in_new_process(|| {
         let slot = scalar();
         Worker::guest().run(move || (0..1_030).for_each(|_| add(slot, 1)));
         cut();
@@ -222,7 +237,7 @@ fn a_guest_asks_for_a_shard_again() {
 
 #[test]
 fn exemplars_are_kept_unless_a_guest_records_them() {
-    fresh(|| {
+    in_new_process(|| {
         let (slot, now) = (histogram(), Duration::from_secs(5));
         Worker::guest()
             .run(move || [3, 3, 0].into_iter().for_each(|id| record::apply(traced(slot, 9, id))));
@@ -234,7 +249,7 @@ fn exemplars_are_kept_unless_a_guest_records_them() {
             record::apply(traced(slot, 70, 2));
         }
         cut();
-        assert_eq!((summary(slot), statistic(Statistic::DroppedExemplars)), ((6, 108), 2));
+        assert_eq!((count_and_sum(slot), statistic(Statistic::DroppedExemplars)), ((6, 108), 2));
         let found = locks::cutter().exemplars(slot as usize, now).unwrap();
         let found: Vec<_> = found.iter().map(|it| (it.value, it.trace_id, it.unix_time)).collect();
         assert_eq!(found, [(5, [1; 16], now), (70, [2; 16], now)]);
@@ -243,7 +258,7 @@ fn exemplars_are_kept_unless_a_guest_records_them() {
 
 #[test]
 fn sampling_words_belong_to_one_thread_and_histogram() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = histogram();
         let word = |slot| std::ptr::from_ref(record::sampling_word(slot).unwrap()).addr();
         let own = word(slot);
@@ -258,20 +273,20 @@ fn sampling_words_belong_to_one_thread_and_histogram() {
 
 #[test]
 fn a_small_shard_uses_the_shared_bank_for_later_histograms() {
-    fresh(|| {
+    in_new_process(|| {
         allot(Class::Histogram(1), Extent::SMALL.histograms);
         sizes::configure(Some(8 << 20), 8);
         let beyond = Extent::SMALL.histograms as u32;
         Worker::new().run(move || (beyond - 1..=beyond).for_each(|slot| observe(slot, 5)));
         cut();
-        assert_eq!([beyond - 1, beyond].map(summary), [(1, 5); 2]);
+        assert_eq!([beyond - 1, beyond].map(count_and_sum), [(1, 5); 2]);
         assert_eq!(statistic(Statistic::OverflowRecords), 1);
     });
 }
 
 #[test]
-fn the_state_of_the_closed_bank_means_nothing() {
-    fresh(|| {
+fn the_state_of_the_closed_bank_is_ignored() {
+    in_new_process(|| {
         let slot = scalar();
         // Threads that have not entered a bank share this one, and can leave any state in it.
         Cells::closed().store(STATE, UPDATING);

@@ -8,13 +8,15 @@ thread_local! {
     static HANDLER: RefCell<Option<Box<dyn FnMut()>>> = const { RefCell::new(None) };
 }
 
-/// Runs `body`, and `handler` in a signal handler after each of its instructions. `body` must not allocate.
+/// Runs `body`, and `handler` in a signal handler after each of its instructions. `body` must not
+/// allocate.
 fn single_step(body: impl FnOnce(), handler: impl FnMut() + 'static) {
     extern "C" fn on_trap(_: libc::c_int) {
         HANDLER.with_borrow_mut(|handler| handler.as_mut().unwrap()());
     }
     HANDLER.set(Some(Box::new(handler)));
-    // SAFETY: the handler has the right signature. The assembly changes only the trap flag, which is clear inside a handler.
+    // SAFETY: the handler has the right signature. The assembly changes only the trap flag, which
+    // is clear inside a handler.
     unsafe {
         libc::signal(libc::SIGTRAP, on_trap as *const () as libc::sighandler_t);
         std::arch::asm!("pushfq", "bts qword ptr [rsp], 8", "popfq");
@@ -26,7 +28,7 @@ fn single_step(body: impl FnOnce(), handler: impl FnMut() + 'static) {
 #[test]
 fn a_handler_adds_to_the_counter_that_a_group_is_adding_to() {
     thread_local!(static SIGNALS: Cell<u64> = const { Cell::new(0) });
-    fresh(|| {
+    in_new_process(|| {
         let slot = scalar();
         open();
         let handler = move || {
@@ -42,19 +44,19 @@ fn a_handler_adds_to_the_counter_that_a_group_is_adding_to() {
 
 #[test]
 fn a_handler_does_not_join_a_group_in_a_bank_that_was_drained() {
-    thread_local!(static SEEN: Cell<Option<u64>> = const { Cell::new(None) });
-    fresh(|| {
+    thread_local!(static TOTAL_IN_HANDLER: Cell<Option<u64>> = const { Cell::new(None) });
+    in_new_process(|| {
         let (slot, drained) = (scalar(), own_bank());
         cut();
         let handler = move || {
-            if drained.load(STATE) != 0 && SEEN.get().is_none() {
+            if drained.load(STATE) != 0 && TOTAL_IN_HANDLER.get().is_none() {
                 record::apply(Update::Add { slot, n: 1 });
                 cut();
-                SEEN.set(Some(total(slot)));
+                TOTAL_IN_HANDLER.set(Some(total(slot)));
             }
         };
-        // SAFETY: it is open.
+        // SAFETY: the group is open.
         single_step(|| unsafe { Group::open().close() }, handler);
-        assert_eq!(SEEN.get(), Some(1));
+        assert_eq!(TOTAL_IN_HANDLER.get(), Some(1));
     });
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 #[test]
 fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
-    fresh(|| {
+    in_new_process(|| {
         let (before, counter) = (scalar(), allot(Class::Scalar, 2));
         let (gauge, after, kept, old) = (counter + 1, scalar(), histogram(), histogram());
         assert_eq!([before, counter, after, kept, old], [1, 2, 4, 2, 3]);
@@ -27,7 +27,10 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
         close();
         assert!(locks::reclaim(Duration::ZERO) && !locks::reclaim(Duration::ZERO));
         assert_eq!([before, counter, gauge, after].map(total), [1, 0, 0, 1]);
-        assert_eq!((record::gauge(gauge), summary(kept), summary(old)), (0, (1, 1), (0, 0)));
+        assert_eq!(
+            (record::gauge(gauge), count_and_sum(kept), count_and_sum(old)),
+            (0, (1, 1), (0, 0))
+        );
         assert_eq!(locks::cutter().version(old as usize), 2);
         assert!(locks::cutter().changed_scalars(1).unwrap().any(|slot| slot == gauge as usize));
         assert_eq!((allot(Class::Histogram(1), 1), histogram()), (4, old));
@@ -41,39 +44,42 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
 
 #[test]
 fn free_ranges_are_joined_and_split_at_the_limit() {
-    fresh(|| {
+    in_new_process(|| {
         sizes::configure(Some(8 << 20), 0);
         let limit = Extent::SMALL.scalars;
         let full = Err(Full::TooMany { what: "counters and gauges in the process", limit });
-        let take = |len| locks::setup().allot(Class::Scalar, len).map(|range| range.slot);
+        let allocate = |len| locks::setup().allot(Class::Scalar, len).map(|range| range.slot);
         let free = |slot, len| locks::setup().recycle(Range { class: Class::Scalar, slot, len });
-        assert_eq!([limit, usize::MAX, limit - 1, 1].map(take), [full, full, Ok(1), full]);
+        assert_eq!([limit, usize::MAX, limit - 1, 1].map(allocate), [full, full, Ok(1), full]);
         [(13, 4), (10, 3), (17, 1), (30, 2)].into_iter().for_each(|(slot, len)| free(slot, len));
-        assert_eq!([5, 5, 2, 2, 2, 1].map(take), [Ok(10), full, Ok(30), Ok(15), full, Ok(17)]);
-        assert_eq!(take(3), full);
+        assert_eq!([5, 5, 2, 2, 2, 1].map(allocate), [Ok(10), full, Ok(30), Ok(15), full, Ok(17)]);
+        assert_eq!(allocate(3), full);
         free(40, 2);
         free(42, 1);
-        assert_eq!(take(3), Ok(40));
+        assert_eq!(allocate(3), Ok(40));
     });
 }
 
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "expects 64 GiB of shared storage")]
 fn histograms_are_limited_by_slots_and_by_the_shared_pool() {
-    fresh(|| {
-        let take =
+    in_new_process(|| {
+        let allocate =
             |figures, len| locks::setup().allot(Class::Histogram(figures), len).map(|it| it.slot);
         let full = |limit| Err(Full::TooMany { what: "histograms in the process", limit });
-        assert_eq!([take(3, MAX_HISTOGRAMS - 2), take(1, usize::MAX)], [full(2); 2]);
-        assert_eq!([take(1, MAX_HISTOGRAMS - 1), take(1, MAX_HISTOGRAMS - 2)], [full(2), Ok(2)]);
-        assert_eq!(take(1, 1), full(MAX_HISTOGRAMS));
+        assert_eq!([allocate(3, MAX_HISTOGRAMS - 2), allocate(1, usize::MAX)], [full(2); 2]);
+        assert_eq!(
+            [allocate(1, MAX_HISTOGRAMS - 1), allocate(1, MAX_HISTOGRAMS - 2)],
+            [full(2), Ok(2)]
+        );
+        assert_eq!(allocate(1, 1), full(MAX_HISTOGRAMS));
         assert_eq!(domain().shared().unwrap().arena.pool(), 16 << 20);
     });
 }
 
 #[test]
 fn slots_open_in_steps_in_every_shard() {
-    fresh(|| {
+    in_new_process(|| {
         let worker = Worker::new();
         scalar();
         worker.run(|| add(1, 1));
@@ -96,12 +102,12 @@ fn slots_open_in_steps_in_every_shard() {
 
 #[test]
 fn preparing_a_thread_opens_the_worst_case() {
-    fresh(|| {
-        use crate::bank::buckets::most_bytes;
+    in_new_process(|| {
+        use crate::bank::buckets::worst_case_bytes;
         use crate::histogram::Shape;
         allot(Class::Histogram(3), 100);
         assert_eq!(locks::setup().prepare_thread(), Ok(()));
-        let worst = 100 * most_bytes(Shape::new(3)) + 2 * most_bytes(Shape::new(1));
+        let worst = 100 * worst_case_bytes(Shape::new(3)) + 2 * worst_case_bytes(Shape::new(1));
         let wanted = worst + worst / 4;
         let open = domain().shared().unwrap().arena.pool();
         assert_eq!(open, (wanted + wanted / 4).next_multiple_of(1 << 16));
@@ -122,7 +128,7 @@ fn preparing_a_thread_opens_the_worst_case() {
 
 #[test]
 fn watchers_are_woken_once_by_many_histograms() {
-    fresh(|| {
+    in_new_process(|| {
         static WOKEN: AtomicUsize = AtomicUsize::new(0);
         let wake: Arc<dyn Fn() + Send + Sync> =
             Arc::new(|| _ = WOKEN.fetch_add(1, Ordering::Relaxed));
@@ -137,7 +143,7 @@ fn watchers_are_woken_once_by_many_histograms() {
 
 #[test]
 fn a_prepared_thread_needs_polls_once_there_is_a_histogram() {
-    fresh(|| {
+    in_new_process(|| {
         locks::setup().prepare_thread().unwrap();
         assert!(!locks::setup().needs_polls());
         histogram();
@@ -147,7 +153,7 @@ fn a_prepared_thread_needs_polls_once_there_is_a_histogram() {
 
 #[test]
 fn a_process_without_histograms_has_no_journal_to_prepare() {
-    fresh(|| {
+    in_new_process(|| {
         scalar();
         assert_eq!(locks::setup().prepare_thread(), Ok(()));
         assert_eq!(own_shard().prefaulted_journal(), 0);

@@ -5,17 +5,17 @@ use crate::limits::MAX_STRAGGLERS;
 
 #[test]
 fn provisional_totals_are_counted_once() {
-    fresh(|| {
+    in_new_process(|| {
         let (counter, gauge, first, second) = (scalar(), scalar(), histogram(), histogram());
         let record = move || {
             add(counter, 1);
-            raise(gauge, 1.0);
+            add_to_gauge(gauge, 1.0);
             [(first, 5), (first, 900), (second, 7)].into_iter().for_each(|(at, n)| observe(at, n));
         };
         let check = |n: u64| {
-            assert_eq!((total(counter), level(gauge)), (n, n as f64));
+            assert_eq!((total(counter), gauge_value(gauge)), (n, n as f64));
             assert_eq!(
-                [first, second].map(summary),
+                [first, second].map(count_and_sum),
                 [(2 * n, 905 * n as u128), (n, 7 * n as u128)]
             );
         };
@@ -45,13 +45,13 @@ fn provisional_totals_are_counted_once() {
 
 #[test]
 fn a_stuck_guest_is_in_the_next_complete_cut() {
-    fresh(|| {
+    in_new_process(|| {
         let (slot, guest) = (scalar(), Worker::new());
         sizes::configure(None, 1);
         guest.run(begin_update);
         let stuck = cut();
         assert_eq!((stuck.moving, stuck.threads[0], stuck.is_settled()), (1, 0, false));
-        // The guest is in an epoch of the other parity now.
+        // The current epoch now has the opposite parity to the guest's epoch.
         assert_eq!((cut().moving, epoch()), (1, 4));
         guest.run(move || end_update(Update::Add { slot, n: 1 }));
         assert!(cut().is_complete());
@@ -62,7 +62,7 @@ fn a_stuck_guest_is_in_the_next_complete_cut() {
 
 #[test]
 fn a_cut_gives_up_on_blocked_threads_and_names_the_first() {
-    fresh(|| {
+    in_new_process(|| {
         scalar();
         let workers: Vec<_> = (0..=MAX_STRAGGLERS).map(|_| Worker::new()).collect();
         workers.iter().for_each(|worker| worker.run(open));
@@ -78,7 +78,7 @@ fn a_cut_gives_up_on_blocked_threads_and_names_the_first() {
 
 #[test]
 fn a_cut_does_not_wait_for_the_group_of_its_own_thread() {
-    fresh(|| {
+    in_new_process(|| {
         scalar();
         open();
         let cut = locks::cut(&mut locks::cutter(), FOREVER);
@@ -88,7 +88,7 @@ fn a_cut_does_not_wait_for_the_group_of_its_own_thread() {
 
 #[test]
 fn a_thread_whose_banks_are_both_old_is_a_guest() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = scalar();
         for _ in 0..3 {
             add(slot, 1);
@@ -103,7 +103,7 @@ fn a_thread_whose_banks_are_both_old_is_a_guest() {
 
 #[test]
 fn a_stuck_guest_keeps_later_cuts_from_settling() {
-    fresh(|| {
+    in_new_process(|| {
         let (slot, guest) = (scalar(), Worker::guest());
         guest.run(open);
         assert!(!cut().is_settled());
@@ -117,7 +117,7 @@ fn a_stuck_guest_keeps_later_cuts_from_settling() {
 
 #[test]
 fn half_written_extremes_are_fitted_to_the_buckets() {
-    fresh(|| {
+    in_new_process(|| {
         let slot = histogram();
         with_full_journal(|| observe(slot, 601));
         let (bank, start) = (own_bank(), own_shard().arena.plan.pool_start());

@@ -13,25 +13,25 @@ impl Hashed for Key {
 
 #[test]
 fn matches_a_set() {
-    fresh(|| {
-        let (table, mut random, mut has) = (Table::<Key>::new(), Random(2), [false; 24]);
-        let keys: Vec<_> = (0..has.len()).map(|key| Arc::new(Key(key))).collect();
+    in_new_process(|| {
+        let (table, mut random, mut is_present) = (Table::<Key>::new(), Random(2), [false; 24]);
+        let keys: Vec<_> = (0..is_present.len()).map(|key| Arc::new(Key(key))).collect();
         for _ in 0..200 {
             let inside = Access::enter();
-            for (key, has) in keys.iter().zip(has) {
-                let (is_it, expected) = (|it: &Key| it.0 == key.0, has.then_some(key.0));
-                assert_eq!(table.get(&inside, key.hash(), is_it).map(|it| it.0), expected);
-                assert_eq!(table.find(key.hash(), is_it).map(|it| it.0), expected);
+            for (key, is_present) in keys.iter().zip(is_present) {
+                let (is_match, expected) = (|it: &Key| it.0 == key.0, is_present.then_some(key.0));
+                assert_eq!(table.get(&inside, key.hash(), is_match).map(|it| it.0), expected);
+                assert_eq!(table.find(key.hash(), is_match).map(|it| it.0), expected);
             }
-            let at = random.below(has.len());
-            // An equal entry is not the same one.
+            let at = random.below(is_present.len());
+            // `remove` compares addresses, so an equal key removes nothing.
             table.remove(&Key(at));
-            if has[at] {
+            if is_present[at] {
                 table.remove(&keys[at])
             } else {
                 table.insert(keys[at].clone())
             }
-            has[at] = !has[at];
+            is_present[at] = !is_present[at];
         }
         drop(table);
         cut();
@@ -41,7 +41,7 @@ fn matches_a_set() {
 
 #[test]
 fn a_removed_entry_outlives_the_updates_in_progress() {
-    fresh(|| {
+    in_new_process(|| {
         let (table, key, slot, reader) = (Table::new(), Arc::new(Key(1)), scalar(), Worker::new());
         table.insert(key.clone());
         reader.run(begin_update);

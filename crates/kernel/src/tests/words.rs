@@ -1,13 +1,13 @@
 //! The protocols that fit in one word, and the publisher.
 
-use super::{FOREVER, fresh};
+use super::{FOREVER, in_new_process};
 use crate::binding::{Binding, Route};
 use crate::epoch::EpochCell;
 use crate::lease::Lease;
 use crate::limits::MAX_SCALARS;
 use crate::publish::Publisher;
 use crate::record::Access;
-use crate::shared::{Guests, Visit};
+use crate::shared::{Guests, SectionKind};
 use crate::sync::AtomicU64;
 use crate::sync::held::{Busy, lock};
 use std::sync::{Arc, Mutex};
@@ -31,22 +31,22 @@ fn an_epoch_closes_flips_and_finishes() {
 #[test]
 fn guests_are_counted_by_parity() {
     let (guests, cell) = (Guests([0, 0].map(AtomicU64::new)), EpochCell(AtomicU64::new(0)));
-    assert_eq!(guests.enter(&cell, Visit::Group), 1);
+    assert_eq!(guests.enter(&cell, SectionKind::Group), 1);
     assert_eq!(
         [1, 2, 3].map(|at| guests.inside(at)),
-        [Some(Visit::Group), None, Some(Visit::Group)]
+        [Some(SectionKind::Group), None, Some(SectionKind::Group)]
     );
-    guests.join(1, Visit::Update);
-    guests.join(1, Visit::Update);
-    guests.leave(1, Visit::Group);
-    assert_eq!(guests.inside(1), Some(Visit::Update));
+    guests.join(1, SectionKind::Update);
+    guests.join(1, SectionKind::Update);
+    guests.leave(1, SectionKind::Group);
+    assert_eq!(guests.inside(1), Some(SectionKind::Update));
     guests.clear();
     assert_eq!(guests.inside(1), None);
 }
 
 #[test]
 fn a_lease_is_either_claimed_or_ended() {
-    fresh(|| {
+    in_new_process(|| {
         let (lease, inside) = (Lease::new(7), Access::enter());
         assert!(!lease.end());
         assert_eq!((lease.claim(), lease.peek(&inside)), (Some(7), 7));
@@ -86,7 +86,7 @@ fn only_a_ready_route_passes_a_gate() {
 }
 
 #[test]
-fn a_waiter_sees_what_is_published_after_its_look() {
+fn a_waiter_sees_a_value_published_after_its_check() {
     let publisher = Publisher::new(Arc::new(0));
     assert_eq!(publisher.wait(Duration::ZERO, |&n| n == 1), None);
     let publish_next = |&n: &u32| {

@@ -10,7 +10,7 @@ use std::os::unix::fs::{
 use std::path::Path;
 
 /// Options that create a file which only this user can read.
-pub(crate) fn private() -> OpenOptions {
+pub(crate) fn private_file_options() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.mode(0o600);
     options
@@ -47,13 +47,13 @@ pub(crate) fn unlock(file: &File) {
 }
 
 /// Returns `true` if `path` still refers to `file`.
-pub(crate) fn is_at(file: &File, path: &Path) -> io::Result<bool> {
+pub(crate) fn is_same_file(file: &File, path: &Path) -> io::Result<bool> {
     let (opened, named) = (file.metadata()?, fs::metadata(path)?);
     Ok((opened.dev(), opened.ino()) == (named.dev(), named.ino()))
 }
 
 /// Returns the number of hard links to `file`.
-pub(crate) fn links(file: &File) -> io::Result<u64> {
+pub(crate) fn hard_link_count(file: &File) -> io::Result<u64> {
     Ok(file.metadata()?.nlink())
 }
 

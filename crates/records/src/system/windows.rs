@@ -13,9 +13,9 @@ use windows_sys::Win32::Storage::FileSystem::{
 
 /// The high 32 bits of the locked byte's offset. Other processes cannot read a locked byte, so it
 /// lies beyond any content.
-const LOCKED_BYTE: u32 = 0x7fff_ffff;
+const LOCK_OFFSET_HIGH: u32 = 0x7fff_ffff;
 
-pub(crate) fn private() -> OpenOptions {
+pub(crate) fn private_file_options() -> OpenOptions {
     OpenOptions::new()
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn write_at(mut file: &File, bytes: &[u8], offset: u64) -> io::Result
 
 pub(crate) fn try_lock(file: &File) -> io::Result<()> {
     // SAFETY: the handle is open.
-    if unsafe { LockFile(file.as_raw_handle(), 0, LOCKED_BYTE, 1, 0) } != 0 {
+    if unsafe { LockFile(file.as_raw_handle(), 0, LOCK_OFFSET_HIGH, 1, 0) } != 0 {
         return Ok(());
     }
     let error = io::Error::last_os_error();
@@ -53,19 +53,20 @@ pub(crate) fn try_lock(file: &File) -> io::Result<()> {
 
 pub(crate) fn unlock(file: &File) {
     // SAFETY: the handle is open.
-    unsafe { UnlockFile(file.as_raw_handle(), 0, LOCKED_BYTE, 1, 0) };
+    unsafe { UnlockFile(file.as_raw_handle(), 0, LOCK_OFFSET_HIGH, 1, 0) };
 }
 
 /// Returns `true` if `path` still refers to `file`.
-pub(crate) fn is_at(file: &File, path: &Path) -> io::Result<bool> {
+pub(crate) fn is_same_file(file: &File, path: &Path) -> io::Result<bool> {
     let identity = |file: &File| {
-        information(file).map(|of| (of.dwVolumeSerialNumber, of.nFileIndexHigh, of.nFileIndexLow))
+        information(file)
+            .map(|info| (info.dwVolumeSerialNumber, info.nFileIndexHigh, info.nFileIndexLow))
     };
     Ok(identity(file)? == identity(&File::open(path)?)?)
 }
 
 /// Returns the number of hard links to `file`.
-pub(crate) fn links(file: &File) -> io::Result<u64> {
+pub(crate) fn hard_link_count(file: &File) -> io::Result<u64> {
     Ok(information(file)?.nNumberOfLinks.into())
 }
 

@@ -1,4 +1,4 @@
-//! Integration tests of `tachometer-log`.
+//! Integration tests of `tachometer-records`.
 
 mod owner;
 mod records;

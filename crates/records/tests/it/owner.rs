@@ -4,9 +4,9 @@ use tachometer_records::{LockedFile, WriteLock};
 
 #[test]
 fn a_file_has_one_owner_and_a_stale_lock_file_is_ignored() {
-    let folder = std::env::temp_dir().join(format!("tachometer-owner-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
-    let file = folder.join("state");
+    let directory = std::env::temp_dir().join(format!("tachometer-owner-{}", std::process::id()));
+    std::fs::create_dir_all(&directory).unwrap();
+    let file = directory.join("state");
     let owner = WriteLock::acquire(&file).unwrap();
     let second = WriteLock::acquire(&file).unwrap_err();
     assert_eq!(second.kind(), std::io::ErrorKind::ResourceBusy);
@@ -15,11 +15,11 @@ fn a_file_has_one_owner_and_a_stale_lock_file_is_ignored() {
         format!("process {} is writing to the file", std::process::id())
     );
     // A killed process leaves its lock file behind, but not the lock.
-    std::fs::copy(folder.join("state.lock"), folder.join("copy.lock")).unwrap();
-    drop((WriteLock::acquire(&folder.join("copy")).unwrap(), owner));
+    std::fs::copy(directory.join("state.lock"), directory.join("copy.lock")).unwrap();
+    drop((WriteLock::acquire(&directory.join("copy")).unwrap(), owner));
     drop(WriteLock::acquire(&file).unwrap());
-    assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 0, "nothing is left");
-    std::fs::remove_dir(&folder).unwrap();
+    assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 0, "nothing is left");
+    std::fs::remove_dir(&directory).unwrap();
 }
 
 #[test]

@@ -34,11 +34,15 @@ fn truncation_at_any_byte_keeps_the_preceding_records() {
     for checksum in checksums() {
         let whole = file(&[b"one", b"three"], checksum);
         let ends = [HEADER.len(), HEADER.len() + FRAME + 3, whole.len()];
-        for cut in HEADER.len()..=whole.len() {
-            let (found, end, stopped) = read(&whole[..cut], checksum);
-            let before = ends.iter().filter(|end| **end <= cut).count() - 1;
-            assert_eq!((found.len(), end), (before, ends[before]), "{cut} bytes");
-            assert_eq!(stopped.is_none(), end == cut, "{cut} bytes");
+        for length in HEADER.len()..=whole.len() {
+            let (found, end, stopped) = read(&whole[..length], checksum);
+            let complete_records = ends.iter().filter(|end| **end <= length).count() - 1;
+            assert_eq!(
+                (found.len(), end),
+                (complete_records, ends[complete_records]),
+                "{length} bytes"
+            );
+            assert_eq!(stopped.is_none(), end == length, "{length} bytes");
             assert!(stopped.is_none_or(|stopped| matches!(stopped, Stopped::Torn)));
         }
     }

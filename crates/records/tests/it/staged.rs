@@ -16,15 +16,15 @@ fn directory(name: &str) -> (PathBuf, PathBuf) {
     (path.clone(), path.join("out"))
 }
 
-fn names(directory: &Path) -> Vec<String> {
+fn file_names(directory: &Path) -> Vec<String> {
     let entries = directory.read_dir().unwrap();
-    let mut names: Vec<_> =
+    let mut file_names: Vec<_> =
         entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
-    names.sort();
-    names
+    file_names.sort();
+    file_names
 }
 
-fn staged(path: &Path, text: &str) -> StagedFile {
+fn stage_file(path: &Path, text: &str) -> StagedFile {
     let mut file = StagedFile::create(path, ".new").unwrap();
     file.write_all(text.as_bytes()).unwrap();
     file
@@ -35,42 +35,42 @@ fn text(path: &Path) -> String {
 }
 
 #[test]
-fn the_old_file_stays_until_the_commit_and_passes_on_its_mode() {
+fn the_old_file_stays_until_the_commit_and_its_mode_is_kept() {
     let (directory, out) = directory("commit");
     fs::write(&out, "old").unwrap();
     fs::set_permissions(&out, Permissions::from_mode(0o440)).unwrap();
-    drop(staged(&out, "abandoned"));
-    assert_eq!((text(&out), names(&directory)), ("old".into(), vec!["out".into()]));
-    let file = staged(&out, "new");
+    drop(stage_file(&out, "abandoned"));
+    assert_eq!((text(&out), file_names(&directory)), ("old".into(), vec!["out".into()]));
+    let file = stage_file(&out, "new");
     assert_eq!(text(&out), "old");
     assert_eq!(StagedFile::create(&out, ".new").unwrap_err().kind(), ErrorKind::ResourceBusy);
     file.commit().unwrap();
-    assert_eq!((text(&out), names(&directory)), ("new".into(), vec!["out".into()]));
+    assert_eq!((text(&out), file_names(&directory)), ("new".into(), vec!["out".into()]));
     assert_eq!(out.metadata().unwrap().permissions().mode() & 0o777, 0o440);
 }
 
 #[test]
 fn commit_new_does_not_replace_a_file_that_appeared_meanwhile() {
     let (directory, out) = directory("new");
-    let file = staged(&out, "ours");
+    let file = stage_file(&out, "ours");
     fs::write(&out, "theirs").unwrap();
     assert_eq!(file.commit_new().unwrap_err().kind(), ErrorKind::AlreadyExists);
-    assert_eq!((text(&out), names(&directory)), ("theirs".into(), vec!["out".into()]));
+    assert_eq!((text(&out), file_names(&directory)), ("theirs".into(), vec!["out".into()]));
     fs::remove_file(&out).unwrap();
-    staged(&out, "ours").commit_new().unwrap();
-    assert_eq!((text(&out), names(&directory)), ("ours".into(), vec!["out".into()]));
+    stage_file(&out, "ours").commit_new().unwrap();
+    assert_eq!((text(&out), file_names(&directory)), ("ours".into(), vec!["out".into()]));
 }
 
 #[test]
 fn a_leftover_temporary_file_does_not_block_the_retry() {
     let (directory, out) = directory("killed");
     fs::write(directory.join("out.new"), "half of a longer file").unwrap();
-    staged(&out, "whole").commit().unwrap();
-    assert_eq!((text(&out), names(&directory)), ("whole".into(), vec!["out".into()]));
+    stage_file(&out, "whole").commit().unwrap();
+    assert_eq!((text(&out), file_names(&directory)), ("whole".into(), vec!["out".into()]));
     // Simulate a process that was killed between the two steps of `commit_new`.
     fs::hard_link(&out, directory.join("out.new")).unwrap();
-    drop(staged(&out, "abandoned"));
-    assert_eq!((text(&out), names(&directory)), ("whole".into(), vec!["out".into()]));
+    drop(stage_file(&out, "abandoned"));
+    assert_eq!((text(&out), file_names(&directory)), ("whole".into(), vec!["out".into()]));
 }
 
 #[test]
@@ -78,23 +78,23 @@ fn symbolic_links_are_followed_even_if_they_dangle() {
     let (directory, out) = directory("link");
     symlink("real", &out).unwrap();
     for content in ["first", "second"] {
-        staged(&out, content).commit().unwrap();
+        stage_file(&out, content).commit().unwrap();
         assert!(out.is_symlink());
         assert_eq!(text(&directory.join("real")), content);
     }
-    assert_eq!(names(&directory), ["out", "real"]);
+    assert_eq!(file_names(&directory), ["out", "real"]);
 }
 
 #[test]
 fn open_descriptors_are_written_directly() {
     let (reader, writer) = std::io::pipe().unwrap();
-    staged(format!("/dev/fd/{}", writer.as_raw_fd()).as_ref(), "piped").commit().unwrap();
+    stage_file(format!("/dev/fd/{}", writer.as_raw_fd()).as_ref(), "piped").commit().unwrap();
     drop(writer);
     assert_eq!(std::io::read_to_string(reader).unwrap(), "piped");
 
     // This is what `/dev/stdout` looks like when it is redirected to a file.
     let (_, out) = directory("descriptor");
     let file = fs::File::create_new(&out).unwrap();
-    staged(format!("/dev/fd/{}", file.as_raw_fd()).as_ref(), "redirected").commit().unwrap();
+    stage_file(format!("/dev/fd/{}", file.as_raw_fd()).as_ref(), "redirected").commit().unwrap();
     assert_eq!(std::io::read_to_string(file).unwrap(), "redirected");
 }

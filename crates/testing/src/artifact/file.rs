@@ -33,7 +33,7 @@ pub(super) fn io_error(attempt: &str, path: &Path, error: &io::Error) -> Error {
 
 /// Returns an error unless `path` is unused, empty, or holds an earlier artifact that may be
 /// replaced.
-pub(super) fn check(path: &Path) -> Result<(), Error> {
+pub(super) fn check_replaceable(path: &Path) -> Result<(), Error> {
     // Check the file type first, because opening a named pipe would block.
     let problem = match fs::metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),

@@ -16,7 +16,7 @@ static RUNS: Mutex<Vec<Weak<LiveRun>>> = Mutex::new(Vec::new());
 static HOOK: Once = Once::new();
 
 /// Reports panics to `run` until it is dropped.
-pub(super) fn watch(run: &Arc<LiveRun>) {
+pub(super) fn register(run: &Arc<LiveRun>) {
     HOOK.call_once(|| {
         let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {

@@ -1,6 +1,6 @@
 //! The artifact of a run in progress.
 //!
-//! Adding data updates the contents and wakes a writer thread, so the disk never delays a thread
+//! Adding data updates the contents and wakes a writer thread. So the disk never delays a thread
 //! whose latency is measured, and the last addition is written even if nothing follows it. The
 //! final status and panics are written by the calling thread.
 //!
@@ -113,7 +113,7 @@ impl ArtifactBuilder {
     /// the run continues, and the file is written as soon as possible.
     pub fn create(self, path: impl AsRef<Path>) -> Result<Artifact, Error> {
         let path = path.as_ref().to_owned();
-        file::check(&path)?;
+        file::check_replaceable(&path)?;
         let clock = self.clock.unwrap_or_else(|| Arc::new(SystemClock::new()));
         let run_id = self.run_id.unwrap_or_else(random_id);
         let mut state = Contents::new(self.name, run_id, self.seed, clock.now());
@@ -139,9 +139,9 @@ impl ArtifactBuilder {
             Err(Error::Io { kind, .. }) if is_transient(kind) => shared.request_write(),
             result => result?,
         }
-        panics::watch(&shared);
+        panics::register(&shared);
         let (writer_shared, (stop, stopped)) = (shared.clone(), bounded(0));
-        let run = move || writer_shared.run(&changes, &stopped);
+        let run = move || writer_shared.run_writer(&changes, &stopped);
         let attempt = "start the artifact writer thread";
         let writer = OwnThread::spawn("tachometer-artifact", attempt, run)?;
         Ok(Artifact { shared, writer, stop: Some(stop) })
@@ -151,8 +151,8 @@ impl ArtifactBuilder {
 /// Returns 128 random bits in hexadecimal.
 fn random_id() -> String {
     use std::hash::{BuildHasher as _, RandomState};
-    let half = || RandomState::new().hash_one((std::process::id(), Instant::now()));
-    format!("{:016x}{:016x}", half(), half())
+    let random_u64 = || RandomState::new().hash_one((std::process::id(), Instant::now()));
+    format!("{:016x}{:016x}", random_u64(), random_u64())
 }
 
 impl Artifact {
@@ -297,7 +297,7 @@ impl LiveRun {
     }
 
     /// The writer thread's loop, which writes changes at most once per `ARTIFACT_PERIOD`.
-    fn run(&self, changes: &Receiver<()>, stop: &Receiver<()>) {
+    fn run_writer(&self, changes: &Receiver<()>, stop: &Receiver<()>) {
         let mut next_write = Instant::now();
         let has_changed = || select! { recv(changes) -> _ => true, recv(stop) -> _ => false };
         while has_changed() && stop.recv_deadline(next_write).is_err_and(|error| error.is_timeout())
@@ -330,7 +330,7 @@ impl LiveRun {
     }
 
     /// Records a panic, on the panicking thread. That thread may hold one of this artifact's locks,
-    /// so they are acquired with a timeout.
+    /// so the locks are acquired with a timeout.
     pub(super) fn record_panic(&self, thread: ThreadId, text: &str) {
         if thread != self.owner && !self.whole_process {
             return;

@@ -107,6 +107,7 @@ pub(super) struct Contents {
     facts: BTreeMap<String, Fact>,
     dropped_facts: u64,
     memory: Vec<(Duration, ProcessMemory)>,
+    /// The earliest events. At the limit, events are dropped between these and `last_events`.
     first_events: Vec<Event>,
     last_events: VecDeque<Event>,
     dropped_events: u64,
@@ -193,17 +194,18 @@ impl Contents {
 
     fn render_within(&mut self, now: Moment, limit: usize) -> Vec<u8> {
         let mut bytes = HEADER.to_vec();
-        // The artifact's version is that of its metrics. The versions do not otherwise differ.
+        // The artifact has the format version of its metrics, which is the only part that differs
+        // between versions.
         let version = self.metrics.as_deref().map_or(1, version_of);
         bytes.extend_from_slice(version.to_string().as_bytes());
         let duration = now.elapsed.saturating_sub(self.started.elapsed);
-        let event = |Event { at, name, text }: &Event| json!({"at_ns": ns(*at), "name": name, "text": text});
+        let event = |Event { at, name, text }: &Event| json!({"at_ns": nanos_json(*at), "name": name, "text": text});
         let reading = |(at, memory): &(Duration, ProcessMemory)| {
             json!({
-                "at_ns": ns(*at),
-                "resident_bytes": integer(memory.resident_bytes),
-                "virtual_bytes": integer(memory.virtual_bytes),
-                "threads": integer(memory.threads),
+                "at_ns": nanos_json(*at),
+                "resident_bytes": integer_json(memory.resident_bytes),
+                "virtual_bytes": integer_json(memory.virtual_bytes),
+                "threads": integer_json(memory.threads),
             })
         };
         let fact = |fact: &Fact| match fact {
@@ -217,19 +219,19 @@ impl Contents {
         let fields = [
             ("name", json!(self.name)),
             ("run_id", json!(self.run_id)),
-            ("seed", self.seed.map_or(Value::Null, integer)),
+            ("seed", self.seed.map_or(Value::Null, integer_json)),
             ("status", json!(self.status.name())),
             ("error", json!(self.error)),
-            ("started_unix_ns", ns(self.started.unix)),
-            ("written_unix_ns", ns(now.unix)),
-            ("duration_ns", ns(duration)),
-            ("panics", integer(self.panics)),
+            ("started_unix_ns", nanos_json(self.started.unix)),
+            ("written_unix_ns", nanos_json(now.unix)),
+            ("duration_ns", nanos_json(duration)),
+            ("panics", integer_json(self.panics)),
             ("facts", Value::Object(facts)),
             ("memory", self.memory.iter().map(reading).collect()),
             ("events", self.first_events.iter().chain(&self.last_events).map(event).collect()),
-            ("dropped_events", integer(self.dropped_events)),
-            ("dropped_facts", integer(self.dropped_facts)),
-            ("failed_writes", integer(self.failed_writes)),
+            ("dropped_events", integer_json(self.dropped_events)),
+            ("dropped_facts", integer_json(self.dropped_facts)),
+            ("failed_writes", integer_json(self.failed_writes)),
         ];
         for (name, value) in fields {
             bytes.extend_from_slice(format!(",\n\"{name}\":{value}").as_bytes());
@@ -248,13 +250,13 @@ impl Contents {
     }
 }
 
-fn ns(duration: Duration) -> Value {
+fn nanos_json(duration: Duration) -> Value {
     Value::String(duration.as_nanos().to_string())
 }
 
 /// Encodes integers above 2⁵³ as strings, as [`JsonEncoder`] does, because many JSON readers would
 /// round them.
-fn integer(value: u64) -> Value {
+fn integer_json(value: u64) -> Value {
     if value > 1 << 53 { Value::String(value.to_string()) } else { json!(value) }
 }
 

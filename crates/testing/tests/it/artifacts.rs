@@ -1,6 +1,6 @@
 //! Artifacts round-trip their contents, record how a run ended, and report write errors.
 
-use crate::Folder;
+use crate::TempDir;
 use std::path::Path;
 use std::time::Duration;
 use tachometer::testing::artifact::{Artifact, Fact, Run, Status};
@@ -18,15 +18,15 @@ fn seconds(number: u64) -> Duration {
 
 #[test]
 fn artifact_round_trips() {
-    let (folder, test, clock) = (Folder::new(), Collector::new(), ManualClock::at(START));
+    let (dir, test, clock) = (TempDir::new(), Collector::new(), ManualClock::at(START));
     let size = test.registry().histogram("size", "Sizes.").unwrap();
     for value in 0..10_000 {
         size.record(value * value);
     }
     let builder =
         Artifact::builder("a \"run\"\n").seed(u64::MAX).run_id("r-1").clock(clock.clone());
-    let artifact = builder.fact("clients", 3).fact("log", "memory").create(folder.file()).unwrap();
-    let initial = Run::read(folder.file()).unwrap();
+    let artifact = builder.fact("clients", 3).fact("log", "memory").create(dir.file()).unwrap();
+    let initial = Run::read(dir.file()).unwrap();
     assert_eq!((initial.status, initial.error, initial.metrics), (Status::Running, None, None));
     clock.advance(seconds(5));
     artifact.event("killed", "node 2\u{7}");
@@ -39,11 +39,11 @@ fn artifact_round_trips() {
     clock.advance(seconds(2));
     assert_eq!(
         (artifact.elapsed(), artifact.panics(), artifact.path()),
-        (seconds(7), 0, &*folder.file())
+        (seconds(7), 0, &*dir.file())
     );
     artifact.pass().unwrap();
 
-    let run = Run::read(folder.file()).unwrap();
+    let run = Run::read(dir.file()).unwrap();
     assert_eq!((&*run.name, &*run.run_id, run.seed), ("a \"run\"\n", "r-1", Some(u64::MAX)));
     assert_eq!((run.status, run.error, run.panics), (Status::Passed, None, 0));
     assert_eq!((run.started, run.written, run.duration), (START, START + seconds(7), seconds(7)));
@@ -65,47 +65,48 @@ fn artifact_round_trips() {
         panic!("{metrics:?}")
     };
     assert_eq!(read, &*total.snapshot().histogram("size").unwrap(), "the histogram is lossless");
-    assert_eq!(folder.names(), ["run.json"], "no temporary file remains");
+    assert_eq!(dir.names(), ["run.json"], "no temporary file remains");
 }
 
 #[test]
 fn additions_are_written_without_a_flush() {
-    let folder = Folder::new();
-    let artifact = Artifact::builder("run").create(folder.file()).unwrap();
+    let dir = TempDir::new();
+    let artifact = Artifact::builder("run").create(dir.file()).unwrap();
     for number in 0..3 {
         artifact.event("step", number.to_string());
-        // No further change follows, so the writer must not wait for one.
+        // No further change follows, so the writer must write this event without waiting for
+        // another.
         wait_until("the event is in the file", || {
-            Run::read(folder.file()).unwrap().events.len() == number + 1
+            Run::read(dir.file()).unwrap().events.len() == number + 1
         });
     }
     artifact.event("last", "");
     artifact.flush().unwrap();
-    assert_eq!(Run::read(folder.file()).unwrap().events.len(), 4);
+    assert_eq!(Run::read(dir.file()).unwrap().events.len(), 4);
     artifact.stop().unwrap();
-    assert_eq!(Run::read(folder.file()).unwrap().status, Status::Stopped);
+    assert_eq!(Run::read(dir.file()).unwrap().status, Status::Stopped);
 }
 
 #[test]
 fn status_reflects_how_the_run_ended() {
-    let folder = Folder::new();
-    let end = |end: &dyn Fn(Artifact)| {
-        end(Artifact::builder("run").create(folder.file()).unwrap());
-        let run = Run::read(folder.file()).unwrap();
+    let dir = TempDir::new();
+    let outcome_of = |end: &dyn Fn(Artifact)| {
+        end(Artifact::builder("run").create(dir.file()).unwrap());
+        let run = Run::read(dir.file()).unwrap();
         (run.status, run.error.unwrap_or_default())
     };
-    assert_eq!(end(&|run| run.pass().unwrap()), (Status::Passed, String::new()));
-    let failed = end(&|run| run.fail("p99 of 30 ms is above 20 ms").unwrap());
+    assert_eq!(outcome_of(&|run| run.pass().unwrap()), (Status::Passed, String::new()));
+    let failed = outcome_of(&|run| run.fail("p99 of 30 ms is above 20 ms").unwrap());
     assert_eq!(failed, (Status::Failed, "p99 of 30 ms is above 20 ms".into()));
     let dropped = (Status::Failed, "the artifact was dropped without a verdict".into());
-    assert_eq!(end(&drop), dropped);
+    assert_eq!(outcome_of(&drop), dropped);
 }
 
 #[test]
 fn panics_are_written_before_unwinding() {
     own_process(|| {
-        let folder = Folder::new();
-        let file = folder.file();
+        let dir = TempDir::new();
+        let file = dir.file();
         let run = |builder: tachometer::testing::artifact::ArtifactBuilder, body: fn(&Artifact)| {
             let artifact = builder.create(&file).unwrap();
             let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(move || {
@@ -162,44 +163,44 @@ fn panics_are_written_before_unwinding() {
 
 #[test]
 fn create_fails_for_an_unusable_path() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let create_error = |path: &Path| Artifact::builder("run").create(path).unwrap_err().to_string();
-    let missing = create_error(&folder.0.join("nowhere/run.json"));
+    let missing = create_error(&dir.0.join("nowhere/run.json"));
     assert!(
         missing.contains("nowhere/run.json") && missing.contains("create it first"),
         "{missing}"
     );
-    let directory = create_error(&folder.0);
+    let directory = create_error(&dir.0);
     assert!(directory.contains("is not a regular file; choose another"), "{directory}");
-    std::fs::write(folder.file(), "my thesis").unwrap();
-    let unrelated = create_error(&folder.file());
+    std::fs::write(dir.file(), "my thesis").unwrap();
+    let unrelated = create_error(&dir.file());
     assert!(unrelated.contains("is not a run artifact"), "{unrelated}");
-    assert_eq!(std::fs::read(folder.file()).unwrap(), b"my thesis", "the file is unchanged");
-    std::fs::write(folder.file(), "").unwrap();
-    Artifact::builder("run").create(folder.file()).unwrap().pass().unwrap();
+    assert_eq!(std::fs::read(dir.file()).unwrap(), b"my thesis", "the file is unchanged");
+    std::fs::write(dir.file(), "").unwrap();
+    Artifact::builder("run").create(dir.file()).unwrap().pass().unwrap();
     // The artifact of an earlier run is replaced.
-    Artifact::builder("next").create(folder.file()).unwrap().pass().unwrap();
-    assert_eq!(Run::read(folder.file()).unwrap().name, "next");
+    Artifact::builder("next").create(dir.file()).unwrap().pass().unwrap();
+    assert_eq!(Run::read(dir.file()).unwrap().name, "next");
 }
 
 #[test]
 fn failed_write_is_reported_and_keeps_the_previous_file() {
     own_process(|| {
-        let folder = Folder::new();
+        let dir = TempDir::new();
         limit_files(100);
-        let error = Artifact::builder("run").create(folder.file()).unwrap_err().to_string();
+        let error = Artifact::builder("run").create(dir.file()).unwrap_err().to_string();
         assert!(
             error.contains("cannot write the artifact") && error.contains("ulimit -f"),
             "{error}"
         );
         limit_files(libc::RLIM_INFINITY);
-        let artifact = Artifact::builder("run").create(folder.file()).unwrap();
+        let artifact = Artifact::builder("run").create(dir.file()).unwrap();
         artifact.event("before", "");
         artifact.flush().unwrap();
-        limit_files(std::fs::metadata(folder.file()).unwrap().len());
+        limit_files(std::fs::metadata(dir.file()).unwrap().len());
         artifact.event("meanwhile", "exceeds the size limit");
         assert!(artifact.flush().is_err() && artifact.last_error().is_some());
-        let run = Run::read(folder.file()).unwrap();
+        let run = Run::read(dir.file()).unwrap();
         assert_eq!(
             (run.status, run.events.len()),
             (Status::Running, 1),
@@ -207,12 +208,12 @@ fn failed_write_is_reported_and_keeps_the_previous_file() {
         );
         limit_files(libc::RLIM_INFINITY);
         wait_until("the write to be retried", || artifact.last_error().is_none());
-        let run = Run::read(folder.file()).unwrap();
+        let run = Run::read(dir.file()).unwrap();
         assert!(run.events.len() == 2 && run.failed_writes >= 1, "{run:?}");
         limit_files(10);
         assert!(artifact.pass().is_err(), "`pass` fails if the status cannot be written");
         limit_files(libc::RLIM_INFINITY);
-        assert_eq!(Run::read(folder.file()).unwrap().status, Status::Running);
+        assert_eq!(Run::read(dir.file()).unwrap().status, Status::Running);
     });
 }
 
@@ -220,16 +221,16 @@ fn failed_write_is_reported_and_keeps_the_previous_file() {
 #[ignore = "needs permission to create user namespaces"]
 fn artifact_is_written_once_a_read_only_disk_becomes_writable() {
     let log = with_disks(|mount| {
-        let folder = Folder::new();
-        let disk = folder.0.to_str().unwrap();
+        let dir = TempDir::new();
+        let disk = dir.0.to_str().unwrap();
         mount(&["-t", "tmpfs", "-o", "size=1m,ro", "none", disk]);
-        let artifact = Artifact::builder("run").create(folder.file()).unwrap();
+        let artifact = Artifact::builder("run").create(dir.file()).unwrap();
         artifact.event("meanwhile", "");
-        assert!(artifact.last_error().is_some() && !folder.file().exists());
+        assert!(artifact.last_error().is_some() && !dir.file().exists());
         mount(&["-o", "remount,rw", disk]);
         wait_until("the write to be retried", || artifact.last_error().is_none());
         artifact.pass().unwrap();
-        let run = Run::read(folder.file()).unwrap();
+        let run = Run::read(dir.file()).unwrap();
         assert_eq!((run.status, run.events.len()), (Status::Passed, 1));
     });
     // Exactly two messages are logged: the failure and the recovery.
@@ -238,11 +239,11 @@ fn artifact_is_written_once_a_read_only_disk_becomes_writable() {
 
 #[test]
 fn concurrent_runs_never_corrupt_a_shared_file() {
-    let folder = Folder::new();
-    Artifact::builder("first").create(folder.file()).unwrap().pass().unwrap();
+    let dir = TempDir::new();
+    Artifact::builder("first").create(dir.file()).unwrap().pass().unwrap();
     std::thread::scope(|scope| {
         for number in 0..4 {
-            let file = folder.file();
+            let file = dir.file();
             scope.spawn(move || {
                 for round in 0..40 {
                     // Only one run can write at a time. The others get an error.
@@ -257,7 +258,7 @@ fn concurrent_runs_never_corrupt_a_shared_file() {
         let started = std::time::Instant::now();
         let mut reads = 0;
         while reads < 200 && started.elapsed() < PATIENCE {
-            Run::read(folder.file()).unwrap();
+            Run::read(dir.file()).unwrap();
             reads += 1;
         }
         assert_eq!(reads, 200);
@@ -266,17 +267,17 @@ fn concurrent_runs_never_corrupt_a_shared_file() {
 
 #[test]
 fn only_float_metrics_need_version_2() {
-    let (folder, test) = (Folder::new(), Collector::new());
+    let (dir, test) = (TempDir::new(), Collector::new());
     let write = || {
-        let artifact = Artifact::builder("run").create(folder.file()).unwrap();
+        let artifact = Artifact::builder("run").create(dir.file()).unwrap();
         artifact.metrics(test.total().snapshot());
         artifact.pass().unwrap();
-        std::fs::read_to_string(folder.file()).unwrap()
+        std::fs::read_to_string(dir.file()).unwrap()
     };
     test.registry().counter("b_total", "").unwrap();
     assert_eq!(write().matches("\"version\":1,").count(), 2);
     test.registry().metric("a_total", "").float_counter().unwrap().add(0.5);
     assert_eq!(write().matches("\"version\":2,").count(), 2);
-    let metrics = Run::read(folder.file()).unwrap().metrics.unwrap();
+    let metrics = Run::read(dir.file()).unwrap().metrics.unwrap();
     assert_eq!(metrics.families[0].series[0].value, JsonValue::FloatCounter(0.5));
 }

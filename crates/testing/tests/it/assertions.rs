@@ -117,8 +117,8 @@ fn rates_and_ratios_use_the_collector_clock() {
     let test = Collector::new();
     let sent = test.registry().counter("sent_total", "Sent.").unwrap();
     let lost = test.registry().counter("lost_total", "Lost.").unwrap();
-    let none = test.cut();
-    let message = panic_message(|| none.assert_rate("sent_total", &[], 0.0..));
+    let empty_cut = test.cut();
+    let message = panic_message(|| empty_cut.assert_rate("sent_total", &[], 0.0..));
     assert!(
         message.starts_with("no time passed between the snapshots, so sent_total"),
         "{message}"
@@ -126,7 +126,7 @@ fn rates_and_ratios_use_the_collector_clock() {
     let ratio = |recorded: &Recorded, share: std::ops::RangeInclusive<f64>| {
         recorded.assert_ratio(("lost_total", &[]), ("sent_total", &[]), share);
     };
-    let message = panic_message(|| ratio(&none, 0.0..=1.0));
+    let message = panic_message(|| ratio(&empty_cut, 0.0..=1.0));
     assert_eq!(
         message,
         "sent_total did not increase, so the share of lost_total (which increased by 0) is undefined"
@@ -203,6 +203,7 @@ fn a_known_workload_is_measured_within_the_precision_of_each_histogram() {
             let found = test.cut();
             let found = found.assert_histogram(&name, &[("number", &number.to_string())]);
             let accuracy = known.accuracy(found.snapshot());
+            // The relative width of a bucket at each precision, rounded up.
             let bound = [0.0626, 0.0079, 0.001][usize::from(precision.figures()) - 1];
             assert!(accuracy.worst.is_some_and(|worst| worst.error <= bound), "{accuracy}");
             found.workload(&known);

@@ -1,6 +1,6 @@
 //! A damaged or unrelated file gives an error with a position, and never a panic.
 
-use crate::Folder;
+use crate::TempDir;
 use tachometer::Error;
 use tachometer::testing::artifact::{Artifact, Run};
 use tachometer::testing::{Collector, ProcessMemory};
@@ -8,20 +8,19 @@ use test_support::random::Random;
 
 /// Returns the bytes of an artifact that uses every section.
 fn valid_artifact() -> Vec<u8> {
-    let (folder, test) = (Folder::new(), Collector::new());
+    let (dir, test) = (TempDir::new(), Collector::new());
     let size = test.registry().histogram("size", "Sizes.").unwrap();
     for value in 0..100 {
         size.record(value * value);
     }
     test.registry().counter("done_total", "Done.").unwrap().add(7);
-    let artifact =
-        Artifact::builder("run").seed(1).fact("a", 1).fact("b", "c").create(folder.file());
+    let artifact = Artifact::builder("run").seed(1).fact("a", 1).fact("b", "c").create(dir.file());
     let artifact = artifact.unwrap();
     artifact.event("one", "two");
     artifact.memory(ProcessMemory::read().unwrap());
     artifact.metrics(test.total().snapshot());
     artifact.fail("why").unwrap();
-    std::fs::read(folder.file()).unwrap()
+    std::fs::read(dir.file()).unwrap()
 }
 
 #[test]
@@ -99,10 +98,10 @@ fn errors_name_the_position_and_the_expected_value() {
         let error = Run::parse(bytes).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
-    let folder = Folder::new();
-    std::fs::write(folder.file(), "{\"format\":").unwrap();
-    let error = Run::read(folder.file()).unwrap_err().to_string();
+    let dir = TempDir::new();
+    std::fs::write(dir.file(), "{\"format\":").unwrap();
+    let error = Run::read(dir.file()).unwrap_err().to_string();
     assert!(error.contains("run.json, line 1 column 10: EOF"), "{error}");
-    let error = Run::read(folder.0.join("none.json")).unwrap_err().to_string();
+    let error = Run::read(dir.0.join("none.json")).unwrap_err().to_string();
     assert!(error.contains("none.json") && error.contains("No such file"), "{error}");
 }

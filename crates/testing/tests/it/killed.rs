@@ -1,6 +1,6 @@
 //! Repeatedly kills a process while it writes its artifact. The file must always exist and parse.
 
-use crate::Folder;
+use crate::TempDir;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::Stdio;
@@ -43,8 +43,8 @@ fn artifact_parses_after_a_kill_at_any_moment() {
     if let Some(file) = std::env::var_os(PATH_VARIABLE) {
         return write_forever(Path::new(&file));
     }
-    let folder = Folder::new();
-    let file = folder.file();
+    let dir = TempDir::new();
+    let file = dir.file();
     let mut random = Random::new(17);
     for round in 0..ROUNDS {
         let mut child = test_support::process::this_test()
@@ -56,9 +56,9 @@ fn artifact_parses_after_a_kill_at_any_moment() {
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let mut written =
             lines.filter_map(|line| line.ok()?.strip_prefix("written ")?.parse().ok());
-        let after = random.below(6);
+        let min_step = random.below(6);
         let mut last: u64 =
-            written.by_ref().find(|step| *step >= after).expect("the child reports progress");
+            written.by_ref().find(|step| *step >= min_step).expect("the child reports progress");
         // Kill the child at a random point in its next steps.
         std::thread::sleep(Duration::from_micros(random.below(8_000)));
         child.kill().unwrap();
@@ -82,7 +82,7 @@ fn artifact_parses_after_a_kill_at_any_moment() {
             // The writer thread may have written the file between an event and its metrics.
             assert!(counted == steps || counted + 1 == steps, "{counted} of {steps}");
         }
-        let names = folder.names();
+        let names = dir.names();
         assert!(names.iter().all(|name| name == "run.json" || name == "run.json.new"), "{names:?}");
     }
 }

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use std::time::Duration;
 use tachometer::testing::{Arrivals, ClosedLoop, OpenLoop, Operation, Random, Values, Workload};
 
-fn second(number: u64) -> Duration {
+fn secs(number: u64) -> Duration {
     Duration::from_secs(number)
 }
 
@@ -13,7 +13,7 @@ fn arrivals(kind: u8, rate: f64) -> Arrivals {
         0 => Arrivals::constant(rate),
         1 => Arrivals::poisson(rate),
         2 => Arrivals::bursts(10, Duration::from_secs_f64(10.0 / rate)),
-        _ => Arrivals::ramp(0.0, 2.0 * rate, second(10)),
+        _ => Arrivals::ramp(0.0, 2.0 * rate, secs(10)),
     };
     result.expect("a valid rate")
 }
@@ -45,8 +45,8 @@ proptest! {
             prop_assert!(due.iter().all(|op| op.at <= now));
             parts.extend(due);
         }
-        let shared = parts.len().min(all.len());
-        prop_assert_eq!(&parts[..shared], &all[..shared]);
+        let common_len = parts.len().min(all.len());
+        prop_assert_eq!(&parts[..common_len], &all[..common_len]);
         prop_assert!(all.windows(2).all(|pair| pair[0].at <= pair[1].at), "arrivals are in time order");
         prop_assert!(all.iter().zip(0..).all(|(op, number)| op.number == number));
         let other = OpenLoop::new(seed, arrivals((kind + 1) % 4, 50.0), values(content));
@@ -82,7 +82,7 @@ proptest! {
 /// Returns the number of arrivals in each of the first `seconds` seconds.
 fn counts(load: OpenLoop, seconds: usize) -> Vec<u64> {
     let mut counts = vec![0; seconds];
-    for op in load.take_while(|op| op.at < second(seconds as u64)) {
+    for op in load.take_while(|op| op.at < secs(seconds as u64)) {
         counts[op.at.as_secs() as usize] += 1;
     }
     counts
@@ -95,12 +95,12 @@ fn arrivals_match_their_rates() {
     assert_eq!(counts(load(Arrivals::constant(1_000.0).unwrap()), 3), [999, 1_000, 1_000]);
     let bursts = load(Arrivals::bursts(50, Duration::from_millis(300)).unwrap());
     assert_eq!(counts(bursts, 4), [150, 150, 150, 200]);
-    let ramp: Vec<u64> = counts(load(Arrivals::ramp(0.0, 1_000.0, second(10)).unwrap()), 13);
+    let ramp: Vec<u64> = counts(load(Arrivals::ramp(0.0, 1_000.0, secs(10)).unwrap()), 13);
     for (at, count) in ramp[..10].iter().enumerate() {
         assert!(count.abs_diff(50 + 100 * at as u64) <= 1, "second {at}: {ramp:?}");
     }
     assert!(ramp[10..].iter().all(|count| count.abs_diff(1_000) <= 1), "{ramp:?}");
-    let down = counts(load(Arrivals::ramp(1_000.0, 0.0, second(10)).unwrap()), 20);
+    let down = counts(load(Arrivals::ramp(1_000.0, 0.0, secs(10)).unwrap()), 20);
     assert!(down[0].abs_diff(950) <= 1 && down[9].abs_diff(50) <= 1, "{down:?}");
     assert_eq!(
         down[10..].iter().sum::<u64>(),
@@ -150,9 +150,9 @@ fn invalid_settings_are_rejected() {
         (message(Values::known([]).err()), "at least one value"),
         (message(Arrivals::constant(0.0).err()), "0 per second is not between 0.000001"),
         (message(Arrivals::poisson(f64::INFINITY).err()), "inf per second"),
-        (message(Arrivals::bursts(0, second(1)).err()), "at least one operation"),
+        (message(Arrivals::bursts(0, secs(1)).err()), "at least one operation"),
         (message(Arrivals::bursts(1, Duration::ZERO).err()), "the time between bursts is 0ns"),
-        (message(Arrivals::ramp(0.0, 0.0, second(1)).err()), "0 per second"),
+        (message(Arrivals::ramp(0.0, 0.0, secs(1)).err()), "0 per second"),
     ];
     for (error, expected) in cases {
         assert!(error.contains(expected), "{error}");

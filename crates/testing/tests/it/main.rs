@@ -17,17 +17,17 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A temporary directory for one test, which is removed on drop.
-struct Folder(PathBuf);
+struct TempDir(PathBuf);
 
-impl Folder {
-    fn new() -> Folder {
+impl TempDir {
+    fn new() -> TempDir {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         // Relaxed is enough, because the number only has to be unique.
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let name = format!("tachometer-testing-{}-{number}", std::process::id());
         let path = std::env::temp_dir().join(name);
-        std::fs::create_dir_all(&path).expect("a folder for the test");
-        Folder(path)
+        std::fs::create_dir_all(&path).expect("the test directory can be created");
+        TempDir(path)
     }
 
     fn file(&self) -> PathBuf {
@@ -45,7 +45,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempDir {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
@@ -54,6 +54,6 @@ impl Drop for Folder {
 /// Runs `body`, which must panic, and returns the panic message.
 fn panic_message(body: impl FnOnce()) -> String {
     let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(body));
-    let payload = caught.expect_err("it should have panicked");
+    let payload = caught.expect_err("the closure should have panicked");
     payload.downcast_ref::<String>().expect("a formatted message").clone()
 }

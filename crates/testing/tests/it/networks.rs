@@ -52,11 +52,11 @@ proptest! {
             let is_lost = |fate: Fate| fate == Fate::Lost;
             fates(&network, 0, 2, 200).into_iter().map(is_lost).collect::<Vec<bool>>()
         };
-        let few = lost(builder(seed).loss(0.2).build().unwrap());
-        let busy = builder(seed).loss(0.2).duplication(0.5).reordering(0.5).latency_ns(Values::fixed(1));
-        prop_assert_eq!(&lost(busy.build().unwrap()), &few);
-        let more = lost(builder(seed).loss(0.4).build().unwrap());
-        prop_assert!(few.iter().zip(&more).all(|(few, more)| !few || *more), "a higher loss rate only adds losses");
+        let low_loss = lost(builder(seed).loss(0.2).build().unwrap());
+        let other_settings = builder(seed).loss(0.2).duplication(0.5).reordering(0.5).latency_ns(Values::fixed(1));
+        prop_assert_eq!(&lost(other_settings.build().unwrap()), &low_loss);
+        let high_loss = lost(builder(seed).loss(0.4).build().unwrap());
+        prop_assert!(low_loss.iter().zip(&high_loss).all(|(low_loss, high_loss)| !low_loss || *high_loss), "a higher loss rate only adds losses");
     }
 
     #[test]

@@ -4,50 +4,50 @@ use crate::sync::AtomicPtr;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-fn waited(time: Duration) -> Patience {
-    Patience { since: Instant::now() - time, cpu_time: None }
+fn timer_after(time: Duration) -> WaitTimer {
+    WaitTimer { since: Instant::now() - time, cpu_time: None }
 }
 
 #[test]
-fn patience_lasts_until_the_timeout() {
-    assert!(!waited(Duration::ZERO).is_over(HOUR, || Activity::Blocked));
-    assert!(waited(Duration::ZERO).is_over(Duration::ZERO, || Activity::Unknown));
-    assert!(waited(LONGEST_SLEEP).is_over(LONGEST_SLEEP, || Activity::Blocked));
+fn the_timer_expires_at_the_timeout() {
+    assert!(!timer_after(Duration::ZERO).has_expired(HOUR, || Activity::Blocked));
+    assert!(timer_after(Duration::ZERO).has_expired(Duration::ZERO, || Activity::Unknown));
+    assert!(timer_after(LONGEST_SLEEP).has_expired(LONGEST_SLEEP, || Activity::Blocked));
 }
 
 #[test]
 fn a_preempted_thread_gets_more_time() {
     let millis = Duration::from_millis;
-    for (timeout, needed) in [(millis(1), LEAST_CPU_TIME), (millis(50), millis(50))] {
-        let mut patience = waited(timeout);
-        assert!(!patience.is_over(timeout, || Activity::Unknown));
-        for (used, is_over) in
+    for (timeout, needed) in [(millis(1), MIN_CPU_TIME), (millis(50), millis(50))] {
+        let mut timer = timer_after(timeout);
+        assert!(!timer.has_expired(timeout, || Activity::Unknown));
+        for (used, has_expired) in
             [(Duration::ZERO, false), (needed - millis(1), false), (needed, true)]
         {
-            assert_eq!(patience.is_over(timeout, || Activity::Runnable(HOUR + used)), is_over);
+            assert_eq!(timer.has_expired(timeout, || Activity::Runnable(HOUR + used)), has_expired);
         }
-        assert!(waited(timeout + MAX_PREEMPTION).is_over(timeout, || Activity::Unknown));
+        assert!(timer_after(timeout + MAX_PREEMPTION).has_expired(timeout, || Activity::Unknown));
     }
 }
 
 #[test]
 fn only_a_group_is_guessed_to_be_blocked() {
-    assert_eq!(or_guess(Activity::Unknown, true), Activity::Blocked);
-    assert_eq!(or_guess(Activity::Unknown, false), Activity::Unknown);
-    assert_eq!(or_guess(Activity::Runnable(HOUR), true), Activity::Runnable(HOUR));
+    assert_eq!(guess_if_unknown(Activity::Unknown, true), Activity::Blocked);
+    assert_eq!(guess_if_unknown(Activity::Unknown, false), Activity::Unknown);
+    assert_eq!(guess_if_unknown(Activity::Runnable(HOUR), true), Activity::Runnable(HOUR));
 }
 
 #[test]
 fn a_stuck_thread_is_remembered_until_it_leaves() {
     let shards = Shards(AtomicPtr::new(std::ptr::null_mut()));
     let shard = shards.add(u32::MAX, crate::sizes::shard_plan(0), 1).unwrap();
-    let (banks, mut waiter) = ([0, 1].map(|index| Stamped { shard, index }), Waiter::new());
+    let (banks, mut waiter) = ([0, 1].map(|index| StampedBank { shard, index }), Waiter::new());
     for states in [[UPDATING, UPDATING], [0, UPDATING], [0, 0]] {
         banks.iter().zip(states).for_each(|(bank, state)| bank.cells().store(STATE, state));
         let mut stuck = waiter.wait(&banks, 1, Duration::ZERO, || ());
         let keys: Vec<_> = (0..2).filter(|&at| states[at] != 0).map(|at| (0, at)).collect();
         assert_eq!(waiter.banks.keys().copied().collect::<Vec<_>>(), keys);
-        assert_eq!((stuck.len(), stuck.look(1)), (keys.len(), !keys.is_empty()));
+        assert_eq!((stuck.len(), stuck.poll(1)), (keys.len(), !keys.is_empty()));
     }
 }
 
@@ -55,7 +55,7 @@ fn a_stuck_thread_is_remembered_until_it_leaves() {
 fn guests_are_forgotten_by_parity() {
     for epoch in 1..5 {
         let mut waiter = Waiter::new();
-        waiter.guests = [0; 2].map(|_| Some(waited(Duration::ZERO)));
+        waiter.guests = [0; 2].map(|_| Some(timer_after(Duration::ZERO)));
         assert_eq!(waiter.wait(&[], epoch, HOUR, || ()).len(), 0);
         assert_eq!(waiter.guests.each_ref().map(Option::is_some), [epoch % 2 == 1, epoch % 2 == 0]);
     }

@@ -14,9 +14,11 @@ impl Counts {
         self.limit();
     }
 
-    /// The values that were added since `earlier`, which has the same shape. `None` if a bucket has fewer values than it had.
+    /// The values that were added since `earlier`, which has the same shape. `None` if a bucket has
+    /// fewer values than in `earlier`.
     ///
-    /// The extremes of the result are the bounds of its buckets, narrowed to the extremes of `self`.
+    /// The extremes of the result are the bounds of its buckets, narrowed to the extremes of
+    /// `self`.
     pub fn since(&self, earlier: &Counts) -> Option<Counts> {
         debug_assert_eq!(self.shape, earlier.shape);
         if earlier.octaves().any(|octave| self.octave(octave.index).is_none()) {
@@ -29,14 +31,14 @@ impl Counts {
                 added.add(now.index, now.cells.non_empty(), now.sum);
                 continue;
             };
-            let mut fell = false;
+            let mut has_decreased = false;
             now.cells.for_each_change(before.cells, |index, now, before| {
                 match now.checked_sub(before) {
-                    Some(more) => buckets.push((index, more)),
-                    None => fell = true,
+                    Some(increase) => buckets.push((index, increase)),
+                    None => has_decreased = true,
                 }
             });
-            if fell {
+            if has_decreased {
                 return None;
             }
             if !buckets.is_empty() {

@@ -8,8 +8,10 @@ impl Counts {
     /// Records each value once.
     pub fn record_all(&mut self, mut values: &[u64]) {
         let len = values.len() as u64;
-        let most = u128::from(len) * u128::from(u64::MAX);
-        if self.count.saturating_add(len) == u64::MAX || self.sum.checked_add(most).is_none() {
+        let max_added_sum = u128::from(len) * u128::from(u64::MAX);
+        if self.count.saturating_add(len) == u64::MAX
+            || self.sum.checked_add(max_added_sum).is_none()
+        {
             return values.iter().for_each(|&value| self.record_n(value, 1));
         }
         loop {
@@ -36,7 +38,8 @@ impl Counts {
         self.limit();
     }
 
-    /// Adds `n` values that add up to `sum` to the bucket of `value`. The extremes grow to include the whole bucket.
+    /// Adds `n` values that add up to `sum` to the bucket of `value`. The extremes grow to include
+    /// the whole bucket.
     ///
     /// This restores a stored histogram, so a total count of exactly `u64::MAX` is not limited.
     pub fn add_bucket(&mut self, value: u64, n: u64, sum: u128) {
@@ -53,14 +56,17 @@ impl Counts {
         }
     }
 
-    /// Adds the counts of consecutive `buckets` of one octave, the first of which has the lower bound `first`.
+    /// Adds the counts of consecutive `buckets` of one octave, the first of which has the lower
+    /// bound `first`.
     ///
-    /// `sum` is the sum of their values modulo 2⁶⁴. The buckets bound the full sum, so it is recovered exactly if the number of
-    /// values times the width of a bucket is below 2⁶⁴, and is a lower bound otherwise. A sum that the buckets do not allow is
-    /// replaced by the nearest one that they do.
+    /// `sum` is the sum of their values modulo 2⁶⁴. The buckets bound the full sum, so it is
+    /// recovered exactly if the number of values times the width of a bucket is below 2⁶⁴, and is a
+    /// lower bound otherwise. A sum that is inconsistent with the buckets is replaced by the
+    /// nearest consistent sum.
     ///
-    /// If `settled`, `extremes` are the exact smallest and largest value. Otherwise the block was read in the middle of an
-    /// update, and they are fitted to the first and the last bucket that is not empty.
+    /// If `settled`, `extremes` are the exact smallest and largest value. Otherwise the block was
+    /// read in the middle of an update, and the extremes are fitted to the first and the last
+    /// bucket that is not empty.
     pub fn add_block(
         &mut self,
         first: u64,
@@ -74,17 +80,19 @@ impl Counts {
         debug_assert!(offset + buckets.len() <= shape.buckets(octave), "a block is in one octave");
         let counts = || Cells::U64(buckets).non_empty().map(|(index, n)| (offset + index, n));
         let Some((lowest, _)) = counts().next() else { return };
-        let (mut highest, mut count, mut least) = (lowest, 0u64, 0u128);
+        let (mut highest, mut count, mut min_sum) = (lowest, 0u64, 0u128);
         for (index, n) in counts() {
             let (low, _) = shape.bounds(octave, index);
-            least = least.saturating_add(u128::from(low) * u128::from(n));
+            min_sum = min_sum.saturating_add(u128::from(low) * u128::from(n));
             (highest, count) = (index, count.saturating_add(n));
         }
         let slack = count.saturating_mul((1 << octave) - 1);
-        self.add(octave, counts(), recover_sum(sum, least, slack));
+        self.add(octave, counts(), recover_sum(sum, min_sum, slack));
         self.extremes.widen(match settled {
             true => extremes,
-            false => fit(extremes, shape.bounds(octave, lowest), shape.bounds(octave, highest)),
+            false => {
+                fit_extremes(extremes, shape.bounds(octave, lowest), shape.bounds(octave, highest))
+            }
         });
         self.limit();
     }
@@ -100,7 +108,8 @@ fn record_in_place<T: Cell>(
     extremes: &mut Extremes,
     values: &[u64],
 ) -> usize {
-    // By octave: its position in `entries`, and what to add to `value >> octave` to get the index of the cell.
+    // By octave: its position in `entries`, and what to add to `value >> octave` to get the index
+    // of the cell.
     let mut positions = [u8::MAX; 64];
     let mut offsets = [0u32; 64];
     for (position, entry) in entries.iter().enumerate() {
@@ -109,7 +118,7 @@ fn record_in_place<T: Cell>(
         offsets[octave] = entry.start.wrapping_sub((shape.low(octave) >> octave) as u32);
     }
     let (mut min, mut max) = (!extremes.not_min, extremes.max);
-    let stopped = values.iter().position(|&value| {
+    let stopped_at = values.iter().position(|&value| {
         let octave = shape.octave(value) as usize;
         let Some(entry) = entries.get_mut(usize::from(positions[octave])) else { return true };
         let cell = offsets[octave].wrapping_add((value >> octave) as u32);
@@ -122,18 +131,19 @@ fn record_in_place<T: Cell>(
         false
     });
     *extremes = Extremes::new(min, max);
-    stopped.unwrap_or(values.len())
+    stopped_at.unwrap_or(values.len())
 }
 
 /// The number in `least..=least + slack` that is nearest to `sum` modulo 2⁶⁴.
-fn recover_sum(sum: u64, least: u128, slack: u64) -> u128 {
-    let above = sum.wrapping_sub(least as u64);
+fn recover_sum(sum: u64, min_sum: u128, slack: u64) -> u128 {
+    let above = sum.wrapping_sub(min_sum as u64);
     let is_behind = above.wrapping_neg() < above.saturating_sub(slack);
-    least.saturating_add(if is_behind { 0 } else { above.min(slack).into() })
+    min_sum.saturating_add(if is_behind { 0 } else { above.min(slack).into() })
 }
 
-/// Moves extremes into the `first` and the `last` bucket. One that is missing becomes the lower bound of its bucket.
-fn fit(extremes: Extremes, first: (u64, u64), last: (u64, u64)) -> Extremes {
+/// Moves extremes into the `first` and the `last` bucket. An extreme that is missing becomes the
+/// lower bound of its bucket.
+fn fit_extremes(extremes: Extremes, first: (u64, u64), last: (u64, u64)) -> Extremes {
     let min = Some(!extremes.not_min).filter(|min| (first.0..=first.1).contains(min));
     let min = min.filter(|_| !extremes.is_empty()).unwrap_or(first.0);
     Extremes::new(min, extremes.max.clamp(last.0, last.1).max(min))

@@ -2,7 +2,7 @@ use super::*;
 use std::collections::BTreeMap;
 
 const SHAPE: Shape = Shape::COMMON;
-const NONE: Extremes = Extremes { max: 0, not_min: 0 };
+const NO_EXTREMES: Extremes = Extremes { max: 0, not_min: 0 };
 
 /// A seeded linear congruential generator.
 struct Random(u64);
@@ -34,7 +34,7 @@ fn bucket(shape: Shape, value: u64) -> (u64, u64) {
 /// Checks every query against a list of values and their weights.
 fn assert_matches(counts: &Counts, values: &[(u64, u64)]) {
     let shape = counts.shape();
-    let (mut buckets, mut octaves, mut extremes) = (BTreeMap::new(), BTreeMap::new(), NONE);
+    let (mut buckets, mut octaves, mut extremes) = (BTreeMap::new(), BTreeMap::new(), NO_EXTREMES);
     for &(value, n) in values {
         *buckets.entry(bucket(shape, value)).or_insert(0) += n;
         let (count, sum) = octaves.entry(shape.octave(value) as usize).or_insert((0, 0));
@@ -70,7 +70,7 @@ fn matches_a_list_of_values() {
         let (mut counts, mut model) = (Counts::new(shape), Vec::new());
         assert_matches(&counts, &model);
         for step in 0..4 {
-            let (earlier, known) = (counts.clone(), model.len());
+            let (earlier, earlier_len) = (counts.clone(), model.len());
             let values: Vec<_> = (0..12).map(|_| random.value()).collect();
             for values in [&values[..], &values[3..]] {
                 counts.record_all(values);
@@ -81,7 +81,7 @@ fn matches_a_list_of_values() {
             model.push((value, n));
             assert_matches(&counts, &model);
 
-            let added = counts_of(shape, &model[known..]);
+            let added = counts_of(shape, &model[earlier_len..]);
             let mut merged = earlier.clone();
             merged.merge(&added);
             assert_eq!(merged, counts);
@@ -94,14 +94,14 @@ fn matches_a_list_of_values() {
 
 #[test]
 fn cells_widen_when_a_count_needs_it() {
-    for (most, width) in [(0xFF, 1), (0xFFFF, 2), (0xFFFF_FFFF, 4)] {
-        let mut counts = counts_of(SHAPE, &[(1_000, most - 1), (5, 7)]);
+    for (max_count, width) in [(0xFF, 1), (0xFFFF, 2), (0xFFFF_FFFF, 4)] {
+        let mut counts = counts_of(SHAPE, &[(1_000, max_count - 1), (5, 7)]);
         let heap = |width: usize| 2 * size_of::<Entry>() + (256 + 128) * width;
         counts.record_all(&[1_000]);
         assert_eq!((counts.heap(), counts.widest_heap()), (heap(width), heap(8)));
         counts.record_all(&[4, 1_001, 6]);
         assert_eq!(counts.heap(), heap(2 * width));
-        assert_matches(&counts, &[(1_000, most), (1_001, 1), (4, 1), (5, 7), (6, 1)]);
+        assert_matches(&counts, &[(1_000, max_count), (1_001, 1), (4, 1), (5, 7), (6, 1)]);
         let mut cells = vec![9];
         counts.octaves().next().unwrap().cells.append_to(&mut cells);
         assert_eq!((cells.len(), &cells[..9]), (257, &[9, 0, 0, 0, 0, 1, 7, 1, 0][..]));
@@ -124,7 +124,7 @@ fn adding_nothing_changes_nothing() {
     counts.record_all(&[]);
     counts.record_n(7, 0);
     counts.add_bucket(7, 0, 7);
-    counts.add_block(0, &[], 0, NONE, true);
+    counts.add_block(0, &[], 0, NO_EXTREMES, true);
     counts.add_block(256, &[0; 128], 300, Extremes::new(300, 300), false);
     assert_eq!((counts.heap(), counts), (0, Counts::new(SHAPE)));
 }
@@ -136,7 +136,7 @@ fn blocks_equal_their_values() {
     let (mut counts, mut model) = (Counts::new(SHAPE), Vec::new());
     for (first, len) in blocks.into_iter().cycle().take(24) {
         let octave = SHAPE.octave(first);
-        let (mut buckets, mut sum, mut extremes) = (vec![0; len], 0u64, NONE);
+        let (mut buckets, mut sum, mut extremes) = (vec![0; len], 0u64, NO_EXTREMES);
         for _ in 0..10 {
             let value = first + random.next() % ((len as u64) << octave);
             let n = 1 + random.next() % 20;
@@ -156,17 +156,18 @@ fn blocks_equal_their_values() {
 #[test]
 fn sums_are_clamped_to_the_buckets() {
     // Three values in 516..=519.
-    let (least, most) = (3 * 516, 3 * 519);
-    let opposite = (1 << 63) + least + 4;
-    let cases = [(0, least), (least - 1, least), (least + 1, least + 1), (most + 1, most)];
-    for (sum, expected) in cases.into_iter().chain([(opposite, most), (opposite + 1, least)]) {
+    let (min_sum, max_sum) = (3 * 516, 3 * 519);
+    let opposite = (1 << 63) + min_sum + 4;
+    let cases =
+        [(0, min_sum), (min_sum - 1, min_sum), (min_sum + 1, min_sum + 1), (max_sum + 1, max_sum)];
+    for (sum, expected) in cases.into_iter().chain([(opposite, max_sum), (opposite + 1, min_sum)]) {
         let mut counts = Counts::new(SHAPE);
-        counts.add_block(512, &[0, 3], sum, NONE, false);
+        counts.add_block(512, &[0, 3], sum, NO_EXTREMES, false);
         assert_eq!(counts.sum(), expected.into(), "{sum}");
     }
     // Equally far from both ends of 512..=518.
     let mut counts = Counts::new(SHAPE);
-    counts.add_block(512, &[2], (1 << 63) + 1_027, NONE, false);
+    counts.add_block(512, &[2], (1 << 63) + 1_027, NO_EXTREMES, false);
     assert_eq!(counts.sum(), 1_030);
 }
 
@@ -179,21 +180,21 @@ fn unsettled_extremes_are_fitted_to_the_buckets() {
     };
     // The buckets 516..=519 and 524..=527.
     let buckets = [0, 1, 0, 1, 0];
-    assert_eq!(fitted(512, &buckets, NONE), (516, 524));
+    assert_eq!(fitted(512, &buckets, NO_EXTREMES), (516, 524));
     assert_eq!(fitted(512, &buckets, Extremes::new(517, 518)), (517, 524));
     assert_eq!(fitted(512, &buckets, Extremes::new(525, 526)), (516, 526));
     assert_eq!(fitted(512, &buckets, Extremes::new(512, 530)), (516, 527));
     assert_eq!(fitted(512, &[0, 1], Extremes { max: 0, not_min: !518 }), (518, 518));
     let (top, _) = bucket(SHAPE, u64::MAX);
-    assert_eq!(fitted(top, &[1], NONE), (top, top));
+    assert_eq!(fitted(top, &[1], NO_EXTREMES), (top, top));
 }
 
 #[test]
 fn counts_that_overflow_are_limited() {
-    let most = u64::MAX / 256;
+    let max_count = u64::MAX / 256;
     let full = counts_of(SHAPE, &[(1, 5), (2, u64::MAX - 6)]);
     assert_eq!(full.count(), u64::MAX - 1);
-    let ways: [fn(&mut Counts); 6] = [
+    let additions: [fn(&mut Counts); 6] = [
         |counts| counts.record_all(&[2]),
         |counts| counts.record_n(2, 1),
         |counts| counts.record_n(2, u64::MAX),
@@ -201,11 +202,11 @@ fn counts_that_overflow_are_limited() {
         |counts| counts.add_block(2, &[9], 18, Extremes::new(2, 2), true),
         |counts| counts.merge(&counts_of(SHAPE, &[(2, 9)])),
     ];
-    for add in ways {
+    for add in additions {
         let mut counts = full.clone();
         add(&mut counts);
-        assert!(counts.buckets().eq([(1, 1, 5), (2, 2, most)]));
-        assert_eq!([counts.count(), counts.octaves().next().unwrap().count], [most + 5; 2]);
+        assert!(counts.buckets().eq([(1, 1, 5), (2, 2, max_count)]));
+        assert_eq!([counts.count(), counts.octaves().next().unwrap().count], [max_count + 5; 2]);
         assert!(counts.sum() > full.sum());
     }
     let mut restored = full.clone();
@@ -242,7 +243,7 @@ fn since_bounds_the_extremes_and_detects_resets() {
         later.record_all(values);
         later.since(&earlier).unwrap().extremes()
     };
-    assert_eq!(extremes(&[]), NONE);
+    assert_eq!(extremes(&[]), NO_EXTREMES);
     assert_eq!(extremes(&[601, 701]), Extremes::new(600, 703));
     assert_eq!(extremes(&[514, 1_000]), Extremes::new(513, 1_001));
     assert_eq!(counts_of(SHAPE, &[(513, 9)]).since(&earlier), None);

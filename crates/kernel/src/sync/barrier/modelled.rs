@@ -1,13 +1,14 @@
 //! `membarrier` under loom.
 //!
-//! Each thread has a word. The light half exchanges the thread's own word, and the heavy half exchanges all of them. So a light half
-//! is ordered before or after each heavy half, but not with a fence or with the light half of another thread.
+//! Each thread has a word. The light half exchanges the thread's own word, and the heavy half
+//! exchanges all of them. So a light half is ordered before or after each heavy half, but not with
+//! a fence or with the light half of another thread.
 
 use crate::storage::modelled::keep;
 use crate::sync::{AtomicU32, Ordering, fence};
 use std::cell::Cell;
 
-/// The most threads of a model that use the light half.
+/// The maximum number of threads of a model that use the light half.
 const THREADS: usize = 4;
 
 thread_local! {
