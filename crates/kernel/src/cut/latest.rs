@@ -88,7 +88,7 @@ pub(super) fn move_line(shared: &Shared, slot: usize, write: impl FnOnce()) {
 /// Sums `words` as floats if `slot` is a float cell, and otherwise as integers.
 fn sum_words(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
     if floats::is_float(slot) {
-        words.fold(0, |total, word| floats::sum_words(total, f64::from_bits(word)))
+        words.fold(0, |total, word| floats::add(total, f64::from_bits(word)))
     } else {
         words.fold(0, u64::wrapping_add)
     }
@@ -134,7 +134,7 @@ impl Cutter {
     pub fn clear(&mut self, slot: usize) {
         let pending = sum_words(slot, self.pending(slot));
         let total = match floats::is_float(slot) {
-            true => floats::sum_words(0, -f64::from_bits(pending)),
+            true => floats::add(0, -f64::from_bits(pending)),
             false => pending.wrapping_neg(),
         };
         self.scalars.set_drained(slot, total);

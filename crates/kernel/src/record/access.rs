@@ -176,7 +176,7 @@ impl Target {
             Update::Record { slot, value, n } => self.record(shared, slot, value, n),
             Update::Traced { slot, traced } => {
                 self.record(shared, slot, traced.value, 1);
-                let store_exemplar = |pool| exemplars::store_exemplar(pool, slot as usize, traced);
+                let store_exemplar = |pool| exemplars::keep(pool, slot as usize, traced);
                 if traced.has_trace() && self.pool_for(slot).and_then(store_exemplar).is_none() {
                     shared.count(Statistic::DroppedExemplars, 1);
                 }
