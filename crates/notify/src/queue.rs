@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::{EngineHandle, unix_now};
+use tachometer_net::retry::Backoff;
 use tachometer_query::Labels;
 use tachometer_support::worker::Mailbox;
 
@@ -283,17 +284,17 @@ impl Queue {
         self.update_length_gauge(&state);
     }
 
-    /// Waits before the next attempt. A final flush that began after the previous attempt started
-    /// cuts the wait short, unless the server requested the delay.
-    pub(super) fn back_off(&self, delay: Duration, server_requested: bool) {
+    /// Waits until the next attempt is due, the flush deadline passes or the queue closes. A final
+    /// flush that began after the previous attempt started resets `backoff`.
+    pub(super) fn wait_to_retry(&self, backoff: &mut Backoff) {
         let mut state = self.state.lock();
-        let retry_at = Instant::now() + delay;
-        loop {
+        while !state.is_closed {
+            if state.flush_deadline.is_some() && !state.attempted_during_flush {
+                backoff.reset();
+            }
+            let Some(retry_at) = backoff.retry_at() else { return };
             let until = state.flush_deadline.map_or(retry_at, |deadline| retry_at.min(deadline));
-            let is_cut_short = !server_requested
-                && !state.attempted_during_flush
-                && state.flush_deadline.is_some();
-            if is_cut_short || state.is_closed || Instant::now() >= until {
+            if Instant::now() >= until {
                 return;
             }
             state = self.state.wait(state, Some(until));

@@ -7,7 +7,7 @@ use super::queue::{Notification, Queue};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tachometer_net::retry::Backoff;
 use tachometer_support::limits::MAX_NOTIFY_RETRY_AFTER;
 
@@ -42,7 +42,8 @@ pub(super) enum Outcome {
 
 /// Delivers notifications until the queue closes or the final flush ends.
 pub(super) fn run(queue: &Arc<Queue>, mut deliver: Box<dyn Deliver>, delivery: &DeliverySettings) {
-    let mut backoff = Backoff::new(delivery.min_backoff, delivery.max_backoff);
+    let mut backoff =
+        Backoff::new(delivery.min_backoff, delivery.max_backoff, MAX_NOTIFY_RETRY_AFTER);
     while let Some((entries, timeout)) = queue.next_batch(deliver.max_batch_len(), delivery.timeout)
     {
         let attempt = AssertUnwindSafe(|| deliver.deliver(&entries, timeout));
@@ -53,9 +54,8 @@ pub(super) fn run(queue: &Arc<Queue>, mut deliver: Box<dyn Deliver>, delivery: &
             }
             Ok(Outcome::Failed { reason, message, retry_after }) => {
                 queue.failed(reason, message);
-                let requested = retry_after.unwrap_or_default().min(MAX_NOTIFY_RETRY_AFTER);
-                let delay = backoff.next_delay();
-                queue.back_off(requested.max(delay), requested > delay);
+                backoff.record_failure(retry_after, Instant::now());
+                queue.wait_to_retry(&mut backoff);
             }
             Ok(Outcome::Refused { message, split }) => {
                 queue.refused(Failure::Refused, message, split);

@@ -18,7 +18,7 @@ use conditions::Conditions;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{
     Cursor, LabelSums, Outgoing, RemovedSeries, SumState, SumTracker, Tracked,
@@ -61,10 +61,6 @@ pub(super) struct Lane {
     parts: usize,
     /// When the attempt in progress began.
     attempt: Option<Instant>,
-    /// The earliest time of the next attempt.
-    retry_at: Option<Instant>,
-    /// Whether the server requested the current delay.
-    has_retry_after: bool,
     /// Whether a fallback to another format has been logged.
     logged_fallback: bool,
     conditions: Conditions,
@@ -102,7 +98,8 @@ impl Lane {
     ) -> Lane {
         let StartContext { engine, labels, generation: prepared, tracker, now } = start;
         let outgoing = Outgoing::new(target.labels(labels));
-        let backoff = Backoff::new(target.settings.retry.0, target.settings.retry.1);
+        let (first_delay, longest_delay) = target.settings.retry;
+        let backoff = Backoff::new(first_delay, longest_delay, MAX_PUSH_RETRY_AFTER);
         let due = now.checked_add(target.settings.interval);
         let status = TargetStatus { name: target.name.clone(), ..TargetStatus::default() };
         let mut lane = Lane {
@@ -125,8 +122,6 @@ impl Lane {
             prepared,
             parts: 0,
             attempt: None,
-            retry_at: None,
-            has_retry_after: false,
             logged_fallback: false,
             status,
         };
@@ -139,14 +134,14 @@ impl Lane {
 
     /// Returns when the lane next needs to run if no event arrives.
     pub(super) fn next_wakeup(&self) -> Option<Instant> {
-        let retry = self.retry_at.filter(|_| self.spool.first().is_some());
+        let retry = self.backoff.retry_at().filter(|_| self.spool.first().is_some());
         [retry, self.due].into_iter().flatten().min()
     }
 
     fn is_ready(&self, now: Instant) -> bool {
         self.attempt.is_none()
             && self.spool.first().is_some()
-            && self.retry_at.is_none_or(|at| at <= now)
+            && self.backoff.retry_at().is_none_or(|at| at <= now)
     }
 
     /// Whether everything was delivered.
@@ -172,13 +167,10 @@ impl Lane {
         self.offer(offer, ended);
     }
 
-    /// Queues the final snapshot. Cancels the current backoff, unless the server requested it.
+    /// Queues the final snapshot. Cancels the backoff, but not a delay that the server requested.
     pub(super) fn finish(&mut self, last: DueSnapshot, ended: RemovedSeries) {
         self.due = None;
         self.backoff.reset();
-        if !self.has_retry_after {
-            self.retry_at = None;
-        }
         self.last = Some(last.clone());
         self.offer(last, ended);
         self.prepare_deferred();
@@ -281,8 +273,9 @@ impl Lane {
     pub(super) fn step(&mut self, now: Instant) {
         if let Some(entry) = self.spool.first().filter(|_| self.is_ready(now)) {
             self.sender.send(entry.payload.clone());
-            (self.attempt, self.retry_at) = (Some(now), None);
-            (self.spool.sending, self.has_retry_after) = (true, false);
+            self.attempt = Some(now);
+            self.spool.sending = true;
+            self.backoff.begin_attempt();
         }
     }
 
@@ -297,12 +290,13 @@ impl Lane {
                 if !self.handle_response(&response) {
                     let header = response.answer().header("retry-after");
                     let header = header.filter(|_| matches!(response.status, 429 | 503));
-                    self.back_off(header.and_then(|header| retry_after(header, unix_now())), now);
+                    let delay = header.and_then(|header| retry_after(header, unix_now()));
+                    self.backoff.record_failure(delay, now);
                 }
             }
             Outcome::Retry(reason, delay) => {
                 self.record_retry(Failure::Status, reason);
-                self.back_off(delay, now);
+                self.backoff.record_failure(delay, now);
             }
             #[cfg(feature = "grpc")]
             Outcome::Refused(reason) => {
@@ -319,20 +313,11 @@ impl Lane {
             }
             Outcome::Failed(failure, reason) => {
                 self.record_retry(failure, reason);
-                self.back_off(None, now);
+                self.backoff.record_failure(None, now);
             }
         }
         self.prepare_deferred();
         self.update_status();
-    }
-
-    /// Schedules a retry after the backoff, or after the server's `requested` delay if that is
-    /// longer.
-    fn back_off(&mut self, requested: Option<Duration>, now: Instant) {
-        let backoff = self.backoff.next_delay();
-        self.has_retry_after = requested.is_some();
-        let delay = requested.map_or(backoff, |delay| delay.min(MAX_PUSH_RETRY_AFTER).max(backoff));
-        self.retry_at = now.checked_add(delay);
     }
 
     fn discard_first(&mut self, reason: DropReason) {

@@ -15,7 +15,7 @@ use tachometer_engine::Moment;
 use tachometer_engine::Registry;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_net::retry::Backoff;
+use tachometer_net::retry::with_jitter;
 use tachometer_support::sync::Mutex;
 
 pub(super) struct PolledSource {
@@ -42,8 +42,6 @@ struct State {
     status: SourceStatus,
     /// When the next poll is due, on the engine's monotonic clock.
     due: Duration,
-    /// The source of the random offset of the schedule.
-    backoff: Backoff,
     series: Option<SourceSeries>,
     /// The `up` series, if the other series outlive a failed poll.
     separate_up: Option<SourceSeries>,
@@ -93,7 +91,6 @@ impl PolledSource {
             last_good: None,
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
             due: engine.now().elapsed,
-            backoff: Backoff::new(interval, interval),
             separate_up: series.as_ref().filter(|_| is_separate).map(SourceSeries::for_up),
             series,
             condition: reports
@@ -263,7 +260,7 @@ impl State {
         let next = self.due.saturating_add(interval);
         self.due = if self.status.polls == 0 && !no_jitter {
             // Spreads out sources that started together.
-            started.saturating_add(self.backoff.with_jitter(interval))
+            started.saturating_add(with_jitter(interval))
         } else if (self.due..next).contains(&started) {
             next
         } else {

@@ -1,79 +1,127 @@
-//! Exponential backoff. Jitter keeps clients that lost a server at the same time from retrying at
-//! the same time.
+//! The retry policy of push targets and notification handlers: exponential backoff with jitter, the
+//! delay that a server requests, and the effect of the final flush on both.
 
 use std::hash::{BuildHasher as _, RandomState};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-/// The delays between the attempts of one sender.
+/// The upper bound of a delay, which keeps the time of a retry from overflowing an `Instant`.
+const MAX_DELAY: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+
+/// Decides when one sender makes its next attempt.
 #[derive(Clone, Debug)]
 pub struct Backoff {
     first: Duration,
     longest: Duration,
+    max_retry_after: Duration,
     failures: u32,
-    /// The state of a xorshift generator, which must not be zero.
-    random: u64,
+    /// The end of the sender's own delay.
+    backoff_until: Option<Instant>,
+    /// The end of the delay that the server requested.
+    requested_until: Option<Instant>,
 }
 
 impl Backoff {
-    /// Creates a backoff that doubles from `first` up to `longest`.
-    pub fn new(first: Duration, longest: Duration) -> Backoff {
-        // `RandomState` gives each backoff a different seed.
-        let random = RandomState::new().hash_one(0) | 1;
-        Backoff { first, longest, failures: 0, random }
+    /// Creates a backoff that doubles from `first` up to `longest`, and lets a server request a
+    /// delay of up to `max_retry_after`.
+    pub fn new(first: Duration, longest: Duration, max_retry_after: Duration) -> Backoff {
+        Backoff {
+            first,
+            longest: longest.min(MAX_DELAY),
+            max_retry_after,
+            failures: 0,
+            backoff_until: None,
+            requested_until: None,
+        }
     }
 
-    /// Records a failure and returns the delay before the next attempt, without jitter.
-    fn next_max_delay(&mut self) -> Duration {
+    /// Records a failed attempt. The next one is due after the backoff, or after the server's
+    /// `retry_after` if that is longer.
+    pub fn record_failure(&mut self, retry_after: Option<Duration>, now: Instant) {
         let doubled = self.first.saturating_mul(1 << self.failures.min(30));
         self.failures = self.failures.saturating_add(1);
-        doubled.min(self.longest)
+        self.backoff_until = Some(now + with_jitter(doubled.min(self.longest)));
+        self.requested_until = retry_after.map(|delay| now + delay.min(self.max_retry_after));
     }
 
-    /// Records a failure and returns the delay before the next attempt, with jitter.
-    pub fn next_delay(&mut self) -> Duration {
-        let max = self.next_max_delay();
-        self.with_jitter(max)
+    /// Returns the earliest time of the next attempt, or `None` if no delay is pending.
+    pub fn retry_at(&self) -> Option<Instant> {
+        self.backoff_until.max(self.requested_until)
     }
 
-    /// Returns a random duration between half of `max` and `max`.
-    pub fn with_jitter(&mut self, max: Duration) -> Duration {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        let part = (self.random >> 40) as f64 / (1 << 24) as f64;
-        max.mul_f64(0.5 + part / 2.0)
+    /// Clears the pending delay when an attempt starts.
+    pub fn begin_attempt(&mut self) {
+        self.backoff_until = None;
+        self.requested_until = None;
     }
 
-    /// Resets the delay after a successful attempt.
+    /// Cancels the sender's own delay and restarts the doubling. Call this when the server has
+    /// responded, and when the final flush begins. A delay that the server requested still applies.
     pub fn reset(&mut self) {
         self.failures = 0;
+        self.backoff_until = None;
     }
+}
+
+/// Returns a random duration between half of `max` and `max`, so that clients that start or fail at
+/// the same time do not stay synchronized.
+pub fn with_jitter(max: Duration) -> Duration {
+    // Each `RandomState` has different keys.
+    let fraction = (RandomState::new().hash_one(0) >> 40) as f64 / (1 << 24) as f64;
+    max.mul_f64(0.5 + fraction / 2.0)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_delay_doubles_up_to_the_maximum_and_resets() {
-        let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
-        for max in [100, 200, 400, 800, 1000, 1000] {
-            let delay = backoff.next_delay();
-            let max = Duration::from_millis(max);
-            assert!(max / 2 <= delay && delay <= max, "{delay:?} {max:?}");
-        }
-        for _ in 0..100 {
-            assert!(backoff.next_delay() <= Duration::from_secs(1));
-        }
-        backoff.reset();
-        assert!(backoff.next_delay() <= Duration::from_millis(100));
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// Records a failure and returns the delay before the next attempt.
+    fn fail(backoff: &mut Backoff, retry_after: Option<Duration>) -> Duration {
+        let now = Instant::now();
+        backoff.record_failure(retry_after, now);
+        backoff.retry_at().unwrap() - now
     }
 
     #[test]
-    fn jitter_differs_between_instances() {
-        let mut delays: Vec<Duration> = (0..20)
-            .map(|_| Backoff::new(Duration::from_secs(1), Duration::from_secs(9)).next_delay())
-            .collect();
+    fn the_delay_doubles_up_to_the_maximum_and_resets() {
+        let mut backoff = Backoff::new(SECOND, 10 * SECOND, SECOND);
+        for max in [1, 2, 4, 8].into_iter().chain([10; 100]) {
+            let (delay, max) = (fail(&mut backoff, None), max * SECOND);
+            assert!(max / 2 <= delay && delay <= max, "{delay:?} {max:?}");
+        }
+        backoff.reset();
+        assert_eq!(backoff.retry_at(), None);
+        assert!(fail(&mut backoff, None) <= SECOND);
+    }
+
+    #[test]
+    fn a_requested_delay_is_capped_and_never_shortens_the_backoff() {
+        let mut backoff = Backoff::new(10 * SECOND, 10 * SECOND, 60 * SECOND);
+        assert!(fail(&mut backoff, Some(SECOND)) >= 5 * SECOND);
+        assert_eq!(fail(&mut backoff, Some(30 * SECOND)), 30 * SECOND);
+        assert_eq!(fail(&mut backoff, Some(Duration::MAX)), 60 * SECOND);
+    }
+
+    #[test]
+    fn reset_keeps_only_the_requested_delay() {
+        let (mut backoff, now) = (Backoff::new(10 * SECOND, 10 * SECOND, SECOND), Instant::now());
+        backoff.record_failure(Some(SECOND), now);
+        backoff.reset();
+        assert_eq!(backoff.retry_at(), Some(now + SECOND));
+        backoff.begin_attempt();
+        assert_eq!(backoff.retry_at(), None);
+    }
+
+    #[test]
+    fn an_unbounded_backoff_does_not_overflow() {
+        let mut backoff = Backoff::new(Duration::MAX, Duration::MAX, SECOND);
+        assert!(fail(&mut backoff, None) >= MAX_DELAY / 2);
+    }
+
+    #[test]
+    fn jitter_differs_between_calls() {
+        let mut delays: Vec<Duration> = (0..20).map(|_| with_jitter(SECOND)).collect();
         delays.sort();
         delays.dedup();
         assert!(delays.len() > 10, "{delays:?}");

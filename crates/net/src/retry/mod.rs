@@ -2,7 +2,7 @@
 
 mod backoff;
 
-pub use backoff::Backoff;
+pub use backoff::{Backoff, with_jitter};
 
 use std::time::{Duration, UNIX_EPOCH};
 
