@@ -55,6 +55,7 @@ pub use text::TextEncoder;
 
 use std::fmt;
 use std::io;
+use std::sync::Arc;
 use tachometer_engine::diagnostics::REJECTED_RECORDS as REJECTED;
 use tachometer_engine::{Kind, Snapshot};
 
@@ -172,6 +173,64 @@ pub trait Encoder: Send + fmt::Debug {
     /// split it into several requests. The default is `false`.
     fn has_independent_lines(&self) -> bool {
         false
+    }
+
+    /// Returns whether the output holds the changes since the last
+    /// [acknowledged](Encoder::acknowledge) snapshot instead of totals. The default is `false`.
+    ///
+    /// A push target then encodes a snapshot only after the previous output was delivered or
+    /// dropped, and never splits the output. An encoder that wraps another one must forward both
+    /// this method and `acknowledge`.
+    fn is_delta(&self) -> bool {
+        false
+    }
+
+    /// Marks the most recent output, which was encoded from `snapshot`, as delivered. A push target
+    /// calls this if [`is_delta`](Encoder::is_delta) is `true`. The default implementation does
+    /// nothing.
+    fn acknowledge(&mut self, _snapshot: &Arc<Snapshot>) {}
+}
+
+impl Encoder for Box<dyn Encoder> {
+    fn content_type(&self) -> &str {
+        (**self).content_type()
+    }
+
+    fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        (**self).encode_into(snapshot, sink)
+    }
+
+    fn encode(&mut self, snapshot: &Snapshot, page: &mut Vec<u8>) {
+        (**self).encode(snapshot, page);
+    }
+
+    fn write(
+        &mut self,
+        snapshot: &Snapshot,
+        buffer: &mut Vec<u8>,
+        writer: &mut dyn io::Write,
+    ) -> io::Result<()> {
+        (**self).write(snapshot, buffer, writer)
+    }
+
+    fn to_vec(&mut self, snapshot: &Snapshot) -> Vec<u8> {
+        (**self).to_vec(snapshot)
+    }
+
+    fn prepare_for_push(&mut self) {
+        (**self).prepare_for_push();
+    }
+
+    fn has_independent_lines(&self) -> bool {
+        (**self).has_independent_lines()
+    }
+
+    fn is_delta(&self) -> bool {
+        (**self).is_delta()
+    }
+
+    fn acknowledge(&mut self, snapshot: &Arc<Snapshot>) {
+        (**self).acknowledge(snapshot);
     }
 }
 

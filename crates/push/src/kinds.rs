@@ -4,9 +4,7 @@ use super::otlp::OtlpProtocol;
 use super::protocol::{Page, Protocol};
 #[cfg(feature = "remote-write")]
 use super::remote_write::RemoteWrite;
-use super::statsd::Statsd;
 use super::target::{Address, Method, Target, UrlKind};
-use std::any::Any;
 use tachometer_engine::Error;
 use tachometer_export::{
     Encoder, GraphiteEncoder, InfluxEncoder, OtlpEncoder, StatsdEncoder, Temporality,
@@ -57,13 +55,8 @@ pub(super) struct RemoteWriteOptions {
 
 impl Format {
     /// Returns the format that sends the output of `encoder`.
-    ///
-    /// A [`StatsdEncoder`] must learn what was delivered, or it sends each total as an increment.
-    pub(super) fn of_encoder(mut encoder: impl Encoder + 'static) -> Format {
-        match (&mut encoder as &mut dyn Any).downcast_mut::<StatsdEncoder>() {
-            Some(statsd) => Format::Custom(Box::new(Statsd::new(std::mem::take(statsd)))),
-            None => Format::Custom(Box::new(Page::new(encoder))),
-        }
+    pub(super) fn of_encoder(encoder: impl Encoder + 'static) -> Format {
+        Format::Custom(Box::new(Page::new(encoder)))
     }
 
     /// Creates the protocol. The error holds the name of the invalid setting and the reason.
@@ -81,7 +74,7 @@ impl Format {
                     let invalid = |error: Error| ("datagram_bytes", error.to_string());
                     encoder = encoder.datagram_bytes(*bytes).map_err(invalid)?;
                 }
-                Box::new(Statsd::new(encoder))
+                Box::new(Page::new(encoder))
             }
             #[cfg(feature = "remote-write")]
             Format::RemoteWrite(_) if gzip => {
@@ -296,7 +289,7 @@ impl Target {
     }
 
     fn influx_at(url: impl Into<String>, endpoint: Endpoint) -> Target {
-        let format = Format::Custom(Box::new(Page::new(InfluxEncoder::new())));
+        let format = Format::of_encoder(InfluxEncoder::new());
         Self::from_url(url, UrlKind::Endpoint(endpoint), format).gzip(true).with_instance()
     }
 

@@ -30,7 +30,6 @@ pub mod response;
 mod scheduler;
 mod sender;
 mod spool;
-mod statsd;
 mod status;
 mod target;
 

@@ -3,6 +3,7 @@
 use super::datagrams::whole_lines_len;
 use crate::limits::MAX_PUSH_LINES_BYTES;
 use std::fmt;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use tachometer_engine::Snapshot;
 use tachometer_export::Encoder;
@@ -222,6 +223,9 @@ impl fmt::Debug for Payload {
 /// [independent lines](Encoder::has_independent_lines). These are split into payloads of at most
 /// [`MAX_PUSH_LINES_BYTES`].
 ///
+/// With a [delta encoder](Encoder::is_delta), each payload holds the changes since the last one
+/// that was delivered, so it includes those of any payload that was dropped.
+///
 /// ```
 /// use tachometer::TextEncoder;
 /// use tachometer::push::{Page, Protocol};
@@ -237,19 +241,28 @@ impl fmt::Debug for Payload {
 /// ```
 #[derive(Debug)]
 pub struct Page<E> {
-    pub(super) encoder: E,
+    encoder: E,
     /// The name of a query parameter that gets the snapshot's time, in milliseconds.
     time_parameter: Option<&'static str>,
     /// The size of the previous output, used to preallocate the next.
     last_len: usize,
     splits: bool,
+    /// The snapshot whose delta awaits delivery. The wrapper keeps `Page` unwind safe.
+    unacknowledged: AssertUnwindSafe<Option<Arc<Snapshot>>>,
 }
 
 impl<E: Encoder> Page<E> {
     /// Creates a protocol that encodes each snapshot with `encoder`.
     pub fn new(mut encoder: E) -> Page<E> {
         encoder.prepare_for_push();
-        Page { splits: encoder.has_independent_lines(), encoder, time_parameter: None, last_len: 0 }
+        Page {
+            // A delta is acknowledged as a whole.
+            splits: encoder.has_independent_lines() && !encoder.is_delta(),
+            encoder,
+            time_parameter: None,
+            last_len: 0,
+            unacknowledged: AssertUnwindSafe(None),
+        }
     }
 
     /// Splits the output for a receiver that reads each line on its own.
@@ -272,6 +285,7 @@ impl<E: Encoder> Protocol for Page<E> {
         let mut body = Vec::with_capacity(self.last_len + self.last_len / 8);
         self.encoder.encode(snapshot, &mut body);
         self.last_len = body.len();
+        *self.unacknowledged = self.encoder.is_delta().then(|| snapshot.clone());
         let time = snapshot.unix_time().as_millis();
         let query = self.time_parameter.map_or(String::new(), |name| format!("{name}={time}"));
         let mut push = |body| {
@@ -289,6 +303,16 @@ impl<E: Encoder> Protocol for Page<E> {
             }
         } else if !body.is_empty() {
             push(body);
+        }
+    }
+
+    fn waits(&self) -> bool {
+        self.encoder.is_delta()
+    }
+
+    fn acknowledged(&mut self, _part: Part, _answer: &[u8]) {
+        if let Some(snapshot) = self.unacknowledged.take() {
+            self.encoder.acknowledge(&snapshot);
         }
     }
 }

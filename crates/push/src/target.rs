@@ -203,7 +203,7 @@ impl Target {
     /// While the gateway is unavailable, only the latest payload is kept, regardless of the
     /// [spool](Target::spool) size, because it supersedes all earlier ones.
     pub fn pushgateway(url: impl Into<String>, job: impl Into<String>) -> Target {
-        let page = Format::Custom(Box::new(Page::new(TextEncoder::new())));
+        let page = Format::of_encoder(TextEncoder::new());
         let mut target =
             Self::from_url(url, UrlKind::Group(Group::new(job.into()), Method::Put), page);
         target.settings.supersedes = true;

@@ -33,6 +33,7 @@ use json::Json;
 use plan::RequestPlan;
 use protobuf::Protobuf;
 use std::io;
+use std::sync::Arc;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{Cursor, HistogramIncrease, Tracked};
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
@@ -309,6 +310,14 @@ impl Encoder for OtlpEncoder {
             Encoding::Protobuf(_) => Self::PROTOBUF,
             Encoding::Json(_) => Self::JSON,
         }
+    }
+
+    fn is_delta(&self) -> bool {
+        self.settings.temporality == Temporality::Delta
+    }
+
+    fn acknowledge(&mut self, _snapshot: &Arc<Snapshot>) {
+        self.commit();
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {

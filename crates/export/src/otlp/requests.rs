@@ -1,6 +1,6 @@
 //! Splits a snapshot into requests of a limited size, and tracks which of them were delivered.
 
-use super::{Encoding, OtlpEncoder, Temporality, json};
+use super::{Encoding, OtlpEncoder, json};
 use crate::Encoder as _;
 use tachometer_engine::Snapshot;
 
@@ -29,7 +29,7 @@ impl OtlpRequests {
     /// Returns `true` if requests contain deltas. In that case, every request must be settled
     /// before the next snapshot is encoded.
     pub fn is_delta(&self) -> bool {
-        self.encoder.settings.temporality == Temporality::Delta
+        self.encoder.is_delta()
     }
 
     /// Lifts the limit on buckets, for requests that are converted to explicit buckets afterwards.

@@ -300,6 +300,14 @@ impl Encoder for StatsdEncoder {
         Self::CONTENT_TYPE
     }
 
+    fn is_delta(&self) -> bool {
+        true
+    }
+
+    fn acknowledge(&mut self, snapshot: &Arc<Snapshot>) {
+        StatsdEncoder::acknowledge(self, snapshot);
+    }
+
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().demand_buckets();
         self.fit(snapshot);

@@ -5,7 +5,9 @@ use std::net::UdpSocket;
 use std::sync::Arc;
 use std::sync::Barrier;
 use tachometer::push::{Page, Part, Payload, Protocol};
-use tachometer::{Registry, Snapshot, Target, TextEncoder};
+use tachometer::{
+    Encoder, OtlpEncoder, Registry, Snapshot, StatsdEncoder, Target, Temporality, TextEncoder,
+};
 use test_support::loopback::hang;
 use test_support::push::fake::{self, Fake, say, wait_until};
 
@@ -63,7 +65,7 @@ fn datagrams_carry_whole_lines() {
     let pusher = start(&node, quick(target));
     node.step(&pusher);
     let snapshot = node.engine.snapshot();
-    let page = String::from_utf8(tachometer::Encoder::to_vec(&mut TextEncoder::new(), &snapshot));
+    let page = String::from_utf8(TextEncoder::new().to_vec(&snapshot));
     let page = page.unwrap();
     let mut received = String::new();
     let mut datagram = [0; 65_536];
@@ -75,6 +77,48 @@ fn datagrams_carry_whole_lines() {
         received += piece;
     }
     assert_eq!(received, page);
+}
+
+#[test]
+fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
+    /// Creates a target for a URL.
+    type NewTarget = fn(String) -> Target;
+    fn otlp() -> OtlpEncoder {
+        OtlpEncoder::json().temporality(Temporality::Delta)
+    }
+    let (statsd_format, otlp_format) = ("n_total:N|c", r#""asInt":"N""#);
+    let cases: [(NewTarget, &str); 5] = [
+        (|url| Target::http(url, StatsdEncoder::new()), statsd_format),
+        (
+            |url| Target::http(url, Box::new(StatsdEncoder::new()) as Box<dyn Encoder>),
+            statsd_format,
+        ),
+        (|url| Target::http_with(url, Page::new(StatsdEncoder::new())), statsd_format),
+        (|url| Target::http(url, otlp()), otlp_format),
+        (|url| Target::http_with(url, Page::new(otlp())), otlp_format),
+    ];
+    for (index, (new_target, format)) in cases.into_iter().enumerate() {
+        let registry = Registry::new();
+        let count = registry.counter("n_total", "Counted.").unwrap();
+        let node = Node { engine: test_support::by_hand(&registry), count };
+        let server = Fake::answering("127.0.0.1:0", |number, stream| {
+            say(stream, if number == 1 { "HTTP/1.1 400 Bad\r\n\r\n" } else { OK });
+        });
+        let pusher = start(&node, quick(new_target(server.url())));
+        // The second request is rejected, so the third also includes its 4.
+        for (number, (added, expected)) in
+            [(3, "3"), (4, "4"), (5, "9"), (6, "6")].into_iter().enumerate()
+        {
+            node.count.add(added);
+            node.engine.refresh();
+            wait_until("the response", || {
+                let status = &pusher.status()[0];
+                status.sent + status.dropped > number as u64
+            });
+            let body = &server.requests()[number].body;
+            assert!(body.contains(&format.replace('N', expected)), "case {index}: {body}");
+        }
+    }
 }
 
 /// Sends the increase since the last delivered payload.
