@@ -2,13 +2,14 @@
 //!
 //! ```
 //! use tachometer::config::Config;
-//! let config = Config::parse(
+//! let (config, shared) = Config::parse_all(
 //!     r#"
 //!     [engine]
 //!     interval = "500ms"
 //!     labels = { node = "n1" }
 //!     "#,
 //! )?;
+//! shared.apply()?;
 //! let engine = config.engine.builder().start()?;
 //! assert_eq!(engine.interval(), std::time::Duration::from_millis(500));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
@@ -40,8 +41,9 @@
 //! | `[sources.NAME]` | External sources to poll | `Config::sources` (feature `source`) |
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
-//! [`Config::load_all`] loads all sections at once. [`SharedConfig::apply`] applies `[budget]`,
-//! `[queries]`, `[formats]`, `[scrape]`, `[worst]` and `[peaks]`.
+//! [`Config::load_all`] loads all sections from a file, and [`Config::parse_all`] from a string.
+//! [`SharedConfig::apply`] applies `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]` and
+//! `[peaks]`.
 //!
 //! Environment variables override single keys ([`Config::parse_with`]):
 //! `TACHOMETER_ENGINE_INTERVAL=250ms` sets `interval` in `[engine]`.
@@ -230,7 +232,7 @@ impl From<ConfigFile> for Config {
 impl Config {
     /// Parses and validates a TOML configuration.
     ///
-    /// Prefer [`Config::load_all`]. A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`,
+    /// Prefer [`Config::parse_all`]. A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`,
     /// `[scrape]`, `[worst]`, `[peaks]` or `[rules.external_labels]`, so this discards those
     /// sections, and logs a warning if `text` changes one of them.
     ///
@@ -238,9 +240,20 @@ impl Config {
     /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
     /// an invalid value.
     pub fn parse(text: &str) -> Result<Config, ConfigError> {
-        let config = Config::from(ConfigFile::parse(text)?);
-        config.check_all().map_err(|key_error| key_error.in_text(text))?;
+        let (config, shared) = Config::parse_all(text)?;
+        shared.discard();
         Ok(config)
+    }
+
+    /// Parses and validates all sections of a TOML configuration. Unlike [`Config::load_all`], this
+    /// does not read the environment.
+    ///
+    /// # Errors
+    /// See [`Config::parse`].
+    pub fn parse_all(text: &str) -> Result<(Config, SharedConfig), ConfigError> {
+        let (config, shared) = ConfigFile::parse(text)?.split();
+        config.check_all().map_err(|key_error| key_error.in_text(text))?;
+        Ok((config, shared))
     }
 
     /// Validates a configuration that was built in code, in the same way as [`Config::parse`]. This

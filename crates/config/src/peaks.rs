@@ -1,18 +1,19 @@
 //! The `[peaks]` section. Like `[queries]`, it is not a field of [`Config`](super::Config).
 
 use super::Span;
-use super::error::KeyError;
+use super::error::{KeyError, set_if_some};
 use super::tables::settings;
 use tachometer_engine::naming::check_peaks;
-use tachometer_engine::runtime::{DEFAULT_PEAK_WINDOW, configure_peaks};
+use tachometer_engine::runtime::configure_peaks;
 use tachometer_engine::{Error, Peaks};
 
 settings! {
     /// The `[peaks]` section: recent extremes of histograms and gauges. See [`Peaks`].
     #[non_exhaustive]
     pub struct PeaksConfig {
-        /// How long a peak is exported.
-        pub window: Span = Span(DEFAULT_PEAK_WINDOW),
+        /// How long a peak is exported. If unset, the application's window applies, which is one
+        /// minute by default.
+        pub window: Option<Span>,
         /// The histograms that export their recent maximum, as names or prefixes followed by `*`.
         pub histograms: Vec<String>,
     }
@@ -20,21 +21,23 @@ settings! {
 
 impl PeaksConfig {
     /// Applies these settings to all engines that this process starts afterwards. The histograms
-    /// are added to those of `EngineBuilder::peaks`, and the window replaces its window unless it
-    /// is the default.
+    /// are added to those of `EngineBuilder::peaks`, and the window, if set, replaces its window.
     ///
     /// # Errors
     /// Returns an error if a setting is invalid.
     pub fn apply(&self) -> Result<(), Error> {
-        self.setting().map(configure_peaks)
+        self.validate()?;
+        configure_peaks(self.window.map(|span| span.0), self.histograms.clone());
+        Ok(())
     }
 
-    fn setting(&self) -> Result<Peaks, Error> {
-        let peaks = Peaks::new().window(self.window.0).histograms(&self.histograms);
-        check_peaks(&peaks).map(|()| peaks)
+    fn validate(&self) -> Result<(), Error> {
+        let mut peaks = Peaks::new().histograms(&self.histograms);
+        set_if_some!(peaks: window(self.window.map(|span| span.0)));
+        check_peaks(&peaks)
     }
 
     pub(super) fn check(&self) -> Result<(), KeyError> {
-        self.setting().map(drop).map_err(|error| KeyError::for_setting(&["peaks"], error, &[]))
+        self.validate().map_err(|error| KeyError::for_setting(&["peaks"], error, &[]))
     }
 }

@@ -128,9 +128,9 @@ impl SharedConfig {
         if let WorstConfig { label: Some(label), count, .. } = worst {
             lines.push(format!("worst: exports the worst {count} by {label}, and a remainder"));
         }
+        let window = peaks.window.map_or(String::new(), |window| format!(" over {window}"));
         if !peaks.histograms.is_empty() {
-            let (names, window) = (peaks.histograms.join(", "), &peaks.window);
-            lines.push(format!("peaks: the maximum of {names} over {window}"));
+            lines.push(format!("peaks: the maximum of {}{window}", peaks.histograms.join(", ")));
         }
         lines
     }

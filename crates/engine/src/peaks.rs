@@ -16,7 +16,7 @@ use std::time::Duration;
 use tachometer_support::sync::Mutex;
 
 /// The default for [`Peaks::window`].
-pub const DEFAULT_PEAK_WINDOW: Duration = Duration::from_secs(60);
+const DEFAULT_PEAK_WINDOW: Duration = Duration::from_secs(60);
 
 /// Selects the histograms that export their recent maximum, and sets the window of those maxima and
 /// of every [`PeakGauge`].
@@ -88,21 +88,17 @@ pub fn check_peaks(peaks: &Peaks) -> Result<(), Error> {
     peaks.histograms.iter().try_for_each(|it| check_pattern(it)).map_err(in_setting("histograms"))
 }
 
-static CONFIGURED: Mutex<Option<Peaks>> = Mutex::new(None);
+/// The window and the histograms from [`configure_peaks`].
+static CONFIGURED: Mutex<(Option<Duration>, Vec<String>)> = Mutex::new((None, Vec::new()));
 
-/// Applies `peaks` to all engines that this process starts afterwards. Its histograms are added to
-/// an engine's own, and its window replaces the engine's unless it is the default.
-pub fn configure_peaks(peaks: Peaks) {
-    *CONFIGURED.lock() = Some(peaks);
+/// Configures all engines that this process starts afterwards. `window` replaces an engine's own
+/// window, and `histograms` are added to its own.
+pub fn configure_peaks(window: Option<Duration>, histograms: Vec<String>) {
+    *CONFIGURED.lock() = (window, histograms);
 }
 
 /// Returns `own` with the settings of [`configure_peaks`].
-pub(crate) fn with_configured(mut own: Peaks) -> Peaks {
-    if let Some(configured) = &*CONFIGURED.lock() {
-        own.histograms.extend_from_slice(&configured.histograms);
-        if configured.window != DEFAULT_PEAK_WINDOW {
-            own.window = configured.window;
-        }
-    }
-    own
+pub(crate) fn with_configured(own: Peaks) -> Peaks {
+    let (window, histograms) = CONFIGURED.lock().clone();
+    Peaks { window: window.unwrap_or(own.window), ..own }.histograms(histograms)
 }

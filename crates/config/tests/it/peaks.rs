@@ -30,3 +30,21 @@ fn the_section_adds_to_the_setting_of_later_engines() {
         }
     });
 }
+
+#[test]
+fn a_configured_window_replaces_the_one_in_code_even_if_it_is_the_default() {
+    own_process(|| {
+        for (text, expected) in [("", 7.0), ("peaks.window = '1m'", 0.0)] {
+            Config::parse_all(text).unwrap().1.apply_changes().unwrap();
+            let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+            let peaks = Peaks::new().window(Duration::from_secs(600)).histograms(["size"]);
+            let engine = Engine::builder().registry(&registry).manual(&clock).peaks(peaks);
+            let engine = engine.start().unwrap();
+            registry.histogram("size", "Help.").unwrap().record(7);
+            engine.refresh();
+            assert_eq!(engine.refresh().gauge("size_max"), Ok(7.0));
+            clock.advance(Duration::from_secs(120));
+            assert_eq!(engine.refresh().gauge("size_max"), Ok(expected), "{text}");
+        }
+    });
+}
