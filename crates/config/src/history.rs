@@ -48,33 +48,19 @@ settings! {
         /// The timeout for a backend request.
         pub backend_time_limit: Option<Span>,
     }
-    AllHistoryKeys adds {
-        backend_ca_file: Option<PathBuf>,
-        backend_client_certificate: Option<PathBuf>,
-        backend_client_key: Option<PathBuf>,
-        backend_proxy: Option<Secret>,
-        backend_user: Option<String>,
-        backend_password: Option<Secret>,
-    }
-}
-
-impl TryFrom<AllHistoryKeys> for HistoryConfig {
-    type Error = String;
-
-    fn try_from(all: AllHistoryKeys) -> Result<Self, String> {
-        let (mut table, (ca_file, client_certificate, client_key, proxy, user, password)) =
-            all.split();
-        let connection =
-            Connection { ca_file, client_certificate, client_key, proxy, user, password };
-        connection.attach("backend", &mut table.backend).map(|()| table)
-    }
-}
-
-impl From<HistoryConfig> for AllHistoryKeys {
-    fn from(table: HistoryConfig) -> Self {
-        let Connection { ca_file, client_certificate, client_key, proxy, user, password } =
-            Connection::of(&table.backend);
-        Self::join(table, (ca_file, client_certificate, client_key, proxy, user, password))
+    AllHistoryKeys adds to backend {
+        #[serde(rename = "backend_ca_file")]
+        ca_file: Option<PathBuf>,
+        #[serde(rename = "backend_client_certificate")]
+        client_certificate: Option<PathBuf>,
+        #[serde(rename = "backend_client_key")]
+        client_key: Option<PathBuf>,
+        #[serde(rename = "backend_proxy")]
+        proxy: Option<Secret>,
+        #[serde(rename = "backend_user")]
+        user: Option<String>,
+        #[serde(rename = "backend_password")]
+        password: Option<Secret>,
     }
 }
 

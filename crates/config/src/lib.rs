@@ -326,8 +326,7 @@ impl Config {
         };
         let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
         let directory = path.and_then(Path::parent);
-        let loaded = ConfigFile::parse(&text)
-            .and_then(|_| overrides::apply(&text, directory, address, std::env::vars_os()));
+        let loaded = overrides::apply(&text, directory, address, std::env::vars_os());
         // An error without a position comes from an environment variable, not from the file.
         let loaded = loaded.map_err(|error| match error.place {
             Some(_) => in_file(error),
@@ -360,8 +359,6 @@ impl Config {
         text: &str,
         environment: impl IntoIterator<Item = (K, V)>,
     ) -> Result<(Config, Vec<String>), ConfigError> {
-        // Parse the text alone first, so that its errors have line numbers.
-        ConfigFile::parse(text)?;
         let environment = environment.into_iter().map(|(key, value)| (key.into(), value.into()));
         let (config, shared, names) = overrides::apply(text, None, None, environment)?;
         shared.discard();

@@ -45,28 +45,10 @@ settings! {
         /// Whether a `log` handler also logs pending alerts.
         pub pending: Option<bool>,
     }
-    AllNotifyKeys adds {
+    AllNotifyKeys adds to urls {
         client_certificate: Option<PathBuf>,
         client_key: Option<PathBuf>,
         proxy: Option<Secret>,
-    }
-}
-
-impl TryFrom<AllNotifyKeys> for NotifyConfig {
-    type Error = String;
-
-    fn try_from(all: AllNotifyKeys) -> Result<Self, String> {
-        let (mut table, (client_certificate, client_key, proxy)) = all.split();
-        let connection =
-            Connection { client_certificate, client_key, proxy, ..Connection::default() };
-        connection.attach("urls", &mut table.urls).map(|()| table)
-    }
-}
-
-impl From<NotifyConfig> for AllNotifyKeys {
-    fn from(table: NotifyConfig) -> Self {
-        let Connection { client_certificate, client_key, proxy, .. } = Connection::of(&table.urls);
-        Self::join(table, (client_certificate, client_key, proxy))
     }
 }
 

@@ -32,6 +32,8 @@ pub(super) fn apply(
     address: Option<&str>,
     environment: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<LoadedConfig, ConfigError> {
+    // Parse the text alone first, so that its errors have line numbers.
+    ConfigFile::parse(text)?;
     let mut table: Table = toml::from_str(text).map_err(|error| ConfigError::at(text, &error))?;
     if let Some(directory) = directory {
         for (key, value) in table.iter_mut() {

@@ -64,28 +64,10 @@ settings! {
         /// The mapping from JSON fields to metrics, by metric name.
         pub metrics: BTreeMap<String, SourceMetric>,
     }
-    AllSourceKeys adds {
+    AllSourceKeys adds to url {
         client_certificate: Option<PathBuf>,
         client_key: Option<PathBuf>,
         proxy: Option<Secret>,
-    }
-}
-
-impl TryFrom<AllSourceKeys> for SourceConfig {
-    type Error = String;
-
-    fn try_from(all: AllSourceKeys) -> Result<Self, String> {
-        let (mut table, (client_certificate, client_key, proxy)) = all.split();
-        let connection =
-            Connection { client_certificate, client_key, proxy, ..Connection::default() };
-        connection.attach("url", &mut table.url).map(|()| table)
-    }
-}
-
-impl From<SourceConfig> for AllSourceKeys {
-    fn from(table: SourceConfig) -> Self {
-        let Connection { client_certificate, client_key, proxy, .. } = Connection::of(&table.url);
-        Self::join(table, (client_certificate, client_key, proxy))
     }
 }
 

@@ -33,7 +33,7 @@ macro_rules! settings {
     // are fields of `$all`, which is the form in which the table is read and written.
     ($(#[$attribute:meta])* pub struct $name:ident {
         $($(#[$item_attribute:meta])* pub $key:ident: $type:ty $(= $default:expr)?,)+
-    } $all:ident adds { $($new:ident: $new_type:ty,)+ }) => {
+    } $all:ident adds { $($(#[$new_attribute:meta])* $new:ident: $new_type:ty,)+ }) => {
         $crate::tables::settings! {
             $(#[$attribute])* pub struct $name { $($(#[$item_attribute])* pub $key: $type $(= $default)?,)+ }
         }
@@ -42,7 +42,7 @@ macro_rules! settings {
         #[serde(default, deny_unknown_fields, expecting = "a table of settings")]
         pub(crate) struct $all {
             $($(#[$item_attribute])* $key: $type,)+
-            $($new: $new_type,)+
+            $($(#[$new_attribute])* $new: $new_type,)+
         }
 
         impl Default for $all {
@@ -58,6 +58,32 @@ macro_rules! settings {
 
             pub(crate) fn split(self) -> ($name, ($($new_type,)+)) {
                 ($name { $($key: self.$key,)+ }, ($(self.$new,)+))
+            }
+        }
+    };
+    // As above, for newer keys that are fields of `Connection`. They are stored in the URL `$url`.
+    ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
+     $all:ident adds to $url:ident { $($(#[$new_attribute:meta])* $new:ident: $new_type:ty,)+ }) => {
+        $crate::tables::settings! {
+            $(#[$attribute])* pub struct $name { $($keys)+ }
+            $all adds { $($(#[$new_attribute])* $new: $new_type,)+ }
+        }
+
+        impl TryFrom<$all> for $name {
+            type Error = String;
+
+            #[allow(clippy::needless_update, reason = "a table may add every key")]
+            fn try_from(all: $all) -> Result<Self, String> {
+                let (mut table, ($($new,)+)) = all.split();
+                let connection = $crate::url::Connection { $($new,)+ ..Default::default() };
+                connection.attach(stringify!($url), &mut table.$url).map(|()| table)
+            }
+        }
+
+        impl From<$name> for $all {
+            fn from(table: $name) -> Self {
+                let connection = $crate::url::Connection::of(&table.$url);
+                Self::join(table, ($(connection.$new,)+))
             }
         }
     };

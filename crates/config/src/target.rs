@@ -98,25 +98,8 @@ settings! {
         #[serde(deserialize_with = "crate::size::some")]
         pub datagram_bytes: Option<usize>,
     }
-    AllTargetKeys adds {
+    AllTargetKeys adds to url {
         proxy: Option<Secret>,
-    }
-}
-
-impl TryFrom<AllTargetKeys> for TargetConfig {
-    type Error = String;
-
-    fn try_from(all: AllTargetKeys) -> Result<Self, String> {
-        let (mut table, (proxy,)) = all.split();
-        let connection = Connection { proxy, ..Connection::default() };
-        connection.attach("url", &mut table.url).map(|()| table)
-    }
-}
-
-impl From<TargetConfig> for AllTargetKeys {
-    fn from(table: TargetConfig) -> Self {
-        let Connection { proxy, .. } = Connection::of(&table.url);
-        Self::join(table, (proxy,))
     }
 }
 
