@@ -17,8 +17,10 @@ use tachometer_rules::RuleManager;
 use tachometer_rules::status::evaluator;
 use tachometer_serve::{Listener, ListenerBuilder};
 use tachometer_support::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
+use tachometer_support::worker::{Mailbox, Worker};
 
-/// A monitor that is dropped within this time of its start was probably not meant to stop.
+/// A monitor that is dropped within this time of its start was probably not meant to stop, if the
+/// process is still running this long afterwards.
 const EARLY_DROP: Duration = Duration::from_secs(1);
 
 /// An engine with its history, rules, notifications, health, listener, sources and push targets.
@@ -210,14 +212,26 @@ impl Monitor {
 impl Drop for Monitor {
     fn drop(&mut self) {
         let is_early = self.started.is_some_and(|started| started.elapsed() < EARLY_DROP);
-        if is_early && self.flushed.get().is_none() && !std::thread::panicking() {
-            log_message(
-                Level::Warn,
-                "the monitor was dropped right after it started, so nothing is served or exported; \
-                 keep it in a variable in `main` or call `keep_running`, or call `stop` if this is \
-                 intended",
-            );
-        }
+        let is_unintended = is_early && self.flushed.get().is_none() && !std::thread::panicking();
         self.stop();
+        if is_unintended {
+            warn_unless_process_exits();
+        }
     }
+}
+
+/// Warns of an early drop after a delay. A short program also drops its monitor early, at the end
+/// of `main`, but its exit ends the thread before the warning.
+fn warn_unless_process_exits() {
+    let warn = |_: &Mailbox| {
+        std::thread::sleep(EARLY_DROP);
+        log_message(
+            Level::Warn,
+            "the monitor was dropped right after it started, so nothing is served or exported; \
+             keep it in a variable in `main` or call `keep_running`, or call `stop` if this is \
+             intended",
+        );
+    };
+    // The warning is only advice, so it is omitted if no thread can be started.
+    let _ = Worker::spawn("tachometer-drop", "delay a warning", Mailbox::default(), warn);
 }

@@ -1,7 +1,8 @@
 //! The messages that a monitor logs when it starts and when it is dropped.
 
-use super::{body, config_file, manual};
-use tachometer::{Monitor, Registry};
+use super::{config_file, manual};
+use std::time::{Duration, Instant};
+use tachometer::{Monitor, MonitorBuilder, Registry};
 use test_support::process::stderr_of;
 
 #[test]
@@ -25,22 +26,51 @@ fn start_logs_the_url_of_the_dashboard_or_else_of_the_metrics() {
     assert_eq!(logged, expected);
 }
 
+const WARNING: &str = "the monitor was dropped right after it started";
+
+fn builder(address: &str) -> MonitorBuilder {
+    Monitor::builder().registry(&Registry::new()).listen(address)
+}
+
 #[test]
+#[cfg(target_os = "linux")]
 fn only_a_monitor_that_is_dropped_early_without_stop_logs_a_warning() {
-    let Some(log) = stderr_of(|| {
-        let builder = |address: &str| Monitor::builder().registry(&Registry::new()).listen(address);
+    use std::fs;
+    use std::os::fd::{AsFd as _, AsRawFd as _};
+    test_support::own_process(|| {
         let kept: &'static Monitor = builder("127.0.0.1:0").start().unwrap().keep_running();
-        assert!(body(kept, "/metrics").contains("process_"));
+        assert!(super::body(kept, "/metrics").contains("process_"));
+
+        // Redirect standard error to a file, so that this process can wait for the warning.
+        let redirect = |to: i32| {
+            // SAFETY: `dup2` takes no pointers, and nothing in this process owns descriptor 2.
+            assert_eq!(unsafe { libc::dup2(to, 2) }, 2);
+        };
+        let path = config_file("dropped-log", "");
+        let original = std::io::stderr().as_fd().try_clone_to_owned().unwrap();
+        let file = fs::File::create(&path).unwrap();
+        redirect(file.as_raw_fd());
+        let log = || fs::read_to_string(&path).unwrap();
+
         builder("127.0.0.1:0").start().unwrap().stop();
         let taken = kept.listener().unwrap().local_addr().to_string();
         builder(&taken).start().unwrap_err();
-        eprintln!("dropping");
         let _ = builder("127.0.0.1:0").start().unwrap();
-    }) else {
-        return;
-    };
-    let (before, after) = log.split_once("dropping").unwrap();
-    let warnings =
-        |log: &str| log.matches("the monitor was dropped right after it started").count();
-    assert_eq!((warnings(before), warnings(after)), (0, 1), "{log}");
+        test_support::loopback::wait_until("all delayed warnings", || {
+            let mut names = fs::read_dir("/proc/self/task")
+                .unwrap()
+                .filter_map(|task| fs::read_to_string(task.ok()?.path().join("comm")).ok());
+            log().contains(WARNING) && !names.any(|name| name.trim() == "tachometer-drop")
+        });
+        redirect(original.as_raw_fd());
+        assert_eq!(log().matches(WARNING).count(), 1, "{}", log());
+    });
+}
+
+#[test]
+fn a_program_that_exits_right_after_the_drop_logs_no_warning() {
+    let started = Instant::now();
+    let Some(log) = stderr_of(|| drop(builder("127.0.0.1:0").start().unwrap())) else { return };
+    // On a loaded machine, the process may last long enough for the warning to be correct.
+    assert!(!log.contains(WARNING) || started.elapsed() >= Duration::from_secs(1), "{log}");
 }
