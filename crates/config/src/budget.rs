@@ -12,7 +12,7 @@ settings! {
     pub struct BudgetConfig {
         /// The total memory for histories, queues and requests, in bytes. Each also has its own
         /// limit.
-        #[serde(deserialize_with = "crate::size::some")]
+        #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub memory: Option<usize>,
         /// The CPU time that the engine's own threads may use, as a fraction of one CPU.
         pub processor: Option<f64>,

@@ -18,7 +18,7 @@ settings! {
         /// The largest number of recording threads that have a shard of their own.
         pub max_shards: Option<usize>,
         /// Address space reserved for each recording thread, in bytes.
-        #[serde(deserialize_with = "crate::size::some")]
+        #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub arena_bytes: Option<usize>,
         /// How recording threads synchronize with snapshots. The default is `membarrier` if the
         /// system supports it.

@@ -35,7 +35,7 @@ impl KeyError {
         ConfigError::new(format!("`{}`: {}", self.path.join("."), self.reason))
     }
 
-    /// Attributes a component's error to the key at `path` instead of the builder's setting.
+    /// Attributes a component's error to the key at `path`, ignoring the setting that it names.
     pub(super) fn at_key(path: &[&str], error: tachometer_engine::Error) -> KeyError {
         match error {
             tachometer_engine::Error::InvalidSetting { reason, .. } => KeyError::at(path, reason),
@@ -129,7 +129,7 @@ impl ConfigError {
 
 /// Removes the quoted value from `message` if the key at `path` may hold a secret.
 pub(super) fn redact_value(path: &[String], message: &str) -> String {
-    let message = in_toml_terms(message.trim_end());
+    let message = with_toml_type_names(message.trim_end());
     // Match on key names alone, because a secret may have been put in the wrong table.
     let is_secret = path.iter().any(|key| SECRETS.contains(&&**key));
     if !message.starts_with("invalid ") || !is_secret {
@@ -142,7 +142,7 @@ pub(super) fn redact_value(path: &[String], message: &str) -> String {
 }
 
 /// Replaces serde's name for the expected type with one that the author of a TOML file knows.
-fn in_toml_terms(message: &str) -> String {
+fn with_toml_type_names(message: &str) -> String {
     let Some((found, expected)) = message.rsplit_once(", expected ") else {
         return message.to_owned();
     };
@@ -157,8 +157,8 @@ fn in_toml_terms(message: &str) -> String {
     format!("{found}, expected {expected}")
 }
 
-fn line_and_column(text: &str, at: usize) -> (usize, usize) {
-    let before = text.get(..at).unwrap_or(text);
+fn line_and_column(text: &str, offset: usize) -> (usize, usize) {
+    let before = text.get(..offset).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();
     (before.matches('\n').count() + 1, line.chars().count() + 1)
 }
@@ -178,20 +178,21 @@ fn span_of(table: &DeTable<'_>, path: &[String]) -> Option<Range<usize>> {
 fn path_at(text: &str, span: &Range<usize>) -> Option<Vec<String>> {
     let table = DeTable::parse(text).ok()?;
     let mut path = Vec::new();
-    descend(table.get_ref(), span, &mut path);
+    find_path(table.get_ref(), span, &mut path);
     (!path.is_empty()).then_some(path)
 }
 
-fn descend(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -> bool {
-    let within = |outer: Range<usize>| outer.start <= span.start && span.end <= outer.end;
+/// Appends the keys that lead to `span` to `path`. Returns `false` if `table` does not contain it.
+fn find_path(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -> bool {
+    let contains_span = |outer: Range<usize>| outer.start <= span.start && span.end <= outer.end;
     for (key, value) in table {
         path.push(key.get_ref().to_string());
         // A table's entries can be anywhere in the text, so its own span cannot rule them out.
-        let inside = match value.get_ref() {
-            DeValue::Table(table) => descend(table, span, path),
+        let is_in_child = match value.get_ref() {
+            DeValue::Table(table) => find_path(table, span, path),
             _ => false,
         };
-        if inside || within(key.span()) || within(value.span()) {
+        if is_in_child || contains_span(key.span()) || contains_span(value.span()) {
             return true;
         }
         path.pop();
@@ -199,10 +200,10 @@ fn descend(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -> 
     false
 }
 
-/// Returns the key on the line that contains the offset `at`, for text that is not valid TOML. Only
+/// Returns the key on the line that contains the offset `offset`, for text that is not valid TOML. Only
 /// known keys are returned, because the line may be part of a multi-line secret.
-fn key_at(text: &str, at: usize) -> Option<&str> {
-    let start = text.get(..at)?.rfind('\n').map_or(0, |end| end + 1);
+fn key_at(text: &str, offset: usize) -> Option<&str> {
+    let start = text.get(..offset)?.rfind('\n').map_or(0, |end| end + 1);
     let line = text.get(start..)?.lines().next()?;
     let key = line.split_once('=')?.0.trim();
     key.split('.').all(|part| KEYS.has(part)).then_some(key)

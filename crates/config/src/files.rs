@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-/// Returns the existing files that match `path`, sorted. Its components may contain `*` and `?`.
-pub(super) fn files(path: &Path) -> Vec<PathBuf> {
+/// Returns the existing files that match `path`, sorted. The components of `path` may contain `*`
+/// and `?`.
+pub(super) fn matching_files(path: &Path) -> Vec<PathBuf> {
     let is_pattern = |part: &str| part.contains(['*', '?']);
     let mut found = vec![PathBuf::new()];
     for part in path.components().map(|part| part.as_os_str()) {
@@ -22,24 +23,24 @@ pub(super) fn files(path: &Path) -> Vec<PathBuf> {
 
 /// Returns the entries of `directory` that match `pattern`.
 fn matching_entries(directory: &Path, pattern: &str) -> Vec<PathBuf> {
-    let here = if directory.as_os_str().is_empty() { Path::new(".") } else { directory };
-    let entries = std::fs::read_dir(here).into_iter().flatten().flatten();
+    let readable_path = if directory.as_os_str().is_empty() { Path::new(".") } else { directory };
+    let entries = std::fs::read_dir(readable_path).into_iter().flatten().flatten();
     let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
     names.filter(|name| matches_pattern(pattern, name)).map(|name| directory.join(name)).collect()
 }
 
 fn matches_pattern(pattern: &str, name: &str) -> bool {
-    let mut rest = pattern.chars();
-    match rest.next() {
+    let mut pattern_rest = pattern.chars();
+    match pattern_rest.next() {
         None => name.is_empty(),
         Some('*') => {
-            let mut ends = name.char_indices().map(|(at, _)| &name[at..]).chain([""]);
-            ends.any(|end| matches_pattern(rest.as_str(), end))
+            let mut suffixes = name.char_indices().map(|(at, _)| &name[at..]).chain([""]);
+            suffixes.any(|suffix| matches_pattern(pattern_rest.as_str(), suffix))
         }
         Some(first) => {
-            let mut after = name.chars();
-            let is_same = after.next().is_some_and(|c| first == '?' || first == c);
-            is_same && matches_pattern(rest.as_str(), after.as_str())
+            let mut name_rest = name.chars();
+            let is_same = name_rest.next().is_some_and(|c| first == '?' || first == c);
+            is_same && matches_pattern(pattern_rest.as_str(), name_rest.as_str())
         }
     }
 }
@@ -48,5 +49,5 @@ fn matches_pattern(pattern: &str, name: &str) -> bool {
 /// there, so that the path stays relative to the working directory.
 pub(super) fn resolve_relative(directory: &Path, path: &str) -> Option<String> {
     let joined = directory.join(path);
-    (!files(&joined).is_empty()).then(|| joined.to_string_lossy().into_owned())
+    (!matching_files(&joined).is_empty()).then(|| joined.to_string_lossy().into_owned())
 }

@@ -3,7 +3,7 @@
 use super::error::KeyError;
 use super::http::{ConnectionKeys, TableKind};
 use super::tables::{Table as _, settings};
-use super::url::Connection;
+use super::url::ConnectionSettings;
 use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -88,14 +88,15 @@ impl HistoryConfig {
     /// let config = Config::parse("[history]\ntiers = [{ step = \"1s\", span = \"5m\" }]\nmax_bytes = 1048576")?;
     /// let (registry, clock) = (Registry::new(), ManualClock::at(std::time::Duration::ZERO));
     /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-    /// let history = config.history.start(&engine)?.expect("it is switched on");
+    /// let history = config.history.start(&engine)?.expect("the history is enabled");
     /// assert_eq!(history.series(), 0);
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     #[cfg(feature = "history")]
     pub fn builder(&self) -> HistoryBuilder {
         let mut builder = History::builder().disk_bytes(self.disk_bytes);
-        // The builder's own default respects the control group's memory limit.
+        // Keep the builder's default if the key is unchanged, because that default respects the
+        // control group's memory limit.
         if self.max_bytes != DEFAULT_HISTORY_BYTES {
             builder = builder.max_bytes(self.max_bytes);
         }
@@ -118,7 +119,7 @@ impl HistoryConfig {
     /// ```
     /// use tachometer::config::Config;
     /// let config = Config::parse("[history]\nbackend = \"http://127.0.0.1:9090\"")?;
-    /// let backend = config.history.backend()?.expect("there is one");
+    /// let backend = config.history.backend()?.expect("a backend is configured");
     /// assert_eq!(backend.address(), "http://127.0.0.1:9090");
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
@@ -154,19 +155,19 @@ impl HistoryConfig {
             user: connection.map_or(&None, |connection| &connection.user),
             password: connection.map_or(&None, |connection| &connection.password),
             bearer_token,
-            connection: Connection::of(&self.backend),
+            connection: ConnectionSettings::of(&self.backend),
         }
     }
 
     pub(super) fn check(&self) -> Result<(), KeyError> {
         self.connection_keys().check(TableKind::Backend, &["history"])?;
-        let backend_key = self.set_keys().into_iter().find(|key| key.starts_with("backend_"));
+        let backend_key = self.non_default_keys().into_iter().find(|key| key.starts_with("backend_"));
         if let Some(key) = backend_key.filter(|_| self.backend.is_none()) {
             return Err(KeyError::at(&["history", key], "this key requires `backend`"));
         }
         #[cfg(feature = "backend")]
         {
-            // Certificate files are read when the backend is created.
+            // Omit the certificate files, which must not be read until startup.
             let backend = self.backend.as_ref().map(|url| TargetUrl::new(url.reveal()));
             HistoryConfig { backend, ..self.clone() }
                 .instantiate_backend(SecretMode::Placeholder)?;

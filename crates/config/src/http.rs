@@ -2,7 +2,7 @@
 
 use super::Secret;
 use super::error::KeyError;
-use super::url::Connection;
+use super::url::ConnectionSettings;
 use std::collections::BTreeMap;
 #[cfg(any(feature = "backend", feature = "notify", feature = "push", feature = "source"))]
 use {
@@ -19,7 +19,7 @@ pub(super) struct ConnectionKeys<'a> {
     pub(super) user: &'a Option<String>,
     pub(super) password: &'a Option<Secret>,
     pub(super) bearer_token: &'a Option<Secret>,
-    pub(super) connection: Connection,
+    pub(super) connection: ConnectionSettings,
 }
 
 /// The kind of table that has the keys. It determines which credentials conflict.
@@ -29,14 +29,15 @@ pub(super) enum TableKind {
     Target {
         has_token: bool,
     },
-    /// The history's backend. Release 018ab02 accepted an Authorization header together with its
-    /// token.
+    /// The history's backend. It may have both an Authorization header and a token, because release
+    /// 018ab02 accepted that.
     Backend,
     Other,
 }
 
 impl ConnectionKeys<'_> {
-    /// Returns a key's name in this table. A prefix replaces the first word of `bearer_token`.
+    /// Returns a key's name with this table's prefix. With the prefix `backend_`, `bearer_token`
+    /// becomes `backend_token`.
     fn key(&self, name: &str) -> String {
         match self.prefix {
             "" => name.to_owned(),
@@ -48,7 +49,7 @@ impl ConnectionKeys<'_> {
     /// are set together.
     pub(super) fn check(&self, table: TableKind, path: &[&str]) -> Result<(), KeyError> {
         let invalid = |key: &str, reason| Err(KeyError::at(&[path, &[key]].concat(), reason));
-        let Connection { client_certificate, client_key, .. } = &self.connection;
+        let ConnectionSettings { client_certificate, client_key, .. } = &self.connection;
         for (pair, is_complete) in [
             (["user", "password"], self.user.is_some() == self.password.is_some()),
             (
@@ -97,17 +98,17 @@ impl ConnectionKeys<'_> {
         let http = builder.http_mut();
         let keys = ["headers", "bearer_token", "password", "proxy"].map(|name| self.key(name));
         let [headers, token, password_key, proxy] = keys.each_ref().map(String::as_str);
-        let get = |key, secret| secrets.credential(secret, &[path, &[key]].concat());
+        let credential_at = |key, secret| secrets.credential(secret, &[path, &[key]].concat());
         for (name, value) in self.headers {
-            http.header(name, get(headers, value)?);
+            http.header(name, credential_at(headers, value)?);
         }
         if let (Some(user), Some(password)) = (self.user, self.password) {
-            http.authorize(Scheme::Basic(user.clone()), get(password_key, password)?);
+            http.authorize(Scheme::Basic(user.clone()), credential_at(password_key, password)?);
         }
         if let Some(secret) = self.bearer_token {
-            http.authorize(Scheme::Token("Bearer"), get(token, secret)?);
+            http.authorize(Scheme::Token("Bearer"), credential_at(token, secret)?);
         }
-        let Connection { ca_file, client_certificate, client_key, proxy: url, .. } =
+        let ConnectionSettings { ca_file, client_certificate, client_key, proxy: url, .. } =
             self.connection.clone();
         http.ca = ca_file.or(http.ca.take());
         http.identity = client_certificate.zip(client_key).or(http.identity.take());

@@ -9,7 +9,7 @@ use once_cell::sync::Lazy;
 use std::collections::BTreeMap;
 use toml::{Table, Value};
 
-/// Keys that hold secrets, and the sections that they are in.
+/// The keys that hold secrets, and the sections that contain those keys.
 pub(super) const SECRETS: [&str; 16] = [
     "backend_headers",
     "backend_proxy",
@@ -48,8 +48,8 @@ const OPEN_TABLES: [&str; 15] = [
     "users",
 ];
 
-/// The keys of a table, where `*` stands for any operator-chosen key. It is empty for a plain
-/// value.
+/// The keys of a table, where `*` stands for any operator-chosen key. A key that holds a plain
+/// value has no keys below it.
 #[derive(Debug, Default)]
 pub(super) struct Keys(pub(super) BTreeMap<String, Keys>);
 
@@ -71,7 +71,8 @@ pub(super) fn uncommented() -> String {
 }
 
 impl Keys {
-    pub(super) fn add(&mut self, name: &str, table: &Table) {
+    /// Adds the keys of `table`, which is itself the value of the key `name`.
+pub(super) fn add(&mut self, name: &str, table: &Table) {
         for (key, value) in table {
             let key = if OPEN_TABLES.contains(&name) { "*" } else { key };
             let inner = self.0.entry(key.to_owned()).or_default();
@@ -87,7 +88,8 @@ impl Keys {
         }
     }
 
-    pub(super) fn has(&self, name: &str) -> bool {
+    /// Returns whether `name` is a key at any depth.
+pub(super) fn has(&self, name: &str) -> bool {
         self.0.iter().any(|(key, inner)| key == name || inner.has(name))
     }
 }

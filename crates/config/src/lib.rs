@@ -222,8 +222,8 @@ impl ConfigFile {
 }
 
 impl From<ConfigFile> for Config {
-    fn from(all: ConfigFile) -> Config {
-        let (config, shared) = all.split();
+    fn from(file: ConfigFile) -> Config {
+        let (config, shared) = file.split();
         shared.discard();
         config
     }

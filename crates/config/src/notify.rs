@@ -3,7 +3,7 @@
 use super::error::KeyError;
 use super::http::{ConnectionKeys, TableKind};
 use super::tables::{check_type, settings, types};
-use super::url::Connection;
+use super::url::ConnectionSettings;
 use super::{Secret, Span, TargetUrl};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -77,7 +77,7 @@ const KEYS: &[(&[NotifyType], &[&str])] = &[
 impl NotifyConfig {
     fn connection_keys(&self) -> ConnectionKeys<'_> {
         let NotifyConfig { headers, user, password, bearer_token, .. } = self;
-        let connection = Connection { ca_file: self.ca_file.clone(), ..Connection::of(&self.urls) };
+        let connection = ConnectionSettings { ca_file: self.ca_file.clone(), ..ConnectionSettings::of(&self.urls) };
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
 
@@ -124,7 +124,7 @@ impl NotifyConfig {
 
     fn instantiate(&self, name: &str, secrets: SecretMode) -> Result<Handler, KeyError> {
         // This is a macro because the HTTP handlers share these setters but no trait.
-        macro_rules! over_http {
+        macro_rules! with_http_settings {
             ($handler:expr) => {{
                 let mut handler = self.connection_keys().apply($handler, secrets, &["notify", name])?;
                 set_if_some!(handler:
@@ -138,11 +138,11 @@ impl NotifyConfig {
         Ok(match self.kind {
             None => return Err(KeyError::at(&["notify", name], "has no `type`")),
             Some(AlertmanagerType) => {
-                let mut handler = over_http!(Alertmanager::new(urls));
+                let mut handler = with_http_settings!(Alertmanager::new(urls));
                 set_if_some!(handler: resend_delay(self.resend_delay.map(|span| span.0)));
                 handler.into()
             }
-            Some(WebhookType) => over_http!(Webhook::new(urls.next().unwrap_or_default())).into(),
+            Some(WebhookType) => with_http_settings!(Webhook::new(urls.next().unwrap_or_default())).into(),
             Some(LogType) => {
                 let mut handler = Log::new().pending(self.pending == Some(true));
                 set_if_some!(handler: queue(self.queue));

@@ -41,13 +41,13 @@ pub(super) fn apply(
         }
     }
     let mut overrides = Vec::new();
-    for (name, value) in variables(environment)? {
-        let path = set(&mut table, &name, &value)?;
+    for (name, value) in override_variables(environment)? {
+        let path = apply_variable(&mut table, &name, &value)?;
         overrides.push(Override { name, path });
     }
     let has_address = table.get("listener").is_some_and(|section| section.get("address").is_some());
-    let all = ConfigFile::deserialize(table).map_err(|error| ConfigError::at(text, &error))?;
-    let (mut config, shared) = all.split();
+    let file = ConfigFile::deserialize(table).map_err(|error| ConfigError::at(text, &error))?;
+    let (mut config, shared) = file.split();
     if let Some(address) = address.filter(|_| !has_address) {
         address.clone_into(&mut config.listener.address);
     }
@@ -119,10 +119,10 @@ fn resolve_paths(directory: &Path, key: &str, value: &mut Value) {
 }
 
 /// Returns the overriding variables, sorted by name so that a section is set before the keys in it.
-fn variables(
+fn override_variables(
     environment: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Vec<(String, String)>, ConfigError> {
-    let mut variables = Vec::new();
+    let mut override_variables = Vec::new();
     for (name, value) in environment {
         let Ok(name) = name.into_string() else { continue };
         if !name.starts_with(PREFIX) || IGNORED_VARIABLES.contains(&name.as_str()) {
@@ -132,11 +132,11 @@ fn variables(
             .into_string()
             .map_err(|_| ConfigError::new(format!("the variable {name} is not valid UTF-8")))?;
         if !value.is_empty() && !is_service_variable(&name, &value) {
-            variables.push((name, value));
+            override_variables.push((name, value));
         }
     }
-    variables.sort();
-    Ok(variables)
+    override_variables.sort();
+    Ok(override_variables)
 }
 
 /// Attributes a problem to the variable that set its key, or else to a line of the text.
@@ -144,8 +144,8 @@ fn attribute_error(key_error: &KeyError, overrides: &[Override], text: &str) -> 
     // One path is a prefix of the other.
     let is_related = |o: &&Override| o.path.iter().zip(&key_error.path).all(|(a, b)| a == b);
     let in_text = key_error.in_text(text);
-    // Blame a variable that set the invalid key. Blame one that only added to the invalid section
-    // if the text has no line to point to.
+    // Blame the variable that set the invalid key. If there is none, and the text has no line for
+    // the key, blame a variable that set another key in the invalid section.
     let exact = overrides.iter().find(|o| key_error.path.starts_with(&o.path));
     let related = overrides.iter().find(is_related).filter(|_| in_text.place.is_none());
     match exact.or(related) {
@@ -155,9 +155,9 @@ fn attribute_error(key_error: &KeyError, overrides: &[Override], text: &str) -> 
 }
 
 /// Sets one key and checks its type immediately, so that an error can name this variable.
-fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
+fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
     let rest = name[PREFIX.len()..].to_lowercase();
-    let Some(path) = path_of(&rest, table) else {
+    let Some(path) = key_path(&rest, table) else {
         return Err(ConfigError::new(format!(
             "the variable {name} does not name a configuration key; use {PREFIX}SECTION_KEY, as in \
              {PREFIX}ENGINE_INTERVAL"
@@ -169,10 +169,10 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
     let mut first_error = None;
     for candidate in literal.into_iter().chain([text]) {
         let mut result = with_value(table, &path, candidate.clone());
-        // A value that starts with a bracket or a brace is mistyped TOML. `{ env = "TOKEN" }` must
-        // not become a token.
-        let is_item = candidate.is_str() && !value.trim_start().starts_with(['[', '{']);
-        if is_item && result.as_ref().is_err_and(|it| it.message().contains("expected a sequence"))
+        // A single string is accepted where a list is expected, unless it looks like mistyped TOML.
+        // Otherwise `{ env = "TOKEN" }` would become a literal token.
+        let may_be_list_item = candidate.is_str() && !value.trim_start().starts_with(['[', '{']);
+        if may_be_list_item && result.as_ref().is_err_and(|it| it.message().contains("expected a sequence"))
         {
             result = with_value(table, &path, Value::Array(vec![candidate]));
         }
@@ -216,11 +216,12 @@ fn insert(table: &mut Table, path: &[String], value: Value) {
 
 /// Returns the key path that `name` refers to. For an unknown key, returns the section and the rest
 /// of the name, so that deserializing it fails with the list of valid keys.
-fn path_of(name: &str, table: &Table) -> Option<Vec<String>> {
+fn key_path(name: &str, table: &Table) -> Option<Vec<String>> {
     let mut splits = Vec::new();
     collect_splits(&KEYS, name, Some(table), &mut Vec::new(), 0, &mut splits);
-    // Prefer paths through names that the text already has, then longer paths.
-    let best = splits.into_iter().max_by_key(|(path, known)| (*known, path.len()));
+    // Prefer the path with the most operator-chosen keys that exist in the text, and then the
+    // longest path.
+    let best = splits.into_iter().max_by_key(|(path, existing_keys)| (*existing_keys, path.len()));
     let section = || {
         let (section, key) = name.split_once('_')?;
         Some(vec![section.to_owned(), key.to_owned()])
@@ -235,22 +236,22 @@ fn collect_splits(
     rest: &str,
     table: Option<&Table>,
     path: &mut Vec<String>,
-    known: usize,
+    existing_keys: usize,
     splits: &mut Vec<(Vec<String>, usize)>,
 ) {
     if rest.is_empty() {
-        return splits.push((path.clone(), known));
+        return splits.push((path.clone(), existing_keys));
     }
-    let mut follow = |key: &str, inner: &Keys, rest: &str, known: usize| {
+    let mut follow = |key: &str, inner: &Keys, rest: &str, existing_keys: usize| {
         path.push(key.to_owned());
         let table = table.and_then(|table| table.get(key)?.as_table());
-        collect_splits(inner, rest, table, path, known, splits);
+        collect_splits(inner, rest, table, path, existing_keys, splits);
         path.pop();
     };
     let Some(inner) = keys.0.get("*") else {
         for (key, inner) in &keys.0 {
             if let Some(rest) = strip_key(rest, key) {
-                follow(key, inner, rest, known);
+                follow(key, inner, rest, existing_keys);
             }
         }
         return;
@@ -259,16 +260,16 @@ fn collect_splits(
         // Spell the key as it would appear in a variable's name.
         let spelling = key.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
         if let Some(rest) = strip_key(rest, &spelling) {
-            follow(key, inner, rest, known + 1);
+            follow(key, inner, rest, existing_keys + 1);
         }
     }
     if !inner.0.is_empty() {
         let ends = rest.match_indices('_').map(|(at, _)| at).filter(|at| *at > 0);
         for end in ends {
-            follow(&rest[..end], inner, &rest[end + 1..], known);
+            follow(&rest[..end], inner, &rest[end + 1..], existing_keys);
         }
     }
-    follow(rest, inner, "", known);
+    follow(rest, inner, "", existing_keys);
 }
 
 /// Strips `key` and the following `_` from the start of `name`.

@@ -63,7 +63,7 @@ impl TargetConfig {
     }
 
     /// Checks that the pusher accepts the settings, without reading secrets.
-    pub(super) fn check_target(&self, name: &str) -> Result<(), KeyError> {
+    pub(super) fn validate_with_pusher(&self, name: &str) -> Result<(), KeyError> {
         let target = self.instantiate(name, SecretMode::Placeholder)?;
         tachometer_push::check_target(target, name, false)
             .map_err(|error| self.attribute_error(name, error))
@@ -85,12 +85,12 @@ impl TargetConfig {
             let token = secrets.credential(token, &["targets", name, "token"])?;
             target.http_mut().authorize(Scheme::Token("Token"), token);
         }
-        // At their default values, these leave the defaults from `OTEL_*` variables in place.
-        let changed = |span: Span, default| (span.0 != default).then_some(span.0);
+        // An interval or timeout that has its default value must not override `OTEL_*` variables.
+        let non_default = |span: Span, default| (span.0 != default).then_some(span.0);
         set_if_some!(target:
             spool_file(&self.spool_file),
-            every(changed(self.interval, DEFAULT_PUSH_INTERVAL)),
-            time_limit(changed(self.time_limit, DEFAULT_PUSH_TIME_LIMIT)),
+            every(non_default(self.interval, DEFAULT_PUSH_INTERVAL)),
+            time_limit(non_default(self.time_limit, DEFAULT_PUSH_TIME_LIMIT)),
             classic_histograms(self.classic_histograms),
             gzip(self.gzip),
             datagram_bytes(self.datagram_bytes),

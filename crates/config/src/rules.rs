@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer_support::limits::MAX_RULE_FILES;
 #[cfg(all(feature = "history", feature = "rules"))]
 use {
-    super::{Config, error::set_if_some, files::files},
+    super::{Config, error::set_if_some, files::matching_files},
     tachometer_engine::Error,
     tachometer_rules::{
         RuleFile, RuleManager, RuleManagerBuilder, RuleSettings,
@@ -75,7 +75,7 @@ impl RulesConfig {
         let invalid = |reason: String| KeyError::at(&["rules", "files"], reason);
         let read = |path: PathBuf| {
             let name = path.display().to_string();
-            // The limit applies to the decoded text, which is twice as long in UTF-16.
+            // The limit applies to the decoded text, and a file in UTF-16 can be twice that size.
             let text = read_file(&path, 2 * (MAX_RULE_FILE_BYTES + 1));
             let text = text.map_err(|error| match error.kind() {
                 std::io::ErrorKind::FileTooLarge => {
@@ -96,7 +96,7 @@ impl RulesConfig {
             })
         };
         let allowance = Allowance::new(MAX_RULE_FILES_EXPANDED_BYTES);
-        let within_limit = |file: RuleFile| match allowance
+        let charge_expanded_size = |file: RuleFile| match allowance
             .take(tachometer_rules::status::expanded_bytes(&file))
         {
             Ok(()) => Ok(file),
@@ -106,14 +106,14 @@ impl RulesConfig {
                 file.name()
             ))),
         };
-        self.paths().into_iter().map(|path| read(path).and_then(within_limit)).collect()
+        self.paths().into_iter().map(|path| read(path).and_then(charge_expanded_size)).collect()
     }
 
     /// Returns the files that [`load`](Self::load) reads, with wildcards expanded.
     #[doc(hidden)]
     #[cfg(all(feature = "history", feature = "rules"))]
     pub fn paths(&self) -> Vec<PathBuf> {
-        let expanded = self.files.iter().flat_map(|path| match files(path) {
+        let expanded = self.files.iter().flat_map(|path| match matching_files(path) {
             none if none.is_empty() => vec![path.clone()],
             found => found,
         });
@@ -160,7 +160,7 @@ impl Config {
     /// let config = Config::parse("[alerts]\nconsensus = \"raft\"\nmax_block_time = \"250ms\"")?;
     /// let (registry, clock) = (Registry::new(), ManualClock::at(std::time::Duration::ZERO));
     /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-    /// let history = config.history.start(&engine)?.expect("it is switched on");
+    /// let history = config.history.start(&engine)?.expect("the history is enabled");
     /// let rules = config.rule_manager()?.expect("there is an alert").start(&engine, &history)?;
     /// assert_eq!(rules.read(|rules| rules.status().count()), 1);
     /// # Ok::<(), Box<dyn std::error::Error>>(())

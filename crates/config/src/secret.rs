@@ -106,7 +106,7 @@ impl SecretMode {
     }
 }
 
-const UNQUOTED: &str = "a number or boolean (not shown), expected a string in quotes, { file = \"…\" } or { env = \"…\" }";
+const UNQUOTED_VALUE_ERROR: &str = "a number or boolean (not shown), expected a string in quotes, { file = \"…\" } or { env = \"…\" }";
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -122,7 +122,7 @@ impl fmt::Debug for Secret {
 macro_rules! reject {
     ($($visit:ident($type:ty))*) => { $(
         fn $visit<E: serde::de::Error>(self, _: $type) -> Result<Secret, E> {
-            Err(E::custom(UNQUOTED))
+            Err(E::custom(UNQUOTED_VALUE_ERROR))
         }
     )* };
 }

@@ -77,15 +77,15 @@ impl SharedConfig {
         Ok(())
     }
 
-    /// Logs a warning if dropping these sections loses a setting.
+    /// Drops these sections, and logs a warning if any of their keys differs from its default.
     pub(super) fn discard(self) {
         let sections = [
-            ("budget", self.budget.set_keys()),
-            ("queries", self.queries.set_keys()),
-            ("formats", self.formats.set_keys()),
-            ("scrape", self.scrape.set_keys()),
-            ("worst", self.worst.set_keys()),
-            ("peaks", self.peaks.set_keys()),
+            ("budget", self.budget.non_default_keys()),
+            ("queries", self.queries.non_default_keys()),
+            ("formats", self.formats.non_default_keys()),
+            ("scrape", self.scrape.non_default_keys()),
+            ("worst", self.worst.non_default_keys()),
+            ("peaks", self.peaks.non_default_keys()),
             ("rules", self.external_labels.keys().take(1).map(|_| "external_labels").collect()),
         ];
         let keys = sections
@@ -110,10 +110,10 @@ impl SharedConfig {
         if *queries != QueriesConfig::default() {
             let QueriesConfig { max_bytes, max_samples, time_limit, .. } = queries;
             let version = if queries.prometheus_2 { 2 } else { 3 };
-            let more = if queries.experimental { " with experimental features" } else { "" };
+            let experimental_note = if queries.experimental { " with experimental features" } else { "" };
             lines.push(format!(
                 "queries: at most {max_bytes} bytes, {max_samples} samples and {time_limit} each, \
-                 as in Prometheus {version}{more}"
+                 as in Prometheus {version}{experimental_note}"
             ));
         }
         if !formats.created {

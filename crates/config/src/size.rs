@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer};
 /// Returns an error if `text` is not a valid size, or if its unit is ambiguous, as in `256M`.
 pub fn parse_size(text: &str) -> Result<u64, String> {
     let text = text.trim();
-    // Each message starts like those of the TOML parser, so that a possible secret is hidden.
+    // Each message starts with "invalid ", so that `redact_value` hides a possible secret.
     if text.ends_with(|unit: char| "kmgtpe".contains(unit.to_ascii_lowercase()))
         && ::parse_size::parse_size(text).is_ok()
     {
@@ -41,7 +41,7 @@ where
 }
 
 /// Like [`bytes`], for an optional key.
-pub(super) fn some<'de, N, D>(deserializer: D) -> Result<Option<N>, D::Error>
+pub(super) fn optional_bytes<'de, N, D>(deserializer: D) -> Result<Option<N>, D::Error>
 where
     N: TryFrom<u64> + Deserialize<'de>,
     D: Deserializer<'de>,

@@ -3,7 +3,7 @@
 use super::error::KeyError;
 use super::http::{ConnectionKeys, TableKind};
 use super::tables::{check_type, settings, types};
-use super::url::Connection;
+use super::url::ConnectionSettings;
 use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -43,7 +43,7 @@ settings! {
         /// end at the first failed poll.
         pub stale_after: Option<Span>,
         /// The maximum number of bytes that a poll reads.
-        #[serde(deserialize_with = "crate::size::some")]
+        #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub max_bytes: Option<usize>,
         /// The maximum number of series.
         pub max_series: Option<usize>,
@@ -137,15 +137,15 @@ const KEYS: &[(&[SourceType], &[&str])] = &[
 impl SourceConfig {
     fn connection_keys(&self) -> ConnectionKeys<'_> {
         let SourceConfig { headers, user, password, bearer_token, .. } = self;
-        let connection = Connection { ca_file: self.ca_file.clone(), ..Connection::of(&self.url) };
+        let connection = ConnectionSettings { ca_file: self.ca_file.clone(), ..ConnectionSettings::of(&self.url) };
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), KeyError> {
         let misplaced =
             |kind: &str, _: &str| format!("a source of type {kind:?} does not have this key");
-        let needed = &["url", "command"];
-        let kind = check_type(&["sources", name], self, self.kind, KEYS, needed, misplaced)?;
+        let required = &["url", "command"];
+        let kind = check_type(&["sources", name], self, self.kind, KEYS, required, misplaced)?;
         if kind == Json && self.metrics.is_empty() {
             let reason = "has no `metrics`, which type \"json\" needs";
             return Err(KeyError::at(&["sources", name], reason));
@@ -153,10 +153,10 @@ impl SourceConfig {
         self.connection_keys().check(TableKind::Other, &["sources", name])?;
         #[cfg(feature = "source")]
         {
-            // Certificate files are read when the source is created.
+            // Omit the certificate files, which must not be read until startup.
             let url = self.url.as_ref().map(|url| TargetUrl::new(url.reveal()));
-            let without = SourceConfig { ca_file: None, url, ..self.clone() };
-            without.instantiate(name, SecretMode::Placeholder)?;
+            let without_files = SourceConfig { ca_file: None, url, ..self.clone() };
+            without_files.instantiate(name, SecretMode::Placeholder)?;
             tachometer_source::check_settings(&self.settings(), name)
                 .map_err(|error| attribute_error(name, error))?;
         }
@@ -165,14 +165,14 @@ impl SourceConfig {
 
     pub(super) fn summary(&self, name: &str) -> String {
         let kind = self.kind.map_or("none", SourceType::name);
-        let place = match (&self.url, self.command.first()) {
+        let location = match (&self.url, self.command.first()) {
             (Some(url), _) => format!(" at {}", url.origin()),
             (None, Some(program)) => format!(" {program}"),
             (None, None) => String::new(),
         };
         let interval =
             self.interval.unwrap_or(Span(tachometer_support::limits::DEFAULT_SOURCE_INTERVAL));
-        format!("source {name}: {kind}{place}, every {interval}")
+        format!("source {name}: {kind}{location}, every {interval}")
     }
 }
 

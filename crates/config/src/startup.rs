@@ -100,7 +100,7 @@ impl Config {
             });
         }
         let dependents = [
-            ("rules", !self.rules.set_keys().is_empty()),
+            ("rules", !self.rules.non_default_keys().is_empty()),
             ("alerts", self.alerts.thresholds().next().is_some()),
             ("notify", !self.notify.is_empty()),
         ];

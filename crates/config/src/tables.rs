@@ -22,7 +22,7 @@ macro_rules! settings {
         }
 
         impl $crate::tables::Table for $name {
-            fn set_keys(&self) -> Vec<&'static str> {
+            fn non_default_keys(&self) -> Vec<&'static str> {
                 let default = $name::default();
                 let keys = [$((self.$key != default.$key).then_some(stringify!($key))),+];
                 keys.into_iter().flatten().collect()
@@ -61,7 +61,7 @@ macro_rules! settings {
             }
         }
     };
-    // As above, for newer keys that are fields of `Connection`. They are stored in the URL `$url`.
+    // As above, for newer keys that are fields of `ConnectionSettings`. They are stored in the URL `$url`.
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      $all:ident adds to $url:ident { $($(#[$new_attribute:meta])* $new:ident: $new_type:ty,)+ }) => {
         $crate::tables::settings! {
@@ -75,14 +75,14 @@ macro_rules! settings {
             #[allow(clippy::needless_update, reason = "a table may add every key")]
             fn try_from(all: $all) -> Result<Self, String> {
                 let (mut table, ($($new,)+)) = all.split();
-                let connection = $crate::url::Connection { $($new,)+ ..Default::default() };
+                let connection = $crate::url::ConnectionSettings { $($new,)+ ..Default::default() };
                 connection.attach(stringify!($url), &mut table.$url).map(|()| table)
             }
         }
 
         impl From<$name> for $all {
             fn from(table: $name) -> Self {
-                let connection = $crate::url::Connection::of(&table.$url);
+                let connection = $crate::url::ConnectionSettings::of(&table.$url);
                 Self::join(table, ($(connection.$new,)+))
             }
         }
@@ -119,7 +119,7 @@ pub(crate) use {settings, types};
 
 pub(crate) trait Table {
     /// Returns the keys whose values differ from their defaults.
-    fn set_keys(&self) -> Vec<&'static str>;
+    fn non_default_keys(&self) -> Vec<&'static str>;
 }
 
 pub(crate) trait Type: Copy + PartialEq + 'static {
@@ -147,17 +147,17 @@ pub(super) fn check_type<T: Type>(
         let reason = format!("has no `type`; expected one of {}", names(&|_| true));
         return Err(KeyError::at(path, reason));
     };
-    let (set, keys) = (table.set_keys(), || {
+    let (present_keys, keys) = (table.non_default_keys(), || {
         specific_keys.iter().flat_map(|(types, keys)| keys.iter().map(move |key| (*key, *types)))
     });
     // Report misplaced keys first, because a wrong type would also explain any missing ones.
     if let Some((key, types)) =
-        keys().find(|(key, types)| set.contains(key) && !types.contains(kind))
+        keys().find(|(key, types)| present_keys.contains(key) && !types.contains(kind))
     {
         let reason = misplaced(name, &names(&|candidate| types.contains(candidate)));
         return Err(KeyError::at(&[path, &[key]].concat(), reason));
     }
-    let is_missing = |key: &str| required.contains(&key) && !set.contains(&key);
+    let is_missing = |key: &str| required.contains(&key) && !present_keys.contains(&key);
     match keys().find(|(key, types)| is_missing(key) && types.contains(kind)) {
         None => Ok(*kind),
         Some((key, _)) => {

@@ -3,7 +3,7 @@
 use super::error::KeyError;
 use super::http::{ConnectionKeys, TableKind};
 use super::tables::{check_type, settings, types};
-use super::url::Connection;
+use super::url::ConnectionSettings;
 use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -95,7 +95,7 @@ settings! {
         /// Whether to use plain StatsD, which has no tags.
         pub plain: Option<bool>,
         /// The maximum size of a datagram, in bytes.
-        #[serde(deserialize_with = "crate::size::some")]
+        #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub datagram_bytes: Option<usize>,
     }
     AllTargetKeys adds to url {
@@ -205,11 +205,11 @@ const REQUIRED_KEYS: &[&str] = &["url", "address", "format", "job", "database", 
 impl TargetConfig {
     pub(super) fn connection_keys(&self) -> ConnectionKeys<'_> {
         let TargetConfig { headers, user, password, bearer_token, .. } = self;
-        let connection = Connection {
+        let connection = ConnectionSettings {
             ca_file: self.ca_file.clone(),
             client_certificate: self.client_certificate.clone(),
             client_key: self.client_key.clone(),
-            ..Connection::of(&self.url)
+            ..ConnectionSettings::of(&self.url)
         };
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
@@ -225,7 +225,7 @@ impl TargetConfig {
         self.connection_keys()
             .check(TableKind::Target { has_token: self.token.is_some() }, &["targets", name])?;
         #[cfg(feature = "push")]
-        self.check_target(name)?;
+        self.validate_with_pusher(name)?;
         Ok(())
     }
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 /// Asserts that `keys` has exactly the keys of the serialized `value`, and that `SECRETS` lists
 /// every key that holds a secret.
-fn compare(keys: &Keys, value: &Value, path: &[&str]) {
+fn assert_keys_match(keys: &Keys, value: &Value, path: &[&str]) {
     let is_redacted = |value: &Value| value.as_str() == Some("********");
     let is_reference = value.get("file").or(value.get("env")).is_some();
     if is_reference
@@ -22,7 +22,7 @@ fn compare(keys: &Keys, value: &Value, path: &[&str]) {
     for (key, value) in table {
         let path = [path, &[key]].concat();
         let inner = keys.0.get("*").or(keys.0.get(key));
-        compare(inner.unwrap_or_else(|| panic!("{path:?} is not in the example")), value, &path);
+        assert_keys_match(inner.unwrap_or_else(|| panic!("{path:?} is not in the example")), value, &path);
     }
     assert!(keys.0.keys().all(|key| key == "*" || table.contains_key(key)), "{path:?}");
 }
@@ -40,7 +40,7 @@ fn the_example_has_every_key_and_no_other() {
     all["worst"] = serde_json::to_value(super::WorstConfig::default()).unwrap();
     all["peaks"] = serde_json::to_value(super::PeaksConfig::default()).unwrap();
     all["rules"]["external_labels"] = serde_json::json!({});
-    compare(&KEYS, &all, &[]);
+    assert_keys_match(&KEYS, &all, &[]);
     #[cfg(any(
         not(feature = "push"),
         all(feature = "grpc", feature = "remote-write", feature = "tls")
@@ -58,15 +58,15 @@ fn the_example_has_every_default() {
     assert_eq!(Config::parse("").unwrap(), Config::default());
     // Where a key has a default, the example uses it, even in commented-out lines.
     let text = uncommented();
-    let shown = ConfigFile::parse(&text).unwrap().split().0;
-    let written = |config: &Config| toml::Table::try_from(config).unwrap();
-    let (mut shown_recording, recording) = (shown.recording.clone(), Config::default().recording);
-    shown_recording.precision.clear();
-    assert_eq!(shown_recording, recording);
-    assert_eq!(shown.process.max_shards, Some(tachometer_engine::limits::MAX_SHARDS));
-    assert_eq!(shown.process.arena_bytes, Some(tachometer_engine::limits::ARENA_BYTES));
-    let target = toml::Table::try_from(super::TargetConfig::default()).unwrap();
-    for (name, with) in written(&shown)["targets"].as_table().unwrap() {
+    let example = ConfigFile::parse(&text).unwrap().split().0;
+    let to_table = |config: &Config| toml::Table::try_from(config).unwrap();
+    let (mut example_recording, recording) = (example.recording.clone(), Config::default().recording);
+    example_recording.precision.clear();
+    assert_eq!(example_recording, recording);
+    assert_eq!(example.process.max_shards, Some(tachometer_engine::limits::MAX_SHARDS));
+    assert_eq!(example.process.arena_bytes, Some(tachometer_engine::limits::ARENA_BYTES));
+    let default_target = toml::Table::try_from(super::TargetConfig::default()).unwrap();
+    for (name, example_target) in to_table(&example)["targets"].as_table().unwrap() {
         for key in [
             "interval",
             "time_limit",
@@ -75,7 +75,7 @@ fn the_example_has_every_default() {
             "spool_entries",
             "spool_bytes",
         ] {
-            assert_eq!(with[key], target[key], "{key} of {name}");
+            assert_eq!(example_target[key], default_target[key], "{key} of {name}");
         }
     }
 }

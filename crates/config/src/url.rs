@@ -10,11 +10,11 @@ use std::path::PathBuf;
 /// A URL that was read from a file also carries those connection keys of its section that have no
 /// field in the section's type.
 #[derive(Clone, PartialEq, Eq)]
-pub struct TargetUrl(String, Box<Connection>);
+pub struct TargetUrl(String, Box<ConnectionSettings>);
 
 /// The keys that belong to a section's URL but are not fields of the section.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Connection {
+pub(super) struct ConnectionSettings {
     pub(super) ca_file: Option<PathBuf>,
     pub(super) client_certificate: Option<PathBuf>,
     pub(super) client_key: Option<PathBuf>,
@@ -23,14 +23,16 @@ pub(super) struct Connection {
     pub(super) password: Option<Secret>,
 }
 
-impl Connection {
+impl ConnectionSettings {
     /// Returns the keys that the first of `urls` carries.
-    pub(super) fn of<'a>(urls: impl IntoIterator<Item = &'a TargetUrl>) -> Connection {
+    pub(super) fn of<'a>(urls: impl IntoIterator<Item = &'a TargetUrl>) -> ConnectionSettings {
         urls.into_iter().next().map(|url| (*url.1).clone()).unwrap_or_default()
     }
 
     /// Stores these keys in `urls`, which are the values of `key`.
-    pub(super) fn attach<'a>(
+    ///
+/// Returns an error if a key is set but there is no URL to store it in.
+pub(super) fn attach<'a>(
         self,
         key: &str,
         urls: impl IntoIterator<Item = &'a mut TargetUrl>,
@@ -39,7 +41,7 @@ impl Connection {
         for url in urls {
             (*url.1, is_used) = (self.clone(), true);
         }
-        if is_used || self == Connection::default() {
+        if is_used || self == ConnectionSettings::default() {
             Ok(())
         } else {
             Err(format!("a proxy, certificate or user is set, but there is no `{key}`"))
@@ -53,7 +55,7 @@ impl TargetUrl {
         TargetUrl(text.into(), Box::default())
     }
 
-    pub(super) fn connection(&self) -> &Connection {
+    pub(super) fn connection(&self) -> &ConnectionSettings {
         &self.1
     }
 

@@ -43,14 +43,14 @@ impl WorstConfig {
     /// # Errors
     /// Returns an error if a setting is invalid.
     pub fn apply(&self) -> Result<(), Error> {
-        self.setting().map(configure_worst)
+        self.to_worst().map(configure_worst)
     }
 
-    fn setting(&self) -> Result<Option<Worst>, Error> {
+    fn to_worst(&self) -> Result<Option<Worst>, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         let Some(label) = &self.label else {
             let reason = "has no effect without a label; add one, such as `label = \"group\"`";
-            return self.set_keys().first().map_or(Ok(None), |key| invalid(key, reason.to_owned()));
+            return self.non_default_keys().first().map_or(Ok(None), |key| invalid(key, reason.to_owned()));
         };
         let worst = Worst::new(label, self.count).metrics(&self.metrics);
         let worst =
@@ -61,23 +61,23 @@ impl WorstConfig {
             (None, false) => worst,
             (None, true) => return invalid("lowest", "needs a metric in `by`".to_owned()),
         };
-        for (pattern, how) in &self.combine {
-            let how = match how.as_str() {
+        for (pattern, combine_mode) in &self.combine {
+            let combine_mode = match combine_mode.as_str() {
                 "sum" => Combine::Sum,
                 "max" => Combine::Max,
                 "min" => Combine::Min,
                 "omit" => Combine::Omit,
                 _ => {
                     let expected = r#"expected "sum", "max", "min" or "omit""#;
-                    return invalid("combine", format!("{pattern} has {how:?}; {expected}"));
+                    return invalid("combine", format!("{pattern} has {combine_mode:?}; {expected}"));
                 }
             };
-            worst = worst.combine(pattern, how);
+            worst = worst.combine(pattern, combine_mode);
         }
         check_worst(&worst).map(|()| Some(worst))
     }
 
     pub(super) fn check(&self) -> Result<(), KeyError> {
-        self.setting().map(drop).map_err(|error| KeyError::for_setting(&["worst"], error, &[]))
+        self.to_worst().map(drop).map_err(|error| KeyError::for_setting(&["worst"], error, &[]))
     }
 }

@@ -70,7 +70,7 @@ impl Alerting {
         let fingerprint = Fingerprint::read(&config.rules);
         let configured = config.rule_manager().map_err(in_section("rules"))?;
         let watches_bundles = defaults.is_none();
-        let follows_bundles = configured.is_none() && watches_bundles;
+        let evaluates_bundles = configured.is_none() && watches_bundles;
         let mut builder = configured
             .unwrap_or_else(|| config.rules.builder().files(defaults.unwrap_or_default()))
             .files(files.clone())
@@ -82,7 +82,7 @@ impl Alerting {
         // be restored.
         let registry = engine.registry();
         let mut bundle_rules = BundleRules::new(engine);
-        let (seen, bundle_files) = if follows_bundles {
+        let (initial_registrations, bundle_files) = if evaluates_bundles {
             (registrations(registry), bundle_rules.files(registry))
         } else {
             Default::default()
@@ -104,16 +104,16 @@ impl Alerting {
         let file_watch = has_files.then(watch_files).transpose().map_err(in_section("rules"))?;
         let bundles = watches_bundles.then(|| {
             let (registry, rules) = (registry.clone(), rules.clone());
-            let mode = if follows_bundles {
+            let mode = if evaluates_bundles {
                 Mode::Evaluate(files, bundle_rules)
             } else {
                 Mode::Report(BTreeSet::new())
             };
             let watch = Arc::new(BundleWatch {
-                seen: Mutex::new(seen),
-                reloaded: Mutex::default(),
+                last_registrations: Mutex::new(initial_registrations),
+                reload_finished: Mutex::default(),
                 is_manual: engine.handle().is_manual(),
-                reload: Arc::new(Reload { registry, rules, mode: Mutex::new(mode) }),
+                reloader: Arc::new(BundleReloader { registry, rules, mode: Mutex::new(mode) }),
             });
             let subscriber = Arc::downgrade(&watch);
             engine.handle().subscribe(subscriber, |_, _| {});
@@ -123,13 +123,13 @@ impl Alerting {
     }
 
     /// Loads the rules of bundles that were registered since the last snapshot, waiting at most
-    /// `limit`.
-    pub(crate) fn load_new_bundles(&self, limit: Duration) {
+    /// `timeout`.
+    pub(crate) fn load_new_bundles(&self, timeout: Duration) {
         let Some(watch) = &self.bundles else { return };
         watch.reload_if_changed(true);
-        let reloaded = watch.reloaded.lock().take();
-        if let Some(reloaded) = reloaded {
-            let _ = reloaded.recv_timeout(limit);
+        let reload_finished = watch.reload_finished.lock().take();
+        if let Some(reload_finished) = reload_finished {
+            let _ = reload_finished.recv_timeout(timeout);
         }
     }
 }
@@ -150,19 +150,19 @@ fn start_notifier(
     builder.map(|builder| builder.start().map(Arc::new)).transpose()
 }
 
-/// Runs a [`Reload`] when the registry gains a bundle, or the last copy of one is unregistered.
+/// Runs a [`BundleReloader`] when the registry gains a bundle, or the last copy of one is unregistered.
 #[derive(Debug)]
 struct BundleWatch {
     /// The [`registrations`] at the last snapshot.
-    seen: Mutex<Vec<bool>>,
+    last_registrations: Mutex<Vec<bool>>,
     /// Receives a message when the last reload in the background has finished.
-    reloaded: Mutex<Option<Receiver<()>>>,
+    reload_finished: Mutex<Option<Receiver<()>>>,
     is_manual: bool,
-    reload: Arc<Reload>,
+    reloader: Arc<BundleReloader>,
 }
 
 #[derive(Debug)]
-struct Reload {
+struct BundleReloader {
     registry: Registry,
     rules: Arc<RuleManager>,
     /// Locked during a reload, so that the last reload has the latest bundles.
@@ -172,37 +172,37 @@ struct Reload {
 /// How the rules of bundles are handled.
 #[derive(Debug)]
 enum Mode {
-    /// Evaluate them together with these application rules.
+    /// The bundles' rules are evaluated together with these rules of the application.
     Evaluate(Vec<RuleFile>, BundleRules),
-    /// Configured rules replace them, which is logged once per bundle. Holds the IDs of the bundles
-    /// already seen.
+    /// Configured rules replace the bundles' rules, which is logged once per bundle. Holds the IDs
+    /// of the bundles that were already checked.
     Report(BTreeSet<String>),
 }
 
-/// The prefixes of the bundles that a monitor registers itself, which the application may not know
-/// of.
-const BUILT_IN: [&str; 2] = ["process_", "tachometer_"];
+/// The prefixes of the bundles that a monitor registers itself. Their alerts are not reported as
+/// replaced, because the application did not register them.
+const BUILT_IN_PREFIXES: [&str; 2] = ["process_", "tachometer_"];
 
-impl Reload {
+impl BundleReloader {
     fn run(&self) {
         match &mut *self.mode.lock() {
             Mode::Evaluate(files, bundles) => {
                 self.rules.replace(files.iter().cloned().chain(bundles.files(&self.registry)));
             }
-            Mode::Report(seen) => {
+            Mode::Report(checked_ids) => {
                 for bundle in self.registry.bundles().iter() {
-                    if seen.insert(bundle.id()) {
-                        self.report(bundle);
+                    if checked_ids.insert(bundle.id()) {
+                        self.log_if_not_evaluated(bundle);
                     }
                 }
             }
         }
     }
 
-    /// Logs that the alerts of `bundle` are not evaluated, unless the configured rules include
-    /// some.
-    fn report(&self, bundle: &Bundle) {
-        if BUILT_IN.iter().any(|prefix| bundle.prefix().starts_with(prefix)) {
+    /// Logs that the alerts of `bundle` are not evaluated, unless the configured rules include at
+    /// least one of them.
+    fn log_if_not_evaluated(&self, bundle: &Bundle) {
+        if BUILT_IN_PREFIXES.iter().any(|prefix| bundle.prefix().starts_with(prefix)) {
             return;
         }
         let alerts: BTreeSet<&str> = bundle.alerts().map(|alert| alert.name).collect();
@@ -222,23 +222,23 @@ impl Reload {
 }
 
 impl BundleWatch {
-    /// Reloads the rules if the bundles have changed. `in_background` avoids waiting for the
-    /// evaluation in progress.
+    /// Reloads the rules if the bundles have changed. With `in_background`, a new thread does so,
+    /// and the caller does not wait for an evaluation in progress.
     fn reload_if_changed(&self, in_background: bool) {
-        let mut seen = self.seen.lock();
-        let current = registrations(&self.reload.registry);
-        if std::mem::replace(&mut *seen, current) == *seen {
+        let mut last = self.last_registrations.lock();
+        let current = registrations(&self.reloader.registry);
+        if std::mem::replace(&mut *last, current) == *last {
             return;
         }
-        let (reload, (finished, reloaded)) = (self.reload.clone(), channel());
+        let (reloader, (finished, reload_finished)) = (self.reloader.clone(), channel());
         let run = move || {
-            reload.run();
+            reloader.run();
             let _ = finished.send(());
         };
         if in_background && spawn_thread("tachometer-reload", run).is_ok() {
-            *self.reloaded.lock() = Some(reloaded);
+            *self.reload_finished.lock() = Some(reload_finished);
         } else {
-            self.reload.run();
+            self.reloader.run();
         }
     }
 }

@@ -96,8 +96,8 @@ impl MonitorBuilder {
     /// Sets the listener's address, such as `0.0.0.0:9464` or `unix:/run/node.sock`. The default is
     /// `127.0.0.1:9464`.
     ///
-    /// An address in the configuration file or the environment takes precedence. One in
-    /// [`config`](Self::config) does not.
+    /// An address in the configuration file or the environment takes precedence over this one. This
+    /// one takes precedence over the address in [`config`](Self::config).
     pub fn listen(mut self, address: impl ToString) -> Self {
         self.address = Some(address.to_string());
         self
@@ -162,7 +162,7 @@ impl MonitorBuilder {
 
     /// Sets the rules to evaluate if the configuration has neither rule files nor alert thresholds.
     ///
-    /// Without this call, they are the rules of the registry's bundles, including bundles that are
+    /// The default is the rules of the registry's bundles, including bundles that are
     /// registered later, [adapted](RuleFile::sampled_every) to the engine's interval.
     pub fn default_rules(mut self, files: impl IntoIterator<Item = RuleFile>) -> Self {
         self.alerting.defaults = Some(files.into_iter().collect());
@@ -201,7 +201,7 @@ impl MonitorBuilder {
         Ok(monitor)
     }
 
-    /// Starts everything except the listener. Use [`Monitor::listen`] to start that with endpoints
+    /// Starts everything except the listener. Use [`Monitor::listen`] to start it with endpoints
     /// of your own.
     ///
     /// # Errors

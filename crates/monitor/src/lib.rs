@@ -26,7 +26,7 @@ use std::path::PathBuf;
 /// logs. `TACHOMETER_*` environment variables override any setting, including the address.
 ///
 /// Keep the returned [`Monitor`] until the program ends, or call [`Monitor::keep_running`].
-/// `let _ = …` would drop it, which stops it and logs a warning.
+/// `let _ = …` would drop and stop it, which logs a warning if the program keeps running.
 ///
 /// ```
 /// use tachometer::Counter;

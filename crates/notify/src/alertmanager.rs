@@ -1,6 +1,6 @@
 //! The handler that posts alerts to Alertmanager's v2 API.
 
-use super::client::{parse, post};
+use super::client::{parse_url, post};
 use super::delivery::{DeliverySettings, check_duration};
 use super::queue::Notification;
 use super::worker::{Deliver, Outcome};
@@ -82,7 +82,7 @@ impl Alertmanager {
             return Err(Error::InvalidSetting { setting: "urls", reason });
         }
         let endpoint = |text: &String| {
-            let mut url = parse(text)?;
+            let mut url = parse_url(text)?;
             if url.query.is_some() {
                 let reason = "the URL of an Alertmanager must not have a query".to_owned();
                 return Err(Error::InvalidSetting { setting: "url", reason });

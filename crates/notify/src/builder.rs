@@ -2,7 +2,7 @@
 
 use super::alertmanager::{self, Alertmanager};
 use super::callback::Callback;
-use super::client::parse;
+use super::client::parse_url;
 use super::delivery::DeliverySettings;
 use super::log::Log;
 use super::metrics::Endpoint as EndpointMetrics;
@@ -41,7 +41,7 @@ enum Kind {
     Callback(Callback),
 }
 
-macro_rules! kinds {
+macro_rules! impl_from_handlers {
     ($($kind:ident),*) => {$(
         impl From<$kind> for Handler {
             fn from(handler: $kind) -> Handler {
@@ -51,7 +51,7 @@ macro_rules! kinds {
     )*};
 }
 
-kinds!(Alertmanager, Webhook, Log, Callback);
+impl_from_handlers!(Alertmanager, Webhook, Log, Callback);
 
 /// Returns the first invalid setting of `handler`, without reading any file.
 pub fn check_settings(handler: &Handler) -> Result<(), Error> {
@@ -60,7 +60,7 @@ pub fn check_settings(handler: &Handler) -> Result<(), Error> {
             handler.endpoints()?;
             handler.checked_resend_delay()?;
         }
-        Kind::Webhook(handler) => drop(parse(&handler.url)?),
+        Kind::Webhook(handler) => drop(parse_url(&handler.url)?),
         Kind::Log(_) | Kind::Callback(_) => {}
     }
     handler.delivery.check()
@@ -71,7 +71,7 @@ pub fn check_settings(handler: &Handler) -> Result<(), Error> {
 pub fn check_files(handler: &Handler) -> Result<(), Error> {
     let (urls, http) = match &handler.kind {
         Kind::Alertmanager(handler) => (handler.endpoints()?, &handler.http),
-        Kind::Webhook(handler) => (vec![parse(&handler.url)?], &handler.http),
+        Kind::Webhook(handler) => (vec![parse_url(&handler.url)?], &handler.http),
         Kind::Log(_) | Kind::Callback(_) => return Ok(()),
     };
     for url in &urls {
@@ -87,7 +87,7 @@ pub struct NotifierBuilder {
     registry: Registry,
     handlers: Vec<(String, Handler)>,
     labels: Vec<(String, String)>,
-    flush_limit: Duration,
+    flush_timeout: Duration,
 }
 
 tachometer_engine::debug! { NotifierBuilder { handlers } }
@@ -106,7 +106,7 @@ impl NotifierBuilder {
             registry: engine.registry().clone(),
             handlers: Vec::new(),
             labels: Vec::new(),
-            flush_limit: DEFAULT_NOTIFY_FLUSH_LIMIT,
+            flush_timeout: DEFAULT_NOTIFY_FLUSH_LIMIT,
         }
     }
 
@@ -133,7 +133,7 @@ impl NotifierBuilder {
 
     /// Sets the timeout for the final flush when the notifier is dropped. The default is 5 s.
     pub fn flush_within(mut self, limit: Duration) -> Self {
-        self.flush_limit = limit;
+        self.flush_timeout = limit;
         self
     }
 
@@ -169,12 +169,12 @@ impl NotifierBuilder {
         };
         let (mut routes, mut endpoints) = (Vec::new(), Vec::new());
         for (name, handler) in self.handlers {
-            let (notification_kind, added) =
-                prepare(&self.engine, &self.registry, &name, handler, &mut subscriptions)
+            let (notification_kind, handler_endpoints) =
+                create_endpoints(&self.engine, &self.registry, &name, handler, &mut subscriptions)
                     .map_err(|error| with_handler_name(error, &name))?;
-            let queues = added.iter().map(|endpoint| endpoint.queue.clone()).collect();
+            let queues = handler_endpoints.iter().map(|endpoint| endpoint.queue.clone()).collect();
             routes.push(Route { notification_kind, queues });
-            endpoints.extend(added);
+            endpoints.extend(handler_endpoints);
         }
         if endpoints.len() > MAX_NOTIFY_ENDPOINTS {
             return Err(Error::TooMany {
@@ -183,9 +183,9 @@ impl NotifierBuilder {
                 advice: "send the alerts to Alertmanager, and let it notify the other receivers",
             });
         }
-        let NotifierBuilder { engine, flush_limit, .. } = self;
+        let NotifierBuilder { engine, flush_timeout, .. } = self;
         let (tracker, threads) = (Mutex::new(Tracker::new(subscriptions)), Vec::new());
-        let mut notifier = Notifier { tracker, routes, threads, flush_limit, engine };
+        let mut notifier = Notifier { tracker, routes, threads, flush_timeout, engine };
         for Endpoint { queue, deliver, delivery } in endpoints {
             let worker_queue = queue.clone();
             let run = move |_: &Mailbox<_>| worker::run(&worker_queue, deliver, &delivery);
@@ -203,22 +203,22 @@ impl NotifierBuilder {
     }
 }
 
-/// Adds the labels that identify the process to the `given` labels.
+/// Returns the application's labels together with those that identify the process.
 fn external_labels(
-    mut given: Vec<(String, String)>,
+    mut application_labels: Vec<(String, String)>,
     engine: &EngineHandle,
 ) -> Result<Labels, Error> {
-    checked_labels(given.clone(), tachometer_engine::Kind::Gauge)?;
+    checked_labels(application_labels.clone(), tachometer_engine::Kind::Gauge)?;
     let engine_labels = engine.labels();
-    add_instance(&mut given, &engine_labels);
+    add_instance(&mut application_labels, &engine_labels);
     let defaults =
-        engine_labels.iter().filter(|label| given.iter().all(|other| other.0 != label.0));
-    let all = defaults.chain(&given).filter(|(_, value)| !value.is_empty());
+        engine_labels.iter().filter(|label| application_labels.iter().all(|other| other.0 != label.0));
+    let all = defaults.chain(&application_labels).filter(|(_, value)| !value.is_empty());
     Ok(Labels::new(all.map(|(name, value)| (&**name, &**value))))
 }
 
 /// Creates a handler's endpoints, and adds the notifications it needs to `subscriptions`.
-fn prepare(
+fn create_endpoints(
     engine: &EngineHandle,
     registry: &Registry,
     name: &str,
@@ -260,7 +260,7 @@ fn prepare(
         }
         Kind::Webhook(handler) => {
             subscriptions.groups = true;
-            let url = parse(&handler.url)?;
+            let url = parse_url(&handler.url)?;
             let mut options = Options::default();
             options.secrets.add_query(url.query.as_deref().unwrap_or_default());
             let client = Client::new(&url, &handler.http, options)?;

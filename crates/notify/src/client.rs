@@ -10,7 +10,7 @@ use tachometer_net::retry::retry_after;
 use tachometer_net::url::Url;
 
 /// Parses a handler's URL. Errors omit the URL, because its path may be secret.
-pub(super) fn parse(url: &str) -> Result<Url, Error> {
+pub(super) fn parse_url(url: &str) -> Result<Url, Error> {
     Url::parse(url).map_err(|reason| Error::InvalidSetting { setting: "url", reason })
 }
 
@@ -22,7 +22,7 @@ pub(super) fn post(client: &Client, body: &[u8], timeout: Duration) -> Outcome {
         Ok(response) => response,
         Err(error) => {
             let message = format!("{origin}: {}", error.message);
-            return Outcome::Failed { reason: failure(error.kind), message, retry_after: None };
+            return Outcome::Failed { reason: failure_reason(error.kind), message, retry_after: None };
         }
     };
     let status = response.status();
@@ -50,7 +50,7 @@ pub(super) fn post(client: &Client, body: &[u8], timeout: Duration) -> Outcome {
     Outcome::Refused { message, split: matches!(status, 400 | 413 | 422) }
 }
 
-fn failure(kind: FailureKind) -> Failure {
+fn failure_reason(kind: FailureKind) -> Failure {
     match kind {
         FailureKind::Resolve => Failure::Resolve,
         FailureKind::Connect => Failure::Connect,

@@ -50,10 +50,10 @@ impl DeliverySettings {
     }
 }
 
-/// Returns an error if `given` is so short that it must be a mistake.
-pub(super) fn check_duration(setting: &'static str, given: Duration) -> Result<(), Error> {
-    if given < MIN_NOTIFY_TIME {
-        let reason = format!("{given:?} is shorter than {MIN_NOTIFY_TIME:?}");
+/// Returns an error if `duration` is so short that it must be a mistake.
+pub(super) fn check_duration(setting: &'static str, duration: Duration) -> Result<(), Error> {
+    if duration < MIN_NOTIFY_TIME {
+        let reason = format!("{duration:?} is shorter than {MIN_NOTIFY_TIME:?}");
         return Err(Error::InvalidSetting { setting, reason });
     }
     Ok(())
@@ -78,7 +78,8 @@ macro_rules! queue_setters {
             /// attempt, and is shortened by random jitter.
             #[must_use]
             pub fn retry(mut self, first: Duration, longest: Duration) -> Self {
-                self.delivery.min_backoff = first; self.delivery.max_backoff = longest;
+                self.delivery.min_backoff = first;
+                self.delivery.max_backoff = longest;
                 self
             }
         }

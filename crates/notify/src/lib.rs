@@ -1,10 +1,8 @@
 //! Delivers tachometer's alert notifications.
 //!
 //! Applications use `tachometer::notify`, which has the overview. That module does not re-export
-//! the following items.
-//!
-//! [`check_settings`] and [`check_files`] are for `tachometer-config`, and [`own_declarations`] for
-//! the metrics reference.
+//! [`check_settings`] and [`check_files`], which are for `tachometer-config`, or
+//! [`own_declarations`], which is for the metrics reference.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -65,7 +63,7 @@ pub struct Notifier {
     tracker: Mutex<Tracker>,
     routes: Vec<Route>,
     threads: Vec<(Arc<Queue>, Worker<queue::State>)>,
-    flush_limit: Duration,
+    flush_timeout: Duration,
     /// Used to detect a forked child process, in which the threads do not exist.
     engine: EngineHandle,
 }
@@ -106,8 +104,8 @@ impl Notifier {
     /// Delivers the queued notifications and stops the handlers' threads.
     ///
     /// Blocks until delivery finishes or `limit` expires. An attempt or callback that hangs is left
-    /// running in the background. A backoff in progress is cut short, unless the server requested
-    /// the delay.
+    /// running in the background. A backoff in progress is cut short, but a delay that the server
+    /// requested is not.
     ///
     /// Notifications that are still queued at the end are dropped, as are any that arrive later.
     /// Calling this method again returns the final status.
@@ -180,6 +178,6 @@ impl RuleObserver for Notifier {
 
 impl Drop for Notifier {
     fn drop(&mut self) {
-        self.shutdown(self.flush_limit);
+        self.shutdown(self.flush_timeout);
     }
 }

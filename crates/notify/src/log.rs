@@ -30,7 +30,7 @@ pub struct Log {
     pub(super) delivery: DeliverySettings,
     /// The notice that `line` describes.
     current: Option<Arc<Notice>>,
-    /// The current line. After a failed write, only its first `written` bytes have been output.
+    /// The current line. Only its first `written` bytes have been output.
     line: Vec<u8>,
     written: usize,
 }
@@ -113,7 +113,7 @@ fn format_line(notice: &Notice) -> String {
     let name = alert.labels.get("alertname").unwrap_or(&notice.rule);
     let since = since.map(rfc3339_millis);
     let (time, value) = (rfc3339_millis(notice.time_ms), number_text(alert.value));
-    let head = [
+    let fields = [
         ("time", Some(&*time)),
         ("alert", Some(name)),
         ("state", Some(notice.to.as_str())),
@@ -122,12 +122,12 @@ fn format_line(notice: &Notice) -> String {
         ("since", since.as_deref()),
         ("value", Some(&*value)),
     ];
-    let head = head.into_iter().filter_map(|(name, value)| Some(("", name, value?)));
+    let fields = fields.into_iter().filter_map(|(name, value)| Some(("", name, value?)));
     let labels = alert.labels.iter().filter(|(name, _)| *name != "alertname");
     let labels = labels.map(|(name, value)| ("labels.", name, value));
     let annotations = alert.annotations.iter().map(|(name, value)| ("annotations.", name, value));
     let mut line = String::new();
-    for (prefix, name, value) in head.chain(labels).chain(annotations) {
+    for (prefix, name, value) in fields.chain(labels).chain(annotations) {
         let before = line.len();
         push_pair(&mut line, prefix, name, value);
         if line.len() > MAX_NOTIFY_LINE_BYTES {

@@ -107,7 +107,7 @@ pub(super) struct Queue {
     metrics: Option<EndpointMetrics>,
     pub(super) capacity: usize,
     /// The prefix of each log message.
-    name: String,
+    log_prefix: String,
     /// Raised while delivery attempts fail.
     delivery_failure: Condition,
     /// Reported when notifications are dropped.
@@ -148,15 +148,15 @@ impl Queue {
         metrics: Option<EndpointMetrics>,
         engine: &EngineHandle,
     ) -> Queue {
-        let name = format!("handler {handler:?}: {endpoint}");
+        let log_prefix = format!("handler {handler:?}: {endpoint}");
         let delivery_failure =
-            engine.condition(Part::Notify, format!("{name} receives alerts again"));
+            engine.condition(Part::Notify, format!("{log_prefix} receives alerts again"));
         let data_loss =
-            engine.condition(Part::Notify, format!("{name}: notifications are no longer dropped"));
+            engine.condition(Part::Notify, format!("{log_prefix}: notifications are no longer dropped"));
         let (handler, endpoint) = (handler.to_owned(), endpoint.to_owned());
         let status = HandlerStatus { handler, endpoint, ..HandlerStatus::default() };
         let state = Mailbox::new(State { status, ..State::default() });
-        Queue { state, metrics, capacity, name, delivery_failure, data_loss }
+        Queue { state, metrics, capacity, log_prefix, delivery_failure, data_loss }
     }
 
     /// Updates the endpoint's metrics, if they are enabled.
@@ -232,7 +232,7 @@ impl Queue {
     }
 
     /// Records that the entries in flight were delivered.
-    pub(super) fn delivered(&self) {
+    pub(super) fn record_delivery(&self) {
         let now = unix_now();
         let mut state = self.state.lock();
         let count = state.finish_attempt(false);
@@ -249,12 +249,12 @@ impl Queue {
 
     /// Records a retryable failure. The entries in flight stay queued, unless newer copies replace
     /// them.
-    pub(super) fn failed(&self, reason: Failure, message: String) {
+    pub(super) fn record_failure(&self, reason: Failure, message: String) {
         let mut state = self.state.lock();
         state.finish_attempt(true);
         let warning = format!(
             "{} does not receive alerts: {message}; they stay queued and are retried",
-            self.name
+            self.log_prefix
         );
         self.delivery_failure.raise(Level::Warn, warning);
         state.status.last_error = Some(message);
@@ -264,7 +264,7 @@ impl Queue {
 
     /// Records a rejection. The entries in flight are dropped, unless there are several and `split`
     /// is set, in which case they are retried one at a time.
-    pub(super) fn refused(&self, reason: Failure, message: String, split: bool) {
+    pub(super) fn record_refusal(&self, reason: Failure, message: String, split: bool) {
         let mut state = self.state.lock();
         self.update_metrics(|metrics| metrics.failures.at(reason).inc());
 
@@ -345,7 +345,7 @@ impl Queue {
             }
             DropReason::Shutdown => "the notifier stopped before everything was delivered",
         };
-        let message = format!("{}: notifications are dropped: {cause}", self.name);
+        let message = format!("{}: notifications are dropped: {cause}", self.log_prefix);
         self.data_loss.occurred(Level::Error, message);
     }
 }
@@ -389,9 +389,9 @@ impl State {
 
     /// Removes the entry with the lowest priority that is not in flight.
     fn evict(&mut self) -> Option<Notification> {
-        let from = self.last_in_flight.map_or(0, |last| last + 1);
-        let oldest = || self.entries.range(from..).next().map(|(position, _)| *position);
-        let position = self.resolved.range(from..).next().copied().or_else(oldest)?;
+        let first_evictable = self.last_in_flight.map_or(0, |last| last + 1);
+        let oldest = || self.entries.range(first_evictable..).next().map(|(position, _)| *position);
+        let position = self.resolved.range(first_evictable..).next().copied().or_else(oldest)?;
         self.remove(position)
     }
 

@@ -2,9 +2,9 @@
 //! evaluation. It runs on the thread that evaluates rules, so it only inspects and copies alerts.
 //!
 //! Alertmanager handlers follow Prometheus's `rules/alerting.go`: an alert is sent as soon as it
-//! fires or resolves, and again after each resend delay until the rules forget it. Other handlers
-//! receive only state changes. Silenced alerts are not sent. An alert that is still firing when its
-//! silence ends is sent to every handler then.
+//! fires or resolves, and again after each resend delay until the rule manager discards it. Other
+//! handlers receive only state changes. Silenced alerts are not sent. An alert that is still firing
+//! when its silence ends is sent to every handler then.
 
 use super::notice::{GroupChange, Notice, PostableAlert, ReportedAlert, starts_ms, with_external};
 use std::cell::OnceCell;
@@ -41,16 +41,16 @@ pub(super) struct DueNotifications {
 pub(super) struct Tracker {
     subscriptions: Subscriptions,
     alerts: BTreeMap<RuleId, HashMap<Labels, TrackedAlert>>,
-    evaluations: u64,
+    evaluation_number: u64,
 }
 
-/// A rule, by the names of its file and its group. `number` counts the earlier rules of the same
-/// name, so that a reload can add or remove other rules without changing it.
+/// Identifies a rule across reloads. `occurrence` counts the group's earlier rules of the same
+/// name, so the ID does not change when other rules are added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct RuleId {
     file: String,
     group: String,
-    number: usize,
+    occurrence: usize,
     rule: String,
 }
 
@@ -62,7 +62,7 @@ struct TrackedAlert {
     fired_at_ms: Option<i64>,
     /// The alert as it was when reported as firing. `None` before that, and after it resolves.
     reported: Option<ReportedAlert>,
-    /// When it was last sent to each Alertmanager.
+    /// When the alert was last sent to each Alertmanager.
     sent_ms: Vec<Option<i64>>,
 }
 
@@ -83,7 +83,7 @@ impl Tracker {
         rules: &Rules,
         missed: &HashSet<Labels>,
     ) -> DueNotifications {
-        self.evaluations += 1;
+        self.evaluation_number += 1;
         let mut due = DueNotifications::default();
         due.postable_alerts.resize_with(self.subscriptions.resend_delays_ms.len(), Vec::new);
         if self.subscriptions.pending {
@@ -97,22 +97,22 @@ impl Tracker {
                 group_rules.filter(|(_, (_, state))| !state.alerts.is_empty())
             {
                 let earlier = running.group.rules()[..index].iter();
-                let number = earlier.filter(|other| other.name() == rule.name()).count();
+                let occurrence = earlier.filter(|other| other.name() == rule.name()).count();
                 let (group, name) = (running.group.name().to_owned(), rule.name().to_owned());
-                let rule_id = RuleId { file: running.file.clone(), group, number, rule: name };
-                let link = OnceCell::new();
+                let rule_id = RuleId { file: running.file.clone(), group, occurrence, rule: name };
+                let generator_link = OnceCell::new();
                 let context = RuleContext {
                     now_ms,
                     rules,
                     missed,
                     external: &external,
                     interval_ms: millis(running.interval),
-                    evaluations: self.evaluations,
+                    evaluation_number: self.evaluation_number,
                     rule_id: &rule_id,
-                    link: &|| {
+                    generator_link: &|| {
                         let external_url = &rules.settings().external_url;
                         let url = || generator_url(external_url, rule.query().text());
-                        link.get_or_init(url).clone()
+                        generator_link.get_or_init(url).clone()
                     },
                 };
                 let tracked = self.alerts.entry(rule_id.clone()).or_default();
@@ -141,13 +141,13 @@ impl Tracker {
         due
     }
 
-    /// Removes the alerts that are absent from this evaluation. If one was reported as firing, its
-    /// rule has been removed. It is reported as inactive rather than resolved, because its
+    /// Removes the alerts that are absent from this evaluation. An absent alert that was reported
+    /// as firing has lost its rule. It is reported as inactive rather than resolved, because its
     /// condition may still hold.
     fn remove_absent(&mut self, now_ms: i64, rules: &Rules, due: &mut DueNotifications) {
         self.alerts.retain(|rule_id, alerts| {
             alerts.retain(|_, tracked| {
-                if tracked.last_seen == self.evaluations {
+                if tracked.last_seen == self.evaluation_number {
                     return true;
                 }
                 if let Some(mut reported) = tracked.reported.take()
@@ -209,9 +209,9 @@ struct RuleContext<'a> {
     missed: &'a HashSet<Labels>,
     external: &'a Labels,
     interval_ms: i64,
-    evaluations: u64,
+    evaluation_number: u64,
     rule_id: &'a RuleId,
-    link: &'a dyn Fn() -> Arc<str>,
+    generator_link: &'a dyn Fn() -> Arc<str>,
 }
 
 impl RuleContext<'_> {
@@ -234,7 +234,7 @@ impl RuleContext<'_> {
             reported: None,
             sent_ms: vec![None; subscriptions.resend_delays_ms.len()],
         });
-        tracked.last_seen = self.evaluations;
+        tracked.last_seen = self.evaluation_number;
         if tracked.fired_at_ms != alert.fired_at_ms {
             tracked.fired_at_ms = alert.fired_at_ms;
             tracked.reported = None;
@@ -244,8 +244,8 @@ impl RuleContext<'_> {
         let is_silenced = || *silenced.get_or_init(|| self.rules.is_silenced(alert, self.now_ms));
         // A previous process may not have reported this alert. In the first evaluation, prefer a
         // duplicate notification to a lost one.
-        let is_first_evaluation = self.evaluations == 1;
-        let to_reported = || ReportedAlert { alert: alert.clone(), generator_url: (self.link)() };
+        let is_first_evaluation = self.evaluation_number == 1;
+        let to_reported = || ReportedAlert { alert: alert.clone(), generator_url: (self.generator_link)() };
         let was_reported = tracked.reported.is_some();
         let should_notify = if is_firing && was_reported {
             self.missed.contains(&alert.labels) && !is_silenced()
@@ -266,7 +266,7 @@ impl RuleContext<'_> {
         for (index, (sent, resend_ms)) in
             tracked.sent_ms.iter_mut().zip(&subscriptions.resend_delays_ms).enumerate()
         {
-            let needed = match *sent {
+            let is_due = match *sent {
                 None => is_firing || is_first_evaluation,
                 // If the clock went backwards, the time since the last send is unknown, so resend.
                 Some(sent) => {
@@ -275,7 +275,7 @@ impl RuleContext<'_> {
                         || self.now_ms - sent > *resend_ms
                 }
             };
-            if needed && !is_silenced() {
+            if is_due && !is_silenced() {
                 *sent = Some(self.now_ms);
                 due.postable_alerts[index].push(Arc::new(self.postable_alert(alert, *resend_ms)));
             }
@@ -291,7 +291,7 @@ impl RuleContext<'_> {
             annotations: alert.annotations.clone(),
             starts_ms: starts_ms(alert),
             ends_ms,
-            generator_url: (self.link)(),
+            generator_url: (self.generator_link)(),
             is_resolved: alert.state == AlertState::Resolved,
         }
     }
@@ -299,13 +299,13 @@ impl RuleContext<'_> {
 
 /// Returns notices for the alerts that became pending, or stopped being pending without firing.
 fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> impl Iterator<Item = Arc<Notice>> {
-    let wanted = |state| matches!(state, AlertState::Pending | AlertState::Inactive);
+    let is_pending_change = |state| matches!(state, AlertState::Pending | AlertState::Inactive);
     let transitions = evaluation.transitions.iter();
-    transitions.filter(move |change| wanted(change.to) && !change.is_silenced).map(|change| {
+    transitions.filter(move |change| is_pending_change(change.to) && !change.is_silenced).map(|change| {
         let file = groups(rules).iter().find(|running| running.group.name() == change.group);
         let file = file.map_or(String::new(), |running| running.file.clone());
         let (group, rule) = (change.group.clone(), change.rule.clone());
-        let rule_id = RuleId { file, group, number: 0, rule };
+        let rule_id = RuleId { file, group, occurrence: 0, rule };
         rule_id.notice(change.time_ms, change.from, &change.alert)
     })
 }

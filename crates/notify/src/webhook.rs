@@ -148,8 +148,8 @@ impl<'a> Body<'a> {
         Body {
             receiver,
             status: status(message.is_firing()),
-            common_labels: common(alerts.iter().map(|item| &item.labels)),
-            common_annotations: common(alerts.iter().map(|item| item.annotations)),
+            common_labels: common_labels_of(alerts.iter().map(|item| &item.labels)),
+            common_annotations: common_labels_of(alerts.iter().map(|item| item.annotations)),
             external_url: &change.external_url,
             version: "4",
             group_key: format!("{{}}:{group_labels}"),
@@ -178,11 +178,11 @@ impl<'a> WebhookAlert<'a> {
     }
 }
 
-/// One line for each of the first alerts, in Slack's message format.
+/// Returns a summary in Slack's message format, with one line for each of the first alerts.
 fn summary(alerts: &[WebhookAlert<'_>]) -> String {
     // Slack truncates messages at 40,000 characters.
-    const LINES: usize = 20;
-    const LINE_BYTES: usize = 380;
+    const MAX_LINES: usize = 20;
+    const MAX_LINE_BYTES: usize = 380;
     let line = |item: &WebhookAlert<'_>| {
         let name = item.labels.get("alertname").unwrap_or_default();
         let description =
@@ -194,18 +194,18 @@ fn summary(alerts: &[WebhookAlert<'_>]) -> String {
         let line =
             format!("[{}] {name}{description} ({})", item.status.to_uppercase(), labels.join(", "));
         // Unescaped, a label could mention a whole channel or forge a link.
-        let line = truncate(&line, LINE_BYTES).replace(char::is_control, " ");
+        let line = truncate(&line, MAX_LINE_BYTES).replace(char::is_control, " ");
         line.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
     };
-    let mut lines: Vec<_> = alerts.iter().take(LINES).map(line).collect();
-    if alerts.len() > LINES {
-        lines.push(format!("and {} more", alerts.len() - LINES));
+    let mut lines: Vec<_> = alerts.iter().take(MAX_LINES).map(line).collect();
+    if alerts.len() > MAX_LINES {
+        lines.push(format!("and {} more", alerts.len() - MAX_LINES));
     }
     lines.join("\n")
 }
 
 /// Returns the labels that all the sets have in common.
-fn common<'a>(mut all: impl Iterator<Item = &'a Labels>) -> Labels {
+fn common_labels_of<'a>(mut all: impl Iterator<Item = &'a Labels>) -> Labels {
     let Some(first) = all.next() else { return Labels::empty() };
     let mut common: Vec<(&str, &str)> = first.iter().collect();
     for labels in all {

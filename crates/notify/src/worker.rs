@@ -1,5 +1,5 @@
 //! The worker thread of one endpoint. It delivers queued notifications and backs off after a
-//! failure. Each push wakes it directly, so no timer delays the first attempt.
+//! failure. Each new notification wakes the thread directly, so no timer delays the first attempt.
 
 use super::delivery::DeliverySettings;
 use super::metrics::Failure;
@@ -33,7 +33,7 @@ pub(super) enum Outcome {
         retry_after: Option<Duration>,
     },
     /// A permanent failure. With `split`, the entries of a batch are retried one at a time, because
-    /// only one of them may be invalid.
+    /// the others may be valid even if one is not.
     Refused {
         message: String,
         split: bool,
@@ -49,20 +49,20 @@ pub(super) fn run(queue: &Arc<Queue>, mut deliver: Box<dyn Deliver>, delivery: &
         let attempt = AssertUnwindSafe(|| deliver.deliver(&entries, timeout));
         match catch_unwind(attempt) {
             Ok(Outcome::Delivered) => {
-                queue.delivered();
+                queue.record_delivery();
                 backoff.reset();
             }
             Ok(Outcome::Failed { reason, message, retry_after }) => {
-                queue.failed(reason, message);
+                queue.record_failure(reason, message);
                 backoff.record_failure(retry_after, Instant::now());
                 queue.wait_to_retry(&mut backoff);
             }
             Ok(Outcome::Refused { message, split }) => {
-                queue.refused(Failure::Refused, message, split);
+                queue.record_refusal(Failure::Refused, message, split);
                 backoff.reset();
             }
             // The panic hook has already printed the details.
-            Err(_) => queue.refused(Failure::Panic, "it panicked".to_owned(), false),
+            Err(_) => queue.record_refusal(Failure::Panic, "it panicked".to_owned(), false),
         }
     }
     queue.close();

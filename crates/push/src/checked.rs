@@ -21,10 +21,10 @@ pub(super) struct CheckedTarget {
 
 impl CheckedTarget {
     /// Returns the labels to add to every series, given those that the engine adds.
-    pub(super) fn labels(&self, engine: &Labels) -> Labels {
+    pub(super) fn labels(&self, engine_labels: &Labels) -> Labels {
         let mut labels = self.settings.labels.clone();
         if self.settings.adds_instance {
-            add_instance(&mut labels, engine);
+            add_instance(&mut labels, engine_labels);
         }
         labels.retain(|label| !label.1.is_empty());
         labels.sort_unstable();

@@ -205,7 +205,7 @@ impl Target {
     /// Histograms are sent as native histograms. If the receiver responds that it accepts only
     /// classic histograms, the target switches to those and converts the queued payloads.
     /// Prometheus up to 3.7 responds this way unless it was started with
-    /// `--enable-feature=native-histograms`. VictoriaMetrics does not report it, so set
+    /// `--enable-feature=native-histograms`. VictoriaMetrics gives no such response, so set
     /// [`classic_histograms`](Target::classic_histograms) explicitly.
     ///
     /// A series that disappears is ended with a staleness marker, as are all series when the pusher
@@ -229,7 +229,7 @@ impl Target {
             end_series: true,
         };
         Self::from_url(url, UrlKind::Exact(Method::Post), Format::RemoteWrite(remote))
-            .with_instance()
+            .with_instance_label()
     }
 
     /// Creates a target that pushes OTLP over gRPC to the receiver at `url`. Requires the `grpc`
@@ -290,7 +290,7 @@ impl Target {
 
     fn influx_at(url: impl Into<String>, endpoint: Endpoint) -> Target {
         let format = Format::of_encoder(InfluxEncoder::new());
-        Self::from_url(url, UrlKind::Endpoint(endpoint), format).gzip(true).with_instance()
+        Self::from_url(url, UrlKind::Endpoint(endpoint), format).gzip(true).with_instance_label()
     }
 
     /// Creates a target that sends Graphite's tagged plaintext format to the Carbon server at
@@ -325,8 +325,8 @@ impl Target {
     }
 }
 
-/// Defines setters for options of one format. Using one with another format fails when the pusher
-/// starts.
+/// Defines setters for options of one format. Calling such a setter on a target of another format
+/// is an error when the pusher starts.
 macro_rules! options {
     ($format:ident, $only:literal: $($(#[$doc:meta])* $name:ident($($value:ident: $type:ty),*) => |$options:ident| $set:expr;)+) => { $(
         $(#[$doc])*

@@ -1,7 +1,7 @@
 //! The state of one target: its schedule, spool, attempt in progress and results.
 //!
-//! The scheduler drives each lane and passes in the current time. A lane never blocks and is
-//! independent of the others.
+//! This state is called a lane. The scheduler drives each lane and passes in the current time. A
+//! lane never blocks and is independent of the others.
 
 mod conditions;
 mod responses;
@@ -41,26 +41,26 @@ pub(super) struct Lane {
     /// A snapshot to prepare once the earlier payloads are settled.
     deferred: Option<DueSnapshot>,
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
-    last: Option<DueSnapshot>,
+    final_snapshot: Option<DueSnapshot>,
     /// Set if only the worst groups are exported.
     sums: Option<LabelSums>,
     outgoing: Outgoing,
     /// Ended series to include in the next payloads.
     ended: RemovedSeries,
-    /// The limit of `ended`, which grows with the snapshots.
+    /// The maximum number of series in `ended`. It grows to the size of the largest snapshot.
     ended_limit: usize,
     /// The position of the last prepared snapshot. It is reset when a payload is lost.
-    sent: Cursor,
+    sent_cursor: Cursor,
     /// Ended series in payloads that await a response, with one entry per prepared snapshot.
     ended_in_flight: VecDeque<RemovedSeries>,
     /// Whether the last prepared snapshot deferred a series to the next one.
     has_deferred_series: bool,
     /// The generation of the last prepared snapshot, or initially of the engine's latest.
-    prepared: u64,
+    prepared_generation: u64,
     /// The number of payloads made from that snapshot.
-    parts: usize,
+    prepared_parts: usize,
     /// When the attempt in progress began.
-    attempt: Option<Instant>,
+    attempt_started: Option<Instant>,
     /// Whether a fallback to another format has been logged.
     logged_fallback: bool,
     conditions: Conditions,
@@ -96,7 +96,7 @@ impl Lane {
         metrics: Option<metrics::TargetMetrics>,
         start: StartContext<'_>,
     ) -> Lane {
-        let StartContext { engine, labels, generation: prepared, tracker, now } = start;
+        let StartContext { engine, labels, generation: prepared_generation, tracker, now } = start;
         let outgoing = Outgoing::new(target.labels(labels));
         let (first_delay, longest_delay) = target.settings.retry;
         let backoff = Backoff::new(first_delay, longest_delay, MAX_PUSH_RETRY_AFTER);
@@ -111,17 +111,17 @@ impl Lane {
             backoff,
             due,
             deferred: None,
-            last: None,
+            final_snapshot: None,
             sums: tracker.cloned().map(LabelSums::with_tracker),
             outgoing,
             ended: RemovedSeries::default(),
             ended_limit: MAX_PUSH_GONE_SERIES,
-            sent: Cursor::new(Tracked::Scalars),
+            sent_cursor: Cursor::new(Tracked::Scalars),
             ended_in_flight: VecDeque::new(),
             has_deferred_series: false,
-            prepared,
-            parts: 0,
-            attempt: None,
+            prepared_generation,
+            prepared_parts: 0,
+            attempt_started: None,
             logged_fallback: false,
             status,
         };
@@ -139,14 +139,14 @@ impl Lane {
     }
 
     fn is_ready(&self, now: Instant) -> bool {
-        self.attempt.is_none()
+        self.attempt_started.is_none()
             && self.spool.first().is_some()
             && self.backoff.retry_at().is_none_or(|at| at <= now)
     }
 
     /// Whether everything was delivered.
     pub(super) fn is_done(&self) -> bool {
-        self.spool.len() == 0 && self.deferred.is_none() && self.last.is_none()
+        self.spool.len() == 0 && self.deferred.is_none() && self.final_snapshot.is_none()
     }
 
     /// If a push is due, prepares the `latest` snapshot and the series that ended since the
@@ -163,20 +163,21 @@ impl Lane {
         let steps = u32::try_from(missed).unwrap_or(u32::MAX).saturating_add(1);
         self.due =
             self.target.settings.interval.checked_mul(steps).and_then(|by| due.checked_add(by));
-        let (offer, ended) = latest();
-        self.offer(offer, ended);
+        let (due_snapshot, ended) = latest();
+        self.prepare_or_defer(due_snapshot, ended);
     }
 
     /// Queues the final snapshot. Cancels the backoff, but not a delay that the server requested.
-    pub(super) fn finish(&mut self, last: DueSnapshot, ended: RemovedSeries) {
+    pub(super) fn finish(&mut self, final_snapshot: DueSnapshot, ended: RemovedSeries) {
         self.due = None;
         self.backoff.reset();
-        self.last = Some(last.clone());
-        self.offer(last, ended);
+        self.final_snapshot = Some(final_snapshot.clone());
+        self.prepare_or_defer(final_snapshot, ended);
         self.prepare_deferred();
     }
 
-    /// Prepares the deferred snapshot and the final payloads, once nothing holds them back.
+    /// Prepares the deferred snapshot and the final payloads, once the payloads that they wait for
+    /// are settled.
     fn prepare_deferred(&mut self) {
         if !self.spool.has_local_entries()
             && let Some(deferred) = self.deferred.take()
@@ -184,47 +185,49 @@ impl Lane {
             self.prepare(&deferred);
         }
         if self.deferred.is_none()
-            && let Some(last) = self.last.take()
+            && let Some(final_snapshot) = self.final_snapshot.take()
         {
-            let last = self.exported(&last);
-            self.enqueue_payloads(|protocol, payloads| protocol.finish(&last, payloads));
+            let final_snapshot = self.select_series(&final_snapshot);
+            self.enqueue_payloads(|protocol, payloads| protocol.finish(&final_snapshot, payloads));
         }
     }
 
     /// Returns the series to export. The selection of the worst groups advances only here, so that
     /// the target receives the first and last value of each group's series.
-    fn exported(&mut self, offer: &DueSnapshot) -> Arc<Snapshot> {
-        match (&mut self.sums, &offer.sum_state) {
+    fn select_series(&mut self, due_snapshot: &DueSnapshot) -> Arc<Snapshot> {
+        match (&mut self.sums, &due_snapshot.sum_state) {
             (Some(sums), Some(sum_state)) => sums.of_state(sum_state),
-            _ => offer.snapshot.clone(),
+            _ => due_snapshot.snapshot.clone(),
         }
     }
 
-    fn offer(&mut self, offer: DueSnapshot, ended: RemovedSeries) {
-        let snapshot = &offer.snapshot;
+    /// Collects the `ended` series, and prepares the snapshot if it has anything new. The snapshot
+/// is deferred if the protocol waits for its earlier payloads.
+fn prepare_or_defer(&mut self, due_snapshot: DueSnapshot, ended: RemovedSeries) {
+        let snapshot = &due_snapshot.snapshot;
         self.ended_limit = self.ended_limit.max(snapshot.len()).max(ended.required_limit());
         self.ended.join(ended, self.ended_limit);
         let left_out = std::mem::take(&mut self.ended.left_out);
         for _ in 0..left_out {
             self.count_drop(DropReason::TooManyEnded);
         }
-        if snapshot.generation() <= self.prepared && !self.has_deferred_series {
+        if snapshot.generation() <= self.prepared_generation && !self.has_deferred_series {
             return;
         }
         if self.target.protocol.waits() && self.spool.has_local_entries() {
-            self.deferred = Some(offer);
+            self.deferred = Some(due_snapshot);
         } else {
-            self.prepare(&offer);
+            self.prepare(&due_snapshot);
         }
     }
 
-    fn prepare(&mut self, offer: &DueSnapshot) {
-        let snapshot = &self.exported(offer);
-        self.prepared = snapshot.generation();
-        self.parts = 0;
+    fn prepare(&mut self, due_snapshot: &DueSnapshot) {
+        let snapshot = &self.select_series(due_snapshot);
+        self.prepared_generation = snapshot.generation();
+        self.prepared_parts = 0;
         let supersedes = self.target.settings.supersedes;
         // A superseding payload replaces those that are not in flight, so it takes over their ended
-        // series. For other targets, all earlier entries are already settled.
+        // series. For other targets, all earlier entries of `ended_in_flight` are already settled.
         let in_flight = usize::from(supersedes && self.spool.is_sending_local_entry());
         let superseded = self.ended_in_flight.split_off(in_flight.min(self.ended_in_flight.len()));
         if supersedes {
@@ -232,12 +235,13 @@ impl Lane {
                 self.requeue_ended(ended);
             }
         }
-        let (mut ended, end) = (std::mem::take(&mut self.ended), self.last.is_some());
-        ended.omit_sent(&self.sent);
-        self.sent.advance(snapshot);
-        let (snapshot, has_deferred_series) = self.outgoing.of(snapshot, &ended, end);
+        let (mut ended, is_final) = (std::mem::take(&mut self.ended), self.final_snapshot.is_some());
+        ended.omit_sent(&self.sent_cursor);
+        self.sent_cursor.advance(snapshot);
+        let (snapshot, has_deferred_series) = self.outgoing.of(snapshot, &ended, is_final);
         self.has_deferred_series = has_deferred_series;
-        // Other protocols send ended series only once, with the time of this snapshot.
+        // Only protocols that wait or supersede resend the ended series of a lost payload. The
+        // others send them once, with the time of this snapshot.
         if self.target.protocol.waits() || supersedes {
             self.ended_in_flight.push_back(ended);
         }
@@ -256,8 +260,8 @@ impl Lane {
             if self.target.settings.gzip {
                 gzip::compress(&mut payload);
             }
-            let part = Part { generation: self.prepared, index: self.parts };
-            self.parts += 1;
+            let part = Part { generation: self.prepared_generation, index: self.prepared_parts };
+            self.prepared_parts += 1;
             for (part, reason) in self.spool.push(payload, part) {
                 if reason == DropReason::Full && self.target.settings.supersedes {
                     self.count_drop(DropReason::Superseded);
@@ -273,7 +277,7 @@ impl Lane {
     pub(super) fn step(&mut self, now: Instant) {
         if let Some(entry) = self.spool.first().filter(|_| self.is_ready(now)) {
             self.sender.send(entry.payload.clone());
-            self.attempt = Some(now);
+            self.attempt_started = Some(now);
             self.spool.sending = true;
             self.backoff.begin_attempt();
         }
@@ -281,7 +285,7 @@ impl Lane {
 
     /// Ends the attempt in progress.
     pub(super) fn settle(&mut self, outcome: Outcome, now: Instant) {
-        if let (Some(started), Some(metrics)) = (self.attempt.take(), &self.metrics) {
+        if let (Some(started), Some(metrics)) = (self.attempt_started.take(), &self.metrics) {
             metrics.duration.record_duration(started.elapsed());
         }
         self.spool.sending = false;
@@ -330,7 +334,7 @@ impl Lane {
     fn discard(&mut self, part: Option<Part>, reason: DropReason) {
         self.count_drop(reason);
         let Some(part) = part else { return };
-        self.sent = Cursor::new(Tracked::Scalars);
+        self.sent_cursor = Cursor::new(Tracked::Scalars);
         // Requeue all of the snapshot's ended series. Parts that were already delivered add
         // nothing to the next payload.
         let lost = self.ended_in_flight.pop_front().unwrap_or_default();
@@ -343,8 +347,8 @@ impl Lane {
 
     /// Queues `ended` for the next payloads, ahead of the series that have ended since.
     fn requeue_ended(&mut self, ended: RemovedSeries) {
-        let since = std::mem::replace(&mut self.ended, ended);
-        self.ended.join(since, self.ended_limit);
+        let ended_later = std::mem::replace(&mut self.ended, ended);
+        self.ended.join(ended_later, self.ended_limit);
     }
 
     fn count_drop(&mut self, reason: DropReason) {

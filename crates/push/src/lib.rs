@@ -1,10 +1,11 @@
 //! Pushes tachometer's snapshots to targets in the background.
 //!
 //! Applications use `tachometer::push`, which has the overview. That module does not re-export
-//! the following items.
+//! these items:
 //!
-//! [`check_target`] is for `tachometer-config`, and [`own_declarations`] for the metrics reference.
-//! [`response`] and [`spool_format`] parse untrusted input, and have fuzz targets.
+//! - [`check_target`], which is for `tachometer-config`;
+//! - [`own_declarations`], which is for the metrics reference;
+//! - [`response`] and [`spool_format`], which parse untrusted input and have fuzz targets.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -42,7 +43,7 @@ pub use status::{Flush, TargetStatus};
 pub use target::{Method, Target};
 
 use lane::{Lane, StartContext};
-use scheduler::{Event, Pending, Scheduler, Shared};
+use scheduler::{Event, LatestSnapshot, Scheduler, Shared};
 use sender::Sender;
 use spool::Spool;
 use std::collections::HashMap;
@@ -151,9 +152,9 @@ struct Inner {
 pub struct PusherBuilder {
     engine: EngineHandle,
     registry: tachometer_engine::Registry,
-    running: bool,
+    is_engine_running: bool,
     targets: Vec<(String, Target)>,
-    flush_limit: Duration,
+    flush_timeout: Duration,
     lookup: Option<Arc<Lookup>>,
 }
 
@@ -163,9 +164,9 @@ impl Pusher {
         PusherBuilder {
             engine: engine.handle(),
             registry: engine.registry().clone(),
-            running: engine.is_running(),
+            is_engine_running: engine.is_running(),
             targets: Vec::new(),
-            flush_limit: DEFAULT_PUSH_FLUSH_LIMIT,
+            flush_timeout: DEFAULT_PUSH_FLUSH_LIMIT,
             lookup: None,
         }
     }
@@ -179,9 +180,9 @@ impl Pusher {
     /// thread.
     ///
     /// Blocks until delivery finishes or the [`flush_within`](PusherBuilder::flush_within) timeout
-    /// expires. A backoff in progress is cut short, unless the server requested the delay. Later
-    /// calls return the same result. In a forked child process this method does nothing, because
-    /// the thread and the queued payloads belong to the parent.
+    /// expires. A backoff in progress is cut short, but a delay that the server requested is not.
+    /// Later calls return the same result. In a forked child process this method does nothing,
+    /// because the thread and the queued payloads belong to the parent.
     pub fn stop(&self) -> Flush {
         self.0.stop()
     }
@@ -195,8 +196,9 @@ impl Inner {
             return Flush::default();
         }
         let stop = || {
-            // Take the snapshot here, so that a slow one delays the caller and not the targets.
-            self.shared.offer(self.engine.refresh());
+            // Take the snapshot here, so that a slow snapshot delays the caller and not the
+            // targets.
+            self.shared.record_snapshot(self.engine.refresh());
             // This fails only if the thread has already exited.
             let _ = self.events.send(Event::Stop);
             self.thread.join().unwrap_or_default()
@@ -207,7 +209,7 @@ impl Inner {
 
 impl Subscriber for Inner {
     fn published(&self, _: &Snapshot) {
-        self.shared.offer(self.engine.latest());
+        self.shared.record_snapshot(self.engine.latest());
     }
 
     fn finish(&self, _: Duration) {
@@ -231,7 +233,7 @@ impl PusherBuilder {
 
     /// Sets the timeout for the final flush, across all targets. The default is 5 s.
     pub fn flush_within(mut self, limit: Duration) -> Self {
-        self.flush_limit = limit;
+        self.flush_timeout = limit;
         self
     }
 
@@ -252,8 +254,8 @@ impl PusherBuilder {
     /// Starts the pusher.
     ///
     /// The first push to each target happens after one interval, or immediately if its spool file
-    /// contains payloads. Only snapshots taken after this call are pushed. An existing snapshot is
-    /// left to the previous pusher, if there was one.
+    /// contains payloads. Only snapshots taken after this call are pushed. The existing snapshot is
+    /// skipped, because a previous pusher may have sent it.
     ///
     /// # Errors
     ///
@@ -267,7 +269,7 @@ impl PusherBuilder {
     /// - one of the pusher's own metrics is already registered with a different definition.
     pub fn start(self) -> Result<Pusher, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
-        if !self.running {
+        if !self.is_engine_running {
             return Err(Error::NotRunning(
                 "a pusher would have nothing to send; start an engine, then the pusher",
             ));
@@ -285,8 +287,8 @@ impl PusherBuilder {
                 advice: "push to a local agent that forwards the metrics, or start a second pusher",
             });
         }
-        for (at, (name, _)) in self.targets.iter().enumerate() {
-            if name.is_empty() || self.targets[..at].iter().any(|(other, _)| other == name) {
+        for (index, (name, _)) in self.targets.iter().enumerate() {
+            if name.is_empty() || self.targets[..index].iter().any(|(other, _)| other == name) {
                 let reason =
                     format!("{name:?} is empty or used twice; give each target a unique name");
                 return invalid("target's name", reason);
@@ -304,13 +306,13 @@ impl PusherBuilder {
             now,
         };
         let (mut lanes, (events, received)) = (Vec::new(), mpsc::channel());
-        let mut orders = HashMap::<_, order::Order>::new();
+        let mut orders = HashMap::<_, order::ConnectOrder>::new();
         let enabled = self.targets.into_iter().filter(|(name, target)| {
             let Some(cause) = target.environment.disabled_by else { return true };
             log_message(Level::Info, format_args!("push target {name:?} is turned off by {cause}"));
             false
         });
-        for (number, (name, target)) in enabled.enumerate() {
+        for (lane_index, (name, target)) in enabled.enumerate() {
             let target = target.validate(&name)?;
             let transport = target.transport(self.lookup.clone())?;
             let spool = match &target.settings.spool_file {
@@ -330,32 +332,32 @@ impl PusherBuilder {
                     let server = (url.authority.host.clone(), url.authority.port);
                     orders.entry(server).or_default().clone()
                 }
-                _ => order::Order::default(),
+                _ => order::ConnectOrder::default(),
             };
             let timeout = target.settings.time_limit;
-            let sender = Sender::start(transport, order, timeout, number, events.clone())?;
+            let sender = Sender::start(transport, order, timeout, lane_index, events.clone())?;
             lanes.push(Lane::new(sender, target, spool, metrics, start));
         }
         let status = lanes.iter().map(|lane| lane.status.clone()).collect();
-        let pending = Mutex::new(Pending::new(lanes.len(), latest, tracker));
-        let shared = Arc::new(Shared { status: Mutex::new(status), pending });
+        let latest_snapshot = Mutex::new(LatestSnapshot::new(lanes.len(), latest, tracker));
+        let shared = Arc::new(Shared { status: Mutex::new(status), latest_snapshot });
         let scheduler = Scheduler {
             events: received,
             lanes,
             shared: shared.clone(),
-            flush_limit: self.flush_limit,
+            flush_timeout: self.flush_timeout,
         };
         let run = move |_: &Mailbox| scheduler.run();
         let thread = Worker::spawn("tachometer-push", "start the pusher", Mailbox::default(), run)
             .map_err(spawn_error)?;
         let (engine, flush) = (self.engine, OnceLock::new());
-        let running = Arc::new(Inner { engine, events, shared, thread, flush });
-        let subscriber = Arc::downgrade(&running);
-        running.engine.finish_with(subscriber);
+        let inner = Arc::new(Inner { engine, events, shared, thread, flush });
+        let subscriber = Arc::downgrade(&inner);
+inner.engine.finish_with(subscriber);
         // Pick up a snapshot that was published before the subscription began.
-        running.shared.offer(running.engine.latest());
-        Ok(Pusher(running))
+        inner.shared.record_snapshot(inner.engine.latest());
+Ok(Pusher(inner))
     }
 }
 
-tachometer_engine::debug! { PusherBuilder { targets, flush_limit } }
+tachometer_engine::debug! { PusherBuilder { targets, flush_timeout } }

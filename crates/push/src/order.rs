@@ -8,22 +8,23 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 use tachometer_support::sync::Mutex;
 
-/// How long a request waits for a previous one that cannot connect. These waits run concurrently.
+/// How long a request waits for a previous one that cannot connect. All queued requests wait at the
+/// same time, so the delays do not add up.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// The queue of requests to one server. It holds only the last request's channel, which closes when
 /// that request has connected or failed.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Order(Arc<Mutex<Option<Receiver<()>>>>);
+pub(super) struct ConnectOrder(Arc<Mutex<Option<Receiver<()>>>>);
 
-/// A request's place in an [`Order`].
+/// A request's place in a [`ConnectOrder`].
 #[derive(Debug)]
 pub(super) struct Ticket {
     previous: Option<Receiver<()>>,
     next: Sender<()>,
 }
 
-impl Order {
+impl ConnectOrder {
     pub(super) fn ticket(&self) -> Ticket {
         let (next, receiver) = channel();
         let previous = self.0.lock().replace(receiver);
@@ -49,7 +50,7 @@ mod tests {
 
     #[test]
     fn a_request_starts_even_if_the_previous_one_never_connects() {
-        let order = Order::default();
+        let order = ConnectOrder::default();
         let (_first, second, third) = (order.ticket(), order.ticket(), order.ticket());
         let connecting = second.wait(Duration::from_millis(1));
         let turn = third.previous.unwrap();

@@ -52,8 +52,9 @@ impl<'a> Answer<'a> {
         matches!(self.status, 200..=299)
     }
 
-    /// Whether this is the response of Prometheus 2.40 to 3.7 to a native or exponential histogram,
-    /// unless it was started with `--enable-feature=native-histograms`. It then stores nothing.
+    /// Returns `true` if the server rejected the whole request because it has native or exponential
+    /// histograms. Prometheus 2.40 to 3.7 does so unless it was started with
+    /// `--enable-feature=native-histograms`.
     pub(super) fn rejects_native_histograms(&self) -> bool {
         String::from_utf8_lossy(self.body).contains("native histograms are disabled")
     }
@@ -246,7 +247,7 @@ pub struct Page<E> {
     time_parameter: Option<&'static str>,
     /// The size of the previous output, used to preallocate the next.
     last_len: usize,
-    splits: bool,
+    splits_at_lines: bool,
     /// The snapshot whose delta awaits delivery. The wrapper keeps `Page` unwind safe.
     unacknowledged: AssertUnwindSafe<Option<Arc<Snapshot>>>,
 }
@@ -257,7 +258,7 @@ impl<E: Encoder> Page<E> {
         encoder.prepare_for_push();
         Page {
             // A delta is acknowledged as a whole.
-            splits: encoder.has_independent_lines() && !encoder.is_delta(),
+            splits_at_lines: encoder.has_independent_lines() && !encoder.is_delta(),
             encoder,
             time_parameter: None,
             last_len: 0,
@@ -267,7 +268,7 @@ impl<E: Encoder> Page<E> {
 
     /// Splits the output for a receiver that reads each line on its own.
     pub(super) fn split_at_lines(self) -> Page<E> {
-        Page { splits: true, ..self }
+        Page { splits_at_lines: true, ..self }
     }
 
     /// Sends the snapshot's timestamp, in Unix milliseconds, in the given query parameter.
@@ -294,12 +295,12 @@ impl<E: Encoder> Protocol for Page<E> {
                 ..Payload::new(body, self.encoder.content_type())
             });
         };
-        if self.splits && body.len() > MAX_PUSH_LINES_BYTES {
+        if self.splits_at_lines && body.len() > MAX_PUSH_LINES_BYTES {
             let mut rest = &body[..];
             while !rest.is_empty() {
-                let (lines, later) = rest.split_at(whole_lines_len(rest, MAX_PUSH_LINES_BYTES));
+                let (lines, remaining) = rest.split_at(whole_lines_len(rest, MAX_PUSH_LINES_BYTES));
                 push(lines.to_vec());
-                rest = later;
+                rest = remaining;
             }
         } else if !body.is_empty() {
             push(body);

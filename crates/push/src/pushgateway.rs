@@ -34,14 +34,14 @@ impl Group {
             );
         }
         base.path.push_str("/metrics");
-        for (at, (name, value)) in self.0.iter().enumerate() {
+        for (index, (name, value)) in self.0.iter().enumerate() {
             if check_label_name(name, Kind::Gauge).is_err() {
                 return Err(format!("{name:?} is not a valid label name"));
             }
-            if self.0[..at].iter().any(|(other, _)| other == name) {
+            if self.0[..index].iter().any(|(other, _)| other == name) {
                 return Err(format!("the label {name:?} is given twice"));
             }
-            if value.is_empty() && at == 0 {
+            if value.is_empty() && index == 0 {
                 return Err("the job must not be empty".to_owned());
             }
             base.path.push('/');

@@ -56,7 +56,7 @@ fn version_of(payload: &Payload) -> RemoteWriteVersion {
 
 /// Returns the number of rejected samples and histograms after a partial write in version 2.0. The
 /// response then has status 400, and reports how many were written.
-fn rejected(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
+fn rejected_points(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
     let [samples, histograms, _] = RemoteWriteVersion::COUNTED;
     let count = |name| answer.header(name)?.parse::<u64>().ok();
     let counts = [samples, histograms].map(count);
@@ -69,10 +69,10 @@ fn rejected(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
 
 impl Protocol for RemoteWrite {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
-        let (version, from) = (self.encoder.version(), payloads.len());
+        let (version, first_payload) = (self.encoder.version(), payloads.len());
         let bodies = self.encoder.encode(snapshot);
         payloads.extend(bodies.map(|body| payload(version, body.to_vec())));
-        let (sent_once, unacknowledged) = (SentOnce::of(&self.encoder), payloads.len() - from);
+        let (sent_once, unacknowledged) = (SentOnce::of(&self.encoder), payloads.len() - first_payload);
         if !sent_once.is_empty() && unacknowledged > 0 {
             self.pending.push_back(Pending {
                 generation: snapshot.generation(),
@@ -83,17 +83,17 @@ impl Protocol for RemoteWrite {
     }
 
     fn acknowledged(&mut self, part: Part, _answer: &[u8]) {
-        if let Some(at) = self.position(part.generation) {
-            self.pending[at].unacknowledged -= 1;
-            if self.pending[at].unacknowledged == 0 {
-                self.pending.remove(at);
+        if let Some(index) = self.position(part.generation) {
+            self.pending[index].unacknowledged -= 1;
+            if self.pending[index].unacknowledged == 0 {
+                self.pending.remove(index);
             }
         }
     }
 
     fn answered(&mut self, part: Option<Part>, payload: &Payload, answer: &Answer<'_>) -> Verdict {
-        let counted = RemoteWriteVersion::COUNTED.iter().any(|name| answer.header(name).is_some());
-        match version_of(payload).answer(answer.status, counted) {
+        let has_counts = RemoteWriteVersion::COUNTED.iter().any(|name| answer.header(name).is_some());
+        match version_of(payload).answer(answer.status, has_counts) {
             RemoteWriteAnswer::Written => {
                 if let Some(part) = part {
                     self.acknowledged(part, answer.body);
@@ -102,12 +102,12 @@ impl Protocol for RemoteWrite {
             }
             RemoteWriteAnswer::FallBack => {
                 self.encoder.set_version(RemoteWriteVersion::V1);
-                let older = downgrade::body(&payload.body);
-                let fallback = older.map(|body| self::payload(RemoteWriteVersion::V1, body));
+                let v1_body = downgrade::body(&payload.body);
+                let fallback = v1_body.map(|body| self::payload(RemoteWriteVersion::V1, body));
                 fallback.map_or(Verdict::Refused, Verdict::Instead)
             }
             RemoteWriteAnswer::Refused | RemoteWriteAnswer::TryAgain => {
-                let Some(rejected) = rejected(payload, answer) else { return Verdict::Refused };
+                let Some(rejected) = rejected_points(payload, answer) else { return Verdict::Refused };
                 // The response does not show whether the staleness markers were written.
                 if let Some(part) = part {
                     self.lost(part);
@@ -141,7 +141,7 @@ impl Protocol for RemoteWrite {
 
     fn lost(&mut self, part: Part) {
         self.encoder.lost(part.generation);
-        if let Some(pending) = self.position(part.generation).and_then(|at| self.pending.remove(at))
+        if let Some(pending) = self.position(part.generation).and_then(|index| self.pending.remove(index))
         {
             pending.sent_once.send_again(&mut self.encoder);
         }

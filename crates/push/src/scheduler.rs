@@ -17,35 +17,36 @@ use tachometer_support::sync::Mutex;
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) status: Mutex<Vec<TargetStatus>>,
-    pub(super) pending: Mutex<Pending>,
+    pub(super) latest_snapshot: Mutex<LatestSnapshot>,
 }
 
 /// The latest snapshot, and for each target the series that ended since it last took a snapshot.
 #[derive(Debug)]
-pub(super) struct Pending {
+pub(super) struct LatestSnapshot {
     latest: Arc<Snapshot>,
     ended: Vec<RemovedSeries>,
-    /// The limit of each [`RemovedSeries`]. It grows with the snapshots, so that all series can end at once.
+    /// The maximum number of series in each [`RemovedSeries`]. It grows to the size of the largest
+    /// snapshot, so that all series can end at once.
     limit: usize,
     /// Set if only the worst groups are exported.
     tracker: Option<Arc<SumTracker>>,
 }
 
-impl Pending {
+impl LatestSnapshot {
     pub(super) fn new(
         targets: usize,
         latest: Arc<Snapshot>,
         tracker: Option<Arc<SumTracker>>,
-    ) -> Pending {
+    ) -> LatestSnapshot {
         let ended = vec![RemovedSeries::default(); targets];
-        Pending { latest, ended, limit: MAX_PUSH_GONE_SERIES, tracker }
+        LatestSnapshot { latest, ended, limit: MAX_PUSH_GONE_SERIES, tracker }
     }
 }
 
 impl Shared {
     /// Records a snapshot, unless it is not newer than the latest.
-    pub(super) fn offer(&self, snapshot: Arc<Snapshot>) {
-        let Pending { latest, ended, limit, tracker } = &mut *self.pending.lock();
+    pub(super) fn record_snapshot(&self, snapshot: Arc<Snapshot>) {
+        let LatestSnapshot { latest, ended, limit, tracker } = &mut *self.latest_snapshot.lock();
         if snapshot.generation() > latest.generation() {
             *limit = latest.len().max(*limit);
             for ended in ended.iter_mut() {
@@ -62,7 +63,7 @@ impl Shared {
 
     /// Returns the latest snapshot, and the series that ended since the last call for this target.
     fn take(&self, target: usize) -> (DueSnapshot, RemovedSeries) {
-        let Pending { latest, ended, tracker, .. } = &mut *self.pending.lock();
+        let LatestSnapshot { latest, ended, tracker, .. } = &mut *self.latest_snapshot.lock();
         let sum_state = tracker.as_ref().map(|tracker| tracker.advance(latest.clone()));
         (DueSnapshot { snapshot: latest.clone(), sum_state }, std::mem::take(&mut ended[target]))
     }
@@ -82,7 +83,7 @@ pub(super) struct Scheduler {
     pub(super) events: Receiver<Event>,
     pub(super) lanes: Vec<Lane>,
     pub(super) shared: Arc<Shared>,
-    pub(super) flush_limit: Duration,
+    pub(super) flush_timeout: Duration,
 }
 
 impl Scheduler {
@@ -91,11 +92,11 @@ impl Scheduler {
         loop {
             let (now, working) = (Instant::now(), Working::begin(Work::Pushes));
             match event {
-                Some(Event::Finished(number, outcome)) => self.lanes[number].settle(outcome, now),
+                Some(Event::Finished(lane_index, outcome)) => self.lanes[lane_index].settle(outcome, now),
                 Some(Event::Stop) => {
-                    (stop_at, is_stopping) = (now.checked_add(self.flush_limit), true);
-                    for (number, lane) in self.lanes.iter_mut().enumerate() {
-                        let (last, ended) = self.shared.take(number);
+                    (stop_at, is_stopping) = (now.checked_add(self.flush_timeout), true);
+                    for (lane_index, lane) in self.lanes.iter_mut().enumerate() {
+                        let (last, ended) = self.shared.take(lane_index);
                         lane.finish(last, ended);
                     }
                 }
@@ -115,8 +116,8 @@ impl Scheduler {
     }
 
     fn step_lanes(&mut self, now: Instant) {
-        for (number, lane) in self.lanes.iter_mut().enumerate() {
-            lane.tick(now, || self.shared.take(number));
+        for (lane_index, lane) in self.lanes.iter_mut().enumerate() {
+            lane.tick(now, || self.shared.take(lane_index));
             lane.step(now);
         }
         let mut status = self.shared.status.lock();
@@ -130,8 +131,8 @@ impl Scheduler {
     fn close(mut self) -> Flush {
         // A payload that was just acknowledged must not stay in a spool file.
         for event in self.events.try_iter() {
-            if let Event::Finished(number, outcome) = event {
-                self.lanes[number].settle(outcome, Instant::now());
+            if let Event::Finished(lane_index, outcome) = event {
+                self.lanes[lane_index].settle(outcome, Instant::now());
             }
         }
         let targets: Vec<TargetStatus> = self.lanes.into_iter().map(Lane::close).collect();

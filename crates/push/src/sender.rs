@@ -4,7 +4,7 @@ use super::checked::{Destination, Route};
 #[cfg(feature = "grpc")]
 use super::grpc;
 use super::metrics::Failure;
-use super::order::{Order, Ticket};
+use super::order::{ConnectOrder, Ticket};
 use super::outcome::{Outcome, Response};
 use super::protocol::Payload;
 use super::scheduler::Event;
@@ -125,7 +125,7 @@ fn post(
 /// The handle of a target's thread. Dropping it aborts the attempt in progress.
 pub(super) struct Sender {
     payloads: mpsc::Sender<(Arc<Payload>, Ticket)>,
-    order: Order,
+    order: ConnectOrder,
     transport: Arc<Transport>,
 }
 
@@ -134,7 +134,7 @@ impl Sender {
     /// `lane`.
     pub(super) fn start(
         transport: Transport,
-        order: Order,
+        order: ConnectOrder,
         timeout: Duration,
         lane: usize,
         events: mpsc::Sender<Event>,
@@ -144,8 +144,8 @@ impl Sender {
         let transport = sender.transport.clone();
         let run = move |_: &Mailbox| {
             for (payload, ticket) in queue {
-                let next = ticket.wait(timeout);
-                transport.dialer().inspect(|dialer| dialer.drop_on_connect(Some(next)));
+                let release_next = ticket.wait(timeout);
+                transport.dialer().inspect(|dialer| dialer.drop_on_connect(Some(release_next)));
                 let _working = Working::begin(Work::Pushes);
                 let outcome = catch_unwind(AssertUnwindSafe(|| transport.send(&payload, timeout)))
                     .unwrap_or_else(|_| {

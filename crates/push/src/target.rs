@@ -194,7 +194,7 @@ impl Target {
     pub fn victoria_metrics(url: impl Into<String>) -> Target {
         let url_kind = UrlKind::Endpoint(Endpoint::new("/api/v1/import/prometheus", &[]));
         let page = Page::new(TextEncoder::new()).time_in_query("timestamp").split_at_lines();
-        Self::from_url(url, url_kind, Format::Custom(Box::new(page))).with_instance()
+        Self::from_url(url, url_kind, Format::Custom(Box::new(page))).with_instance_label()
     }
 
     /// Creates a target that pushes the Prometheus text format to the Pushgateway at `url`, such as
@@ -257,7 +257,7 @@ impl Target {
         self
     }
 
-    pub(super) fn with_instance(mut self) -> Target {
+    pub(super) fn with_instance_label(mut self) -> Target {
         self.settings.adds_instance = true;
         self
     }

@@ -21,22 +21,22 @@ fn startup_error(text: &str) -> String {
 #[test]
 fn every_section_applies_its_credentials_certificate_and_proxy() {
     for (section, prefix) in SECTIONS {
-        let with = |keys: &[&str]| {
+        let section_with = |keys: &[&str]| {
             keys.iter().fold(section.to_owned(), |text, key| format!("{text}\n{prefix}{key}"))
         };
-        let pair = with(&["client_certificate = '/missing.crt'", "client_key = '/missing.key'"]);
+        let pair = section_with(&["client_certificate = '/missing.crt'", "client_key = '/missing.key'"]);
         assert!(startup_error(&pair).contains("/missing.crt"), "{section}");
-        let half = with(&["client_key = '/missing.key'"]);
-        assert!(startup_error(&half).contains("or neither"), "{section}");
-        assert!(startup_error(&with(&["user = 'u'"])).contains("or neither"), "{section}");
-        let basic = with(&["user = 'u'", "password.file = '/missing.password'"]);
+        let key_only = section_with(&["client_key = '/missing.key'"]);
+        assert!(startup_error(&key_only).contains("or neither"), "{section}");
+        assert!(startup_error(&section_with(&["user = 'u'"])).contains("or neither"), "{section}");
+        let basic = section_with(&["user = 'u'", "password.file = '/missing.password'"]);
         assert!(startup_error(&basic).contains("/missing.password"), "{section}");
-        let error = startup_error(&with(&["proxy = 'socks5://u:hunter2@proxy:1080'"]));
+        let error = startup_error(&section_with(&["proxy = 'socks5://u:hunter2@proxy:1080'"]));
         assert!(error.contains("only http:// proxies") && !error.contains("hunter2"), "{error}");
 
         let config = Config::parse(&pair).unwrap();
-        let written = toml::to_string(&config).unwrap();
-        assert_eq!(Config::parse(&written).unwrap(), config);
+        let serialized = toml::to_string(&config).unwrap();
+        assert_eq!(Config::parse(&serialized).unwrap(), config);
     }
     let both = "backend_user = 'u'\nbackend_password = 'p'\nbackend_token = 't'";
     let error = startup_error(&format!("{}\n{both}", SECTIONS[3].0));
@@ -67,10 +67,10 @@ fn a_source_uses_its_proxy_and_rereads_its_token() {
     let (mut source, _) = Config::parse(&text).unwrap().sources["s"].source("s").unwrap();
     let mut limits = PollLimits::default();
     limits.time = test_support::loopback::PATIENCE;
-    for (at, secret) in ["one", "two"].into_iter().enumerate() {
+    for (index, secret) in ["one", "two"].into_iter().enumerate() {
         std::fs::write(&token, secret).unwrap();
         assert_eq!(source.poll(&limits).unwrap().len(), 1);
-        let request = &proxy.requests()[at];
+        let request = &proxy.requests()[index];
         assert!(request.head.starts_with("GET http://a.invalid/metrics "), "{}", request.head);
         assert_eq!(request.header("authorization"), Some(&*format!("Bearer {secret}")));
     }

@@ -29,14 +29,14 @@ fn the_environment_overrides_single_keys() {
 
 #[test]
 fn an_invalid_variable_is_named_in_the_error() {
-    let wrong = [
+    let cases = [
         ("TACHOMETER_ENGINE_INTERVALL", "1s", "unknown field `intervall`"),
         ("TACHOMETER_ENGINE_INTERVAL", "5", "5 has no unit"),
         ("TACHOMETER_ENGINE_OWN_METRICS", "perhaps", "expected a boolean"),
         ("TACHOMETER_MOTOR_SPEED", "1", "unknown field `motor`"),
         ("TACHOMETER_SPEED", "1", "does not name a configuration key"),
     ];
-    for (name, value, expected) in wrong {
+    for (name, value, expected) in cases {
         let error = Config::parse_with("", [(name, value)]).unwrap_err().to_string();
         assert!(error.contains(name) && error.contains(expected), "{error}");
     }

@@ -48,9 +48,9 @@ fn a_value_of_the_wrong_type_reports_its_key_and_the_expected_type() {
 
 #[test]
 fn a_file_is_named_in_the_error() {
-    let folder = std::env::temp_dir().join(format!("tachometer-config-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
-    let path = folder.join("engine.toml");
+    let directory = std::env::temp_dir().join(format!("tachometer-config-{}", std::process::id()));
+    std::fs::create_dir_all(&directory).unwrap();
+    let path = directory.join("engine.toml");
     let error = Config::load(&path).unwrap_err().to_string();
     assert!(error.contains("engine.toml") && error.contains("cannot be opened"), "{error}");
     std::fs::write(&path, "[engine]\nintervall = 1").unwrap();
@@ -61,7 +61,7 @@ fn a_file_is_named_in_the_error() {
     assert!(error.contains("longer than 1048576 bytes"), "{error}");
     std::fs::write(&path, "[engine]\ninterval = \"2s\"").unwrap();
     assert_eq!(Config::load(&path).unwrap().engine.interval.0, Duration::from_secs(2));
-    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::remove_dir_all(&directory).unwrap();
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn thresholds_of_alerts_are_read_and_checked() {
 }
 
 #[test]
-fn a_history_is_configured() {
+fn history_keys_are_validated_and_applied() {
     let cases = [
         ("max_bytes = 1", "`history.max_bytes`: 1 is below the minimum of 65536"),
         ("disk_bytes = 1", "`history.disk_bytes`: 1 is below"),
@@ -177,10 +177,10 @@ fn a_history_is_configured() {
         assert!(error.reason.contains(expected), "{line}: {error}");
         assert_eq!(error.place.map(|place| place.0), Some(2), "{line}: {error}");
     }
-    let folder = std::env::temp_dir().join(format!("tachometer-configured-{}", std::process::id()));
+    let directory = std::env::temp_dir().join(format!("tachometer-configured-{}", std::process::id()));
     let text = "[history]\ntiers = [{ step = \"1s\", span = \"10m\" }]";
     let variables = [
-        ("TACHOMETER_HISTORY_DIRECTORY", folder.to_str().unwrap()),
+        ("TACHOMETER_HISTORY_DIRECTORY", directory.to_str().unwrap()),
         ("TACHOMETER_HISTORY_MAX_BYTES", "1000000"),
     ];
     let (config, _) = Config::parse_with(text, variables).unwrap();
@@ -192,17 +192,17 @@ fn a_history_is_configured() {
     let registry = tachometer::Registry::new();
     let clock = tachometer::ManualClock::at(Duration::from_secs(1_700_000_000));
     let engine = config.engine.builder().registry(&registry).manual(&clock).start().unwrap();
-    let history = config.history.start(&engine).unwrap().expect("it is on");
-    assert!(history.persistence().is_some() && folder.is_dir());
+    let history = config.history.start(&engine).unwrap().expect("the history is enabled");
+    assert!(history.persistence().is_some() && directory.is_dir());
     drop(history);
-    std::fs::remove_dir_all(&folder).unwrap();
-    let off = Config::parse("[history]\nenabled = false").unwrap();
-    assert!(off.history.start(&engine).unwrap().is_none());
-    assert!(off.description().contains("history: none"));
+    std::fs::remove_dir_all(&directory).unwrap();
+    let disabled = Config::parse("[history]\nenabled = false").unwrap();
+    assert!(disabled.history.start(&engine).unwrap().is_none());
+    assert!(disabled.description().contains("history: none"));
 }
 
 #[test]
-fn rules_handlers_health_and_backend_are_configured() {
+fn rules_notify_health_and_backend_keys_are_validated_and_described() {
     let cases = [
         ("[rules]\ninterval = \"0s\"", "`rules.interval`: expected more than 0s"),
         ("[rules]\nfile = \"x\"", "unknown field `file`"),
@@ -251,9 +251,9 @@ fn rules_handlers_health_and_backend_are_configured() {
 
 #[test]
 fn listed_rule_files_are_read_and_checked() {
-    let folder = std::env::temp_dir().join(format!("tachometer-rules-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
-    let (file, rules) = (folder.join("engine.toml"), folder.join("rules.yml"));
+    let directory = std::env::temp_dir().join(format!("tachometer-rules-{}", std::process::id()));
+    std::fs::create_dir_all(&directory).unwrap();
+    let (file, rules) = (directory.join("engine.toml"), directory.join("rules.yml"));
     let text = format!(
         "[rules]\nfiles = [{rules:?}]\n[notify.a]\ntype = \"alertmanager\"\nurls = [\"http://127.0.0.1:1\"]\n"
     );
@@ -282,6 +282,6 @@ fn listed_rule_files_are_read_and_checked() {
     assert_eq!(notifier.status()[0].handler, "a");
     drop(rules);
     notifier.shutdown(Duration::ZERO);
-    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::remove_dir_all(&directory).unwrap();
     assert!(Config::default().rule_manager().unwrap().is_none());
 }

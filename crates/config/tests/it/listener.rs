@@ -46,23 +46,23 @@ fn every_setting_takes_effect() {
     let (listener, address) = listen(&engine, &settings);
     assert_eq!(get(address, "/internal/metrics").status, 401);
     assert_eq!(get(address, "/internal/health").status, 401);
-    // The last entry is `ann:hunter2-ann` in base 64.
-    for good in ["Bearer hunter2-text", "Bearer hunter2-file", "Basic YW5uOmh1bnRlcjItYW5u"] {
-        let header = format!("Authorization: {good}\r\n");
+    // The `Basic` value is `ann:hunter2-ann` in base 64.
+    for credentials in ["Bearer hunter2-text", "Bearer hunter2-file", "Basic YW5uOmh1bnRlcjItYW5u"] {
+        let header = format!("Authorization: {credentials}\r\n");
         let answer = get_with(address, "/internal/metrics", &header);
-        assert_eq!(answer.value("events_total"), Some("7"), "{good}");
+        assert_eq!(answer.value("events_total"), Some("7"), "{credentials}");
         assert_eq!(get_with(address, "/metrics", &header).status, 404);
     }
     let stats = get_with(address, "/internal/stats", "Authorization: Bearer hunter2-text\r\n").body;
     for limit in
         ["\"connections\":7", "\"header_bytes\":1024", "\"request_seconds\":2", "\"renders\":3"]
     {
-        let spaceless: String = stats.chars().filter(|c| !c.is_whitespace()).collect();
-        assert!(spaceless.contains(limit), "{limit} in {stats}");
+        let compact_stats: String = stats.chars().filter(|c| !c.is_whitespace()).collect();
+        assert!(compact_stats.contains(limit), "{limit} in {stats}");
     }
     assert!(stats.contains("\"authentication\""), "{stats}");
-    for shown in [stats, format!("{listener:?}"), scrape_text(&engine)] {
-        assert!(!shown.contains("hunter2") && !shown.contains("YW5uOm"), "{shown}");
+    for output in [stats, format!("{listener:?}"), scrape_text(&engine)] {
+        assert!(!output.contains("hunter2") && !output.contains("YW5uOm"), "{output}");
     }
     let long = format!("X-Long: {}\r\n", "x".repeat(1024));
     assert_eq!(get_with(address, "/internal/metrics", &long).status, 431);
@@ -83,8 +83,8 @@ fn scrape_text(engine: &Engine) -> String {
 #[test]
 fn the_listener_can_be_disabled_or_use_a_unix_socket() {
     let engine = engine();
-    let none = Config::parse("[listener]\nenabled = false").unwrap();
-    assert!(none.listener.bind(&engine).unwrap().is_none());
+    let disabled = Config::parse("[listener]\nenabled = false").unwrap();
+    assert!(disabled.listener.bind(&engine).unwrap().is_none());
     let path = tools::folder("config-socket").join("metrics.sock");
     let text = format!("[listener]\naddress = \"unix:{}\"\nsocket_mode = 0o640", path.display());
     let listener = Config::parse(&text).unwrap().listener.bind(&engine).unwrap();
@@ -197,13 +197,13 @@ fn prometheus_scrapes_a_listener_with_tls_and_authentication() {
              basic_auth: {{username: prometheus, password: {password}}}"
         )
     };
-    let right = server::Prometheus::scraping_with(listener.local_addr(), &settings("hunter2"));
-    right.wait_for("events_total{node=\"n1\"}", 7.0);
-    drop(right);
-    let invalid = server::Prometheus::scraping_with(listener.local_addr(), &settings("hunter3"));
-    invalid.wait_for("up", 0.0);
-    assert!(invalid.query("events_total").is_none());
-    drop(invalid);
+    let authorized = server::Prometheus::scraping_with(listener.local_addr(), &settings("hunter2"));
+    authorized.wait_for("events_total{node=\"n1\"}", 7.0);
+    drop(authorized);
+    let unauthorized = server::Prometheus::scraping_with(listener.local_addr(), &settings("hunter3"));
+    unauthorized.wait_for("up", 0.0);
+    assert!(unauthorized.query("events_total").is_none());
+    drop(unauthorized);
 
     // Missing and invalid files are reported with the configuration's file name, line and key.
     std::fs::remove_file(&password).unwrap();
@@ -237,7 +237,7 @@ fn every_certificate_of_a_file_is_read_or_the_file_is_refused() {
     };
     let joined = format!("{}{two}", one.trim_end());
     let utf16 = joined.encode_utf16().flat_map(u16::to_le_bytes);
-    for saved in [
+    for contents in [
         joined.clone().into_bytes(),
         format!("\u{feff}{joined}").into_bytes(),
         format!("\u{feff}{one}\u{feff}{two}").into_bytes(),
@@ -246,12 +246,12 @@ fn every_certificate_of_a_file_is_read_or_the_file_is_refused() {
         [0xFF, 0xFE].into_iter().chain(utf16).collect(),
         format!("subject=one\n{one}\nissuer=two\n\n{}", two.trim_end()).into_bytes(),
     ] {
-        assert_eq!(read(&saved), Ok(2), "{}", String::from_utf8_lossy(&saved));
+        assert_eq!(read(&contents), Ok(2), "{}", String::from_utf8_lossy(&contents));
     }
     let error = read(one.replace("-----END", "END").as_bytes()).unwrap_err();
     assert!(error.contains("joined.pem"), "{error}");
-    let cut = format!("{one}{}", two.replace("-----END CERTIFICATE-----", ""));
-    let error = read(cut.as_bytes()).unwrap_err();
+    let unterminated = format!("{one}{}", two.replace("-----END CERTIFICATE-----", ""));
+    let error = read(unterminated.as_bytes()).unwrap_err();
     assert!(error.contains("joined.pem") && !error.contains("MII"), "{error}");
     std::fs::write(&file, format!("\u{feff}{}", one_key.trim_end())).unwrap();
     tachometer_net::tls::key(&file).unwrap();

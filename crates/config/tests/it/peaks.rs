@@ -7,7 +7,7 @@ use tachometer::{Engine, ManualClock, Peaks, Registry};
 use test_support::own_process;
 
 #[test]
-fn the_section_adds_to_the_setting_of_later_engines() {
+fn the_section_applies_to_engines_that_start_later() {
     own_process(|| {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("peaks.toml");
         std::fs::write(&path, "[peaks]\nwindow = '10m'\nhistograms = ['batch*']\n").unwrap();
@@ -20,8 +20,8 @@ fn the_section_adds_to_the_setting_of_later_engines() {
         }
         engine.refresh();
         clock.advance(Duration::from_secs(599));
-        let now = engine.refresh();
-        assert_eq!([now.gauge("batch_max"), now.gauge("size_max")], [Ok(7.0), Ok(7.0)]);
+        let snapshot = engine.refresh();
+        assert_eq!([snapshot.gauge("batch_max"), snapshot.gauge("size_max")], [Ok(7.0), Ok(7.0)]);
 
         for (key, value) in [("window", "'0s'"), ("histograms", "['*_seconds']")] {
             std::fs::write(&path, format!("[peaks]\n{key} = {value}\n")).unwrap();

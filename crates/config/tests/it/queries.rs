@@ -24,20 +24,20 @@ fn rules_and_listeners_have_the_configured_bounds() {
         assert!(error.contains("line 2") && error.contains("`max_bytes`"), "{error}");
 
         // Each series needs a few hundred bytes, so 5,000 of them exceed the limit.
-        let mut many = Memory::default();
+        let mut source = Memory::default();
         for key in 0..5_000 {
-            many = many.with(&[("__name__", "a"), ("key", &key.to_string())], &[(0, 1.0)]);
+            source = source.with(&[("__name__", "a"), ("key", &key.to_string())], &[(0, 1.0)]);
         }
         let file = "groups: [{name: g, rules: [{record: one, expr: 'count(a{key=\"1\"})'}, {record: all, expr: a * 2}]}]";
         let file = RuleFile::parse("rules.yml", file).unwrap();
         let mut rules = Rules::new([file], RuleSettings::default());
-        assert_eq!(rules.evaluate(1_000, &many).failures, 1);
+        assert_eq!(rules.evaluate(1_000, &source).failures, 1);
         let (_, _, status) = rules.status().next().unwrap();
         let error = status[1].last_error.as_deref().unwrap();
         assert!(error.contains("the limit is 1000000") && error.contains("[queries]"), "{error}");
 
         let engine = Engine::builder().registry(&Registry::new()).start().unwrap();
-        let builder = Listener::builder().query(Arc::new(many), settings);
+        let builder = Listener::builder().query(Arc::new(source), settings);
         let query_status = |builder: tachometer::ListenerBuilder| {
             let responder = builder.responder(&engine).unwrap();
             responder.respond("GET", "/api/v1/query?query=count(a)&time=1", []).status()

@@ -4,7 +4,7 @@ use crate::keys::error_of;
 use serde::{Deserialize, Serialize};
 use tachometer::config::{Config, Secret};
 
-/// This holds wherever the secret is, and however malformed the text around it is.
+/// Covers secrets in every position, also in malformed text.
 #[test]
 fn no_error_shows_a_secret() {
     let secret = "hunter2";
@@ -35,8 +35,8 @@ fn no_error_shows_a_secret() {
     ];
     for text in texts {
         let error = error_of(text);
-        for shown in [error.to_string(), format!("{error:?}")] {
-            assert!(!shown.contains(secret), "{text}: {shown}");
+        for output in [error.to_string(), format!("{error:?}")] {
+            assert!(!output.contains(secret), "{text}: {output}");
         }
         assert!(error.place.is_some(), "{text}: {error}");
     }
@@ -72,19 +72,19 @@ fn no_representation_of_a_configuration_contains_a_secret() {
         headers = { Cookie = "hunter2" }
     "#;
     let config = Config::parse(text).unwrap();
-    let written = toml::to_string(&config).unwrap();
-    for shown in
-        [format!("{config:?}"), format!("{config:#?}"), config.description(), written.clone()]
+    let serialized = toml::to_string(&config).unwrap();
+    for output in
+        [format!("{config:?}"), format!("{config:#?}"), config.description(), serialized.clone()]
     {
-        assert!(!shown.contains("hunter2"), "{shown}");
+        assert!(!output.contains("hunter2"), "{output}");
         assert!(
-            shown.contains("TOKEN") && shown.contains("http://h/p"),
-            "locations are not secret: {shown}"
+            output.contains("TOKEN") && output.contains("http://h/p"),
+            "locations are not secret: {output}"
         );
     }
     // The serialized form is a valid configuration with placeholders for its secrets.
-    let again = Config::parse(&written).unwrap();
-    assert_eq!(toml::to_string(&again).unwrap(), written);
+    let reparsed = Config::parse(&serialized).unwrap();
+    assert_eq!(toml::to_string(&reparsed).unwrap(), serialized);
 }
 
 #[test]
@@ -112,22 +112,22 @@ struct Holder {
 
 #[test]
 fn secrets_are_resolved_but_never_displayed() {
-    let folder = std::env::temp_dir().join(format!("tachometer-secret-{}", std::process::id()));
-    std::fs::write(&folder, "hunter2\n").unwrap();
+    let path = std::env::temp_dir().join(format!("tachometer-secret-{}", std::process::id()));
+    std::fs::write(&path, "hunter2\n").unwrap();
     let places =
-        ["password = \"hunter2\"".to_owned(), format!("password = {{ file = {folder:?} }}")];
+        ["password = \"hunter2\"".to_owned(), format!("password = {{ file = {path:?} }}")];
     for text in places {
         let holder: Holder = toml::from_str(&text).unwrap();
         assert_eq!(holder.password.reveal().unwrap(), "hunter2");
         assert!(!format!("{holder:?}").contains("hunter2"));
         assert!(!toml::to_string(&holder).unwrap().contains("hunter2"));
     }
-    std::fs::write(&folder, "\n").unwrap();
-    let error = Secret::file(&folder).reveal().unwrap_err();
+    std::fs::write(&path, "\n").unwrap();
+    let error = Secret::file(&path).reveal().unwrap_err();
     assert!(error.contains("is empty"), "{error}");
-    std::fs::remove_file(&folder).unwrap();
-    let error = Secret::file(&folder).reveal().unwrap_err();
-    assert!(error.contains(folder.to_str().unwrap()), "{error}");
+    std::fs::remove_file(&path).unwrap();
+    let error = Secret::file(&path).reveal().unwrap_err();
+    assert!(error.contains(path.to_str().unwrap()), "{error}");
     let error = Secret::env("TACHOMETER_NO_SUCH_VARIABLE").reveal().unwrap_err();
     assert!(error.contains("TACHOMETER_NO_SUCH_VARIABLE"), "{error}");
     for number in ["12345678", "1.25", "true", "-7", "[7]", "1979-05-27"] {

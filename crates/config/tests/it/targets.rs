@@ -5,8 +5,8 @@ use std::time::Duration;
 use tachometer::config::{Config, TargetUrl};
 use tachometer::{Engine, Pusher, Registry};
 use test_support::http::tools;
-use test_support::push::fake::{Fake, free_address, wait_until};
-use test_support::push::real;
+use test_support::start_pusher::fake::{Fake, free_address, wait_until};
+use test_support::start_pusher::real;
 
 fn engine(config: &Config) -> Engine {
     let registry = Registry::new();
@@ -14,7 +14,7 @@ fn engine(config: &Config) -> Engine {
     config.engine.builder().registry(&registry).start().unwrap()
 }
 
-fn push(config: &Config, engine: &Engine) -> Pusher {
+fn start_pusher(config: &Config, engine: &Engine) -> Pusher {
     config.pusher(engine).unwrap().expect("targets").start().unwrap()
 }
 
@@ -40,23 +40,23 @@ fn every_request_setting_takes_effect() {
     );
     let config = Config::parse(&text).unwrap();
     let engine = engine(&config);
-    let pusher = push(&config, &engine);
+    let pusher = start_pusher(&config, &engine);
     wait_until("a push of each", || pusher.status().iter().all(|status| status.sent > 0));
     let requests = server.requests();
-    let with = |header: &str, value: &str| {
+    let request_with = |header: &str, value: &str| {
         requests
             .iter()
             .find(|request| request.header(header) == Some(value))
             .unwrap_or_else(|| panic!("{value}"))
     };
-    let page = with("authorization", "Bearer hunter2-token");
+    let page = request_with("authorization", "Bearer hunter2-token");
     assert_eq!(page.header("x-tenant"), Some("hunter2-tenant"));
     assert!(
         page.header("content-type")
             .is_some_and(|kind| kind.starts_with("application/openmetrics-text"))
     );
     // This is `ann:hunter2-ann` in base 64.
-    let stored = with("authorization", "Basic YW5uOmh1bnRlcjItYW5u");
+    let stored = request_with("authorization", "Basic YW5uOmh1bnRlcjItYW5u");
     assert_eq!(stored.value("events_total"), Some(7));
     let shown = [format!("{pusher:?}"), format!("{:?}", pusher.status()), config.description()];
     for shown in shown {
@@ -137,7 +137,7 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
         ),
         ("", "url = \"http://h\"", 1, "has no `type`; expected one of \"http\""),
     ];
-    let more = [
+    let type_specific_cases = [
         (
             "type = \"influx\"\nurl = \"http://h\"",
             "bucket = \"b\"",
@@ -186,7 +186,7 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
         (gateway, "gzip = \"yes\"", 5, "expected a boolean"),
     ];
     let version = "version = \"3.0\"";
-    let remote = [
+    let remote_write_cases = [
         (
             "type = \"remote-write\"\nurl = \"http://h/w\"",
             version,
@@ -200,10 +200,10 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
             "remote-write targets do not have this key",
         ),
     ];
-    for (before, line, at, expected) in cases.into_iter().chain(more).chain(remote) {
+    for (before, line, line_number, expected) in cases.into_iter().chain(type_specific_cases).chain(remote_write_cases) {
         let error = Config::parse(&format!("[targets.t]\n{before}\n{line}\n")).unwrap_err();
         assert!(error.reason.contains(expected), "{line}: {error}");
-        assert_eq!(error.place.map(|place| place.0), Some(at), "{line}: {error}");
+        assert_eq!(error.place.map(|place| place.0), Some(line_number), "{line}: {error}");
     }
     let many: String = (0..33).map(|n| format!("[targets.t{n}]\n{gateway}\n")).collect();
     let error = Config::parse(&many).unwrap_err().to_string();
@@ -255,20 +255,20 @@ fn every_http_target_uses_its_path_and_content_type() {
         ("http", "format = \"csv\"", " ", "text/csv"),
         ("http", "format = \"protobuf\"", " ", "application/vnd.google.protobuf"),
     ];
-    for (kind, more, path, content) in kinds {
+    for (kind, extra_keys, path, content) in kinds {
         let text = format!(
-            "[engine]\ninterval = \"20ms\"\n[targets.t]\ntype = \"{kind}\"\nurl = \"{url}\"\ninterval = \"20ms\"\n{more}"
+            "[engine]\ninterval = \"20ms\"\n[targets.t]\ntype = \"{kind}\"\nurl = \"{url}\"\ninterval = \"20ms\"\n{extra_keys}"
         );
         let config = Config::parse(&text).unwrap();
         let engine = engine(&config);
         let before = server.requests().len();
-        let pusher = push(&config, &engine);
+        let pusher = start_pusher(&config, &engine);
         wait_until(kind, || server.requests().len() > before);
         let requests = server.requests();
         let request = &requests[before];
         let prefixes = ["POST ", "PUT "].map(|method| format!("{method}/push{path}"));
         assert!(
-            prefixes.iter().any(|prefixes| request.head.starts_with(prefixes)),
+            prefixes.iter().any(|prefix| request.head.starts_with(prefix)),
             "{kind}: {}",
             request.head
         );
@@ -298,7 +298,7 @@ fn statsd_and_graphite_get_their_lines() {
     );
     let config = Config::parse(&text).unwrap();
     let engine = engine(&config);
-    let _pusher = push(&config, &engine);
+    let _pusher = start_pusher(&config, &engine);
     let mut datagram = [0; 2048];
     let length = statsd.recv(&mut datagram).unwrap();
     let lines = String::from_utf8_lossy(&datagram[..length]).into_owned();
@@ -316,7 +316,7 @@ fn certificate_files_are_read_at_startup_and_errors_name_the_key() {
     let file = folder.join("tachometer.toml");
     std::fs::write(&file, text).unwrap();
     if cfg!(feature = "tls") {
-        let config = Config::load(&file).expect("the file may come later");
+        let config = Config::load(&file).expect("loading does not read the certificate");
         let error = Config::check_file(&file).unwrap_err().to_string();
         assert!(
             error.contains("tachometer.toml, line 4, column 1: `targets.t.ca_file`"),
@@ -350,7 +350,7 @@ fn a_configured_target_pushes_to_a_real_pushgateway() {
     std::fs::write(&file, text).unwrap();
     let config = Config::load(&file).unwrap();
     let engine = engine(&config);
-    let pusher = push(&config, &engine);
+    let pusher = start_pusher(&config, &engine);
     wait_until("a push", || pusher.status()[0].sent > 0);
     assert!(pusher.stop().is_complete());
     let page = real::get(address, "/metrics");
@@ -377,7 +377,7 @@ fn a_url_is_displayed_without_credentials_or_query() {
         assert_eq!(
             TargetUrl::new(shown).to_string(),
             shown,
-            "no more is lost when it is read again"
+            "redaction is idempotent"
         );
         assert!(!format!("{url:?}").contains("hunt"));
     }

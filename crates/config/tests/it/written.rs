@@ -1,5 +1,5 @@
-//! Variations that people, Windows and orchestrators produce. Each is either equivalent to the
-//! canonical form or rejected with advice.
+//! Input variations, such as units, Windows encodings and Kubernetes variables. Each is either
+//! equivalent to the canonical form or rejected with advice.
 
 use std::fs;
 use std::time::Duration;
@@ -52,27 +52,27 @@ fn kubernetes_service_variables_and_empty_variables_are_ignored() {
 /// Covers the encodings of Windows Notepad, and relative paths to files next to the configuration.
 #[test]
 fn files_are_read_in_any_supported_encoding() {
-    let folder = std::env::temp_dir().join(format!("tachometer-written-{}", std::process::id()));
-    fs::create_dir_all(folder.join("rules")).unwrap();
+    let directory = std::env::temp_dir().join(format!("tachometer-written-{}", std::process::id()));
+    fs::create_dir_all(directory.join("rules")).unwrap();
     let rule = "groups:\r\n- name: g\r\n  rules:\r\n  - {record: \"a:b\", expr: up}\r\n";
     let utf16 = |text: &str| {
         let units = text.encode_utf16().flat_map(u16::to_le_bytes);
         [0xFF, 0xFE].into_iter().chain(units).collect::<Vec<u8>>()
     };
-    fs::write(folder.join("rules/1.yml"), ["\u{feff}", rule].concat()).unwrap();
-    fs::write(folder.join("rules/2.yml"), utf16(rule)).unwrap();
-    fs::write(folder.join("rules/notes.txt"), "no rules").unwrap();
-    fs::write(folder.join("token"), "\u{feff}hunter2\r\n").unwrap();
+    fs::write(directory.join("rules/1.yml"), ["\u{feff}", rule].concat()).unwrap();
+    fs::write(directory.join("rules/2.yml"), utf16(rule)).unwrap();
+    fs::write(directory.join("rules/notes.txt"), "no rules").unwrap();
+    fs::write(directory.join("token"), "\u{feff}hunter2\r\n").unwrap();
     let text = "[rules]\r\nfiles = [\"rules/*.yml\"]\r\n[engine]\r\nlabels = { city = \"Zürich\" }\r\n\
                 [listener]\r\nbearer_tokens = [{ file = \"token\" }]\r\n";
-    let file = folder.join("settings.toml");
-    for saved in [
+    let file = directory.join("settings.toml");
+    for contents in [
         text.as_bytes().to_vec(),
         ["\u{feff}", text].concat().into_bytes(),
         utf16(text),
         text.replace("\r\n", "\r").into_bytes(),
     ] {
-        fs::write(&file, saved).unwrap();
+        fs::write(&file, contents).unwrap();
         let (config, description) = Config::check_file(&file).unwrap();
         assert_eq!(config.engine.labels["city"], "Zürich");
         assert_eq!(config.rules.load().unwrap().len(), 2, "{description}");
@@ -84,16 +84,16 @@ fn files_are_read_in_any_supported_encoding() {
     // Word processors substitute typographic quotes and spaces.
     let error = Config::parse("[engine]\ninterval = \u{201c}1s\u{201d}\n").unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("replace it with ASCII"), "{error}");
-    fs::write(folder.join("rules/1.yml"), "groups:\n- name:\u{a0}g\n  rules: []\n").unwrap();
+    fs::write(directory.join("rules/1.yml"), "groups:\n- name:\u{a0}g\n  rules: []\n").unwrap();
     fs::write(&file, text).unwrap();
     let error = Config::check_file(&file).unwrap_err().to_string();
     assert!(error.contains("1.yml") && error.contains("line 2 has '\\u{a0}'"), "{error}");
-    fs::remove_dir_all(folder).unwrap();
+    fs::remove_dir_all(directory).unwrap();
 }
 
 #[test]
 fn relative_paths_resolve_against_the_configuration_directory_first() {
-    let folder = std::env::temp_dir().join(format!("tachometer-beside-{}", std::process::id()));
+    let directory = std::env::temp_dir().join(format!("tachometer-beside-{}", std::process::id()));
     for (path, group) in [
         ("conf/one.yml", "one"),
         ("conf/rules/a/2.yaml", "two"),
@@ -101,12 +101,12 @@ fn relative_paths_resolve_against_the_configuration_directory_first() {
         ("conf/rules/b/3.yml.old", "old"),
         ("one.yml", "elsewhere"),
     ] {
-        let path = folder.join(path);
+        let path = directory.join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, format!("groups: [{{name: {group}}}]")).unwrap();
     }
     let groups = |files: &str| {
-        let file = folder.join("conf/settings.toml");
+        let file = directory.join("conf/settings.toml");
         fs::write(&file, format!("[rules]\nfiles = [{files}]\n")).unwrap();
         let files = Config::load(&file).unwrap().rules.load();
         files.map(|all| all.iter().map(|one| one.groups()[0].name().to_owned()).collect::<Vec<_>>())
@@ -114,12 +114,12 @@ fn relative_paths_resolve_against_the_configuration_directory_first() {
     assert_eq!(groups("\"one.yml\"").unwrap(), ["one"]);
     assert_eq!(groups("\"../one.yml\"").unwrap(), ["elsewhere"]);
     assert_eq!(groups("\"rules/*/*.y*ml\", \"o?e.yml\"").unwrap(), ["two", "three", "one"]);
-    let whole = format!("{:?}", folder.join("o*.yml"));
-    assert_eq!(groups(&whole).unwrap(), ["elsewhere"]);
+    let absolute_pattern = format!("{:?}", directory.join("o*.yml"));
+    assert_eq!(groups(&absolute_pattern).unwrap(), ["elsewhere"]);
     // A file or pattern that matches nothing is an error.
     assert!(groups("\"two.yml\"").unwrap_err().to_string().contains("two.yml cannot be read"));
     assert!(groups("\"x/*.yml\"").unwrap_err().to_string().contains("x/*.yml cannot be read"));
-    fs::remove_dir_all(folder).unwrap();
+    fs::remove_dir_all(directory).unwrap();
 }
 
 #[test]

@@ -17,7 +17,7 @@ fn has_alert(monitor: &Monitor, name: &str) -> bool {
     body(monitor, "/api/v1/alerts").contains(&format!("\"{name}\""))
 }
 
-fn leaderless(registry: &Registry) -> RaftMetrics {
+fn register_leaderless_raft(registry: &Registry) -> RaftMetrics {
     let raft = RaftMetrics::register(registry).unwrap();
     raft.running.set(1.0);
     raft.current_leader.set(-1.0);
@@ -32,7 +32,7 @@ fn bundle_registered_after_startup_has_its_alerts_evaluated() {
     let monitor = builder.rules(RuleFile::parse("queue.yml", RULES).unwrap()).start().unwrap();
     advance(&monitor, &clock, 2);
     assert!(!has_alert(&monitor, "RaftNoLeader"));
-    let _raft = leaderless(&registry);
+    let _raft = register_leaderless_raft(&registry);
     advance(&monitor, &clock, 8);
     assert!(has_alert(&monitor, "RaftNoLeader") && has_alert(&monitor, "QueueLong"));
 }
@@ -41,7 +41,7 @@ fn bundle_registered_after_startup_has_its_alerts_evaluated() {
 fn a_running_engine_picks_up_a_new_bundle() {
     let registry = Registry::new();
     let monitor = Monitor::builder().registry(&registry).listen("127.0.0.1:0").start().unwrap();
-    let _raft = leaderless(&registry);
+    let _raft = register_leaderless_raft(&registry);
     test_support::push::fake::wait_until("the bundle's rules", || {
         monitor.engine().refresh();
         body(&monitor, "/api/v1/rules").contains("RaftNoLeader")
@@ -58,7 +58,7 @@ fn configured_rules_replace_those_of_bundles_and_reach_a_webhook() {
     let file = config_file("webhook", &text);
     std::fs::write(file.with_file_name("queue.yml"), RULES).unwrap();
     let registry = Registry::new();
-    let _raft = leaderless(&registry);
+    let _raft = register_leaderless_raft(&registry);
     registry.gauge("queue_length", "Queued jobs.").unwrap().set(11.0);
     let (builder, clock) = manual(&registry);
     let monitor = builder.config_file(file).start().unwrap();
@@ -83,7 +83,7 @@ fn replaced_alerts_are_reported_once_their_bundle_is_registered() {
             let monitor = builder.config_file(&file).start().unwrap();
             advance(&monitor, &clock, 2);
             eprintln!("registering");
-            let _raft = leaderless(&registry);
+            let _raft = register_leaderless_raft(&registry);
             advance(&monitor, &clock, 3);
         }
     }) else {
@@ -99,7 +99,7 @@ fn replaced_alerts_are_reported_once_their_bundle_is_registered() {
 fn alerts_are_logged_if_nothing_else_receives_them() {
     let Some(log) = stderr_of(|| {
         let registry = Registry::new();
-        let _raft = leaderless(&registry);
+        let _raft = register_leaderless_raft(&registry);
         let (builder, clock) = manual(&registry);
         advance(&builder.start().unwrap(), &clock, 8);
     }) else {
@@ -135,7 +135,7 @@ fn the_first_increment_of_a_float_counter_raises_an_alert() {
 fn the_alerts_of_an_unregistered_group_resolve() {
     let registry = Registry::new();
     let group = registry.scope([("group", "orders")]).unwrap();
-    let _raft = leaderless(&group);
+    let _raft = register_leaderless_raft(&group);
     let (builder, clock) = manual(&registry);
     let monitor = builder.start().unwrap();
     advance(&monitor, &clock, 8);
@@ -199,7 +199,7 @@ fn unregistering_the_last_group_raises_no_alert() {
     let monitor = builder.start().unwrap();
     let group = registry.scope([("group", "orders")]).unwrap();
     for _ in 0..2 {
-        let _raft = leaderless(&group);
+        let _raft = register_leaderless_raft(&group);
         advance(&monitor, &clock, 8);
         assert!(has_alert(&monitor, "RaftNoLeader"));
         assert!(body(&monitor, "/api/v1/rules").contains("RaftDataAbsent"));

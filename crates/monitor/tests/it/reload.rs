@@ -19,7 +19,7 @@ fn rules(names: &[&str]) -> String {
 }
 
 /// Returns a configuration with the pattern `*.yml`, and a file that matches it.
-fn files(test: &str, names: &[&str]) -> (PathBuf, PathBuf) {
+fn write_config_and_rules(test: &str, names: &[&str]) -> (PathBuf, PathBuf) {
     let config = config_file(test, "rules.files = ['*.yml']\nalerts.cpu = 0.9");
     let file = config.with_file_name("a.yml");
     fs::write(&file, rules(names)).unwrap();
@@ -40,7 +40,7 @@ fn names(monitor: &Monitor) -> Vec<String> {
 
 #[test]
 fn alerts_keep_their_state_and_are_not_sent_again() {
-    let (config, file) = files("reload", &["Kept", "Removed"]);
+    let (config, file) = write_config_and_rules("reload", &["Kept", "Removed"]);
     let (builder, clock) = manual(&Registry::new());
     let (sender, notices) = channel();
     let pager = Callback::new(move |notice| sender.send((notice.rule.clone(), notice.to)).unwrap());
@@ -68,7 +68,7 @@ fn alerts_keep_their_state_and_are_not_sent_again() {
 #[test]
 fn a_broken_or_missing_file_leaves_the_rules_running_and_degrades_health() {
     for (test, broken) in [("reload-broken", Some("groups: [")), ("reload-missing", None)] {
-        let (config, file) = files(test, &["Kept"]);
+        let (config, file) = write_config_and_rules(test, &["Kept"]);
         let (builder, clock) = manual(&Registry::new());
         let monitor = builder.config_file(config).start().unwrap();
         advance(&monitor, &clock, 2);
@@ -90,7 +90,7 @@ fn a_broken_or_missing_file_leaves_the_rules_running_and_degrades_health() {
 
 #[test]
 fn a_running_engine_reloads_its_files() {
-    let (config, file) = files("reload-running", &["Old"]);
+    let (config, file) = write_config_and_rules("reload-running", &["Old"]);
     let builder = Monitor::builder().registry(&Registry::new()).config_file(config);
     let monitor = builder.start_without_listener().unwrap();
     fs::write(&file, rules(&["New"])).unwrap();
@@ -99,7 +99,7 @@ fn a_running_engine_reloads_its_files() {
 
 #[test]
 fn the_configuration_check_warns_of_a_rule_beyond_the_history() {
-    let (config, file) = files("retention", &["Short"]);
+    let (config, file) = write_config_and_rules("retention", &["Short"]);
     assert!(!Config::check_file(&config).unwrap().1.contains("warning"));
     fs::write(file, rules(&["Long"]).replace("vector(1)", "'rate(a[5m] offset 1w)'")).unwrap();
     let description = Config::check_file(&config).unwrap().1;

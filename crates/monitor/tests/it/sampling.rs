@@ -26,10 +26,10 @@ fn the_rules_of_bundles_follow_the_interval_of_the_engine() {
     }
 }
 
-/// A target that does 100 jobs per second.
-struct Target(&'static str, ManualClock);
+/// A named source whose counter grows by 100 per second of the clock.
+struct JobSource(&'static str, ManualClock);
 
-impl Source for Target {
+impl Source for JobSource {
     fn name(&self) -> &str {
         self.0
     }
@@ -48,7 +48,7 @@ fn the_rate_window_fits_the_slowest_target_although_snapshots_are_more_frequent(
     let sources = Sources::builder().start(monitor.engine()).unwrap();
     for (name, seconds) in [("fast", 5), ("slow", 30)] {
         let settings = PollSettings::new().interval(Duration::from_secs(seconds));
-        sources.add(Target(name, clock.clone()), settings.label("instance", name)).unwrap();
+        sources.add(JobSource(name, clock.clone()), settings.label("instance", name)).unwrap();
     }
     for _ in 0..400 {
         sources.poll_due();

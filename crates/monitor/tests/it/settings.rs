@@ -81,7 +81,7 @@ fn default_sections_keep_the_settings_of_the_application() {
 
 #[test]
 fn the_operator_overrides_the_address_and_labels_in_code() {
-    // The file wins even if it sets the default value, which must not be mistaken for unset.
+    // The file takes precedence even if it sets the default value.
     let text = "listener.address = '127.0.0.1:9464'\nengine.labels.zone = 'file'";
     let builder = manual(&Registry::new()).0.label("zone", "code").label("service", "code");
     let builder = builder.config_file(config_file("address", text));

@@ -7,7 +7,7 @@ use test_support::loopback::wait_until;
 use test_support::own_process;
 
 /// Returns the name and the blocked signals of the thread whose directory is `task`.
-fn thread(task: &std::path::Path) -> Option<(String, u64)> {
+fn read_name_and_mask(task: &std::path::Path) -> Option<(String, u64)> {
     let status = std::fs::read_to_string(task.join("status")).ok()?;
     let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
     Some((field("Name:")?.to_owned(), u64::from_str_radix(field("SigBlk:")?, 16).ok()?))
@@ -16,18 +16,18 @@ fn thread(task: &std::path::Path) -> Option<(String, u64)> {
 #[test]
 fn background_threads_block_asynchronous_signals() {
     own_process(|| {
-        let own = || thread("/proc/thread-self".as_ref()).unwrap().1;
-        let before = own();
+        let own_mask = || read_name_and_mask("/proc/thread-self".as_ref()).unwrap().1;
+        let before = own_mask();
         let receiver = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         let address = receiver.local_addr().unwrap();
         let config =
             config_file("signals", &format!("[targets.t]\ntype = 'statsd'\naddress = '{address}'"));
         let monitor = Monitor::builder().config_file(config).listen("127.0.0.1:0").start().unwrap();
-        assert_eq!(own(), before, "the caller's mask is restored");
+        assert_eq!(own_mask(), before, "the caller's mask is restored");
 
         let threads = || {
             let tasks = std::fs::read_dir("/proc/self/task").unwrap();
-            let all = tasks.filter_map(|task| thread(&task.unwrap().path()));
+            let all = tasks.filter_map(|task| read_name_and_mask(&task.unwrap().path()));
             Vec::from_iter(all.filter(|(name, _)| name.starts_with("tachometer")))
         };
         // Linux truncates names to 15 bytes.

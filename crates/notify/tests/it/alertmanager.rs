@@ -1,14 +1,14 @@
 //! Tests against a real Alertmanager, which must accept alerts, list them and forward them to a
 //! mock webhook, including after an outage.
 
-use crate::changes::time;
+use crate::changes::parse_time_ms;
 use crate::node::{Node, node_with};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::ready_path::PathBuf;
 use std::process::Command;
-use std::time::Duration;
+use std::parse_time_ms::Duration;
 use tachometer::notify::{Alertmanager, Notifier, Webhook};
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;
@@ -24,13 +24,13 @@ fn alertmanager(name: &str, address: SocketAddr, hook: &Fake) -> Real {
     alertmanager_with(name, address, hook, &[], "/am/-/ready")
 }
 
-/// Like [`alertmanager`], with extra arguments. Waits until `path` responds, unless it is empty.
+/// Like [`alertmanager`], with extra arguments. Waits until `ready_path` responds, unless it is empty.
 pub fn alertmanager_with(
     name: &str,
     address: SocketAddr,
     hook: &Fake,
     extra_args: &[&str],
-    path: &str,
+    ready_path: &str,
 ) -> Real {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
         .join(format!("alertmanager-{name}-{}", std::process::id()));
@@ -52,7 +52,7 @@ pub fn alertmanager_with(
     ];
     let arguments = arguments.iter().map(String::as_str).chain(extra_args.iter().copied());
     let arguments: Vec<&str> = arguments.collect();
-    Real::start("prometheus-alertmanager", &arguments, address, path)
+    Real::start("prometheus-alertmanager", &arguments, address, ready_path)
 }
 
 fn settings() -> RuleSettings {
@@ -81,7 +81,7 @@ pub fn wait_for_message(hook: &Fake, group: &str, status: &str) -> Value {
 }
 
 /// Returns the groups of the alerts that Alertmanager lists as active.
-fn active(address: SocketAddr) -> Vec<String> {
+fn active_groups(address: SocketAddr) -> Vec<String> {
     let alerts: Vec<Value> = serde_json::from_str(&get(address, "/am/api/v2/alerts")).unwrap();
     let group = |alert: &Value| alert["labels"]["group"].as_str().unwrap().to_owned();
     let mut groups: Vec<_> = alerts.iter().map(group).collect();
@@ -91,7 +91,7 @@ fn active(address: SocketAddr) -> Vec<String> {
 
 /// Evaluates the rules at the wall-clock time, which is the time that Alertmanager uses.
 pub fn step_to_now(node: &mut Node, notifier: &Notifier, without_leader: &[&str]) {
-    // No group is due until at least a second has passed.
+    // No rule group is due until at least a second has passed.
     test_support::loopback::wait_until("the next second", || {
         crate::node::wall_ms() - node.now_ms >= 1_000
     });
@@ -104,7 +104,7 @@ pub fn step_to_now(node: &mut Node, notifier: &Notifier, without_leader: &[&str]
 fn alertmanager_forwards_alerts_to_a_webhook() {
     let (hook, direct_hook) = (Fake::good("127.0.0.1:0"), Fake::good("127.0.0.1:0"));
     let address = free_address();
-    let _real = alertmanager("through", address, &hook);
+    let _real = alertmanager("forwarding", address, &hook);
     let mut node = node_with(crate::node::RULES, settings());
     node.now_ms -= 1_000;
     let notifier = node.notifier().handler("am", handler_for(address));
@@ -120,13 +120,13 @@ fn alertmanager_forwards_alerts_to_a_webhook() {
     assert_eq!(listed[0]["labels"]["alertname"], "NoLeader");
     assert_eq!(listed[0]["labels"]["node"], "n1");
     assert_eq!(listed[0]["status"]["state"], "active");
-    let ends = time(listed[0]["endsAt"].as_str().unwrap());
+    let ends = parse_time_ms(listed[0]["endsAt"].as_str().unwrap());
     assert_eq!(ends - node.now_ms, 240_000);
 
     step_to_now(&mut node, &notifier, &[]);
     let resolved = wait_for_message(&hook, "a \"b\"\nc", "resolved");
-    assert_eq!(time(resolved["alerts"][0]["endsAt"].as_str().unwrap()), node.now_ms);
-    wait_until("the alert to resolve", || active(address).is_empty());
+    assert_eq!(parse_time_ms(resolved["alerts"][0]["endsAt"].as_str().unwrap()), node.now_ms);
+    wait_until("the alert to resolve", || active_groups(address).is_empty());
 
     // Our webhook handler sends the same messages.
     let ours = [
@@ -151,7 +151,7 @@ fn alertmanager_forwards_alerts_to_a_webhook() {
             if theirs.starts_with("0001") {
                 assert_eq!(theirs, ours);
             } else {
-                assert_eq!(time(&theirs), time(&ours), "{field}");
+                assert_eq!(parse_time_ms(&theirs), parse_time_ms(&ours), "{field}");
             }
         }
     }
@@ -162,7 +162,7 @@ fn alertmanager_forwards_alerts_to_a_webhook() {
 fn no_alert_is_lost_during_an_alertmanager_outage() {
     let hook = Fake::good("127.0.0.1:0");
     let addresses = test_support::loopback::free_addresses(2);
-    let running = alertmanager("there", addresses[0], &hook);
+    let running = alertmanager("first", addresses[0], &hook);
     let mut node = node_with(crate::node::RULES, settings());
     node.now_ms -= 1_000;
     let both = addresses.iter().map(|address| format!("http://{address}/am"));
@@ -180,13 +180,13 @@ fn no_alert_is_lost_during_an_alertmanager_outage() {
         notifier.status().iter().map(|s| (s.endpoint.clone(), s.waiting)).collect();
     assert_eq!(queued[&format!("http://{}", addresses[0])], 2, "a resolved, c fires");
     assert_eq!(queued[&format!("http://{}", addresses[1])], 4, "a and b fire, too");
-    let later = Fake::good("127.0.0.1:0");
-    let _both = [("again", addresses[0]), ("late", addresses[1])]
-        .map(|(name, address)| alertmanager(name, address, &later));
+    let hook_after_outage = Fake::good("127.0.0.1:0");
+    let _both = [("first-restarted", addresses[0]), ("second", addresses[1])]
+        .map(|(name, address)| alertmanager(name, address, &hook_after_outage));
     // The first Alertmanager has lost alert b, which is only resent after the resend delay.
-    wait_until("c to reach the first Alertmanager", || active(addresses[0]) == ["c"]);
-    wait_until("b and c to reach the second Alertmanager", || active(addresses[1]) == ["b", "c"]);
-    wait_for_message(&later, "c", "firing");
+    wait_until("c to reach the first Alertmanager", || active_groups(addresses[0]) == ["c"]);
+    wait_until("b and c to reach the second Alertmanager", || active_groups(addresses[1]) == ["b", "c"]);
+    wait_for_message(&hook_after_outage, "c", "firing");
     assert!(notifier.shutdown(PATIENCE).is_complete());
     assert!(notifier.status().iter().all(|status| status.dropped == 0 && status.sent == 4));
 }

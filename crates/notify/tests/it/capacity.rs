@@ -1,9 +1,9 @@
 //! Queues are bounded, and a full queue drops the least important notifications.
 
-use crate::changes::time;
+use crate::changes::parse_time_ms;
 use crate::node::node;
 use serde_json::Value;
-use std::time::Duration;
+use std::parse_time_ms::Duration;
 use tachometer::notify::{Alertmanager, Callback, Webhook};
 use tachometer::rules::AlertState;
 use tachometer_engine::runtime::EngineExt as _;
@@ -16,22 +16,23 @@ const HOUR: Duration = Duration::from_secs(3_600);
 fn full_queue_drops_resolved_alerts_first_then_the_oldest() {
     let address = free_address();
     let mut node = node();
-    let on_call = Alertmanager::new([format!("http://{address}")]).queue(3).retry(HOUR, HOUR);
-    let notifier = node.notifier().handler("am", on_call).start().unwrap();
+    let alertmanager_handler = Alertmanager::new([format!("http://{address}")]).queue(3).retry(HOUR, HOUR);
+    let notifier = node.notifier().handler("am", alertmanager_handler).start().unwrap();
     node.step(&notifier, &["a"]);
     // Entries in flight are never dropped, so wait for the attempt to fail.
     wait_until("a failure", || notifier.status()[0].last_error.is_some());
-    let state = || (notifier.status()[0].waiting, notifier.status()[0].dropped);
+    let waiting_and_dropped = || (notifier.status()[0].waiting, notifier.status()[0].dropped);
     node.step(&notifier, &["a", "b"]);
     node.step(&notifier, &["b"]);
-    assert_eq!(state(), (3, 0), "a fires, b fires, a resolved");
+    assert_eq!(waiting_and_dropped(), (3, 0), "a fires, b fires, a resolved");
     node.step(&notifier, &["b", "c"]);
-    assert_eq!(state(), (3, 1), "a fires, b fires, c fires");
+    assert_eq!(waiting_and_dropped(), (3, 1), "a fires, b fires, c fires");
     node.step(&notifier, &["b", "c", "d"]);
-    assert_eq!(state(), (3, 2), "b fires, c fires, d fires");
-    // Resent alerts replace their queued copies. The resent resolution of a is dropped at once.
+    assert_eq!(waiting_and_dropped(), (3, 2), "b fires, c fires, d fires");
+    // Resent alerts replace their queued copies. The resent resolution of alert `a` is dropped at
+    // once.
     node.step_by(61_000, &notifier, &["b", "c", "d"]);
-    assert_eq!(state(), (3, 3));
+    assert_eq!(waiting_and_dropped(), (3, 3));
     let metric =
         |name: &str, reason| node.metric(&format!("tachometer_notify_{name}"), "am", reason);
     assert_eq!(metric("dropped_total", Some("full")), 3.0);
@@ -44,7 +45,7 @@ fn full_queue_drops_resolved_alerts_first_then_the_oldest() {
     let body: Vec<Value> = serde_json::from_str(&request.body).unwrap();
     let summarize = |alert: &Value| {
         let group = alert["labels"]["group"].as_str().unwrap().to_owned();
-        (group, time(alert["endsAt"].as_str().unwrap()) - node.now_ms)
+        (group, parse_time_ms(alert["endsAt"].as_str().unwrap()) - node.now_ms)
     };
     let delivered: Vec<_> = body.iter().map(summarize).collect();
     assert_eq!(delivered, ["b", "c", "d"].map(|group| (group.to_owned(), 240_000)));
@@ -100,13 +101,13 @@ fn each_alert_in_a_message_counts_against_the_capacity() {
     node.step(&notifier, &["a"]);
     wait_until("a failure", || notifier.status()[0].last_error.is_some());
     node.step(&notifier, &["a", "b", "c"]);
-    let state = || (notifier.status()[0].waiting, notifier.status()[0].dropped);
-    assert_eq!(state(), (2, 0), "messages with one and three alerts");
+    let waiting_and_dropped = || (notifier.status()[0].waiting, notifier.status()[0].dropped);
+    assert_eq!(waiting_and_dropped(), (2, 0), "messages with one and three alerts");
     node.step(&notifier, &["a", "b", "c", "d"]);
-    assert_eq!(state(), (1, 2), "one message with four alerts");
+    assert_eq!(waiting_and_dropped(), (1, 2), "one message with four alerts");
     // A change that exceeds the capacity is split into several messages.
     node.step(&notifier, &["a", "b", "c", "d", "e", "f", "g", "h", "i"]);
-    assert_eq!(state(), (1, 4), "the last message, with one changed alert, evicts the others");
+    assert_eq!(waiting_and_dropped(), (1, 4), "the last message, with one changed alert, evicts the others");
     let server = Fake::good(&address.to_string());
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let [request] = &server.requests()[..] else { panic!("one request") };
@@ -120,8 +121,8 @@ fn each_alert_in_a_message_counts_against_the_capacity() {
 fn alertmanager_batches_preserve_event_order() {
     let address = free_address();
     let mut node = node();
-    let on_call = Alertmanager::new([format!("http://{address}")]).retry(HOUR, HOUR);
-    let notifier = node.notifier().handler("am", on_call).start().unwrap();
+    let alertmanager_handler = Alertmanager::new([format!("http://{address}")]).retry(HOUR, HOUR);
+    let notifier = node.notifier().handler("am", alertmanager_handler).start().unwrap();
     node.step(&notifier, &["first"]);
     wait_until("a failure", || notifier.status()[0].last_error.is_some());
     let groups: Vec<String> = (0..150).map(|group| format!("g{group:03}")).collect();
@@ -134,7 +135,7 @@ fn alertmanager_batches_preserve_event_order() {
     let bodies: Vec<Vec<Value>> =
         server.requests().iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect();
     assert!(bodies.iter().all(|body| (1..=64).contains(&body.len())));
-    let is_resolved = |alert: &Value| time(alert["endsAt"].as_str().unwrap()) == node.now_ms;
+    let is_resolved = |alert: &Value| parse_time_ms(alert["endsAt"].as_str().unwrap()) == node.now_ms;
     for body in &bodies {
         let names: std::collections::HashSet<_> =
             body.iter().map(|alert| alert["labels"]["group"].to_string()).collect();
@@ -163,8 +164,8 @@ fn unreachable_receiver_and_full_queue_degrade_monitoring() {
     let is_reported =
         |text| engine.degradations().iter().any(|degradation| degradation.what.contains(text));
     let backoff = Duration::from_millis(10);
-    let on_call = Alertmanager::new([format!("http://{address}")]).queue(2).retry(backoff, backoff);
-    let notifier = node.notifier().handler("am", on_call).start().unwrap();
+    let alertmanager_handler = Alertmanager::new([format!("http://{address}")]).queue(2).retry(backoff, backoff);
+    let notifier = node.notifier().handler("am", alertmanager_handler).start().unwrap();
     node.step(&notifier, &["a"]);
     wait_until("the failure", || is_reported("does not receive alerts"));
     assert!(!is_reported("are dropped"));

@@ -73,9 +73,9 @@ fn silenced_alerts_are_reported_when_the_silence_ends() {
     let server = Fake::good("127.0.0.1:0");
     let mut node = node();
     let (callback, received) = recording_callback();
-    let on_call = Alertmanager::new([format!("http://{}", server.address)]);
+    let alertmanager_handler = Alertmanager::new([format!("http://{}", server.address)]);
     let notifier =
-        node.notifier().handler("mine", callback).handler("am", on_call).start().unwrap();
+        node.notifier().handler("mine", callback).handler("am", alertmanager_handler).start().unwrap();
     silence(&mut node, "a", 5);
     silence(&mut node, "b", 5);
     node.step(&notifier, &["a", "b"]);
@@ -135,18 +135,18 @@ fn alerts_are_reported_again_after_a_restart() {
 fn alerts_are_resent_to_alertmanager_after_the_delay() {
     let server = Fake::good("127.0.0.1:0");
     let mut node = node();
-    let on_call = Alertmanager::new([format!("http://{}/am/", server.address)]);
-    let notifier = node.notifier().handler("am", on_call).start().unwrap();
+    let alertmanager_handler = Alertmanager::new([format!("http://{}/am/", server.address)]);
+    let notifier = node.notifier().handler("am", alertmanager_handler).start().unwrap();
     let mut sent = Vec::new();
-    let begin = node.now_ms;
+    let start_ms = node.now_ms;
     let mut record_request = |node: &Node, expected: usize| {
         server.wait_for(expected);
         let request = server.requests().pop().unwrap();
         assert!(request.head.starts_with("POST /am/api/v2/alerts HTTP/1.1"), "{}", request.head);
         assert_eq!(request.header("content-type"), Some("application/json"));
         let body: Value = serde_json::from_str(&request.body).unwrap();
-        let at = |field: &str| time(body[0][field].as_str().unwrap());
-        sent.push((node.now_ms - begin, at("startsAt") - begin, at("endsAt") - begin));
+        let at = |field: &str| parse_time_ms(body[0][field].as_str().unwrap());
+        sent.push((node.now_ms - start_ms, at("startsAt") - start_ms, at("endsAt") - start_ms));
     };
     node.step(&notifier, &["a"]);
     record_request(&node, 1);
@@ -158,13 +158,13 @@ fn alerts_are_resent_to_alertmanager_after_the_delay() {
     record_request(&node, 3);
     node.step_by(61_000, &notifier, &[]);
     record_request(&node, 4);
-    // 15 minutes later the rules have forgotten it.
+    // After 15 minutes, the resolved alert is discarded and no longer resent.
     node.step_by(840_000, &notifier, &[]);
     node.step_by(61_000, &notifier, &[]);
     node.step_by(61_000, &notifier, &["z"]);
     record_request(&node, 5);
-    let expected = [
-        (1_000, 1_000, 241_000),
+    // The send time, `startsAt` and `endsAt` of each request, relative to the start.
+let expected = [(1_000, 1_000, 241_000),
         (62_000, 1_000, 302_000),
         (63_000, 1_000, 63_000),
         (124_000, 1_000, 63_000),
@@ -175,7 +175,7 @@ fn alerts_are_resent_to_alertmanager_after_the_delay() {
 }
 
 /// Parses an RFC 3339 time as Unix milliseconds.
-pub fn time(text: &str) -> i64 {
+pub fn parse_time_ms(text: &str) -> i64 {
     (seconds(text) * 1_000.0).round() as i64
 }
 
@@ -184,13 +184,13 @@ pub fn time(text: &str) -> i64 {
 fn seconds(text: &str) -> f64 {
     let number = |from: usize, to: usize| text[from..to].parse::<u32>().unwrap();
     assert!(text.ends_with('Z'), "{text}");
-    let leap = |year: u32| {
+    let is_leap_year = |year: u32| {
         year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))
     };
     let (year, month) = (number(0, 4), number(5, 7));
-    let lengths = [31, if leap(year) { 29 } else { 28 }, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
-    let years: u32 = (1970..year).map(|year| if leap(year) { 366 } else { 365 }).sum();
-    let months: u32 = lengths[..month as usize - 1].iter().sum();
+    let month_lengths = [31, if is_leap_year(year) { 29 } else { 28 }, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+    let years: u32 = (1970..year).map(|year| if is_leap_year(year) { 366 } else { 365 }).sum();
+    let months: u32 = month_lengths[..month as usize - 1].iter().sum();
     let days = years + months + number(8, 10) - 1;
     let seconds_of_day = number(11, 13) * 3_600 + number(14, 16) * 60 + number(17, 19);
     let fraction: f64 = format!("0{}", &text[19..text.len() - 1]).parse().unwrap();

@@ -32,6 +32,7 @@ fn wait_for_failure(notifier: &Notifier, handler: &str) -> String {
     failed().unwrap_or_default()
 }
 
+/// Returns a server that does not respond until the sender is dropped.
 fn unresponsive_server() -> (Fake, mpsc::Sender<()>) {
     let (end, ended) = mpsc::channel::<()>();
     let ended = std::sync::Mutex::new(ended);
@@ -177,7 +178,7 @@ fn rejected_notifications_are_dropped() {
 #[test]
 fn invalid_alert_does_not_drop_the_rest_of_its_batch() {
     let server = Fake::answering("127.0.0.1:0", |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"));
-    // This server's response depends on the request body, which `Fake` does not support.
+    // `Fake` cannot choose its response by the request body, so this test has its own server.
     let validating = validating_server();
     let mut node = node();
     let both = [validating.url("127.0.0.1"), format!("http://{}", server.address)];
@@ -246,9 +247,9 @@ fn delivery_does_not_wait_for_a_timer() {
     let mut node = node();
     // Every delay is an hour, so a delivery that waited for any of them would time the test out.
     let hook = Webhook::new(server.url()).retry(HOUR, HOUR).time_limit(HOUR);
-    let on_call = Alertmanager::new([format!("http://{}", server.address)]);
-    let on_call = on_call.retry(HOUR, HOUR).time_limit(HOUR).resend_delay(HOUR);
-    let notifier = node.notifier().handler("hook", hook).handler("am", on_call);
+    let alertmanager_handler = Alertmanager::new([format!("http://{}", server.address)]);
+    let alertmanager_handler = alertmanager_handler.retry(HOUR, HOUR).time_limit(HOUR).resend_delay(HOUR);
+    let notifier = node.notifier().handler("hook", hook).handler("am", alertmanager_handler);
     let notifier = notifier.handler("mine", callback.retry(HOUR, HOUR)).start().unwrap();
     for round in 1..=5 {
         node.step(&notifier, &["a"]);
@@ -351,13 +352,13 @@ fn a_blocked_callback_degrades_monitoring() {
     let callback = Callback::new(move |_| _ = released.recv());
     let notifier = node.notifier().handler("pager", callback).start().unwrap();
     node.step(&notifier, &["a"]);
-    let reported = || {
+    let is_reported = || {
         let all = node.engine.handle().degradations();
         all.iter().any(|degradation| {
             degradation.what.starts_with("handler \"pager\" does not receive alerts")
         })
     };
-    wait_until("the callback to be reported", reported);
+    wait_until("the callback to be reported", is_reported);
     drop(release);
-    wait_until("the report to end", || !reported());
+    wait_until("the report to end", || !is_reported());
 }

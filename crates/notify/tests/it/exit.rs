@@ -13,6 +13,9 @@ use test_support::loopback::wait_until;
 use test_support::push::fake::Fake;
 
 const HOUR: Duration = Duration::from_secs(3_600);
+/// The child's exit codes. They differ from those of the test harness.
+const FLUSHED: i32 = 7;
+const NOT_FLUSHED: i32 = 8;
 const RULES: &str = "groups: [{name: g, rules: [{alert: High, expr: level > 5}]}]";
 
 /// Reruns this test in a child process with the given server and directory. Returns its exit code.
@@ -47,13 +50,13 @@ fn last_interval_reaches_every_destination() {
             .start(&engine, &history)
             .unwrap();
         registry.gauge("level", "A level.").unwrap().set(9.0);
-        std::process::exit(if engine.shutdown(HOUR) { 7 } else { 8 });
+        std::process::exit(if engine.shutdown(HOUR) { FLUSHED } else { NOT_FLUSHED });
     }
     let folder =
         Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("exit-{}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
     let server = Fake::good("127.0.0.1:0");
-    assert_eq!(run_child(&server, &folder), Some(7));
+    assert_eq!(run_child(&server, &folder), Some(FLUSHED));
     assert_eq!(server.values("level"), [9]);
     assert!(
         server.requests().iter().any(|request| request.body.contains("\"alertname\":\"High\""))
@@ -70,8 +73,8 @@ fn last_interval_reaches_every_destination() {
 #[test]
 fn unresponsive_server_does_not_block_exit() {
     if let Some((.., engine, _pusher)) = child_setup() {
-        std::process::exit(if engine.shutdown(Duration::from_millis(100)) { 7 } else { 8 });
+        std::process::exit(if engine.shutdown(Duration::from_millis(100)) { FLUSHED } else { NOT_FLUSHED });
     }
     let server = Fake::answering("127.0.0.1:0", |_, _| hang());
-    assert_eq!(run_child(&server, Path::new("/")), Some(8));
+    assert_eq!(run_child(&server, Path::new("/")), Some(NOT_FLUSHED));
 }

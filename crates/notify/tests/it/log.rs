@@ -49,11 +49,11 @@ impl Write for MockWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.calls += 1;
         if (self.fails)(self.calls) {
-            return Err(io::Error::other("no room"));
+            return Err(io::Error::reference_notifier("no room"));
         }
-        let taken = &bytes[..bytes.len().min(self.max_write)];
-        self.written.lock().unwrap().extend(taken);
-        Ok(taken.len())
+        let accepted = &bytes[..bytes.len().min(self.max_write)];
+        self.written.lock().unwrap().extend(accepted);
+        Ok(accepted.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -88,12 +88,12 @@ fn failed_write_resumes_where_it_stopped() {
     let notifier = node.notifier().handler("log", log).start().unwrap();
     let (callback, _) = recording_callback();
     let reference = mock_writer(usize::MAX, |_| false);
-    let other = node.notifier().handler("log", Log::to(reference.clone())).handler("x", callback);
-    let other = other.start().unwrap();
+    let reference_notifier = node.notifier().handler("log", Log::to(reference.clone())).handler("x", callback);
+    let reference_notifier = reference_notifier.start().unwrap();
     node.step(&notifier, &["a"]);
     let evaluation = tachometer::rules::Evaluation::default();
-    tachometer::rules::RuleObserver::evaluated(&other, node.now_ms, &evaluation, &node.rules);
-    assert!(other.shutdown(PATIENCE).is_complete());
+    tachometer::rules::RuleObserver::evaluated(&reference_notifier, node.now_ms, &evaluation, &node.rules);
+    assert!(reference_notifier.shutdown(PATIENCE).is_complete());
     wait_until("the whole line", || writer.text() == reference.text());
     let failed = notifier.status()[0].clone();
     assert_eq!((failed.dropped, failed.sent <= 1), (0, true));
@@ -103,9 +103,9 @@ fn failed_write_resumes_where_it_stopped() {
 #[test]
 fn blocked_writer_does_not_delay_other_handlers() {
     let mut node = node_with(RULES, RuleSettings::default());
-    let (release, held) = mpsc::channel::<()>();
-    let held = Mutex::new(held);
-    let blocking = mock_writer(usize::MAX, move |_| held.lock().unwrap().recv().is_err());
+    let (release, released) = mpsc::channel::<()>();
+    let released = Mutex::new(released);
+    let blocking = mock_writer(usize::MAX, move |_| released.lock().unwrap().recv().is_err());
     let (callback, received) = recording_callback();
     let notifier = node.notifier().handler("log", Log::to(blocking.clone()));
     let notifier = notifier.handler("mine", callback).start().unwrap();

@@ -1,11 +1,11 @@
 //! Checks that we send Alertmanager the same alerts as a real Prometheus does for the same rules.
 
-use crate::changes::time;
+use crate::changes::parse_time_ms;
 use crate::node::{node_with, wall_ms};
 use serde_json::{Map, Value};
 use std::net::SocketAddr;
 use std::process::Command;
-use std::time::Duration;
+use std::parse_time_ms::Duration;
 use tachometer::notify::Alertmanager;
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;
@@ -48,11 +48,11 @@ fn alerts(server: &Fake, name: &str) -> Vec<Map<String, Value>> {
 }
 
 fn starts(alert: &Map<String, Value>) -> i64 {
-    time(alert["startsAt"].as_str().unwrap())
+    parse_time_ms(alert["startsAt"].as_str().unwrap())
 }
 
 fn ends(alert: &Map<String, Value>) -> i64 {
-    time(alert["endsAt"].as_str().unwrap())
+    parse_time_ms(alert["endsAt"].as_str().unwrap())
 }
 
 /// Returns the first `Always` alert, its first resend, the first `Ends` alert and its resolution.
@@ -96,7 +96,7 @@ fn wait_for_prometheus() -> ([Map<String, Value>; 4], i64) {
         let end = wall_ms() / 1_000 + seconds;
         let server = Fake::good("127.0.0.1:0");
         let _prometheus = prometheus(server.address, end);
-        let began = wait(|| {
+        let has_fired = wait(|| {
             if !alerts(&server, "Ends").is_empty() {
                 Ok(true)
             } else if wall_ms() / 1_000 > end {
@@ -105,7 +105,7 @@ fn wait_for_prometheus() -> ([Map<String, Value>; 4], i64) {
                 Err(format!("no alert {seconds} s before its end"))
             }
         });
-        if began {
+        if has_fired {
             return (wait(|| sample_alerts(&server)), end);
         }
     }
@@ -124,9 +124,9 @@ fn alerts_match_those_of_prometheus() {
     };
     let mut node = node_with(&rules(end), settings);
     node.now_ms = (end - 5) * 1_000;
-    let on_call = Alertmanager::new([format!("http://{}/am", ours.address)]);
-    let on_call = on_call.resend_delay(Duration::from_secs(1));
-    let notifier = node.notifier().handler("am", on_call).start().unwrap();
+    let alertmanager_handler = Alertmanager::new([format!("http://{}/am", ours.address)]);
+    let alertmanager_handler = alertmanager_handler.resend_delay(Duration::from_secs(1));
+    let notifier = node.notifier().handler("am", alertmanager_handler).start().unwrap();
     for _ in 0..20 {
         node.step_by(500, &notifier, &[]);
         // Wait for delivery, or the next resend would replace the queued copy.
@@ -154,8 +154,8 @@ fn alerts_match_those_of_prometheus() {
         }
         assert_eq!(starts(resent), starts(first));
         // The resend follows at the first evaluation after one second, or later on a busy machine.
-        let later = ends(resent) - ends(first);
-        assert!(later > 1_000 && later % 500 == 0, "{later}");
+        let resend_gap_ms = ends(resent) - ends(first);
+        assert!(resend_gap_ms > 1_000 && resend_gap_ms % 500 == 0, "{resend_gap_ms}");
         assert_eq!(starts(resolved), starts(firing));
         // `keep_firing_for` delays the resolution by one second.
         assert!(ends(resolved) >= (end + 1) * 1_000, "{} {end}", ends(resolved));

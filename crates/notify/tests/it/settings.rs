@@ -36,21 +36,21 @@ fn invalid_settings_are_rejected() {
         &["/no/such/ca.pem"],
     );
 
-    let none = node.notifier().start().unwrap_err().to_string();
-    assert!(none.contains("add one"), "{none}");
+    let no_handlers = node.notifier().start().unwrap_err().to_string();
+    assert!(no_handlers.contains("add one"), "{no_handlers}");
     let twice = node.notifier().handler("a", Log::new()).handler("a", Log::new());
     assert!(twice.start().unwrap_err().to_string().contains("twice"));
     let urls = (0..=MAX_NOTIFY_ENDPOINTS).map(|host| format!("http://h{host}"));
-    let many = node.notifier().handler("am", Alertmanager::new(urls)).start().unwrap_err();
-    assert!(many.to_string().contains("endpoints"), "{many}");
+    let too_many = node.notifier().handler("am", Alertmanager::new(urls)).start().unwrap_err();
+    assert!(too_many.to_string().contains("endpoints"), "{too_many}");
 }
 
 #[test]
 fn debug_output_omits_secrets() {
     let hook = Webhook::new("http://h/hunter2?key=hunter2").basic_auth("user", "hunter2");
-    let on_call = Alertmanager::new(["http://h"]).bearer_token("hunter2");
-    let output = format!("{hook:?} {on_call:?}");
-    let builder = node().notifier().handler("a", hook).handler("b", on_call);
+    let alertmanager_handler = Alertmanager::new(["http://h"]).bearer_token("hunter2");
+    let output = format!("{hook:?} {alertmanager_handler:?}");
+    let builder = node().notifier().handler("a", hook).handler("b", alertmanager_handler);
     let output = format!("{output} {builder:?}");
     let notifier = builder.start().unwrap();
     let output = format!("{output} {notifier:?} {:?}", notifier.status());

@@ -19,7 +19,7 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
     let _ = std::fs::remove_dir_all(&folder);
     std::fs::create_dir_all(&folder).unwrap();
     let authority = Authority::new(&folder, "ca");
-    let other = Authority::new(&folder, "other");
+    let other_authority = Authority::new(&folder, "other");
     let identity = authority.issue("server", "IP:127.0.0.1", NOW);
     let web = folder.join("web.yml");
     // The password is hunter2.
@@ -44,7 +44,7 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
         .notifier()
         .handler("right", handler_for("https", "hunter2").ca_file(&authority.certificate))
         .handler("wrong password", handler_for("https", "hunter3").ca_file(&authority.certificate))
-        .handler("wrong authority", handler_for("https", "hunter2").ca_file(&other.certificate))
+        .handler("wrong authority", handler_for("https", "hunter2").ca_file(&other_authority.certificate))
         .handler("not encrypted", handler_for("http", "hunter2"))
         .start()
         .unwrap();
@@ -71,7 +71,7 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
     // Undeliverable alerts delay the shutdown only until its timeout.
     assert!(!notifier.shutdown(100 * MS).is_complete());
     drop(notifier);
-    let again = node.notifier();
-    let again = again.handler("x", handler_for("https", "hunter2").ca_file(&authority.certificate));
-    assert!(again.start().unwrap().shutdown(PATIENCE).is_complete(), "nothing was due");
+    let restarted = node.notifier();
+    let restarted = restarted.handler("x", handler_for("https", "hunter2").ca_file(&authority.certificate));
+    assert!(restarted.start().unwrap().shutdown(PATIENCE).is_complete(), "nothing was due");
 }

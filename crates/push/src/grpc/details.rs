@@ -42,18 +42,19 @@ pub fn retry_delay(encoded: &[u8]) -> Option<Duration> {
 }
 
 fn retry_delay_of_status(status: &[u8]) -> Option<Duration> {
-    let details = Fields::of(status).filter_map(|field| field.bytes(3));
+    // Field 3 of `google.rpc.Status` is `details`.
+let details = Fields::of(status).filter_map(|field| field.bytes(3));
     details.filter_map(delay_of_detail).next()
 }
 
 /// Parses an `Any { type_url = 1, value = 2 }`, and returns its delay if it is a `RetryInfo`.
 fn delay_of_detail(detail: &[u8]) -> Option<Duration> {
-    let (mut kind, mut value) = (&[][..], &[][..]);
+    let (mut type_url, mut value) = (&[][..], &[][..]);
     for field in Fields::of(detail) {
-        kind = field.bytes(1).unwrap_or(kind);
+        type_url = field.bytes(1).unwrap_or(type_url);
         value = field.bytes(2).unwrap_or(value);
     }
-    if !kind.ends_with(b"/google.rpc.RetryInfo") {
+    if !type_url.ends_with(b"/google.rpc.RetryInfo") {
         return None;
     }
     // `RetryInfo { retry_delay = 1 }`, `Duration { seconds = 1, nanos = 2 }`.

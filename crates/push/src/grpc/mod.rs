@@ -152,7 +152,7 @@ fn request(uri: &Uri, payload: &Payload, remaining: Duration) -> http::Request<(
     if compressed {
         headers.insert("grpc-encoding", HeaderValue::from_static("gzip"));
     }
-    // At most eight digits. Some servers read zero as no limit.
+    // gRPC allows at most eight digits, and some servers treat zero as no timeout.
     if let Ok(timeout) =
         HeaderValue::try_from(format!("{}m", remaining.as_millis().clamp(1, 99_999_999)))
     {
@@ -183,7 +183,7 @@ async fn connect_and_call(
         }
         let connection_state = Pin::new(&mut connection).poll(cx);
         match (exchange.as_mut().poll(cx), connection_state) {
-            // The call only sees that it was aborted. The connection's error has the cause.
+            // Prefer the connection's error, because the call's error does not include the cause.
             (Poll::Pending | Poll::Ready(Err(_)), Poll::Ready(Err(error))) => {
                 Poll::Ready(Err(error))
             }
@@ -245,8 +245,8 @@ async fn send_request(
         let headers = headers.collect();
         return Ok(Outcome::Responded(Response { status, headers, ..Response::default() }));
     }
-    let kind = head.headers.get("content-type").map_or(&[][..], HeaderValue::as_bytes);
-    if status != 200 || !kind.starts_with(b"application/grpc") {
+    let content_type = head.headers.get("content-type").map_or(&[][..], HeaderValue::as_bytes);
+    if status != 200 || !content_type.starts_with(b"application/grpc") {
         return malformed(format!("the response ({status}) is not gRPC"));
     }
     let (mut message, mut received) = (Vec::new(), 0);

@@ -39,7 +39,8 @@ impl Conditions {
 
     pub(super) fn dropped(&self, reason: DropReason) {
         self.lost(match reason {
-            // A later payload has the same data, and a refusal is reported with the response.
+            // A superseded payload loses no data, and a refusal is reported when its response is
+            // handled.
             DropReason::Superseded | DropReason::Refused => return,
             DropReason::Full => "its spool is full; restore the target or raise the spool's limits",
             DropReason::TooLarge => "a payload is larger than its spool; raise the spool's size",

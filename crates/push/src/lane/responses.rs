@@ -49,10 +49,10 @@ impl Lane {
                 self.spool.replace(payload);
             }
             Ok(Verdict::Refused) => self.discard_first(DropReason::Refused),
-            Ok(Verdict::Taken) => self.delivered(),
+            Ok(Verdict::Taken) => self.record_delivery(),
             Ok(Verdict::Partly { rejected, message }) => {
-                self.delivered();
-                self.status.rejected = self.status.rejected.saturating_add(rejected);
+                self.record_delivery();
+self.status.rejected = self.status.rejected.saturating_add(rejected);
                 if let Some(metrics) = &self.metrics {
                     metrics.rejected_points.add(rejected);
                 }
@@ -64,8 +64,7 @@ impl Lane {
             }
             Ok(Verdict::Instead(_)) | Err(_) => {
                 if answer.is_success() {
-                    self.delivered();
-                } else {
+                    self.record_delivery(); } else {
                     self.discard_first(DropReason::Refused);
                 }
                 if verdict.is_err() {
@@ -96,7 +95,7 @@ impl Lane {
         if advice.is_empty() { message } else { format!("{message}; {advice}") }
     }
 
-    fn delivered(&mut self) {
+    fn record_delivery(&mut self) {
         self.conditions.delivered();
         self.status.sent += 1;
         let now = unix_now();
@@ -127,8 +126,8 @@ fn advice(status: u16) -> &'static str {
 
 /// Makes a server's message fit for a log line by replacing control characters and truncating it.
 fn sanitize(message: &str) -> String {
-    let plain = |c: char| if c.is_control() { ' ' } else { c };
-    let mut message: String = message.trim().chars().map(plain).collect();
+    let replace_control = |c: char| if c.is_control() { ' ' } else { c };
+    let mut message: String = message.trim().chars().map(replace_control).collect();
     message.truncate(
         tachometer_support::input::text::truncate(&message, MAX_PUSH_MESSAGE_BYTES).len(),
     );

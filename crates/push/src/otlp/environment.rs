@@ -68,12 +68,12 @@ impl Target {
     /// is ignored with a warning. An unusable endpoint or TLS file is an error that names its
     /// variable.
     pub fn otlp_from_env() -> Target {
-        let known = |name: &str| {
+        let parse_protocol = |name: &str| {
             ["grpc", "http/json", "http/protobuf"]
                 .into_iter()
-                .find(|known| known.eq_ignore_ascii_case(name))
+                .find(|protocol| protocol.eq_ignore_ascii_case(name))
         };
-        match parse_variable(&exporter_variable("PROTOCOL"), known) {
+        match parse_variable(&exporter_variable("PROTOCOL"), parse_protocol) {
             #[cfg(feature = "grpc")]
             Some("grpc") => Target::otlp_grpc(""),
             #[cfg(not(feature = "grpc"))]
@@ -107,7 +107,7 @@ impl Target {
             self.http.identity = path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY"));
         }
         let headers = exporter_variable("HEADERS");
-        for (name, value) in parse_variable(&headers, pairs).unwrap_or_default() {
+        for (name, value) in parse_variable(&headers, parse_pairs).unwrap_or_default() {
             self = self.header(name, value);
         }
         if let Address::Url(_, url_kind) = &self.address
@@ -116,7 +116,7 @@ impl Target {
             warn_invalid(&headers);
             self.http.headers.clear();
         }
-        for (key, value) in parse_variable("OTEL_RESOURCE_ATTRIBUTES", pairs).unwrap_or_default() {
+        for (key, value) in parse_variable("OTEL_RESOURCE_ATTRIBUTES", parse_pairs).unwrap_or_default() {
             self = self.resource(key, value);
         }
         if let Some(name) = variable("OTEL_SERVICE_NAME") {
@@ -124,9 +124,9 @@ impl Target {
         }
         let settings = &mut self.settings;
         settings.interval =
-            milliseconds("OTEL_METRIC_EXPORT_INTERVAL").unwrap_or(settings.interval);
+            duration_variable("OTEL_METRIC_EXPORT_INTERVAL").unwrap_or(settings.interval);
         let timeouts =
-            [&exporter_variable("TIMEOUT"), "OTEL_METRIC_EXPORT_TIMEOUT"].map(milliseconds);
+            [&exporter_variable("TIMEOUT"), "OTEL_METRIC_EXPORT_TIMEOUT"].map(duration_variable);
         settings.time_limit = timeouts.into_iter().flatten().min().unwrap_or(settings.time_limit);
         let is_delta =
             is_enabled("TEMPORALITY_PREFERENCE", &["cumulative"], &["delta", "lowmemory"]);
@@ -163,7 +163,7 @@ fn endpoint(url_kind: &mut UrlKind) -> (Option<String>, String) {
 
 /// Returns the setting that turns the export of metrics off, if there is one.
 fn disabled_by() -> Option<&'static str> {
-    let is_true = |text: &str| choice(text, &["false"], &["true"]);
+    let is_true = |text: &str| parse_choice(text, &["false"], &["true"]);
     if parse_variable("OTEL_SDK_DISABLED", is_true) == Some(true) {
         return Some("OTEL_SDK_DISABLED=true");
     }
@@ -195,7 +195,7 @@ fn parse_variable<T>(name: &str, parse: impl FnOnce(&str) -> Option<T>) -> Optio
     value
 }
 
-fn milliseconds(name: &str) -> Option<Duration> {
+fn duration_variable(name: &str) -> Option<Duration> {
     let parse = |text: &str| text.parse().ok().map(Duration::from_millis);
     parse_variable(name, |text| parse(text).filter(|duration| *duration >= MIN_PUSH_INTERVAL))
 }
@@ -203,17 +203,17 @@ fn milliseconds(name: &str) -> Option<Duration> {
 /// Returns `true` if the exporter variable `key` has a value in `on`, and `false` if it has one in
 /// `off` or is unset.
 fn is_enabled(key: &str, off: &[&str], on: &[&str]) -> bool {
-    parse_variable(&exporter_variable(key), |text| choice(text, off, on)).unwrap_or(false)
+    parse_variable(&exporter_variable(key), |text| parse_choice(text, off, on)).unwrap_or(false)
 }
 
 /// Returns whether `text` is in `on`, or `None` if it is in neither list. Case is ignored.
-fn choice(text: &str, off: &[&str], on: &[&str]) -> Option<bool> {
+fn parse_choice(text: &str, off: &[&str], on: &[&str]) -> Option<bool> {
     let is_in = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(text));
     (is_in(on) || is_in(off)).then(|| is_in(on))
 }
 
 /// Parses `key=value,key=value`, whose parts are percent-encoded.
-fn pairs(text: &str) -> Option<Vec<(String, String)>> {
+fn parse_pairs(text: &str) -> Option<Vec<(String, String)>> {
     let decoded =
         |part: &str| Some(percent_decode_str(part.trim()).decode_utf8().ok()?.into_owned());
     let pair = |pair: &str| {

@@ -12,7 +12,8 @@ use tachometer_export::wire::Wire as _;
 /// The bounds of each histogram, by name.
 #[derive(Debug, Default)]
 pub(super) struct Bounds {
-    layout: u64,
+    /// The ID of the layout that `by_name` was built from.
+layout: u64,
     by_name: HashMap<String, &'static [f64]>,
 }
 
@@ -58,7 +59,8 @@ struct Converter<'a> {
 }
 
 impl Converter<'_> {
-    /// A histogram that no longer exists gets the default bounds of its unit.
+    /// Returns the bounds of the histogram `name`. A histogram that no longer exists gets the
+    /// default bounds of its unit.
     fn bounds(&self, name: &str, unit: &str) -> &'static [f64] {
         self.bounds.by_name.get(name).copied().unwrap_or_else(|| {
             Buckets::Auto.bounds(match unit {
@@ -71,9 +73,9 @@ impl Converter<'_> {
 
     /// Returns one count for each bound, and one for larger values.
     ///
-    /// An exact bucket that contains a bound is counted below the bound, so that values equal to
-    /// the bound are included. A coarse one is counted above it, so that no cumulative count
-    /// decreases when later buckets are finer.
+    /// If the buckets are exact, a bucket that contains a bound is counted below the bound, so that
+    /// values equal to the bound are included. Otherwise it is counted above the bound, so that no
+    /// cumulative count decreases when later buckets are finer.
     fn counts(&self, point: &Exponential, bounds: &[f64]) -> Vec<u64> {
         let mut counts = vec![0; bounds.len() + 1];
         counts[bounds.partition_point(|bound| *bound < 0.0)] = point.zero_count;
@@ -85,7 +87,9 @@ impl Converter<'_> {
         counts
     }
 
-    fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
+    /// Converts a `Metric`. Its fields are 1 `name`, 3 `unit`, 9 `histogram` and
+/// 10 `exponential_histogram`.
+fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
         let text = |number| {
             let bytes = Fields::of(metric).find_map(|field| field.bytes(number));
             std::str::from_utf8(bytes.unwrap_or_default()).ok()
@@ -97,7 +101,7 @@ impl Converter<'_> {
                 continue;
             };
             let bounds = self.bounds(text(1)?, text(3)?);
-            embed(&mut out, 9, &map_field(histogram, 1, |point| self.point(point, bounds))?);
+            write_message(&mut out, 9, &map_field(histogram, 1, |point| self.point(point, bounds))?);
         }
         Some(out)
     }
@@ -108,10 +112,11 @@ impl Converter<'_> {
         for field in Fields::of(point) {
             let value = field.value;
             match field.number {
-                1 => embed(&mut out, 9, value.bytes().ok()?),
+                1 => write_message(&mut out, 9, value.bytes().ok()?),
                 6 => buckets.scale = value.sint().ok()?,
                 7 => buckets.zero_count = value.double().ok()?.to_bits(),
-                8 => {
+                // `positive`, whose fields are 1 `offset` and 2 `bucket_counts`
+8 => {
                     for field in Fields::of(value.bytes().ok()?) {
                         if field.number == 1 {
                             buckets.offset = field.value.sint().ok()?;
@@ -122,39 +127,41 @@ impl Converter<'_> {
                         }
                     }
                 }
-                11 => embed(&mut out, 8, value.bytes().ok()?),
+                // `exemplars`, `min` and `max`
+11 => write_message(&mut out, 8, value.bytes().ok()?),
                 12 => out.double(11, value.double().ok()?),
                 13 => out.double(12, value.double().ok()?),
                 // Times, count, sum and flags have the same numbers in both messages.
                 _ => out.extend_from_slice(field.raw),
             }
         }
-        let counts = self.counts(&buckets, bounds);
-        out.bytes(6, &counts.iter().flat_map(|count| count.to_le_bytes()).collect::<Vec<_>>());
+        // Fields 6 and 7 are `bucket_counts` and `explicit_bounds`.
+let counts = self.counts(&buckets, bounds);
+out.bytes(6, &counts.iter().flat_map(|count| count.to_le_bytes()).collect::<Vec<_>>());
         out.bytes(7, &bounds.iter().flat_map(|bound| bound.to_le_bytes()).collect::<Vec<_>>());
         Some(out)
     }
 
     fn json(&self, request: &mut Json) -> Option<()> {
         let scopes =
-            list(request, "resourceMetrics").flat_map(|resource| list(resource, "scopeMetrics"));
-        for metric in scopes.flat_map(|scope| list(scope, "metrics")) {
+            array_items(request, "resourceMetrics").flat_map(|resource| array_items(resource, "scopeMetrics"));
+        for metric in scopes.flat_map(|scope| array_items(scope, "metrics")) {
             let Some(mut histogram) = metric.as_object_mut()?.remove("exponentialHistogram") else {
                 continue;
             };
             let bounds =
                 self.bounds(metric["name"].as_str()?, metric["unit"].as_str().unwrap_or(""));
-            for point in list(&mut histogram, "dataPoints") {
+            for point in array_items(&mut histogram, "dataPoints") {
                 let fields = point.as_object_mut()?;
-                let mut take = |key| fields.remove(key).unwrap_or_default();
+                let mut remove_field = |key| fields.remove(key).unwrap_or_default();
                 let count =
                     |count: &Json| count.as_str().and_then(|text| text.parse().ok()).unwrap_or(0);
-                let mut positive = take("positive");
+                let mut positive = remove_field("positive");
                 let buckets = Exponential {
-                    scale: take("scale").as_i64().unwrap_or(0),
-                    zero_count: count(&take("zeroCount")),
+                    scale: remove_field("scale").as_i64().unwrap_or(0),
+                    zero_count: count(&remove_field("zeroCount")),
                     offset: positive["offset"].as_i64().unwrap_or(0),
-                    counts: list(&mut positive, "bucketCounts").map(|value| count(value)).collect(),
+                    counts: array_items(&mut positive, "bucketCounts").map(|value| count(value)).collect(),
                 };
                 point["bucketCounts"] =
                     self.counts(&buckets, bounds).iter().map(u64::to_string).collect();
@@ -166,12 +173,12 @@ impl Converter<'_> {
     }
 }
 
-fn list<'a>(object: &'a mut Json, key: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {
+fn array_items<'a>(object: &'a mut Json, key: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {
     object.get_mut(key).and_then(Json::as_array_mut).into_iter().flatten()
 }
 
 /// Appends a nested message, even if it is empty.
-fn embed(out: &mut Vec<u8>, number: u32, message: &[u8]) {
+fn write_message(out: &mut Vec<u8>, number: u32, message: &[u8]) {
     out.length(number, message.len());
     out.extend_from_slice(message);
 }
@@ -185,7 +192,7 @@ fn map_field(
     let (mut out, mut fields) = (Vec::new(), Fields::of(message));
     for field in &mut fields {
         match field.bytes(number.into()) {
-            Some(nested) => embed(&mut out, number, &convert(nested)?),
+            Some(nested) => write_message(&mut out, number, &convert(nested)?),
             None => out.extend_from_slice(field.raw),
         }
     }

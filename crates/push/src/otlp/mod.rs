@@ -124,10 +124,10 @@ fn is_json(payload: &Payload) -> bool {
 
 /// Parses the number of rejected points and the message from a protobuf response. Returns `None` if
 /// they are absent or the body is invalid, because the status has already confirmed delivery.
-fn parse_protobuf(answer: &[u8]) -> Option<(u64, String)> {
+fn parse_protobuf(body: &[u8]) -> Option<(u64, String)> {
     let (mut rejected, mut message, mut is_present) = (0, String::new(), false);
     // In protobuf, the last value of a repeated scalar wins, and repeated messages are merged.
-    for partial in Fields::of(answer).filter_map(|field| field.bytes(1)) {
+    for partial in Fields::of(body).filter_map(|field| field.bytes(1)) {
         is_present = true;
         for field in Fields::of(partial) {
             rejected = field.uint(1).unwrap_or(rejected);

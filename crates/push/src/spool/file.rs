@@ -3,8 +3,8 @@
 //!
 //! Each record is written immediately, with one write and no sync, so it survives any kind of
 //! process exit. The file is synced once, when the pusher stops. A power failure may lose or tear
-//! the last records. The file is then truncated there when it is opened, and payloads whose
-//! acknowledgments were lost are sent again.
+//! the last records. The next process truncates the file at the first torn record, and payloads
+//! whose acknowledgments were lost are sent again.
 
 use super::record::{self, Contents, MAGIC};
 use crate::protocol::Payload;
@@ -17,8 +17,9 @@ use tachometer_support::limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
 pub(super) struct SpoolFile {
     pub(super) log: LogFile,
     path: PathBuf,
-    /// Earlier releases lock the file itself. Declared before `_owner`, so that it is released
-    /// before another process can become the owner.
+    /// A lock on the spool file itself, which is the only lock that earlier releases check. It is
+    /// declared before `_owner`, so that it is released before another process can become the
+    /// owner.
     lock: LockedFile,
     _owner: WriteLock,
     /// `SETTLED` records whose write failed. They are written before any other record.

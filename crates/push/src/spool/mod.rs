@@ -50,7 +50,8 @@ pub(super) struct Spool {
     bounds: Bounds,
     /// The memory budget. It is twice the bound, to allow for the entry in flight.
     claim: Claim,
-    next: u64,
+    /// The number of the next entry.
+next_number: u64,
     file: Option<SpoolFile>,
     /// The path of the file, and the tracker that reports whether it is usable.
     location: Option<(PathBuf, Arc<WriteStatus>)>,
@@ -69,7 +70,7 @@ impl Spool {
             bytes: 0,
             bounds,
             claim: Claim::new(Kept::Queues, 2 * bounds.bytes),
-            next: 0,
+            next_number: 0,
             file: None,
             location: None,
             sending: false,
@@ -106,26 +107,26 @@ impl Spool {
             })?;
             write_status.set(None);
             self.is_damaged |= is_damaged;
-            self.next = contents.next;
+            self.next_number = contents.next;
             // Renumber the entries in memory, because the file may already use their numbers.
             for entry in &mut self.entries {
-                entry.number = self.next;
-                self.next += 1;
+                entry.number = self.next_number;
+self.next_number += 1;
             }
-            for (at, (number, payload)) in (usize::from(self.sending)..).zip(contents.waiting) {
+            for (index, (number, payload)) in (usize::from(self.sending)..).zip(contents.waiting) {
                 let bytes = record::entry_bytes(&payload);
                 self.bytes += bytes;
                 let (payload, part, replaced) = (Arc::new(payload), None, 0);
                 let entry = Entry { number, payload, part, replaced, bytes, is_written: true };
-                self.entries.insert(at, entry);
+                self.entries.insert(index, entry);
             }
             self.file = Some(file);
         }
-        for at in 0..self.entries.len() {
-            if !self.entries[at].is_written {
-                let (number, payload) = (self.entries[at].number, self.entries[at].payload.clone());
+        for index in 0..self.entries.len() {
+            if !self.entries[index].is_written {
+                let (number, payload) = (self.entries[index].number, self.entries[index].payload.clone());
                 self.write(number, &payload)?;
-                self.entries[at].is_written = true;
+                self.entries[index].is_written = true;
             }
         }
         Ok(())
@@ -189,8 +190,8 @@ impl Spool {
 
     /// Assigns the next number to a payload and writes it to the file.
     fn new_entry(&mut self, payload: Payload, part: Option<Part>, replaced: u8) -> Entry {
-        let (number, bytes) = (self.next, record::entry_bytes(&payload));
-        self.next += 1;
+        let (number, bytes) = (self.next_number, record::entry_bytes(&payload));
+self.next_number += 1;
         self.bytes += bytes;
         let is_written = self.write(number, &payload).is_ok();
         Entry { number, payload: Arc::new(payload), part, replaced, bytes, is_written }
@@ -224,8 +225,8 @@ impl Spool {
     pub(super) fn replace(&mut self, payload: Payload) {
         self.sending = false;
         let Some(old) = self.entries.pop_front() else { return };
-        // Write the new entry first, so that a crash cannot lose both. It stays first in memory,
-        // but comes after the other entries in the file.
+        // Write the new entry first, so that a crash cannot lose both. The new entry stays first in
+        // memory, but comes after the other entries in the file.
         let new = self.new_entry(payload, old.part, old.replaced.saturating_add(1));
         self.entries.push_front(new);
         self.settle(&old);
@@ -239,7 +240,8 @@ impl Spool {
         self.replace(payload);
     }
 
-    fn settle(&mut self, entry: &Entry) {
+    /// Accounts for an entry that has left the queue, in the memory budget and in the file.
+fn settle(&mut self, entry: &Entry) {
         self.bytes -= entry.bytes;
         self.claim.hold(self.bytes);
         if let Some(file) = &mut self.file {

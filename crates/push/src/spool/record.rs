@@ -40,6 +40,8 @@ pub fn entry(number: u64, payload: &Payload, out: &mut Vec<u8>) {
     });
 }
 
+/// Returns the size of the record that [`entry`] writes: the frame, kind, number, query, header
+/// count, headers and body. Each text has a four-byte length.
 pub(super) fn entry_bytes(payload: &Payload) -> usize {
     let headers: usize = payload.headers.iter().map(|(n, v)| n.len() + v.len() + 8).sum();
     FRAME + 1 + 8 + 4 + payload.query.len() + 4 + headers + payload.body.len()
@@ -65,8 +67,8 @@ pub fn read(bytes: &[u8]) -> Option<Contents> {
         // The file may have been torn while it was being created.
         return MAGIC.starts_with(bytes).then_some(contents);
     };
-    let file = MAGIC.len() as u64..bytes.len() as u64;
-    let scanned = scan(records, file, Checksum::Payload, usize::MAX, |record| {
+    let byte_range = MAGIC.len() as u64..bytes.len() as u64;
+    let scanned = scan(records, byte_range, Checksum::Payload, usize::MAX, |record| {
         apply_record(Reader(record), &mut contents).ok_or("the record is not a valid spool entry")
     });
     contents.valid_len = scanned.end as usize;
