@@ -351,9 +351,9 @@ impl Target {
             return Err(invalid(setting, reason.to_owned()));
         }
         let mut settings = self.settings;
-        for (setting, span) in [("every", settings.interval), ("time_limit", settings.time_limit)] {
-            if span < MIN_PUSH_INTERVAL {
-                return Err(invalid(setting, format!("{span:?} is below {MIN_PUSH_INTERVAL:?}")));
+        for (setting, duration) in [("every", settings.interval), ("time_limit", settings.time_limit)] {
+            if duration < MIN_PUSH_INTERVAL {
+                return Err(invalid(setting, format!("{duration:?} is below {MIN_PUSH_INTERVAL:?}")));
             }
         }
         let (first, longest) = settings.retry;
@@ -414,8 +414,8 @@ impl Address {
             }
             Address::Url(url, url_kind) => (url, url_kind),
         };
-        let bad = |reason| invalid("url")(format!("bad URL: {reason}"));
-        let url = Url::parse(url.reveal()).map_err(bad)?;
+        let invalid_url = |reason| invalid("url")(format!("bad URL: {reason}"));
+        let url = Url::parse(url.reveal()).map_err(invalid_url)?;
         Dialer::check(&url, http)?;
         check_headers(&http.headers, url_kind)?;
         let query = url.query.clone().unwrap_or_default();
@@ -428,7 +428,7 @@ impl Address {
                 Route::Http(*method, group.url(url).map_err(invalid("grouping"))?)
             }
             #[cfg(feature = "grpc")]
-            UrlKind::Grpc => Route::Grpc(grpc::uri(&url).map(|_| url).map_err(bad)?),
+            UrlKind::Grpc => Route::Grpc(grpc::uri(&url).map(|_| url).map_err(invalid_url)?),
         };
         Ok((route, query))
     }

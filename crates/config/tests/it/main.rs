@@ -12,4 +12,4 @@ mod scrape;
 mod secrets;
 mod targets;
 mod worst;
-mod written;
+mod variations;

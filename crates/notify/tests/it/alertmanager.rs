@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::ready_path::PathBuf;
 use std::process::Command;
-use std::parse_time_ms::Duration;
+use std::time::Duration;
 use tachometer::notify::{Alertmanager, Notifier, Webhook};
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;

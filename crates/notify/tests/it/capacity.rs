@@ -3,7 +3,7 @@
 use crate::changes::parse_time_ms;
 use crate::node::node;
 use serde_json::Value;
-use std::parse_time_ms::Duration;
+use std::time::Duration;
 use tachometer::notify::{Alertmanager, Callback, Webhook};
 use tachometer::rules::AlertState;
 use tachometer_engine::runtime::EngineExt as _;

@@ -5,7 +5,7 @@ use crate::node::{node_with, wall_ms};
 use serde_json::{Map, Value};
 use std::net::SocketAddr;
 use std::process::Command;
-use std::parse_time_ms::Duration;
+use std::time::Duration;
 use tachometer::notify::Alertmanager;
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;

@@ -112,7 +112,8 @@ fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
         for field in Fields::of(point) {
             let value = field.value;
             match field.number {
-                1 => write_message(&mut out, 9, value.bytes().ok()?),
+// `attributes`
+1 => write_message(&mut out, 9, value.bytes().ok()?),
                 6 => buckets.scale = value.sint().ok()?,
                 7 => buckets.zero_count = value.double().ok()?.to_bits(),
                 // `positive`, whose fields are 1 `offset` and 2 `bucket_counts`

@@ -1,6 +1,6 @@
 //! Tests of connections with rotated credentials, moved hosts and proxies.
 
-use crate::node::{Node, OK, SOON, eager, quick, start};
+use crate::node::{Node, OK, SHORT_DELAY, text_target, with_short_delays, start};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
@@ -14,7 +14,7 @@ use test_support::push::authority::{self, Authority, Identity, NOW};
 use test_support::push::fake::{Fake, say, wait_until};
 
 /// An HTTPS server whose certificate and accepted token can be replaced.
-struct Rotating {
+struct RotatingServer {
     address: SocketAddr,
     state: Arc<Mutex<(Arc<rustls::ServerConfig>, &'static str)>>,
     /// The value of `n_total` in each accepted request.
@@ -25,10 +25,10 @@ fn server_config(identity: &Identity) -> Arc<rustls::ServerConfig> {
     authority::server(identity, &[b"http/1.1"], &[&rustls::version::TLS13])
 }
 
-impl Rotating {
-    fn start(identity: &Identity, token: &'static str) -> Rotating {
+impl RotatingServer {
+    fn start(identity: &Identity, token: &'static str) -> RotatingServer {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let server = Rotating {
+        let server = RotatingServer {
             address: listener.local_addr().unwrap(),
             state: Arc::new(Mutex::new((server_config(identity), token))),
             accepted: Arc::default(),
@@ -71,12 +71,12 @@ fn wait_for_error(pusher: &Pusher, text: &str) {
 fn nothing_is_lost_while_a_token_and_a_certificate_rotate() {
     let folder = tools::folder("push-rotation");
     let (old, new) = (Authority::new(&folder, "old"), Authority::new(&folder, "new"));
-    let server = Rotating::start(&old.issue("first", "IP:127.0.0.1", NOW), "token-one");
+    let server = RotatingServer::start(&old.issue("first", "IP:127.0.0.1", NOW), "token-one");
     let (token, ca) = (folder.join("token"), folder.join("ca.pem"));
     std::fs::write(&token, "token-one\n").unwrap();
     std::fs::copy(&old.certificate, &ca).unwrap();
     let node = Node::new();
-    let target = eager(format!("https://{}/", server.address));
+    let target = text_target(format!("https://{}/", server.address));
     let pusher = start(&node, target.bearer_token_file(&token).ca_file(&ca));
     let push_three = || {
         for _ in 0..3 {
@@ -146,7 +146,7 @@ fn listener_reloads_its_certificate_and_secrets() {
 
 /// Creates a certificate as `openssl req -x509` does by default, which marks it as an authority.
 fn self_signed(folder: &Path, name: &str, subject: &str) -> Identity {
-    let [certificate, key] = ["crt", "key"].map(|end| folder.join(format!("{name}.{end}")));
+    let [certificate, key] = ["crt", "key"].map(|extension| folder.join(format!("{name}.{extension}")));
     let mut command = std::process::Command::new("openssl");
     command.args([
         "req",
@@ -199,11 +199,11 @@ fn a_self_signed_certificate_is_trusted_only_if_it_is_listed_and_valid() {
         (&misnamed, &misnamed, Some("subject alternative name")),
         (&expired, &expired, Some("needs a new certificate")),
     ] {
-        let (node, server) = (Node::new(), Rotating::start(presented, "t"));
-        let target = eager(format!("https://{}/", server.address)).bearer_token("t");
+        let (node, server) = (Node::new(), RotatingServer::start(presented, "t"));
+        let target = text_target(format!("https://{}/", server.address)).bearer_token("t");
         let builder =
             Pusher::builder(&node.engine).target("t", target.ca_file(&listed.certificate));
-        let pusher = builder.flush_within(SOON).start().unwrap();
+        let pusher = builder.flush_within(SHORT_DELAY).start().unwrap();
         node.step(&pusher);
         match error {
             None => wait_until("delivery", || pusher.status()[0].sent == 1),
@@ -218,7 +218,7 @@ fn a_name_is_resolved_again_after_an_error_status() {
     let old = Fake::answering("127.0.0.1:0", |_, stream| say(stream, "HTTP/1.1 503 Gone\r\n\r\n"));
     let new = Fake::good("127.0.0.1:0");
     let (addresses, lookups) = ([old.address, new.address], AtomicUsize::new(0));
-    let builder = Pusher::builder(&node.engine).target("t", eager("http://store.example/"));
+    let builder = Pusher::builder(&node.engine).target("t", text_target("http://store.example/"));
     let resolve =
         move |_: &str, _| Ok(vec![addresses[lookups.fetch_add(1, Ordering::SeqCst).min(1)]]);
     let pusher = builder.resolver(resolve).start().unwrap();
@@ -230,7 +230,7 @@ fn a_name_is_resolved_again_after_an_error_status() {
 #[test]
 fn a_plain_request_goes_to_the_proxy_with_an_absolute_url() {
     let (node, proxy) = (Node::new(), Fake::good("127.0.0.1:0"));
-    let target = eager("http://store.invalid:8428/write?db=x")
+    let target = text_target("http://store.invalid:8428/write?db=x")
         .proxy(format!("http://u:p@{}", proxy.address));
     let pusher = start(&node, target);
     node.step(&pusher);
@@ -250,7 +250,7 @@ fn a_plain_request_goes_to_the_proxy_with_an_absolute_url() {
 fn an_encrypted_request_goes_through_a_tunnel() {
     let folder = tools::folder("push-tunnel");
     let authority = Authority::new(&folder, "ca");
-    let server = Rotating::start(&authority.issue("store", "DNS:store.invalid", NOW), "t");
+    let server = RotatingServer::start(&authority.issue("store", "DNS:store.invalid", NOW), "t");
     let address = server.address;
     let tunnel = move |_, client: &mut TcpStream| {
         let head: Vec<_> = BufReader::new(&*client)
@@ -268,7 +268,7 @@ fn an_encrypted_request_goes_through_a_tunnel() {
         false
     };
     let (node, proxy) = (Node::new(), Fake::start("127.0.0.1:0", tunnel, |_, _| {}));
-    let target = eager("https://store.invalid/").bearer_token("t").ca_file(&authority.certificate);
+    let target = text_target("https://store.invalid/").bearer_token("t").ca_file(&authority.certificate);
     let pusher = start(&node, target.proxy(proxy.address.to_string()));
     node.step(&pusher);
     wait_until("delivery", || pusher.status()[0].sent == 1);
@@ -277,7 +277,7 @@ fn an_encrypted_request_goes_through_a_tunnel() {
 
 #[test]
 fn otlp_targets_and_proxies_follow_the_environment() {
-    // The child inherits the parent's port, so that its environment can name the server.
+    // The parent chooses the proxy's address, and the child reads it from `HTTP_PROXY`.
     let address =
         std::env::var("HTTP_PROXY").ok().filter(|_| std::env::var("OTEL_SERVICE_NAME").is_ok());
     let address = address.unwrap_or_else(|| test_support::push::fake::free_address().to_string());
@@ -296,7 +296,7 @@ fn otlp_targets_and_proxies_follow_the_environment() {
     ]);
     let log = run_in(child, || {
         let (node, proxy) = (Node::new(), Fake::good(&address));
-        let pusher = start(&node, quick(Target::otlp_from_env()).header("x-team", "code"));
+        let pusher = start(&node, with_short_delays(Target::otlp_from_env()).header("x-team", "code"));
         node.step(&pusher);
         proxy.wait_for(1);
         let request = &proxy.requests()[0];

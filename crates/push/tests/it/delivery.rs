@@ -1,7 +1,7 @@
 //! Tests that each snapshot, including the final one, arrives once and in order, even if the host
 //! moves.
 
-use crate::node::{Node, SOON, TIMEOUT, eager, start};
+use crate::node::{Node, SHORT_DELAY, TIMEOUT, text_target, start};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use test_support::push::fake::{Fake, free_address, wait_until};
 #[test]
 fn each_snapshot_arrives_once_and_in_order() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
-    let target = eager(format!("{}?db=x", server.url())).header("X-Tenant", "a");
+    let target = text_target(format!("{}?db=x", server.url())).header("X-Tenant", "a");
     let pusher = start(&node, target.basic_auth("Aladdin", "open sesame"));
     for _ in 1..=20 {
         node.step(&pusher);
@@ -37,15 +37,15 @@ fn each_snapshot_arrives_once_and_in_order() {
     assert_eq!(snapshot.gauge_with("tachometer_push_spool_bytes", &labels), Ok(0.0));
     let last = "tachometer_push_last_success_timestamp_seconds";
     assert!(snapshot.gauge_with(last, &labels).unwrap() > 1.7e9);
-    let took = snapshot.histogram_with("tachometer_push_duration_seconds", &labels).unwrap();
-    assert_eq!(took.count(), 20);
+    let durations = snapshot.histogram_with("tachometer_push_duration_seconds", &labels).unwrap();
+    assert_eq!(durations.count(), 20);
 }
 
 #[test]
 fn the_last_snapshot_is_flushed_exactly_once() {
     for stop_engine_first in [true, false] {
         let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
-        let target = eager(server.url()).every(Duration::from_secs(3600));
+        let target = text_target(server.url()).every(Duration::from_secs(3600));
         let pusher = start(&node, target);
         node.count.add(7);
         if stop_engine_first {
@@ -65,10 +65,10 @@ fn the_last_snapshot_is_flushed_exactly_once() {
 fn background_snapshots_arrive_at_most_once_and_include_the_final_one() {
     let registry = Registry::new();
     let count = registry.counter("n_total", "Counted.").unwrap();
-    let engine = || Engine::builder().registry(&registry).interval(SOON).start().unwrap();
+    let engine = || Engine::builder().registry(&registry).interval(SHORT_DELAY).start().unwrap();
     let first = engine();
     let server = Fake::good("127.0.0.1:0");
-    let pusher = Pusher::builder(&first).target("t", eager(server.url())).start().unwrap();
+    let pusher = Pusher::builder(&first).target("t", text_target(server.url())).start().unwrap();
     std::thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {
@@ -97,7 +97,7 @@ fn background_snapshots_arrive_at_most_once_and_include_the_final_one() {
 #[test]
 fn already_pushed_snapshot_is_not_flushed_again() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
-    let pusher = start(&node, eager(server.url()));
+    let pusher = start(&node, text_target(server.url()));
     node.count.inc();
     node.engine.stop();
     server.wait_for(1);
@@ -112,8 +112,8 @@ fn flush_to_a_silent_target_times_out_and_reports_the_backlog() {
     let silent = Fake::answering("127.0.0.1:0", |_, _| hang());
     let good = Fake::good("127.0.0.1:0");
     let pusher = Pusher::builder(&node.engine)
-        .target("silent", eager(silent.url()).every(NEVER).time_limit(NEVER))
-        .target("good", eager(good.url()).every(Duration::from_secs(3600)))
+        .target("silent", text_target(silent.url()).every(NEVER).time_limit(NEVER))
+        .target("good", text_target(good.url()).every(Duration::from_secs(3600)))
         .flush_within(TIMEOUT)
         .start()
         .unwrap();
@@ -134,14 +134,14 @@ fn names_are_looked_up_again_when_a_host_has_moved() {
     let (first, second) = (Fake::good("127.0.0.1:0"), Fake::good("127.0.0.1:0"));
     let (old, new) = (first.address, second.address);
     let lookups = Arc::new(AtomicUsize::new(0));
-    let count = lookups.clone();
+    let lookup_count = lookups.clone();
     let pusher = Pusher::builder(&node.engine)
-        .target("t", eager("http://store.example/push"))
+        .target("t", text_target("http://store.example/push"))
         .resolver(move |host, port| {
             assert_eq!((host, port), ("store.example", 80));
             Ok(vec![
                 free_address(),
-                if count.fetch_add(1, Ordering::SeqCst) == 0 { old } else { new },
+                if lookup_count.fetch_add(1, Ordering::SeqCst) == 0 { old } else { new },
             ])
         })
         .start()
@@ -166,7 +166,7 @@ fn unresponsive_address_is_tried_only_once() {
     let silent = Fake::answering("127.0.0.1:0", |_, _| hang());
     let good = Fake::good("127.0.0.1:0");
     let both = vec![silent.address, good.address];
-    let target = eager("http://store.example/push").time_limit(TIMEOUT);
+    let target = text_target("http://store.example/push").time_limit(TIMEOUT);
     let pusher = Pusher::builder(&node.engine).target("t", target);
     let pusher = pusher.resolver(move |_, _| Ok(both.clone())).start().unwrap();
     for sent in 1..=5 {

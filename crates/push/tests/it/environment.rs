@@ -1,7 +1,7 @@
 //! The `OTEL_*` variables that select a target's protocol and endpoint, or turn it off.
 
 use crate::grpc_server::{Reply, Server};
-use crate::node::{Node, quick, start};
+use crate::node::{Node, with_short_delays, start};
 use tachometer::{Pusher, Target};
 use test_support::process::stderr_of;
 use test_support::push::fake::{Fake, wait_until};
@@ -22,7 +22,7 @@ fn with_variables<T>(variables: &[(&str, &str)], create: impl FnOnce() -> T) -> 
 }
 
 fn from_env(variables: &[(&str, &str)]) -> Target {
-    quick(with_variables(variables, Target::otlp_from_env))
+    with_short_delays(with_variables(variables, Target::otlp_from_env))
 }
 
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
@@ -48,23 +48,23 @@ fn protocols_are_case_insensitive_and_grpc_needs_no_scheme() {
 }
 
 #[test]
-fn only_targets_of_the_environment_are_turned_off() {
+fn only_targets_whose_endpoint_comes_from_the_environment_are_disabled() {
     let Some(log) = stderr_of(|| {
-        for off in [("OTEL_SDK_DISABLED", "TRUE"), ("OTEL_METRICS_EXPORTER", "none")] {
+        for disabling_variable in [("OTEL_SDK_DISABLED", "TRUE"), ("OTEL_METRICS_EXPORTER", "none")] {
             let (silent, explicit) = (Fake::good("127.0.0.1:0"), Fake::good("127.0.0.1:0"));
             let (node, url) = (Node::new(), silent.url());
             let pusher = Pusher::builder(&node.engine)
-                .target("otel", from_env(&[off, (ENDPOINT, &url)]))
-                .target("own", quick(with_variables(&[off], || Target::otlp(explicit.url()))))
+                .target("otel", from_env(&[disabling_variable, (ENDPOINT, &url)]))
+                .target("own", with_short_delays(with_variables(&[disabling_variable], || Target::otlp(explicit.url()))))
                 .start()
                 .unwrap();
             node.step(&pusher);
             explicit.wait_for(1);
             assert_eq!(Vec::from_iter(pusher.stop().targets.iter().map(|it| &*it.name)), ["own"]);
 
-            let alone = start(&node, from_env(&[off, (ENDPOINT, &url)]));
-            node.step(&alone);
-            assert!(alone.stop().is_complete() && silent.requests().is_empty());
+            let without_targets = start(&node, from_env(&[disabling_variable, (ENDPOINT, &url)]));
+            node.step(&without_targets);
+            assert!(without_targets.stop().is_complete() && silent.requests().is_empty());
         }
     }) else {
         return;

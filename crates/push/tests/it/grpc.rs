@@ -3,7 +3,7 @@
 
 use crate::grpc_server;
 use crate::grpc_server::{Call, Reply, Server, status};
-use crate::node::{Node, SOON, quick, start};
+use crate::node::{Node, SHORT_DELAY, with_short_delays, start};
 use base64::Engine as _;
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::collector::metrics::v1::{
@@ -42,7 +42,7 @@ fn value(call: &Call) -> i64 {
 }
 
 fn grpc(server: &Server) -> Target {
-    quick(Target::otlp_grpc(server.url())).time_limit(fake::PATIENCE)
+    with_short_delays(Target::otlp_grpc(server.url())).time_limit(fake::PATIENCE)
 }
 
 fn accept() -> Reply {
@@ -55,7 +55,7 @@ fn request_follows_the_grpc_and_otlp_specifications() {
     let server = Server::start(None, |_| accept());
     let target = Target::otlp_grpc(server.url()).resource("service.name", "orders");
     let target = target.header("X-Scope-OrgID", "team a").basic_auth("Aladdin", "open sesame");
-    let target = quick(target).time_limit(Duration::from_secs(25));
+    let target = with_short_delays(target).time_limit(Duration::from_secs(25));
     let pusher = start(&node, target);
     for _ in 1..=5 {
         node.step(&pusher);
@@ -81,7 +81,8 @@ fn request_follows_the_grpc_and_otlp_specifications() {
 
 #[test]
 fn statuses_are_retried_or_dropped_as_otlp_specifies() {
-    let retry_info = |seconds: u8| {
+    // Encodes a `google.rpc.Status` with code 8 and a `RetryInfo` detail.
+let retry_info = |seconds: u8| {
         let info = [0x0A, 2, 0x08, seconds];
         let kind = b"type.googleapis.com/google.rpc.RetryInfo";
         let any = [&[0x0A, kind.len() as u8][..], kind, &[0x12, 4], &info].concat();
@@ -96,7 +97,7 @@ fn statuses_are_retried_or_dropped_as_otlp_specifies() {
     script.push(Reply::Trailers(exhausted_with_delay()));
     let retried = script.len();
     script.push(accept());
-    // A trailers-only response has the status in its head.
+    // A trailers-only response has the status in its headers.
     script.push(Reply::TrailersOnly(vec![("grpc-status", "0".to_owned())]));
     let refused: Vec<Reply> =
         [2, 3, 5, 6, 7, 8, 9, 12, 13, 16, 99].map(|s| Reply::Trailers(status(s))).into();
@@ -188,17 +189,17 @@ fn invalid_responses_are_classified_and_retried() {
     ];
     for (reply, reason, expected) in script {
         let node = Node::new();
-        let healed = Arc::<AtomicBool>::default();
-        let (is_healed, bad) = (healed.clone(), reply.clone());
+        let recovered = Arc::<AtomicBool>::default();
+        let (has_recovered, bad) = (recovered.clone(), reply.clone());
         let server = Server::start(None, move |_| {
-            if is_healed.load(Ordering::SeqCst) { accept() } else { bad.clone() }
+            if has_recovered.load(Ordering::SeqCst) { accept() } else { bad.clone() }
         });
         let pusher = start(&node, grpc(&server));
         node.step(&pusher);
         wait_until("an error", || pusher.status()[0].last_error.is_some());
         let error = pusher.status()[0].last_error.clone().unwrap();
         assert!(error.contains(expected), "{reply:?}: {error}");
-        healed.store(true, Ordering::SeqCst);
+        recovered.store(true, Ordering::SeqCst);
         wait_until("a response", || pusher.status()[0].sent >= 1);
         let calls = server.calls();
         assert!(calls.iter().any(|call| !call.body.is_empty() && value(call) == 1), "{reply:?}");
@@ -239,18 +240,18 @@ fn failing_servers_do_not_delay_a_healthy_one() {
         },
         |_, _| {},
     );
-    let at = |address: SocketAddr| format!("http://{address}");
-    let mut builder = Pusher::builder(&node.engine).flush_within(SOON);
-    let silent_at = at(silent.local_addr().unwrap());
+    let url_of = |address: SocketAddr| format!("http://{address}");
+    let mut builder = Pusher::builder(&node.engine).flush_within(SHORT_DELAY);
+    let silent_url = url_of(silent.local_addr().unwrap());
     for (name, url, limit) in [
         ("good", good.url(), 30_000),
         ("mute", mute.url(), 200),
-        ("silent", silent_at, 200),
+        ("silent", silent_url, 200),
         ("endless", endless.url(), 30_000),
-        ("http", at(http.address), 200),
-        ("plain", at(plain.address), 30_000),
+        ("http", url_of(http.address), 200),
+        ("plain", url_of(plain.address), 30_000),
     ] {
-        let target = quick(Target::otlp_grpc(url)).time_limit(Duration::from_millis(limit));
+        let target = with_short_delays(Target::otlp_grpc(url)).time_limit(Duration::from_millis(limit));
         builder = builder.target(name, target);
     }
     let pusher = builder.start().unwrap();
@@ -261,15 +262,15 @@ fn failing_servers_do_not_delay_a_healthy_one() {
         wait_until("the healthy target", || pusher.status()[0].sent > sent);
     }
     // Wait for each error, because on a busy machine some attempts fail at a different stage.
-    for (at, expected) in [
+    for (index, expected) in [
         (1, "the timeout expired before the response was complete"),
         (2, "the timeout expired"),
         (3, "longer than"),
-        // This HTTP/1.1 server closes the connection on anything else.
+        // This HTTP/1.1 server closes the connection, which can cause several errors.
         (4, ""),
         (5, "port for gRPC"),
     ] {
-        let last_error = || pusher.status()[at].last_error.clone();
+        let last_error = || pusher.status()[index].last_error.clone();
         wait_until(expected, || last_error().is_some_and(|error| error.contains(expected)));
     }
     assert_eq!(pusher.status()[0].last_error, None);
@@ -298,8 +299,8 @@ fn tls_server_must_offer_http_2() {
         let config = authority::server(&identity, protocols, &versions);
         let server = Server::start(Some(config), |_| accept());
         let target = Target::otlp_grpc(format!("https://{}", server.address));
-        let target = quick(target).ca_file(&ca.certificate).header("X-Key", "k");
-        let pusher = Pusher::builder(&node.engine).target("t", target).flush_within(SOON);
+        let target = with_short_delays(target).ca_file(&ca.certificate).header("X-Key", "k");
+        let pusher = Pusher::builder(&node.engine).target("t", target).flush_within(SHORT_DELAY);
         let pusher = pusher.start().unwrap();
         node.step(&pusher);
         let status = || pusher.status()[0].clone();
@@ -318,17 +319,17 @@ fn tls_server_must_offer_http_2() {
 #[test]
 fn invalid_grpc_settings_have_descriptive_errors() {
     let node = Node::new();
-    let to = |url: &str| Target::otlp_grpc(url);
+    let grpc_target = |url: &str| Target::otlp_grpc(url);
     for (target, parts) in [
-        (to("http://h:4317/v1/metrics"), ["url", "fixed path"]),
-        (to("http://h:4317/?a=b"), ["url", "fixed path"]),
-        (to("h:4317"), ["url", "scheme"]),
-        (to("http://h:4317").json(true), ["json", "protobuf"]),
-        (to("http://h:4317").header("grpc-timeout", "1S"), ["grpc-timeout", "reserves"]),
-        (to("http://h:4317").header("TE", "x"), ["TE", "reserves"]),
-        (to("http://h:4317").header("a", "\u{e9}"), ["header", "ASCII"]),
-        (to("http://h:4317").header("connection", "x"), ["connection", "itself"]),
-        (to("http://h:4317").ca_file("x"), ["ca_file", "https"]),
+        (grpc_target("http://h:4317/v1/metrics"), ["url", "fixed path"]),
+        (grpc_target("http://h:4317/?a=b"), ["url", "fixed path"]),
+        (grpc_target("h:4317"), ["url", "scheme"]),
+        (grpc_target("http://h:4317").json(true), ["json", "protobuf"]),
+        (grpc_target("http://h:4317").header("grpc-timeout", "1S"), ["grpc-timeout", "reserves"]),
+        (grpc_target("http://h:4317").header("TE", "x"), ["TE", "reserves"]),
+        (grpc_target("http://h:4317").header("a", "\u{e9}"), ["header", "ASCII"]),
+        (grpc_target("http://h:4317").header("connection", "x"), ["connection", "itself"]),
+        (grpc_target("http://h:4317").ca_file("x"), ["ca_file", "https"]),
     ] {
         let error = Pusher::builder(&node.engine).target("odd", target).start().unwrap_err();
         let text = error.to_string();
@@ -363,7 +364,7 @@ impl Collector {
 type Point = (u64, u64, u64);
 
 /// Returns the points of `service`'s counter that the collector printed, in order.
-fn printed(folder: &Path, service: &str) -> Vec<Point> {
+fn printed_points(folder: &Path, service: &str) -> Vec<Point> {
     let text = std::fs::read_to_string(folder.join("output")).unwrap();
     let resource = format!("     -> service.name: Str({service})\n");
     let mut points = Vec::new();
@@ -402,7 +403,7 @@ fn collector_outage_loses_and_duplicates_nothing() {
     let target = |service: &str, temporality: Temporality| {
         let target = Target::otlp_grpc(format!("http://{}", addresses[1]));
         let target = target.resource("service.name", service).temporality(temporality);
-        quick(target).retry(SOON, SOON * 5).time_limit(fake::PATIENCE)
+        with_short_delays(target).retry(SHORT_DELAY, SHORT_DELAY * 5).time_limit(fake::PATIENCE)
     };
     let builder = Pusher::builder(&engine)
         .target("all", target("all", Temporality::Cumulative))
@@ -425,8 +426,8 @@ fn collector_outage_loses_and_duplicates_nothing() {
     wait_until("delivery", || pusher.status().iter().all(|status| status.waiting == 0));
     // The collector prints asynchronously.
     let assert_printed = |snapshots: u64| {
-        wait_until("cumulative points", || printed(&folder, "all").len() as u64 >= snapshots);
-        let sum = || printed(&folder, "deltas").iter().map(|point| point.2).sum::<u64>();
+        wait_until("cumulative points", || printed_points(&folder, "all").len() as u64 >= snapshots);
+        let sum = || printed_points(&folder, "deltas").iter().map(|point| point.2).sum::<u64>();
         wait_until("deltas", || sum() >= 3 * snapshots);
         assert_eq!(sum(), 3 * snapshots);
     };
@@ -441,11 +442,11 @@ fn collector_outage_loses_and_duplicates_nothing() {
     assert!(pusher.stop().is_complete());
     assert_printed(30);
 
-    let all = printed(&folder, "all");
+    let all = printed_points(&folder, "all");
     assert_eq!(all.iter().map(|point| point.2).collect::<Vec<_>>(), multiples(30, 3));
     assert!(all.is_sorted_by(|a, b| a.1 < b.1 && a.0 == b.0), "{all:?}");
     // Each delta begins where the one before it ended.
-    let deltas = printed(&folder, "deltas");
+    let deltas = printed_points(&folder, "deltas");
     assert!(deltas.windows(2).all(|pair| pair[0].1 == pair[1].0), "{deltas:?}");
     assert_eq!(deltas.last().unwrap().1, all.last().unwrap().1);
     let _ = std::fs::remove_dir_all(folder);
@@ -479,14 +480,14 @@ fn large_requests_reach_a_collector_behind_tls() {
     let engine = test_support::by_hand(&registry);
     let target = Target::otlp_grpc(format!("https://localhost:{}", proxy.port()));
     let target = target.resource("service.name", "large").ca_file(&authority.certificate);
-    let target = quick(target).time_limit(fake::PATIENCE);
+    let target = with_short_delays(target).time_limit(fake::PATIENCE);
     let builder = Pusher::builder(&engine).target("t", target).flush_within(fake::PATIENCE);
     let pusher = builder.start().unwrap();
     count.add(7);
     let flush = pusher.stop();
     assert!(flush.is_complete(), "{flush:?}");
-    wait_until("the point", || !printed(&folder, "large").is_empty());
-    let points = printed(&folder, "large");
+    wait_until("the point", || !printed_points(&folder, "large").is_empty());
+    let points = printed_points(&folder, "large");
     assert!(points.len() == 1 && points[0].2 == 7, "{points:?}");
     let _ = std::fs::remove_dir_all(folder);
 }

@@ -61,7 +61,7 @@ pub fn status(code: u32) -> Fields {
 
 type Script = dyn Fn(usize) -> Reply + Send + Sync;
 
-/// Stops when it is dropped.
+/// A gRPC server that stops when it is dropped.
 pub struct Server {
     pub address: SocketAddr,
     calls: Arc<Mutex<Vec<Call>>>,
@@ -130,11 +130,11 @@ async fn serve(
             connection.abrupt_shutdown(reason);
             continue;
         }
-        tokio::spawn(answer(calls.clone(), number, body, respond, reply));
+        tokio::spawn(send_reply(calls.clone(), number, body, respond, reply));
     }
 }
 
-async fn answer(
+async fn send_reply(
     calls: Arc<Mutex<Vec<Call>>>,
     number: usize,
     mut body: h2::RecvStream,
@@ -143,7 +143,7 @@ async fn answer(
 ) {
     if let Reply::TrailersOnly(fields) = reply {
         let mut head = grpc_head();
-        head.headers_mut().extend(map(fields));
+        head.headers_mut().extend(header_map(fields));
         let _ = respond.send_response(head, true);
         return;
     }
@@ -159,7 +159,7 @@ async fn answer(
     if let Reply::Http(status, fields) = &reply {
         head = Response::new(());
         *head.status_mut() = (*status).try_into().unwrap();
-        head.headers_mut().extend(map(fields.clone()));
+        head.headers_mut().extend(header_map(fields.clone()));
     }
     if let Reply::Silence = reply {
         return std::future::pending().await;
@@ -169,10 +169,10 @@ async fn answer(
     match reply {
         Reply::Accepted(message) => {
             let _ = stream.send_data(framed(&message).into(), false);
-            let _ = stream.send_trailers(map(vec![("grpc-status", "0".to_owned())]));
+            let _ = stream.send_trailers(header_map(vec![("grpc-status", "0".to_owned())]));
         }
         Reply::Trailers(fields) => {
-            let _ = stream.send_trailers(map(fields));
+            let _ = stream.send_trailers(header_map(fields));
         }
         Reply::Http(..) => {
             let _ = stream.send_data(b"<html>".to_vec().into(), true);
@@ -203,7 +203,7 @@ pub fn framed(message: &[u8]) -> Vec<u8> {
     [&[0][..], &len, message].concat()
 }
 
-fn map(fields: Fields) -> HeaderMap {
+fn header_map(fields: Fields) -> HeaderMap {
     let field = |(name, value): (&'static str, String)| {
         (HeaderName::from_static(name), HeaderValue::from_str(&value).unwrap())
     };

@@ -32,8 +32,8 @@ fn requests_to_influxdb_are_as_documented() {
     assert!(second.stop().is_complete());
     let requests = server.requests();
     assert_eq!(requests.len(), 2);
-    let first = "POST /p/api/v2/write?u=a&org=my%20org&bucket=b%2Fc&precision=ns HTTP/1.1\r\n";
-    assert!(requests[0].head.starts_with(first), "{}", requests[0].head);
+    let request_line = "POST /p/api/v2/write?u=a&org=my%20org&bucket=b%2Fc&precision=ns HTTP/1.1\r\n";
+    assert!(requests[0].head.starts_with(request_line), "{}", requests[0].head);
     assert_eq!(requests[0].header("Authorization"), Some("Token hunter2"));
     assert_eq!(requests[0].header("Content-Encoding"), Some("gzip"));
     let mut page = String::new();
@@ -45,23 +45,23 @@ fn requests_to_influxdb_are_as_documented() {
         )
     };
     assert!(page.contains(&line("", 1)), "{page}");
-    let first = "POST /p/write?u=a&db=db&precision=ns HTTP/1.1\r\n";
-    assert!(requests[1].head.starts_with(first), "{}", requests[1].head);
+    let request_line = "POST /p/write?u=a&db=db&precision=ns HTTP/1.1\r\n";
+    assert!(requests[1].head.starts_with(request_line), "{}", requests[1].head);
     assert_eq!(requests[1].header("Content-Encoding"), None);
     assert!(requests[1].body.contains(&line(",instance=n1", 2)), "{}", requests[1].body);
 }
 
-/// Models what all StatsD servers store (see `crates/export/tests/statsd.rs` for their
-/// differences): the sum of each counter by name and tags, and the number of values of each
-/// histogram. Also tracks the longest datagram.
+/// Models what all StatsD servers store (the tests of `StatsdEncoder` cover their differences): the
+/// sum of each counter by name and tags, and the number of values of each histogram. Also tracks
+/// the longest datagram.
 #[derive(Debug, Default)]
-struct Sums {
+struct StatsdTotals {
     counters: BTreeMap<String, u64>,
     values: BTreeMap<String, u64>,
     longest: usize,
 }
 
-impl Sums {
+impl StatsdTotals {
     fn add(&mut self, datagram: &[u8]) {
         self.longest = self.longest.max(datagram.len());
         let text = std::str::from_utf8(datagram).unwrap();
@@ -71,18 +71,18 @@ impl Sums {
             let parts: Vec<&str> = rest.split('|').collect();
             let tags = parts.iter().find(|part| part.starts_with('#')).unwrap_or(&"");
             let rate = parts.iter().find_map(|part| part.strip_prefix('@'));
-            let times = rate.map_or(1.0, |rate| 1.0 / rate.parse::<f64>().unwrap()) as u64;
+            let weight = rate.map_or(1.0, |rate| 1.0 / rate.parse::<f64>().unwrap()) as u64;
             let key = format!("{name}{tags}");
             match parts[1] {
                 "c" => *self.counters.entry(key).or_default() += parts[0].parse::<u64>().unwrap(),
-                "h" | "ms" => *self.values.entry(key).or_default() += times,
+                "h" | "ms" => *self.values.entry(key).or_default() += weight,
                 other => assert_eq!(other, "g", "{line}"),
             }
         }
     }
 
     /// Receives datagrams until `enough` returns `true`.
-    fn receive_until(&mut self, socket: &UdpSocket, enough: impl Fn(&Sums) -> bool) {
+    fn receive_until(&mut self, socket: &UdpSocket, enough: impl Fn(&StatsdTotals) -> bool) {
         socket.set_read_timeout(Some(fake::PATIENCE)).unwrap();
         let mut datagram = [0; 65_536];
         while !enough(self) {
@@ -108,7 +108,7 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
         let steps = Steps::new();
         let requests = steps.registry.metric("requests_total", "Requests.").limit(500);
         let requests: Family<Counter, 1> = requests.family(["path"]).unwrap();
-        let count = || {
+        let increment_all = || {
             for path in 0..200 {
                 requests.at([&path.to_string()]).inc();
             }
@@ -133,26 +133,26 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
         let failed = || pusher.status()[0].last_error.clone();
         wait_until("a look-up", || failed().is_some_and(|error| error.contains("no such host")));
         for _ in 0..10 {
-            count();
+            increment_all();
             steps.work();
             steps.engine.refresh();
         }
         resolves.store(true, Ordering::SeqCst);
-        let mut sums = Sums::default();
+        let mut totals = StatsdTotals::default();
         // The deltas from the outage arrive, in any number of payloads.
-        sums.receive_until(&socket, |sums| sums.counters.get("raft_commits_total") == Some(&11));
+        totals.receive_until(&socket, |totals| totals.counters.get("raft_commits_total") == Some(&11));
         for _ in 0..10 {
-            count();
+            increment_all();
             steps.work();
             steps.engine.refresh();
-            sums.drain(&socket);
+            totals.drain(&socket);
         }
-        count();
+        increment_all();
         steps.work();
         assert!(pusher.stop().is_complete());
-        sums.receive_until(&socket, |sums| sums.counters.get("raft_commits_total") == Some(&22));
-        sums.drain(&socket);
-        assert_eq!(sums.counters.len(), 201);
+        totals.receive_until(&socket, |totals| totals.counters.get("raft_commits_total") == Some(&22));
+        totals.drain(&socket);
+        assert_eq!(totals.counters.len(), 201);
         let name = |path: u64| {
             if plain {
                 format!("requests_total.path.{path}")
@@ -161,10 +161,10 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
             }
         };
         for path in 0..200 {
-            assert_eq!(sums.counters[&name(path)], 21, "{path}");
+            assert_eq!(totals.counters[&name(path)], 21, "{path}");
         }
-        assert_eq!(sums.values["raft_commit_latency_seconds"], 22);
-        assert!(sums.longest <= 600, "{}", sums.longest);
+        assert_eq!(totals.values["raft_commit_latency_seconds"], 22);
+        assert!(totals.longest <= 600, "{}", totals.longest);
     }
 }
 
@@ -173,12 +173,12 @@ fn accepted_datagrams_are_not_sent_again() {
     let steps = Steps::new();
     let requests = steps.registry.metric("requests_total", "Requests.").limit(500);
     let requests: Family<Counter, 1> = requests.family(["path"]).unwrap();
-    let count = || {
+    let increment_all = || {
         for path in 0..400 {
             requests.at([&path.to_string()]).inc();
         }
     };
-    count();
+    increment_all();
     // With no listener, the operating system accepts one datagram and refuses the next.
     let address: SocketAddr = free_address();
     let pusher = steps.push(eager(Target::statsd(address.to_string()).datagram_bytes(600)));
@@ -189,18 +189,18 @@ fn accepted_datagrams_are_not_sent_again() {
     let socket = UdpSocket::bind(address).unwrap();
     delivered(&pusher);
     assert_eq!(pusher.status()[0].dropped, 0, "{:?}", pusher.status());
-    count();
+    increment_all();
     steps.work();
     assert!(pusher.stop().is_complete());
-    let mut sums = Sums::default();
+    let mut totals = StatsdTotals::default();
     let last = "requests_total#path:99";
-    sums.receive_until(&socket, |sums| sums.counters.get(last).is_some_and(|&sum| sum == 2));
-    sums.drain(&socket);
-    let sums: Vec<u64> =
-        (0..400).map(|path| sums.counters[&format!("requests_total#path:{path}")]).collect();
+    totals.receive_until(&socket, |totals| totals.counters.get(last).is_some_and(|&sum| sum == 2));
+    totals.drain(&socket);
+    let totals: Vec<u64> =
+        (0..400).map(|path| totals.counters[&format!("requests_total#path:{path}")]).collect();
     // Only datagrams sent without a listener are lost, and none arrives twice.
-    assert!(sums.iter().all(|sum| matches!(sum, 1 | 2)), "{sums:?}");
-    let lost = sums.iter().filter(|sum| **sum == 1).count();
+    assert!(totals.iter().all(|sum| matches!(sum, 1 | 2)), "{totals:?}");
+    let lost = totals.iter().filter(|sum| **sum == 1).increment_all();
     assert!((1..400).contains(&lost), "{lost}");
 }
 
@@ -213,10 +213,10 @@ fn telegraf_gets_time_counters_in_whole_seconds() {
     let pusher = steps.push(Target::telegraf(socket.local_addr().unwrap().to_string()));
     steps.work();
     assert!(pusher.stop().is_complete());
-    let mut sums = Sums::default();
-    sums.receive_until(&socket, |sums| sums.counters.contains_key("raft_commits_total"));
-    sums.drain(&socket);
-    assert_eq!(sums.counters["busy_seconds_total"], 2);
+    let mut totals = StatsdTotals::default();
+    totals.receive_until(&socket, |totals| totals.counters.contains_key("raft_commits_total"));
+    totals.drain(&socket);
+    assert_eq!(totals.counters["busy_seconds_total"], 2);
 }
 
 #[test]
@@ -236,10 +236,10 @@ fn many_datagrams_are_sent_in_bursts_with_pauses() {
     steps.work();
     assert!(pusher.stop().is_complete());
     let took = started.elapsed();
-    let (mut sums, mut datagram, mut datagrams) = (Sums::default(), [0; 65_536], 0);
-    while sums.counters.len() <= LINES {
+    let (mut totals, mut datagram, mut datagrams) = (StatsdTotals::default(), [0; 65_536], 0);
+    while totals.counters.len() <= LINES {
         let len = socket.recv(&mut datagram).unwrap();
-        sums.add(&datagram[..len]);
+        totals.add(&datagram[..len]);
         datagrams += 1;
     }
     let pauses = (datagrams - 1) / limits::PUSH_DATAGRAMS_AT_ONCE;

@@ -2,7 +2,7 @@
 //! lost within the spool's bounds, nothing acknowledged is sent again, and no target delays
 //! another.
 
-mod answers;
+mod retries;
 mod connections;
 mod delivery;
 mod environment;

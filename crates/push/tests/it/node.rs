@@ -7,7 +7,7 @@ use tachometer::{Counter, Engine, Pusher, Registry, Snapshot, Target, TextEncode
 use test_support::push::fake::wait_until;
 
 pub const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
-pub const SOON: Duration = Duration::from_millis(10);
+pub const SHORT_DELAY: Duration = Duration::from_millis(10);
 /// A timeout that a hung server reaches and a responsive one must not, even on a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -26,12 +26,12 @@ impl Node {
 
     /// Increments the counter, takes a snapshot, and waits until each target has a payload for it.
     pub fn step(&self, pusher: &Pusher) {
-        let seen = |status: &TargetStatus| status.waiting as u64 + status.sent + status.dropped;
-        let before: Vec<u64> = pusher.status().iter().map(seen).collect();
+        let payload_count = |status: &TargetStatus| status.waiting as u64 + status.sent + status.dropped;
+        let before: Vec<u64> = pusher.status().iter().map(payload_count).collect();
         self.count.inc();
         self.engine.refresh();
         wait_until("the payloads of a snapshot", || {
-            pusher.status().iter().zip(&before).all(|(status, before)| seen(status) > *before)
+            pusher.status().iter().zip(&before).all(|(status, before)| payload_count(status) > *before)
         });
     }
 
@@ -50,23 +50,25 @@ impl Node {
 }
 
 /// Returns a text target with a short interval and backoff.
-pub fn eager(url: impl Into<String>) -> Target {
-    quick(Target::http(url, TextEncoder::new()))
+pub fn text_target(url: impl Into<String>) -> Target {
+    with_short_delays(Target::http(url, TextEncoder::new()))
 }
 
-pub fn quick(target: Target) -> Target {
-    target.every(SOON).retry(SOON, SOON * 2)
+/// Sets a short interval and backoff.
+pub fn with_short_delays(target: Target) -> Target {
+    target.every(SHORT_DELAY).retry(SHORT_DELAY, SHORT_DELAY * 2)
 }
 
+/// Starts a pusher whose only target is named `t`.
 pub fn start(node: &Node, target: Target) -> Pusher {
     Pusher::builder(&node.engine).target("t", target).start().unwrap()
 }
 
 /// A protocol whose payload is larger than any socket buffer.
 #[derive(Debug)]
-pub struct Huge;
+pub struct OversizedProtocol;
 
-impl Protocol for Huge {
+impl Protocol for OversizedProtocol {
     fn prepare(&mut self, _: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         payloads.push(Payload::new(vec![b'x'; 12 << 20], "text/plain"));
     }

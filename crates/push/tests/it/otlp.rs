@@ -59,8 +59,8 @@ fn points_of(request: &Request, name: &str) -> Vec<(u64, u64, u64)> {
 
 /// Asserts that the deltas have no gaps or overlaps, and returns their sum.
 fn sum(points: &[(u64, u64, u64)]) -> u64 {
-    let follows = |pair: &[(u64, u64, u64)]| pair[0].1 == pair[1].0;
-    assert!(points.windows(2).all(follows), "{points:?}");
+    let is_contiguous = |pair: &[(u64, u64, u64)]| pair[0].1 == pair[1].0;
+    assert!(points.windows(2).all(is_contiguous), "{points:?}");
     points.iter().map(|point| point.2).sum()
 }
 
@@ -79,7 +79,7 @@ fn rejected_points_are_counted_and_not_resent() {
         }
     };
     let servers = [false, true].map(|json| Fake::answering("127.0.0.1:0", partial(json)));
-    let target = |at: usize| eager(Target::otlp(url(servers[at].address)).json(at == 1));
+    let target = |index: usize| eager(Target::otlp(url(servers[index].address)).json(index == 1));
     let pusher = Pusher::builder(&steps.engine);
     let pusher = pusher.target("protobuf", target(0)).target("json", target(1)).start().unwrap();
     for _ in 1..=3 {
@@ -138,9 +138,9 @@ fn deltas_sum_to_the_total_despite_failed_requests() {
     for request in &requests[1..4] {
         assert_eq!(request.bytes, requests[4].bytes);
     }
-    // A request's time is taken after it is read, so the first may be late. The target's own
-    // backoff is far shorter.
-    let delay = requests[2].at - requests[1].at;
+    // The server records a request's time after reading it, so the measured delay can be less than
+    // the requested second. The target's own backoff is far shorter than this bound.
+    let delay = requests[2].index - requests[1].index;
     assert!(delay >= Duration::from_millis(500), "Retry-After: {delay:?}");
     let accepted: Vec<_> = requests[4..].iter().flat_map(points).collect();
     assert_eq!(sum(&accepted), recorded + 1);
@@ -183,7 +183,7 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
         let long = "x".repeat(100);
         let count = || {
             for key in 0..30_000 {
-                many.at([&format!("{long}{key}")]).inc();
+                many.index([&format!("{long}{key}")]).inc();
             }
         };
         let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
@@ -226,15 +226,15 @@ fn final_values_of_expired_series_arrive_once() {
         let is_delta = temporality == Temporality::Delta;
         let every = if is_delta { Duration::from_millis(10) } else { Duration::from_secs(3600) };
         let pusher = steps.push(target.time_limit(fake::PATIENCE).every(every));
-        peers.at(["a"]).add(5);
+        peers.index(["a"]).add(5);
         steps.work();
         steps.engine.refresh();
         if is_delta {
             server.wait_for(1);
         }
         for lifetime in 0..10 {
-            peers.at(["a"]).add(2);
-            peers.at([&lifetime.to_string()]).add(7);
+            peers.index(["a"]).add(2);
+            peers.index([&lifetime.to_string()]).add(7);
             for seconds in [1, 10, 1] {
                 steps.clock.advance(Duration::from_secs(seconds));
                 steps.engine.refresh();
@@ -242,7 +242,7 @@ fn final_values_of_expired_series_arrive_once() {
             assert_eq!(steps.engine.refresh().select("peers_total", &[]).count(), 0);
         }
         released.store(true, Ordering::SeqCst);
-        peers.at(["a"]).add(3);
+        peers.index(["a"]).add(3);
         steps.work();
         assert!(pusher.stop().is_complete());
         let points: Vec<_> =

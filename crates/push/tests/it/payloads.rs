@@ -1,6 +1,6 @@
 //! Tests of payload contents: instance labels, quantiles, splitting and histogram formats.
 
-use crate::node::{Node, OK, quick, start};
+use crate::node::{Node, OK, with_short_delays, start};
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::{HistogramDataPoint, metric::Data};
 use prost::Message as _;
@@ -17,7 +17,7 @@ use test_support::push::fake::{Fake, Request, say, wait_until};
 
 #[test]
 fn the_environment_sets_or_removes_the_instance() {
-    // In a child process, only its own case runs.
+    // A child process runs only the case that its environment selects.
     let given = std::env::var("TACHOMETER_INSTANCE").ok();
     for (instance, line) in [("pod-7", "n_total{instance=\"pod-7\"} 1"), ("", "n_total 1")] {
         if given.as_ref().is_some_and(|given| given != instance) {
@@ -70,11 +70,11 @@ fn a_shared_label_does_not_remove_the_instance() {
 /// and after none.
 fn pushed_statistics(encoder: impl Encoder, field: fn(&str) -> String) -> Vec<(Option<f64>, f64)> {
     let registry = Registry::new();
-    let took =
+    let latency =
         registry.metric("took_seconds", "Took.").unit(Unit::Nanoseconds).histogram().unwrap();
     let (engine, mut page) = (test_support::by_hand(&registry), Page::new(encoder));
     let push = |(nanoseconds, count)| {
-        took.record_n(nanoseconds, count);
+        latency.record_n(nanoseconds, count);
         // A new series changes the layout, which must not reset the interval.
         registry.histogram(&format!("a{count}"), "Other.").unwrap();
         let mut payloads = Vec::new();
@@ -170,7 +170,7 @@ fn otlp_falls_back_to_explicit_buckets_and_converts_queued_payloads() {
             }
         }));
         server_cell.set(Arc::downgrade(&server)).unwrap();
-        let pusher = start(&node, quick(Target::otlp(server.url()).json(json).gzip(gzip)));
+        let pusher = start(&node, with_short_delays(Target::otlp(server.url()).json(json).gzip(gzip)));
         for value in [0, 100] {
             size.record(value);
             node.step(&pusher);

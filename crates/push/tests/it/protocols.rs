@@ -1,6 +1,6 @@
 //! Tests of TCP lines, UDP datagrams and custom protocols.
 
-use crate::node::{Node, OK, TIMEOUT, quick, start};
+use crate::node::{Node, OK, TIMEOUT, with_short_delays, start};
 use std::net::UdpSocket;
 use std::sync::Arc;
 use std::sync::Barrier;
@@ -14,7 +14,7 @@ use test_support::push::fake::{self, Fake, say, wait_until};
 #[test]
 fn lines_arrive_and_are_confirmed_by_the_end_of_the_connection() {
     let (node, server) = (Node::new(), Fake::answering("127.0.0.1:0", |_, _| {}));
-    let target = quick(Target::lines(server.address.to_string(), TextEncoder::new()));
+    let target = with_short_delays(Target::lines(server.address.to_string(), TextEncoder::new()));
     let pusher = start(&node, target);
     for _ in 1..=5 {
         node.step(&pusher);
@@ -41,12 +41,12 @@ fn lines_are_resent_if_the_peer_resets_or_does_not_close() {
             }
         },
     );
-    let target = quick(Target::lines(server.address.to_string(), TextEncoder::new()));
+    let target = with_short_delays(Target::lines(server.address.to_string(), TextEncoder::new()));
     let pusher = start(&node, target.time_limit(TIMEOUT));
     node.step(&pusher);
     wait_until("the confirmation", || pusher.status()[0].sent == 1);
     assert_eq!(server.values("n_total"), [1, 1]);
-    // Last, because reading a counter takes a snapshot, which is pushed too.
+    // Check this last, because reading a counter takes a snapshot, which is pushed too.
     assert_eq!((node.failures("t", "closed"), node.failures("t", "timeout")), (1, 1));
 }
 
@@ -62,7 +62,7 @@ fn datagrams_carry_whole_lines() {
     server.set_read_timeout(Some(fake::PATIENCE)).unwrap();
     let address = server.local_addr().unwrap().to_string();
     let target = Target::datagrams(address, TextEncoder::new()).datagram_bytes(200);
-    let pusher = start(&node, quick(target));
+    let pusher = start(&node, with_short_delays(target));
     node.step(&pusher);
     let snapshot = node.engine.snapshot();
     let page = String::from_utf8(TextEncoder::new().to_vec(&snapshot));
@@ -104,7 +104,7 @@ fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
         let server = Fake::answering("127.0.0.1:0", |number, stream| {
             say(stream, if number == 1 { "HTTP/1.1 400 Bad\r\n\r\n" } else { OK });
         });
-        let pusher = start(&node, quick(new_target(server.url())));
+        let pusher = start(&node, with_short_delays(new_target(server.url())));
         // The second request is rejected, so the third also includes its 4.
         for (number, (added, expected)) in
             [(3, "3"), (4, "4"), (5, "9"), (6, "6")].into_iter().enumerate()
@@ -123,12 +123,12 @@ fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
 
 /// Sends the increase since the last delivered payload.
 #[derive(Debug, Default)]
-struct Deltas {
+struct DeltaProtocol {
     confirmed: u64,
     prepared: u64,
 }
 
-impl Protocol for Deltas {
+impl Protocol for DeltaProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         self.prepared = snapshot.counter("n_total").unwrap();
         let line = format!("n_total {}\n", self.prepared - self.confirmed);
@@ -153,7 +153,7 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
     let server = Fake::answering("127.0.0.1:0", move |number, stream| match number {
         0 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
         1 => say(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
-        // Held back while several snapshots are taken.
+        // This response is delayed while several snapshots are taken.
         2 => {
             gate.wait();
             say(
@@ -163,7 +163,7 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
         }
         _ => say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\ntaken"),
     });
-    let pusher = start(&node, quick(Target::http_with(server.url(), Deltas::default())));
+    let pusher = start(&node, with_short_delays(Target::http_with(server.url(), DeltaProtocol::default())));
     let step = || {
         node.count.inc();
         node.engine.refresh();
@@ -186,9 +186,9 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
 
 /// Sends version 2, and falls back to version 1 if the server rejects it.
 #[derive(Debug)]
-struct Versions(u8);
+struct VersionedProtocol(u8);
 
-impl Protocol for Versions {
+impl Protocol for VersionedProtocol {
     fn prepare(&mut self, _: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         let body = format!("version_total {}\n", self.0).into_bytes();
         payloads.push(Payload::new(body, "text/plain"));
@@ -207,7 +207,7 @@ fn a_protocol_can_offer_an_older_version_once() {
         0 | 3 | 4 => say(stream, "HTTP/1.1 415 Unsupported Media Type\r\n\r\n"),
         _ => say(stream, OK),
     });
-    let pusher = start(&node, quick(Target::http_with(server.url(), Versions(2))));
+    let pusher = start(&node, with_short_delays(Target::http_with(server.url(), VersionedProtocol(2))));
     for _ in 1..=3 {
         node.step(&pusher);
         // Wait for the response, which determines the version of the next payload.
@@ -217,11 +217,11 @@ fn a_protocol_can_offer_an_older_version_once() {
     assert_eq!((pusher.status()[0].sent, node.dropped("t", "refused")), (2, 1));
 }
 
-/// Panics every second time.
+/// A protocol that panics in every second call. The number counts the calls.
 #[derive(Debug)]
-struct Panicking(Page<TextEncoder>, u32);
+struct PanickingProtocol(Page<TextEncoder>, u32);
 
-impl Protocol for Panicking {
+impl Protocol for PanickingProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         self.1 += 1;
         assert!(self.1.is_multiple_of(2), "intentional panic");
@@ -232,8 +232,8 @@ impl Protocol for Panicking {
 #[test]
 fn protocol_panic_loses_only_one_payload() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
-    let target = Target::http_with(server.url(), Panicking(Page::new(TextEncoder::new()), 0));
-    let pusher = start(&node, quick(target));
+    let target = Target::http_with(server.url(), PanickingProtocol(Page::new(TextEncoder::new()), 0));
+    let pusher = start(&node, with_short_delays(target));
     wait_until("a panic", || node.failures("t", "panic") > 0);
     server.wait_for(1);
     drop(pusher);
@@ -243,7 +243,7 @@ fn protocol_panic_loses_only_one_payload() {
 fn pushgateway_grouping_labels_are_encoded_in_the_path() {
     let node = Node::new();
     let encoded = "%CE%A0%CF%81%CE%BF%CE%BC%CE%B7%CE%B8%CE%B5%CF%8D%CF%82";
-    // Most are the examples of Pushgateway's documentation.
+    // Most cases are examples from Pushgateway's documentation.
     for (base, job, labels, path) in [
         ("", "batch", &[("instance", "a b:1")][..], "/job/batch/instance/a%20b%3A1".to_owned()),
         (
@@ -263,7 +263,7 @@ fn pushgateway_grouping_labels_are_encoded_in_the_path() {
         let target = Target::pushgateway(format!("http://{}{base}", server.address), job);
         let target =
             labels.iter().fold(target, |target, (name, value)| target.grouping(*name, *value));
-        let pusher = start(&node, quick(target));
+        let pusher = start(&node, with_short_delays(target));
         node.step(&pusher);
         server.wait_for(1);
         let prefix = base.trim_end_matches('/');

@@ -9,13 +9,13 @@ use test_support::protobuf;
 use test_support::push::fake::{Fake, Request, free_address, say};
 use test_support::push::steps::{Steps, delivered, eager};
 
-const STALE: u64 = 0x7ff0_0000_0000_0002;
-const COUNTED: &str =
+const STALENESS_MARKER: u64 = 0x7ff0_0000_0000_0002;
+const RESPONSE_WITH_COUNTS: &str =
     "HTTP/1.1 204 No Content\r\nX-Prometheus-Remote-Write-Samples-Written: 1\r\n\r\n";
-const NOT_COUNTED: &str = "HTTP/1.1 204 No Content\r\n\r\n";
+const RESPONSE_WITHOUT_COUNTS: &str = "HTTP/1.1 204 No Content\r\n\r\n";
 
 /// Returns the declared version and the decoded contents of a request.
-fn read(request: &Request) -> (RemoteWriteVersion, protobuf::Request) {
+fn decode(request: &Request) -> (RemoteWriteVersion, protobuf::Request) {
     let message = snap::raw::Decoder::new().decompress_vec(&request.bytes).unwrap();
     assert_eq!(request.header("Content-Encoding"), Some("snappy"));
     let version = request.header("X-Prometheus-Remote-Write-Version").unwrap();
@@ -36,17 +36,17 @@ fn read(request: &Request) -> (RemoteWriteVersion, protobuf::Request) {
 fn commits(request: &protobuf::Request) -> Vec<(Option<u64>, u64)> {
     let series = request.series.iter().filter(|series| series.name() == "raft_commits_total");
     let samples = series.flat_map(|series| &series.samples);
-    let read = samples.map(|&(value, time, _)| match value.to_bits() {
-        STALE => (None, time),
+    let values = samples.map(|&(value, time, _)| match value.to_bits() {
+        STALENESS_MARKER => (None, time),
         _ => (Some(value as u64), time),
     });
-    read.collect()
+    values.collect()
 }
 
 /// The labels of `idle_total` series that a request ends.
 fn ended(request: &protobuf::Request) -> BTreeSet<String> {
     let series = request.series.iter().filter(|series| series.name() == "idle_total");
-    let ended = series.filter(|series| series.samples[0].0.to_bits() == STALE);
+    let ended = series.filter(|series| series.samples[0].0.to_bits() == STALENESS_MARKER);
     ended.map(|series| series.label("key").unwrap().to_owned()).collect()
 }
 
@@ -69,7 +69,7 @@ fn common_content(request: &protobuf::Request) -> String {
 fn receiver_without_2_0_gets_everything_as_1_0() {
     // A receiver either rejects 2.0, or reads it as an empty 1.0 request and reports no written
     // count.
-    for answer in ["HTTP/1.1 415 Unsupported Media Type\r\n\r\n", NOT_COUNTED] {
+    for answer in ["HTTP/1.1 415 Unsupported Media Type\r\n\r\n", RESPONSE_WITHOUT_COUNTS] {
         let steps = Steps::new();
         let address = free_address();
         let url = format!("http://{address}/api/v1/write");
@@ -78,9 +78,9 @@ fn receiver_without_2_0_gets_everything_as_1_0() {
         let target =
             || eager(Target::remote_write(&url)).version(RemoteWriteVersion::V2).spool_file(&spool);
         // Some of the queued payloads come from an earlier pusher.
-        let flush = Duration::from_millis(20);
+        let flush_timeout = Duration::from_millis(20);
         let earlier = Pusher::builder(&steps.engine).target("t", target().end_series(false));
-        let earlier = earlier.flush_within(flush).start().unwrap();
+        let earlier = earlier.flush_within(flush_timeout).start().unwrap();
         for _ in 1..=3 {
             steps.step(&earlier);
         }
@@ -94,7 +94,7 @@ fn receiver_without_2_0_gets_everything_as_1_0() {
         // The first 14 requests are seven payloads, each as 2.0 and then as 1.0. This is checked
         // below.
         let server = Fake::answering(&address.to_string(), move |number, stream| {
-            say(stream, if number < 14 && number % 2 == 0 { answer } else { NOT_COUNTED });
+            say(stream, if number < 14 && number % 2 == 0 { answer } else { RESPONSE_WITHOUT_COUNTS });
         });
         delivered(&pusher);
         for _ in 1..=2 {
@@ -102,7 +102,7 @@ fn receiver_without_2_0_gets_everything_as_1_0() {
         }
         steps.work();
         assert!(pusher.stop().is_complete());
-        let requests: Vec<_> = server.requests().iter().map(read).collect();
+        let requests: Vec<_> = server.requests().iter().map(decode).collect();
         let versions: Vec<_> = requests.iter().map(|request| request.0).collect();
         // Each of the seven queued payloads was tried once as 2.0. Later ones use only 1.0.
         use RemoteWriteVersion::{V1, V2};
@@ -114,8 +114,8 @@ fn receiver_without_2_0_gets_everything_as_1_0() {
             let help: Vec<_> = pair[1].1.metadata.iter().map(|family| &*family.2).collect();
             assert_eq!(help, ["From proposal to commit.", "Log entries committed."]);
         }
-        let old = requests.iter().filter(|request| request.0 == V1);
-        let mut accepted: Vec<_> = old.flat_map(|request| commits(&request.1)).collect();
+        let v1_requests = requests.iter().filter(|request| request.0 == V1);
+        let mut accepted: Vec<_> = v1_requests.flat_map(|request| commits(&request.1)).collect();
         let end = accepted.pop().unwrap();
         let expected: Vec<_> = steps.samples(10).into_iter().map(|(n, at)| (Some(n), at)).collect();
         assert_eq!(accepted, expected);
@@ -130,7 +130,7 @@ fn receiver_that_reports_written_counts_keeps_2_0() {
     let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
         1 => say(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
         2 => say(stream, "no answer"),
-        _ => say(stream, COUNTED),
+        _ => say(stream, RESPONSE_WITH_COUNTS),
     });
     let pusher = steps.push(target(&server).version(RemoteWriteVersion::V2).end_series(false));
     for _ in 1..=2 {
@@ -139,15 +139,15 @@ fn receiver_that_reports_written_counts_keeps_2_0() {
     steps.work();
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
-    // A request's time is taken after it is read, so the first may be late. The target's own
-    // backoff is far shorter.
+    // The server records a request's time after reading it, so the measured delay can be less than
+    // the requested second. The target's own backoff is far shorter than this bound.
     let delay = requests[2].at - requests[1].at;
     assert!(delay >= Duration::from_millis(500), "Retry-After: {delay:?}");
     assert_eq!(requests[1].bytes, requests[2].bytes);
     assert_eq!(requests[1].bytes, requests[3].bytes);
-    let read: Vec<_> = requests.iter().map(read).collect();
-    assert!(read.iter().all(|request| request.0 == RemoteWriteVersion::V2));
-    let counts: Vec<_> = read.iter().flat_map(|request| commits(&request.1)).collect();
+    let decoded: Vec<_> = requests.iter().map(decode).collect();
+assert!(decoded.iter().all(|request| request.0 == RemoteWriteVersion::V2));
+    let counts: Vec<_> = decoded.iter().flat_map(|request| commits(&request.1)).collect();
     let counts: Vec<u64> = counts.into_iter().map(|(count, _)| count.unwrap()).collect();
     assert_eq!(counts, [1, 2, 2, 2, 3]);
 }
@@ -167,13 +167,13 @@ fn instance_label_is_added_unless_overridden() {
         let builder = tachometer::Engine::builder().registry(&registry).manual(&clock);
         let builder = engine.into_iter().fold(builder, |builder, node| builder.label("node", node));
         let engine = builder.start().unwrap();
-        let server = Fake::answering("127.0.0.1:0", |_, stream| say(stream, NOT_COUNTED));
+        let server = Fake::answering("127.0.0.1:0", |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
         let target = given
             .into_iter()
             .fold(target(&server), |target, instance| target.grouping("instance", instance));
         let pusher = Pusher::builder(&engine).target("t", target).start().unwrap();
         assert!(pusher.stop().is_complete());
-        let instance = read(&server.requests()[0]).1.series[0].label("instance").map(str::to_owned);
+        let instance = decode(&server.requests()[0]).1.series[0].label("instance").map(str::to_owned);
         let is_right = instance.as_deref().map_or(expected.is_none(), |instance| {
             expected.is_some_and(|expected| instance.ends_with(expected))
         });
@@ -191,8 +191,8 @@ fn partial_write_counts_the_rejected_points() {
             say(stream, &format!("{head}out of order sample\n"));
         }
         // Nothing was written.
-        1 => say(stream, &COUNTED.replace("204 No Content", "400 Bad").replace(": 1", ": 0")),
-        _ => say(stream, COUNTED),
+        1 => say(stream, &RESPONSE_WITH_COUNTS.replace("204 No Content", "400 Bad").replace(": 1", ": 0")),
+        _ => say(stream, RESPONSE_WITH_COUNTS),
     });
     let pusher = steps.push(target(&server).version(RemoteWriteVersion::V2).end_series(false));
     for _ in 1..=2 {
@@ -216,12 +216,11 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
         idle.at([key]).inc();
     }
     let address = free_address();
-    let server = Fake::answering(&address.to_string(), |_, stream| say(stream, NOT_COUNTED));
-    let at = target(&server).spool(2, 1 << 20);
-    let pusher = steps.push(at);
+    let server = Fake::answering(&address.to_string(), |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
+    let pusher = steps.push(target(&server).spool(2, 1 << 20));
     steps.step(&pusher);
     delivered(&pusher);
-    let first = read(&server.requests()[0]).1;
+    let first = decode(&server.requests()[0]).1;
     assert_eq!(first.metadata.len(), 3);
     drop(server);
 
@@ -248,11 +247,11 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     let dropped = pusher.status()[0].dropped;
     assert!(dropped >= 7, "{dropped}");
 
-    let server = Fake::answering(&address.to_string(), |_, stream| say(stream, NOT_COUNTED));
+    let server = Fake::answering(&address.to_string(), |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
     delivered(&pusher);
     advance(&["stays", "back"], 1);
     delivered(&pusher);
-    let requests: Vec<_> = server.requests().iter().map(|request| read(request).1).collect();
+    let requests: Vec<_> = server.requests().iter().map(|request| decode(request).1).collect();
     let all: Vec<String> = requests.iter().flat_map(ended).collect();
     assert!(!all.is_empty() && all.iter().all(|key| key == "gone"), "{all:?}");
     let described = requests.iter().filter(|request| !request.metadata.is_empty());
@@ -265,11 +264,11 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     }
     delivered(&pusher);
     let requests = server.requests().split_off(before);
-    let requests: Vec<_> = requests.iter().map(|request| read(request).1).collect();
+    let requests: Vec<_> = requests.iter().map(|request| decode(request).1).collect();
     assert!(requests.iter().all(|request| ended(request).is_empty()));
     assert!(requests.iter().all(|request| request.metadata.is_empty()));
     assert!(pusher.stop().is_complete());
-    let last = read(server.requests().last().unwrap()).1;
+    let last = decode(server.requests().last().unwrap()).1;
     assert_eq!(ended(&last), ["back", "stays"].map(str::to_owned).into());
 }
 
@@ -283,13 +282,13 @@ fn requests_of_one_snapshot_come_in_order_and_each_once() {
     }
     let server = Fake::answering("127.0.0.1:0", |number, stream| match number % 3 {
         0 => say(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
-        _ => say(stream, NOT_COUNTED),
+        _ => say(stream, RESPONSE_WITHOUT_COUNTS),
     });
     let pusher = steps.push(target(&server).end_series(false));
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
     let accepted = requests.iter().enumerate().filter(|(number, _)| number % 3 != 0);
-    let accepted: Vec<_> = accepted.map(|(_, request)| read(request).1).collect();
+    let accepted: Vec<_> = accepted.map(|(_, request)| decode(request).1).collect();
     assert_eq!(accepted.len(), 3);
     let series = || accepted.iter().flat_map(|request| &request.series);
     assert_eq!(series().count(), 4_502);

@@ -1,6 +1,6 @@
 //! Tests of unusual HTTP responses and the errors that they cause.
 
-use crate::node::{Huge, Node, OK, eager, quick, start};
+use crate::node::{OversizedProtocol, Node, OK, text_target, with_short_delays, start};
 use std::io::Read as _;
 use tachometer::Target;
 use tachometer::limits::MAX_PUSH_RESPONSE_HEAD_BYTES;
@@ -31,7 +31,7 @@ fn success_status_counts_regardless_of_the_rest_of_the_response() {
         "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n",
         &format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(1 << 20)),
     ] {
-        let status = status_after(response, eager);
+        let status = status_after(response, text_target);
         assert_eq!((status.sent, status.last_error), (1, None), "{response:.60}");
     }
 }
@@ -40,7 +40,7 @@ fn success_status_counts_regardless_of_the_rest_of_the_response() {
 fn an_invalid_response_is_retried() {
     let long = format!("HTTP/1.1 200 OK\r\nA: {}", "x".repeat(2 * MAX_PUSH_RESPONSE_HEAD_BYTES));
     for response in ["HTTP/2.0 200 OK\r\n\r\n", "HTTP/1.1 999 Odd\r\n\r\n", &long] {
-        let status = status_after(response, eager);
+        let status = status_after(response, text_target);
         assert_eq!((status.sent, status.dropped, status.waiting), (0, 0, 1), "{response:.60}");
     }
 }
@@ -48,7 +48,7 @@ fn an_invalid_response_is_retried() {
 #[test]
 fn only_secrets_are_removed_from_an_error() {
     let response = "HTTP/1.1 400 Bad\r\n\r\nuser=orders: Bearer hunter2 has too many series";
-    let target = |url| eager(url).header("X-Scope-OrgID", "orders").bearer_token("hunter2");
+    let target = |url| text_target(url).header("X-Scope-OrgID", "orders").bearer_token("hunter2");
     let error = status_after(response, target).last_error.unwrap();
     assert!(error.contains("user=[redacted]: Bearer [redacted] has too many series"), "{error}");
 }
@@ -64,7 +64,7 @@ fn a_rejection_is_read_although_the_server_closes_before_the_body_is_sent() {
         number > 0
     };
     let server = Fake::start("127.0.0.1:0", reject_early, |_, stream| say(stream, OK));
-    let target = quick(Target::http_with(server.url(), Huge)).time_limit(PATIENCE);
+    let target = with_short_delays(Target::http_with(server.url(), OversizedProtocol)).time_limit(PATIENCE);
     let pusher = start(&node, target.spool(2, 64 << 20));
     node.step(&pusher);
     wait_until("a result", || pusher.status()[0].waiting == 0);

@@ -6,9 +6,9 @@ use std::time::Duration;
 use tachometer::{
     Counter, Encoder, Engine, Histogram, Pusher, Registry, Sink, Snapshot, Target, Unit,
 };
-use test_support::push::carbon::Carbon;
-use test_support::push::fake::{PATIENCE, free_address, wait_until};
-use test_support::push::real::{Real, get};
+use test_support::start_pusher::carbon::Carbon;
+use test_support::start_pusher::fake::{PATIENCE, free_address, wait_until};
+use test_support::start_pusher::real::{Real, get};
 
 struct Node {
     engine: Engine,
@@ -40,15 +40,15 @@ impl Node {
 
     /// Records a commit, takes a snapshot, and waits until the target has a payload for it.
     fn step(&self, pusher: &Pusher) {
-        let seen = || pusher.status().iter().map(|s| s.waiting as u64 + s.sent).sum::<u64>();
-        let before = seen();
+        let payload_count = || pusher.status().iter().map(|s| s.waiting as u64 + s.sent).sum::<u64>();
+        let before = payload_count();
         self.work();
         self.engine.refresh();
-        wait_until("a payload", || seen() > before);
+        wait_until("a payload", || payload_count() > before);
     }
 }
 
-fn eager(target: Target) -> Target {
+fn with_short_delays(target: Target) -> Target {
     target
         .every(Duration::from_millis(10))
         .retry(Duration::from_millis(20), Duration::from_millis(200))
@@ -87,31 +87,31 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
     let node = node();
     let url = format!("http://{address}");
     let spool = folder.with_extension("spool");
-    let target = || eager(Target::victoria_metrics(&url)).spool_file(&spool);
+    let target = || with_short_delays(Target::victoria_metrics(&url)).spool_file(&spool);
     let started = node.engine.refresh().unix_time().as_millis() as u64;
     let expected =
-        |upto: u64| -> Vec<(u64, u64)> { (1..=upto).map(|at| (at, started + at * 1000)).collect() };
-    let push = |within| {
-        let pusher = Pusher::builder(&node.engine).target("store", target()).flush_within(within);
+        |last: u64| -> Vec<(u64, u64)> { (1..=last).map(|at| (at, started + at * 1000)).collect() };
+    let start_pusher = |flush_timeout| {
+        let pusher = Pusher::builder(&node.engine).target("store", target()).flush_within(flush_timeout);
         pusher.start().unwrap()
     };
-    let delivered = |pusher: &Pusher| wait_until("delivery", || pusher.status()[0].waiting == 0);
-    let all_stored = |upto| {
+    let wait_for_delivery = |pusher: &Pusher| wait_until("delivery", || pusher.status()[0].waiting == 0);
+    let assert_stored_up_to = |last| {
         // Samples become visible only after a delay.
         wait_until("the samples", || {
             get(address, "/internal/force_flush");
-            stored(address).iter().any(|sample| sample.0 == upto)
+            stored(address).iter().any(|sample| sample.0 == last)
         });
-        assert_eq!(stored(address), expected(upto));
+        assert_eq!(stored(address), expected(last));
     };
 
     let server = start();
-    let pusher = push(Duration::from_millis(500));
+    let pusher = start_pusher(Duration::from_millis(500));
     for _ in 1..=20 {
         node.step(&pusher);
     }
-    delivered(&pusher);
-    all_stored(20);
+    wait_for_delivery(&pusher);
+    assert_stored_up_to(20);
 
     // Stop the server and then the pusher. The queued payloads stay in the spool file.
     drop(server);
@@ -121,14 +121,14 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
     // This update goes into the final snapshot.
     node.work();
     assert!(!pusher.stop().is_complete());
-    let pusher = push(PATIENCE);
+    let pusher = start_pusher(PATIENCE);
     assert_eq!(pusher.status()[0].waiting, 20);
     let server = start();
     for _ in 1..=20 {
         node.step(&pusher);
     }
-    delivered(&pusher);
-    all_stored(60);
+    wait_for_delivery(&pusher);
+    assert_stored_up_to(60);
 
     // Stop the server while payloads are being sent.
     let stopping = std::thread::spawn(move || drop(server));
@@ -180,9 +180,9 @@ fn carbon_stores_each_snapshot_with_its_timestamp() {
     let started = node.engine.refresh().unix_time().as_secs();
     let stored = || carbon.stored("raft/commits.wsp", started);
     let expected =
-        |upto: u64| -> Vec<(f64, u64)> { (1..=upto).map(|at| (at as f64, started + at)).collect() };
+        |last: u64| -> Vec<(f64, u64)> { (1..=last).map(|at| (at as f64, started + at)).collect() };
 
-    let target = eager(Target::lines(carbon.address.to_string(), Plaintext));
+    let target = with_short_delays(Target::lines(carbon.address.to_string(), Plaintext));
     let server = carbon.start();
     let pusher = Pusher::builder(&node.engine).target("carbon", target).flush_within(PATIENCE);
     let pusher = pusher.start().unwrap();

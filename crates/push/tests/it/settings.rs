@@ -1,6 +1,6 @@
 //! Tests that invalid settings have actionable errors, and that no message contains a secret.
 
-use crate::node::{Node, SOON, eager};
+use crate::node::{Node, SHORT_DELAY, text_target};
 use std::time::Duration;
 use tachometer::{Error, Pusher, Target, TextEncoder};
 use test_support::push::fake::{Fake, say, wait_until};
@@ -12,17 +12,17 @@ fn invalid_settings_have_actionable_errors() {
         let started = Pusher::builder(&node.engine).target("store", target).start();
         started.unwrap_err().to_string()
     };
-    let good = || eager("http://127.0.0.1:1/");
+    let good = || text_target("http://127.0.0.1:1/");
     let statsd = || Target::datagrams("127.0.0.1:1", TextEncoder::new());
     for (target, expected) in [
-        (eager("http://h/").ca_file("ca.pem"), "ca_file"),
-        (eager("h:80"), "scheme"),
-        (eager("http://u:hunter2@h/"), "credentials"),
+        (text_target("http://h/").ca_file("ca.pem"), "ca_file"),
+        (text_target("h:80"), "scheme"),
+        (text_target("http://u:hunter2@h/"), "credentials"),
         (Target::lines("h", TextEncoder::new()), "port"),
         (Target::victoria_metrics("http://h:x"), "port"),
         (good().every(Duration::ZERO), "every"),
         (good().time_limit(Duration::ZERO), "time_limit"),
-        (good().retry(SOON, Duration::ZERO), "retry"),
+        (good().retry(SHORT_DELAY, Duration::ZERO), "retry"),
         (good().spool(0, 1), "spool"),
         (good().spool(1, usize::MAX), "spool"),
         (good().header("Content-Length", "1"), "sets"),
@@ -62,7 +62,7 @@ fn messages_contain_no_secrets() {
     let server = Fake::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 401 Unauthorized\r\n\r\nnot with hunter2, hunter3 or hunter4");
     });
-    let target = eager(format!("{}?token=hunter4", server.url()));
+    let target = text_target(format!("{}?token=hunter4", server.url()));
     let target = target.header("Authorization", "Bearer hunter2").header("X-Key", "hunter3");
     let output = format!("{target:?}");
     let builder = Pusher::builder(&node.engine).target("t", target);

@@ -1,6 +1,6 @@
 //! Tests of the spool: its bounds, its order, and persistence across restarts.
 
-use crate::node::{Huge, Node, OK, SOON, eager, quick, start};
+use crate::node::{OversizedProtocol, Node, OK, SHORT_DELAY, text_target, with_short_delays, start};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use test_support::spool;
 fn queued_payloads_arrive_once_and_in_order() {
     let node = Node::new();
     let address = free_address();
-    let pusher = start(&node, eager(format!("http://{address}/push")));
+    let pusher = start(&node, text_target(format!("http://{address}/push")));
     for _ in 1..=30 {
         node.step(&pusher);
     }
@@ -38,7 +38,7 @@ fn queued_payloads_arrive_once_and_in_order() {
 fn a_full_spool_drops_the_oldest_and_counts_them() {
     let node = Node::new();
     let address = free_address();
-    let pusher = start(&node, eager(format!("http://{address}/push")).spool(5, 1 << 20));
+    let pusher = start(&node, text_target(format!("http://{address}/push")).spool(5, 1 << 20));
     for _ in 1..=20 {
         node.step(&pusher);
     }
@@ -61,7 +61,7 @@ fn payload_in_flight_is_not_dropped() {
         wait_until("the release", || is_released.load(Ordering::SeqCst));
         say(stream, OK);
     });
-    let pusher = start(&node, eager(server.url()).spool(2, 1 << 20));
+    let pusher = start(&node, text_target(server.url()).spool(2, 1 << 20));
     node.step(&pusher);
     server.wait_for(1);
     for _ in 2..=5 {
@@ -76,7 +76,7 @@ fn payload_in_flight_is_not_dropped() {
 #[test]
 fn a_payload_larger_than_the_spool_is_dropped() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
-    let pusher = start(&node, quick(Target::http_with(server.url(), Huge)).spool(5, 1 << 20));
+    let pusher = start(&node, with_short_delays(Target::http_with(server.url(), OversizedProtocol)).spool(5, 1 << 20));
     node.step(&pusher);
     assert_eq!((node.dropped("t", "too_large"), pusher.status()[0].waiting), (1, 0));
 }
@@ -103,11 +103,11 @@ fn spool_file_survives_a_restart_with_a_torn_tail() {
     let folder = Folder::new("restart");
     let file = folder.0.join("spool");
     let address = free_address();
-    let target = || eager(format!("http://{address}/push")).spool_file(&file);
+    let target = || text_target(format!("http://{address}/push")).spool_file(&file);
     let node = Node::new();
     // Three payloads are delivered and five are queued.
     let server = Fake::good(&address.to_string());
-    let pusher = Pusher::builder(&node.engine).target("t", target()).flush_within(SOON);
+    let pusher = Pusher::builder(&node.engine).target("t", target()).flush_within(SHORT_DELAY);
     let pusher = pusher.start().unwrap();
     for _ in 1..=3 {
         node.step(&pusher);
@@ -160,7 +160,7 @@ fn unrelated_file_is_rejected_and_left_unchanged() {
     let folder = Folder::new("foreign");
     let node = Node::new();
     let start = |file: std::path::PathBuf| {
-        let target = eager("http://127.0.0.1:1/").spool_file(file);
+        let target = text_target("http://127.0.0.1:1/").spool_file(file);
         Pusher::builder(&node.engine).target("t", target).start().unwrap_err().to_string()
     };
     let file = folder.0.join("diary");
@@ -186,9 +186,9 @@ fn file_format_is_unchanged() {
 
 /// A protocol that sends 50,000 bytes per snapshot.
 #[derive(Debug)]
-struct Large;
+struct FixedSizeProtocol;
 
-impl Protocol for Large {
+impl Protocol for FixedSizeProtocol {
     fn prepare(&mut self, _: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         payloads.push(Payload::new(vec![b'x'; 50_000], "text/plain"));
     }
@@ -198,8 +198,8 @@ impl Protocol for Large {
 fn spool_file_size_stays_bounded() {
     let (node, folder) = (Node::new(), Folder::new("small"));
     let file = folder.0.join("spool");
-    let target = Target::http_with(format!("http://{}/", free_address()), Large);
-    let pusher = start(&node, quick(target).spool(4, 1 << 20).spool_file(&file));
+    let target = Target::http_with(format!("http://{}/", free_address()), FixedSizeProtocol);
+    let pusher = start(&node, with_short_delays(target).spool(4, 1 << 20).spool_file(&file));
     let max_len = 5 * 50_000 * 2 + tachometer::limits::PUSH_SPOOL_SLACK_BYTES + 100_000;
     for _ in 0..100 {
         node.step(&pusher);
@@ -212,7 +212,7 @@ fn payloads_stay_in_memory_until_the_directory_exists() {
     let (node, folder) = (Node::new(), Folder::new("disk"));
     let (mount, address) = (folder.0.join("mount"), free_address());
     let file = mount.join("spool");
-    let target = || eager(format!("http://{address}/")).spool_file(&file);
+    let target = || text_target(format!("http://{address}/")).spool_file(&file);
     let pusher = start(&node, target());
     let spool_error = || pusher.status()[0].spool_error.clone();
     assert!(spool_error().unwrap().contains("create its directory first"));
@@ -221,16 +221,16 @@ fn payloads_stay_in_memory_until_the_directory_exists() {
     }
     // Wait until each payload has tried the directory, so that none sees it half created.
     wait_until("three queued payloads", || pusher.status()[0].waiting == 3);
-    // The disk returns with a payload from an earlier process.
+    // The directory appears, and already holds an earlier process's payload.
     std::fs::create_dir(&mount).unwrap();
     let leftover = Payload::new(b"n_total 77\n".to_vec(), "text/plain");
     std::fs::write(&file, spool::write(&[(9, leftover)], &[])).unwrap();
     node.step(&pusher);
     wait_until("the file", || spool_error().is_none());
-    // A copy of the file looks like that of a killed process.
+    // A copy of the open file is what a killed process would leave behind.
     let copy = folder.0.join("copy");
     std::fs::copy(&file, &copy).unwrap();
-    // Only after the copy, because this takes a snapshot, which is pushed too.
+    // Check after copying, because `failures` takes a snapshot, which adds a payload.
     assert!(node.failures("t", "spool") >= 3);
     drop(pusher);
     let server = Fake::good(&address.to_string());
@@ -248,20 +248,20 @@ fn a_target_that_is_down_and_its_full_spool_degrade_monitoring() {
     let (node, address) = (Node::new(), free_address());
     let problems =
         || node.engine.handle().degradations().into_iter().map(|degradation| degradation.what);
-    let has = |text| {
+    let is_reported = |text| {
         problems().any(|what| what.starts_with("push target \"t\": ") && what.contains(text))
     };
-    let pusher = start(&node, eager(format!("http://{address}/push")).spool(2, 1 << 20));
+    let pusher = start(&node, text_target(format!("http://{address}/push")).spool(2, 1 << 20));
     node.step(&pusher);
-    wait_until("the failure", || has("is retried"));
-    assert!(!has("is dropped"));
+    wait_until("the failure", || is_reported("is retried"));
+    assert!(!is_reported("is dropped"));
     for _ in 0..4 {
         node.step(&pusher);
     }
-    assert!(has("data is dropped: its spool is full"));
+    assert!(is_reported("data is dropped: its spool is full"));
     let _server = Fake::good(&address.to_string());
-    wait_until("the recovery", || !has("is retried"));
-    assert!(has("is dropped"), "a loss stays visible for a while");
+    wait_until("the recovery", || !is_reported("is retried"));
+    assert!(is_reported("is dropped"), "a loss stays visible for a while");
     drop(pusher);
     assert_eq!(problems().count(), 0);
 }
@@ -269,7 +269,7 @@ fn a_target_that_is_down_and_its_full_spool_degrade_monitoring() {
 #[test]
 fn a_spool_file_that_cannot_be_written_degrades_monitoring() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
-    let _pusher = start(&node, eager(server.url()).spool_file("/no/such/folder/spool"));
+    let _pusher = start(&node, text_target(server.url()).spool_file("/no/such/folder/spool"));
     let [problem] = &node.engine.handle().degradations()[..] else { panic!("one problem") };
     assert_eq!(problem.part.as_str(), "push");
     assert!(problem.what.contains("(/no/such/folder/spool) stays in memory"), "{problem:?}");

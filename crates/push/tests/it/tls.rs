@@ -1,7 +1,7 @@
 //! Tests of pushing over TLS: real servers, valid and invalid certificates, and peers that do not
 //! speak TLS.
 
-use crate::node::{Node, SOON, eager, quick};
+use crate::node::{Node, SHORT_DELAY, text_target, with_short_delays};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use test_support::push::steps::accepted;
 
 /// Returns the error of the first attempt, and asserts that it was counted under `reason`.
 fn error_of(node: &Node, target: Target, reason: &str) -> String {
-    let builder = Pusher::builder(&node.engine).target("t", quick(target)).flush_within(SOON);
+    let builder = Pusher::builder(&node.engine).target("t", with_short_delays(target)).flush_within(SHORT_DELAY);
     let pusher = builder.start().unwrap();
     let before = node.failures("t", reason);
     node.count.inc();
@@ -54,10 +54,10 @@ fn victoria_metrics_accepts_pushes_over_tls() {
     let registry = Registry::new();
     let count = registry.counter("n_total", "Counted.").unwrap();
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-    let clock = tachometer::ManualClock::at(now - Duration::from_secs(3600));
+    let clock = tachometer::ManualClock::index(now - Duration::from_secs(3600));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
     let target = Target::victoria_metrics(format!("https://{address}"));
-    let target = target.ca_file(&authority.certificate).every(SOON).retry(SOON, SOON * 10);
+    let target = target.ca_file(&authority.certificate).every(SHORT_DELAY).retry(SHORT_DELAY, SHORT_DELAY * 10);
     let pusher = Pusher::builder(&engine).target("store", target).start().unwrap();
     let work = || {
         count.inc();
@@ -178,7 +178,7 @@ fn certificate_errors_describe_the_problem() {
     let node = Node::new();
     let error_with = |identity: &Identity, host: &str, ca: &Authority, reason: &str| {
         let (_listener, address) = listener(&node, identity);
-        let target = eager(format!("https://{host}:{}/", address.port()));
+        let target = text_target(format!("https://{host}:{}/", address.port()));
         error_of(&node, target.ca_file(&ca.certificate), reason)
     };
     let loopback = "127.0.0.1";
@@ -192,7 +192,7 @@ fn certificate_errors_describe_the_problem() {
     let (certificate, key) = tools::certificate(&folder, "own");
     let self_signed = Identity { certificate, key };
     let (_listener, address) = listener(&node, &self_signed);
-    let target = eager(format!("https://{address}/")).ca_file(&self_signed.certificate);
+    let target = text_target(format!("https://{address}/")).ca_file(&self_signed.certificate);
     assert!(error_of(&node, target, "refused").contains("405"));
     let named = authority.issue("named", "DNS:store.example.com", NOW);
     let old = authority.issue("old", "IP:127.0.0.1", LONG_AGO);
@@ -214,14 +214,14 @@ fn system_roots_are_trusted_unless_a_ca_file_is_set() {
     const FOLDER: &str = "TACHOMETER_TEST_AUTHORITIES";
     if let Some(folder) = std::env::var_os(FOLDER) {
         // This is the child process, whose system roots are the test's CA.
-        let at = |name: &str| std::path::Path::new(&folder).join(name);
+        let path_of = |name: &str| std::path::Path::new(&folder).join(name);
         let node = Node::new();
-        let identity = Identity { certificate: at("server.crt"), key: at("server.key") };
+        let identity = Identity { certificate: path_of("server.crt"), key: path_of("server.key") };
         let (_listener, address) = listener(&node, &identity);
         let url = format!("https://{address}/");
-        let error = error_of(&node, eager(&url), "refused");
+        let error = error_of(&node, text_target(&url), "refused");
         assert!(error.contains("405"), "{error}");
-        let error = error_of(&node, eager(&url).ca_file(at("other.crt")), "tls");
+        let error = error_of(&node, text_target(&url).ca_file(path_of("other.crt")), "tls");
         assert!(error.contains("UnknownIssuer"), "{error}");
         return;
     }
@@ -256,12 +256,12 @@ fn peers_without_tls_do_not_delay_other_targets() {
     // The operating system accepts connections for this listener, but it never responds.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let plain = Fake::start("127.0.0.1:0", |_, _| false, |_, _| {});
-    let server_sending = |reply: &'static [u8], lingers: bool| {
+    let server_sending = |reply: &'static [u8], drains_request: bool| {
         let before = move |_: usize, stream: &mut std::net::TcpStream| {
             let _ = stream.write_all(reply);
             // Drain the request. Closing with unread data would reset the connection and lose the
             // reply.
-            while stream.read(&mut [0; 4096]).is_ok_and(|len| len > 0) && lingers {}
+            while stream.read(&mut [0; 4096]).is_ok_and(|len| len > 0) && drains_request {}
             false
         };
         Fake::start("127.0.0.1:0", before, |_, _| {})
@@ -279,7 +279,7 @@ fn peers_without_tls_do_not_delay_other_targets() {
         ("cut off", cut_off.address),
         ("garbage", garbage.address),
     ] {
-        let target = eager(format!("https://{address}/"));
+        let target = text_target(format!("https://{address}/"));
         let limit = Duration::from_millis(if name == "silent" { 300 } else { 30_000 });
         let target = target.time_limit(limit).ca_file(&authority.certificate);
         builder = builder.target(name, target);
@@ -292,9 +292,9 @@ fn peers_without_tls_do_not_delay_other_targets() {
         wait_until("the healthy target", || pusher.status()[0].sent > sent);
     }
     // Wait for each error, because on a busy machine some attempts fail at a different stage.
-    for at in 1..pusher.status().len() {
-        let expected = if at == 1 { "the timeout expired during the TLS handshake" } else { "TLS" };
-        let last_error = || pusher.status()[at].last_error.clone();
+    for index in 1..pusher.status().len() {
+        let expected = if index == 1 { "the timeout expired during the TLS handshake" } else { "TLS" };
+        let last_error = || pusher.status()[index].last_error.clone();
         wait_until(expected, || last_error().is_some_and(|error| error.contains(expected)));
     }
     assert_eq!(pusher.status()[0].last_error, None);
@@ -312,11 +312,11 @@ fn peers_without_tls_do_not_delay_other_targets() {
 type Bodies = Arc<std::sync::Mutex<Vec<Vec<u8>>>>;
 
 /// Starts a server that responds with 200, stores each body, and counts resumed sessions. If
-/// `slowly` is set, it lets the socket buffer fill before it reads.
+/// `reads_slowly` is set, it lets the socket buffer fill before it reads.
 fn tls_server(
     identity: &Identity,
     version: &'static rustls::SupportedProtocolVersion,
-    slowly: bool,
+    reads_slowly: bool,
 ) -> (SocketAddr, Bodies, Arc<AtomicUsize>) {
     let config = authority::server(identity, &[b"h2", b"http/1.1"], &[version]);
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -335,7 +335,7 @@ fn tls_server(
                 let mut piece = vec![0; 64 << 10];
                 loop {
                     let Ok(len @ 1..) = stream.read(&mut piece) else { return };
-                    if slowly && bytes.len() % 7 == 0 {
+                    if reads_slowly && bytes.len() % 7 == 0 {
                         std::thread::sleep(Duration::from_millis(1));
                     }
                     bytes.extend_from_slice(&piece[..len]);
@@ -365,15 +365,15 @@ fn tls_server(
 
 /// A protocol that sends one large payload without repetition.
 #[derive(Debug)]
-struct Large;
+struct LargeProtocol;
 
-fn large() -> Vec<u8> {
+fn large_body() -> Vec<u8> {
     (0..1_500_000u32).flat_map(u32::to_le_bytes).collect()
 }
 
-impl Protocol for Large {
+impl Protocol for LargeProtocol {
     fn prepare(&mut self, _: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
-        payloads.push(Payload::new(large(), "application/octet-stream"));
+        payloads.push(Payload::new(large_body(), "application/octet-stream"));
     }
 }
 
@@ -386,7 +386,7 @@ fn large_payload_arrives_whole_with_tls_1_2_and_1_3() {
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
         let (address, received, _) = tls_server(&identity, version, true);
         let node = Node::new();
-        let target = Target::http_with(format!("https://{address}/"), Large);
+        let target = Target::http_with(format!("https://{address}/"), LargeProtocol);
         let target = target.time_limit(fake::PATIENCE).ca_file(&authority.certificate);
         let builder = Pusher::builder(&node.engine).target("t", target);
         let pusher = builder.flush_within(fake::PATIENCE).start().unwrap();
@@ -394,7 +394,7 @@ fn large_payload_arrives_whole_with_tls_1_2_and_1_3() {
         node.engine.refresh();
         let flush = pusher.stop();
         assert!(flush.is_complete(), "{flush:?}");
-        assert!(*received.lock().unwrap() == [large()], "the payload arrived once, unchanged");
+        assert!(*received.lock().unwrap() == [large_body()], "the payload arrived once, unchanged");
     }
     let _ = std::fs::remove_dir_all(folder);
 }
@@ -408,7 +408,7 @@ fn invalid_tls_settings_have_descriptive_errors() {
     let other = authority.issue("two", "DNS:app", NOW);
     let missing = folder.join("missing.pem");
     let node = Node::new();
-    let https = || eager("https://store.example.com/").ca_file(&authority.certificate);
+    let https = || text_target("https://store.example.com/").ca_file(&authority.certificate);
     for (target, parts) in [
         (https().ca_file(&missing), ["certificate", "missing.pem"]),
         (https().ca_file(&one.key), ["one.key", "has no certificate"]),
@@ -418,10 +418,10 @@ fn invalid_tls_settings_have_descriptive_errors() {
             https().client_certificate(&one.certificate, &other.key),
             ["two.key", "does not match the certificate"],
         ),
-        (eager("http://h/").ca_file(&authority.certificate), ["ca_file", "https://"]),
-        (eager("http://h/").client_certificate("a", "b"), ["client_certificate", "https://"]),
+        (text_target("http://h/").ca_file(&authority.certificate), ["ca_file", "https://"]),
+        (text_target("http://h/").client_certificate("a", "b"), ["client_certificate", "https://"]),
         (Target::lines("h:1", TextEncoder::new()).ca_file("a"), ["ca_file", "only HTTP"]),
-        (eager("https://a~b/").ca_file(&authority.certificate), ["a~b", "certificate"]),
+        (text_target("https://a~b/").ca_file(&authority.certificate), ["a~b", "certificate"]),
     ] {
         let error = Pusher::builder(&node.engine).target("odd", target).start().unwrap_err();
         let text = error.to_string();

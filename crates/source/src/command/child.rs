@@ -30,10 +30,10 @@ impl Child {
             name.extend([OsStr::new("="), &value]);
             name
         }))?;
-        let ((stdout, out), (stderr, err)) = (io::pipe()?, io::pipe()?);
+        let ((stdout, stdout_writer), (stderr, stderr_writer)) = (io::pipe()?, io::pipe()?);
         // A duplicate's descriptor is above 2, so setting up one standard stream cannot close
         // another.
-        let (out, err) = (out.try_clone()?, err.try_clone()?);
+        let (stdout_writer, stderr_writer) = (stdout_writer.try_clone()?, stderr_writer.try_clone()?);
         let (mut actions, mut attributes) = (MaybeUninit::uninit(), MaybeUninit::uninit());
         let (actions, attributes) = (actions.as_mut_ptr(), attributes.as_mut_ptr());
         let mut id = 0;
@@ -44,8 +44,8 @@ impl Child {
             let _actions = DestroyGuard(actions, libc::posix_spawn_file_actions_destroy);
             let null = c"/dev/null".as_ptr();
             check(libc::posix_spawn_file_actions_addopen(actions, 0, null, libc::O_RDONLY, 0))?;
-            check(libc::posix_spawn_file_actions_adddup2(actions, out.as_raw_fd(), 1))?;
-            check(libc::posix_spawn_file_actions_adddup2(actions, err.as_raw_fd(), 2))?;
+            check(libc::posix_spawn_file_actions_adddup2(actions, stdout_writer.as_raw_fd(), 1))?;
+            check(libc::posix_spawn_file_actions_adddup2(actions, stderr_writer.as_raw_fd(), 2))?;
 
             check(libc::posix_spawnattr_init(attributes))?;
             let _attributes = DestroyGuard(attributes, libc::posix_spawnattr_destroy);

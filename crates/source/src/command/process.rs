@@ -23,8 +23,7 @@ pub(super) fn run(
         let program = program.display();
         SourceError::Unreachable { reason: format!("{program} cannot be run: {error}") }
     })?;
-    let (stdout, stderr_tail) = match read(&mut child, limits, deadline) {
-        Ok(read) => read,
+    let (stdout, stderr_tail) = match read_output(&mut child, limits, deadline) { Ok(output) => output,
         Err(error) => {
             kill_group(&mut child);
             return Err(error);
@@ -60,7 +59,7 @@ const WAIT_INTERVAL: Duration = Duration::from_millis(1);
 const MAX_TRAILING_READS: usize = 16;
 
 /// Returns the command's whole stdout and the tail of its stderr.
-fn read(
+fn read_output(
     child: &mut Child,
     limits: &PollLimits,
     deadline: Option<Instant>,
@@ -84,7 +83,7 @@ fn read(
         }
         let pipes =
             [stdout.as_ref().map(|pipe| pipe.as_fd()), stderr.as_ref().map(|pipe| pipe.as_fd())];
-        let [stdout_ready, stderr_ready] = ready(pipes, timeout);
+        let [stdout_ready, stderr_ready] = wait_for_pipes(pipes, timeout);
         if stdout.is_none() {
             reads_left = if stderr_ready { reads_left - 1 } else { 0 };
         }
@@ -108,13 +107,13 @@ fn read(
     Ok((output, stderr_tail))
 }
 
-/// Waits until a pipe is readable or closed, and returns which ones are. Waits for at most `limit`
+/// Waits until a pipe is readable or closed, and returns which ones are. Waits for at most `timeout`
 /// or one minute, whichever is shorter.
-fn ready(pipes: [Option<BorrowedFd<'_>>; 2], limit: Duration) -> [bool; 2] {
-    let limit = Timespec::try_from(limit.min(Duration::from_secs(60))).expect("a minute fits");
+fn wait_for_pipes(pipes: [Option<BorrowedFd<'_>>; 2], timeout: Duration) -> [bool; 2] {
+    let timeout = Timespec::try_from(timeout.min(Duration::from_secs(60))).expect("a minute fits");
     let open = pipes.iter().flatten().map(|pipe| PollFd::from_borrowed_fd(*pipe, PollFlags::IN));
     let mut polled: Vec<PollFd<'_>> = open.collect();
-    let any_ready = poll(&mut polled, Some(&limit)).is_ok_and(|ready| ready > 0);
+    let any_ready = poll(&mut polled, Some(&timeout)).is_ok_and(|ready| ready > 0);
     let mut polled = polled.iter().map(|fd| any_ready && !fd.revents().is_empty());
     pipes.map(|pipe| pipe.is_some() && polled.next() == Some(true))
 }

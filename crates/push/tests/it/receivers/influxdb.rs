@@ -17,13 +17,13 @@ fn influxdb_stores_the_recorded_values() {
         "reporting-disabled = true\nbind-address = \"{}\"\n[meta]\ndir = \"{}\"\n[data]\n\
          dir = \"{}\"\nwal-dir = \"{}\"\n[http]\nbind-address = \"{address}\"\n",
         free_address(),
-        folder.at("meta"),
-        folder.at("data"),
-        folder.at("wal"),
+        folder.path("meta"),
+        folder.path("data"),
+        folder.path("wal"),
     );
-    std::fs::write(folder.at("config"), config).unwrap();
+    std::fs::write(folder.path("config"), config).unwrap();
     let start = || {
-        let arguments = ["-config", &folder.at("config")];
+        let arguments = ["-config", &folder.path("config")];
         let server = Real::start("influxd", &arguments, address, "/query?q=SHOW%20DATABASES");
         // This does nothing if the database exists.
         let create = format!("/query?q={}", servers::encoded("CREATE DATABASE \"a&b\""));

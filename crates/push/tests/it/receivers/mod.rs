@@ -26,7 +26,7 @@ impl Folder {
     }
 
     /// Returns the path of `name` in the directory.
-    fn at(&self, name: &str) -> String {
+    fn path(&self, name: &str) -> String {
         self.0.join(name).display().to_string()
     }
 }

@@ -102,13 +102,13 @@ fn collector_receives_deltas_that_sum_to_the_totals() {
     assert_eq!(last, Some(load::balance(SNAPSHOTS)));
 }
 
-/// Asserts that the bucket with the median contains 50 ms or starts there.
+/// Asserts that the median is in the bucket that contains or starts at 50 ms.
 fn assert_median(points: &[Point]) {
     let buckets = points.iter().flat_map(|point| &point.buckets);
     let count: u64 = buckets.clone().map(|bucket| bucket.2).sum();
     let below: u64 = buckets.clone().filter(|bucket| bucket.1 < 0.05).map(|bucket| bucket.2).sum();
-    let upto: u64 = buckets.filter(|bucket| bucket.0 <= 0.0505).map(|bucket| bucket.2).sum();
-    assert!(count > 0 && below <= count / 2 && count / 2 <= upto, "{below}, {upto} of {count}");
+    let at_or_below: u64 = buckets.filter(|bucket| bucket.0 <= 0.0505).map(|bucket| bucket.2).sum();
+    assert!(count > 0 && below <= count / 2 && count / 2 <= at_or_below, "{below}, {at_or_below} of {count}");
 }
 
 /// A collector whose output file is appended to across restarts.
@@ -139,16 +139,16 @@ impl Collector {
             rotel::program().display(),
             self.http,
             self.grpc,
-            self.folder.at("pid"),
-            self.folder.at("log"),
-            self.folder.at("out")
+            self.folder.path("pid"),
+            self.folder.path("log"),
+            self.folder.path("out")
         );
         Real::start("sh", &["-c", &command], self.http, "")
     }
 
     /// Returns the printed points of a series, in order.
     fn points(&self, name: &str, peer: &str) -> Vec<Point> {
-        let text = std::fs::read_to_string(self.folder.at("out")).unwrap();
+        let text = std::fs::read_to_string(self.folder.path("out")).unwrap();
         let has_name = |metric: &&str| {
             metric
                 .lines()

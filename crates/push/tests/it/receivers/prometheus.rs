@@ -21,10 +21,10 @@ fn default_prometheus_gets_classic_histograms() {
 fn assert_prometheus_stores_all(features: &[&str]) {
     let folder = Folder::new(&format!("prometheus-{}", features.len()));
     let address = free_address();
-    std::fs::write(folder.at("prometheus.yml"), "global: {}\n").unwrap();
+    std::fs::write(folder.path("prometheus.yml"), "global: {}\n").unwrap();
     let arguments = [
-        format!("--config.file={}", folder.at("prometheus.yml")),
-        format!("--storage.tsdb.path={}", folder.at("data")),
+        format!("--config.file={}", folder.path("prometheus.yml")),
+        format!("--storage.tsdb.path={}", folder.path("data")),
         format!("--web.listen-address={address}"),
         "--web.enable-remote-write-receiver".to_owned(),
     ];

@@ -18,14 +18,14 @@ fn pushgateway_holds_the_latest_snapshot() {
     let (folder, address) = (Folder::new("pushgateway"), free_address());
     let listen = format!("--web.listen-address={address}");
     // Debian's build defaults to a shared persistence file.
-    let file = format!("--persistence.file={}", folder.at("data"));
+    let file = format!("--persistence.file={}", folder.path("data"));
     let start = || Real::start("prometheus-pushgateway", &[&listen, &file], address, "/-/ready");
     let load = Load::new();
     let target = Target::pushgateway(format!("http://{address}/"), "batch");
     let pusher = load.steps.push(eager(target.grouping("instance", INSTANCE)));
     let step = |at: u64| {
         load.step(&pusher, at..=at);
-        wait(|| compare(address, at, at));
+        wait(|| check_gateway(address, at, at));
     };
     let gateway = start();
     for at in 1..=10 {
@@ -43,14 +43,14 @@ fn pushgateway_holds_the_latest_snapshot() {
     // Only the payload in flight and the latest are kept, because the latest supersedes the others.
     assert!(pusher.status()[0].waiting <= 2, "{:?}", pusher.status());
     let _gateway = start();
-    wait(|| compare(address, 16, 11));
+    wait(|| check_gateway(address, 16, 11));
     for at in 17..SNAPSHOTS {
         step(at);
     }
     load.record(SNAPSHOTS);
     load.steps.work();
     assert!(pusher.stop().is_complete());
-    compare(address, SNAPSHOTS, SNAPSHOTS).unwrap();
+    check_gateway(address, SNAPSHOTS, SNAPSHOTS).unwrap();
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn series_that_end_during_an_outage_reach_the_pushgateway() {
 
 /// Checks that the gateway holds snapshot `at`, plus the peers that expired since the previous
 /// delivery. `next` is the first snapshot after that delivery. The error describes a mismatch.
-fn compare(address: SocketAddr, at: u64, next: u64) -> Result<(), String> {
+fn check_gateway(address: SocketAddr, at: u64, next: u64) -> Result<(), String> {
     let page = get(address, "/metrics");
     let group = format!("{{instance=\"{INSTANCE}\",job=\"batch\"");
     let value = |name: &str, labels: &str| -> Option<f64> {
@@ -99,18 +99,18 @@ fn compare(address: SocketAddr, at: u64, next: u64) -> Result<(), String> {
         }
     }
     // Values of exactly 50 ms may be counted as slightly larger.
-    let half = value("raft_commit_latency_seconds_bucket", ",le=\"0.05\"");
-    if !half.is_some_and(|half| (0.49 * count..=0.5 * count).contains(&half)) {
-        return Err(format!("{half:?} of {count} are at most 50 ms"));
+    let count_up_to_50_ms = value("raft_commit_latency_seconds_bucket", ",le=\"0.05\"");
+    if !count_up_to_50_ms.is_some_and(|count_up_to_50_ms| (0.49 * count..=0.5 * count).contains(&count_up_to_50_ms)) {
+        return Err(format!("{count_up_to_50_ms:?} of {count} are at most 50 ms"));
     }
     // The gateway must have only the recent peers, each with its final value.
     let peers = page.lines().filter(|line| line.starts_with("peers_total{")).count();
     let has_final_value =
         |&at: &u64| value("peers_total", &format!(",peer=\"{}\"", at % PEERS)) == Some(at as f64);
     let oldest = next.saturating_sub(LEAVING + 1).max(1);
-    let last = (oldest..=at).rev().take_while(has_final_value).count();
-    if last == 0 || last != peers {
-        return Err(format!("{last} of {peers} peers match snapshot {at}: {page}"));
+    let matching_peers = (oldest..=at).rev().take_while(has_final_value).count();
+    if matching_peers == 0 || matching_peers != peers {
+        return Err(format!("{matching_peers} of {peers} peers match snapshot {at}: {page}"));
     }
     Ok(())
 }

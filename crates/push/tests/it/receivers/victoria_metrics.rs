@@ -57,7 +57,7 @@ fn assert_victoria_metrics_stores_all(
     median: (&str, f64),
 ) {
     let (folder, address) = (Folder::new(&format!("victoria-{variant}")), free_address());
-    let data = format!("-storageDataPath={}", folder.at("data"));
+    let data = format!("-storageDataPath={}", folder.path("data"));
     let listen = format!("-httpListenAddr={address}");
     let start = || Real::start("victoria-metrics", &[&listen, &data], address, "/health");
     let load = Load::new();

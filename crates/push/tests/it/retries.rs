@@ -1,7 +1,7 @@
 //! Tests that a server's response causes a retry or drops the payload, and that targets do not
 //! delay each other.
 
-use crate::node::{Huge, Node, OK, SOON, TIMEOUT, eager, quick, start};
+use crate::node::{OversizedProtocol, Node, OK, SHORT_DELAY, TIMEOUT, text_target, with_short_delays, start};
 use std::time::Duration;
 use tachometer::{Pusher, Target};
 use test_support::loopback::NEVER;
@@ -16,7 +16,7 @@ fn server_errors_retry_only_the_failed_payload() {
         1 | 2 => say(stream, "HTTP/1.1 500 Oops\r\nContent-Length: 4\r\n\r\noops"),
         _ => say(stream, OK),
     });
-    let pusher = start(&node, eager(server.url()));
+    let pusher = start(&node, text_target(server.url()));
     for _ in 1..=4 {
         node.step(&pusher);
     }
@@ -34,12 +34,13 @@ fn retry_after_is_respected() {
             0 => say(stream, &format!("HTTP/1.1 {status}\r\nRetry-After: 1\r\n\r\n")),
             _ => say(stream, OK),
         });
-        let pusher = start(&node, eager(server.url()));
+        let pusher = start(&node, text_target(server.url()));
         node.step(&pusher);
         server.wait_for(2);
         let requests = server.requests();
-        let delay = requests[1].at - requests[0].at;
-        // A request's time is taken after it is read, so the first may be slightly late.
+        let delay = requests[1].count - requests[0].count;
+        // The server records a request's time after reading it, so the measured delay can be
+        // slightly less than the requested second.
         assert!(delay >= Duration::from_millis(900), "{delay:?}");
         assert_eq!(server.values("n_total"), [1, 1]);
         wait_until("the response", || pusher.status()[0].sent == 1);
@@ -54,7 +55,7 @@ fn rejected_payload_is_dropped_and_delivery_continues() {
         1 => say(stream, "HTTP/1.1 301 Moved\r\nLocation: /there\r\n\r\n"),
         _ => say(stream, OK),
     });
-    let pusher = start(&node, eager(server.url()));
+    let pusher = start(&node, text_target(server.url()));
     node.step(&pusher);
     wait_until("the first response", || pusher.status()[0].dropped == 1);
     let error = pusher.status()[0].last_error.clone().unwrap();
@@ -90,7 +91,7 @@ fn invalid_or_missing_responses_are_retried() {
             0 => say(stream, response),
             _ => say(stream, OK),
         });
-        let pusher = start(&node, eager(server.url()));
+        let pusher = start(&node, text_target(server.url()));
         node.step(&pusher);
         wait_until("the response", || pusher.status()[0].sent == 1);
         assert_eq!(server.values("n_total"), [1, 1]);
@@ -107,7 +108,7 @@ fn status_counts_even_if_the_body_is_incomplete() {
             hang();
         }
     });
-    let pusher = start(&node, eager(server.url()).time_limit(TIMEOUT));
+    let pusher = start(&node, text_target(server.url()).time_limit(TIMEOUT));
     for _ in 1..=3 {
         node.step(&pusher);
     }
@@ -133,7 +134,7 @@ fn failing_targets_do_not_delay_a_healthy_one() {
         say(stream, "HTTP/1.1 100 Continue\r\n");
         for _ in 0..1_000 {
             say(stream, "x");
-            std::thread::sleep(SOON);
+            std::thread::sleep(SHORT_DELAY);
         }
     });
     let floods = Fake::answering("127.0.0.1:0", |_, stream| {
@@ -143,30 +144,30 @@ fn failing_targets_do_not_delay_a_healthy_one() {
         }
     });
     let good = Fake::good("127.0.0.1:0");
-    let limit = Duration::from_millis(400);
+    let timeout = Duration::from_millis(400);
     let pusher = Pusher::builder(&node.engine)
-        .target("hangs", eager(hangs.url()).time_limit(limit))
-        .target("deaf", quick(Target::http_with(never_reads.url(), Huge)).time_limit(limit))
-        .target("drips", eager(drips.url()).time_limit(limit))
-        .target("floods", eager(floods.url()).time_limit(limit))
-        .target("down", eager(format!("http://{}/", nobody())))
-        .target("nameless", eager("http://no.such.host.invalid/").time_limit(limit))
-        .target("good", eager(good.url()))
+        .target("hangs", text_target(hangs.url()).time_limit(timeout))
+        .target("deaf", with_short_delays(Target::http_with(never_reads.url(), OversizedProtocol)).time_limit(timeout))
+        .target("drips", text_target(drips.url()).time_limit(timeout))
+        .target("floods", text_target(floods.url()).time_limit(timeout))
+        .target("down", text_target(format!("http://{}/", nobody())))
+        .target("nameless", text_target("http://no.such.host.invalid/").time_limit(timeout))
+        .target("good", text_target(good.url()))
         // These two never time out, so the good target is served only if it does not wait for them.
-        .target("stuck", eager(hangs.url()).time_limit(NEVER))
-        .target("unresolved", eager("http://stuck.invalid/").time_limit(NEVER))
+        .target("stuck", text_target(hangs.url()).time_limit(NEVER))
+        .target("unresolved", text_target("http://stuck.invalid/").time_limit(NEVER))
         .resolver(|host, _| {
             if host == "stuck.invalid" {
                 hang();
             }
             Err(std::io::Error::other("lookup failed"))
         })
-        .flush_within(SOON)
+        .flush_within(SHORT_DELAY)
         .start()
         .unwrap();
-    for at in 1..=50 {
+    for count in 1..=50 {
         node.step(&pusher);
-        good.wait_for(at);
+        good.wait_for(count);
     }
     assert_eq!(good.values("n_total"), (1..=50).collect::<Vec<_>>());
     for (target, reason) in [
@@ -195,7 +196,7 @@ fn a_large_payload_to_a_slow_reader_arrives_whole() {
         },
         |_, stream| say(stream, OK),
     );
-    let target = quick(Target::http_with(server.url(), Huge)).time_limit(fake::PATIENCE);
+    let target = with_short_delays(Target::http_with(server.url(), OversizedProtocol)).time_limit(fake::PATIENCE);
     let pusher = start(&node, target.spool(2, 64 << 20));
     node.step(&pusher);
     wait_until("the response", || pusher.status()[0].sent == 1);
