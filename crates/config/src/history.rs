@@ -161,7 +161,8 @@ impl HistoryConfig {
 
     pub(super) fn check(&self) -> Result<(), KeyError> {
         self.connection_keys().check(TableKind::Backend, &["history"])?;
-        let backend_key = self.non_default_keys().into_iter().find(|key| key.starts_with("backend_"));
+        let backend_key =
+            self.non_default_keys().into_iter().find(|key| key.starts_with("backend_"));
         if let Some(key) = backend_key.filter(|_| self.backend.is_none()) {
             return Err(KeyError::at(&["history", key], "this key requires `backend`"));
         }

@@ -72,7 +72,7 @@ pub(super) fn uncommented() -> String {
 
 impl Keys {
     /// Adds the keys of `table`, which is itself the value of the key `name`.
-pub(super) fn add(&mut self, name: &str, table: &Table) {
+    pub(super) fn add(&mut self, name: &str, table: &Table) {
         for (key, value) in table {
             let key = if OPEN_TABLES.contains(&name) { "*" } else { key };
             let inner = self.0.entry(key.to_owned()).or_default();
@@ -89,7 +89,7 @@ pub(super) fn add(&mut self, name: &str, table: &Table) {
     }
 
     /// Returns whether `name` is a key at any depth.
-pub(super) fn has(&self, name: &str) -> bool {
+    pub(super) fn has(&self, name: &str) -> bool {
         self.0.iter().any(|(key, inner)| key == name || inner.has(name))
     }
 }

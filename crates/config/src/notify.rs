@@ -77,7 +77,10 @@ const KEYS: &[(&[NotifyType], &[&str])] = &[
 impl NotifyConfig {
     fn connection_keys(&self) -> ConnectionKeys<'_> {
         let NotifyConfig { headers, user, password, bearer_token, .. } = self;
-        let connection = ConnectionSettings { ca_file: self.ca_file.clone(), ..ConnectionSettings::of(&self.urls) };
+        let connection = ConnectionSettings {
+            ca_file: self.ca_file.clone(),
+            ..ConnectionSettings::of(&self.urls)
+        };
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
 
@@ -142,7 +145,9 @@ impl NotifyConfig {
                 set_if_some!(handler: resend_delay(self.resend_delay.map(|span| span.0)));
                 handler.into()
             }
-            Some(WebhookType) => with_http_settings!(Webhook::new(urls.next().unwrap_or_default())).into(),
+            Some(WebhookType) => {
+                with_http_settings!(Webhook::new(urls.next().unwrap_or_default())).into()
+            }
             Some(LogType) => {
                 let mut handler = Log::new().pending(self.pending == Some(true));
                 set_if_some!(handler: queue(self.queue));

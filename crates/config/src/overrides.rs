@@ -172,7 +172,8 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
         // A single string is accepted where a list is expected, unless it looks like mistyped TOML.
         // Otherwise `{ env = "TOKEN" }` would become a literal token.
         let may_be_list_item = candidate.is_str() && !value.trim_start().starts_with(['[', '{']);
-        if may_be_list_item && result.as_ref().is_err_and(|it| it.message().contains("expected a sequence"))
+        if may_be_list_item
+            && result.as_ref().is_err_and(|it| it.message().contains("expected a sequence"))
         {
             result = with_value(table, &path, Value::Array(vec![candidate]));
         }

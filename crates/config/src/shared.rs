@@ -110,7 +110,8 @@ impl SharedConfig {
         if *queries != QueriesConfig::default() {
             let QueriesConfig { max_bytes, max_samples, time_limit, .. } = queries;
             let version = if queries.prometheus_2 { 2 } else { 3 };
-            let experimental_note = if queries.experimental { " with experimental features" } else { "" };
+            let experimental_note =
+                if queries.experimental { " with experimental features" } else { "" };
             lines.push(format!(
                 "queries: at most {max_bytes} bytes, {max_samples} samples and {time_limit} each, \
                  as in Prometheus {version}{experimental_note}"

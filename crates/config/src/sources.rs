@@ -137,7 +137,10 @@ const KEYS: &[(&[SourceType], &[&str])] = &[
 impl SourceConfig {
     fn connection_keys(&self) -> ConnectionKeys<'_> {
         let SourceConfig { headers, user, password, bearer_token, .. } = self;
-        let connection = ConnectionSettings { ca_file: self.ca_file.clone(), ..ConnectionSettings::of(&self.url) };
+        let connection = ConnectionSettings {
+            ca_file: self.ca_file.clone(),
+            ..ConnectionSettings::of(&self.url)
+        };
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
 

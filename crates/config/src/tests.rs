@@ -22,7 +22,11 @@ fn assert_keys_match(keys: &Keys, value: &Value, path: &[&str]) {
     for (key, value) in table {
         let path = [path, &[key]].concat();
         let inner = keys.0.get("*").or(keys.0.get(key));
-        assert_keys_match(inner.unwrap_or_else(|| panic!("{path:?} is not in the example")), value, &path);
+        assert_keys_match(
+            inner.unwrap_or_else(|| panic!("{path:?} is not in the example")),
+            value,
+            &path,
+        );
     }
     assert!(keys.0.keys().all(|key| key == "*" || table.contains_key(key)), "{path:?}");
 }
@@ -60,7 +64,8 @@ fn the_example_has_every_default() {
     let text = uncommented();
     let example = ConfigFile::parse(&text).unwrap().split().0;
     let to_table = |config: &Config| toml::Table::try_from(config).unwrap();
-    let (mut example_recording, recording) = (example.recording.clone(), Config::default().recording);
+    let (mut example_recording, recording) =
+        (example.recording.clone(), Config::default().recording);
     example_recording.precision.clear();
     assert_eq!(example_recording, recording);
     assert_eq!(example.process.max_shards, Some(tachometer_engine::limits::MAX_SHARDS));

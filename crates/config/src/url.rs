@@ -31,8 +31,8 @@ impl ConnectionSettings {
 
     /// Stores these keys in `urls`, which are the values of `key`.
     ///
-/// Returns an error if a key is set but there is no URL to store it in.
-pub(super) fn attach<'a>(
+    /// Returns an error if a key is set but there is no URL to store it in.
+    pub(super) fn attach<'a>(
         self,
         key: &str,
         urls: impl IntoIterator<Item = &'a mut TargetUrl>,

@@ -50,7 +50,10 @@ impl WorstConfig {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         let Some(label) = &self.label else {
             let reason = "has no effect without a label; add one, such as `label = \"group\"`";
-            return self.non_default_keys().first().map_or(Ok(None), |key| invalid(key, reason.to_owned()));
+            return self
+                .non_default_keys()
+                .first()
+                .map_or(Ok(None), |key| invalid(key, reason.to_owned()));
         };
         let worst = Worst::new(label, self.count).metrics(&self.metrics);
         let worst =
@@ -69,7 +72,10 @@ impl WorstConfig {
                 "omit" => Combine::Omit,
                 _ => {
                     let expected = r#"expected "sum", "max", "min" or "omit""#;
-                    return invalid("combine", format!("{pattern} has {combine_mode:?}; {expected}"));
+                    return invalid(
+                        "combine",
+                        format!("{pattern} has {combine_mode:?}; {expected}"),
+                    );
                 }
             };
             worst = worst.combine(pattern, combine_mode);

@@ -39,9 +39,13 @@ impl BundleRules {
     fn file(&mut self, bundle: &Bundle) -> Option<RuleFile> {
         let id = bundle.id();
         let report = |error| {
-            let new_condition = || self.engine.condition(Part::Rules, format!("the rules of {id} are valid"));
+            let new_condition =
+                || self.engine.condition(Part::Rules, format!("the rules of {id} are valid"));
             let message = format!("the rules of {id} are not evaluated: {error}");
-            self.invalid.entry(id.clone()).or_insert_with(new_condition).raise(Level::Warn, message);
+            self.invalid
+                .entry(id.clone())
+                .or_insert_with(new_condition)
+                .raise(Level::Warn, message);
         };
         let file = RuleFile::of_bundles(&format!("{id}.yml"), [bundle]).map_err(report).ok()?;
         if let Some(condition) = self.invalid.get(&id) {

@@ -211,8 +211,9 @@ fn external_labels(
     checked_labels(application_labels.clone(), tachometer_engine::Kind::Gauge)?;
     let engine_labels = engine.labels();
     add_instance(&mut application_labels, &engine_labels);
-    let defaults =
-        engine_labels.iter().filter(|label| application_labels.iter().all(|other| other.0 != label.0));
+    let defaults = engine_labels
+        .iter()
+        .filter(|label| application_labels.iter().all(|other| other.0 != label.0));
     let all = defaults.chain(&application_labels).filter(|(_, value)| !value.is_empty());
     Ok(Labels::new(all.map(|(name, value)| (&**name, &**value))))
 }

@@ -22,7 +22,11 @@ pub(super) fn post(client: &Client, body: &[u8], timeout: Duration) -> Outcome {
         Ok(response) => response,
         Err(error) => {
             let message = format!("{origin}: {}", error.message);
-            return Outcome::Failed { reason: failure_reason(error.kind), message, retry_after: None };
+            return Outcome::Failed {
+                reason: failure_reason(error.kind),
+                message,
+                retry_after: None,
+            };
         }
     };
     let status = response.status();

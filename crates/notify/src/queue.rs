@@ -151,8 +151,8 @@ impl Queue {
         let log_prefix = format!("handler {handler:?}: {endpoint}");
         let delivery_failure =
             engine.condition(Part::Notify, format!("{log_prefix} receives alerts again"));
-        let data_loss =
-            engine.condition(Part::Notify, format!("{log_prefix}: notifications are no longer dropped"));
+        let data_loss = engine
+            .condition(Part::Notify, format!("{log_prefix}: notifications are no longer dropped"));
         let (handler, endpoint) = (handler.to_owned(), endpoint.to_owned());
         let status = HandlerStatus { handler, endpoint, ..HandlerStatus::default() };
         let state = Mailbox::new(State { status, ..State::default() });

@@ -245,7 +245,8 @@ impl RuleContext<'_> {
         // A previous process may not have reported this alert. In the first evaluation, prefer a
         // duplicate notification to a lost one.
         let is_first_evaluation = self.evaluation_number == 1;
-        let to_reported = || ReportedAlert { alert: alert.clone(), generator_url: (self.generator_link)() };
+        let to_reported =
+            || ReportedAlert { alert: alert.clone(), generator_url: (self.generator_link)() };
         let was_reported = tracked.reported.is_some();
         let should_notify = if is_firing && was_reported {
             self.missed.contains(&alert.labels) && !is_silenced()
@@ -301,13 +302,15 @@ impl RuleContext<'_> {
 fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> impl Iterator<Item = Arc<Notice>> {
     let is_pending_change = |state| matches!(state, AlertState::Pending | AlertState::Inactive);
     let transitions = evaluation.transitions.iter();
-    transitions.filter(move |change| is_pending_change(change.to) && !change.is_silenced).map(|change| {
-        let file = groups(rules).iter().find(|running| running.group.name() == change.group);
-        let file = file.map_or(String::new(), |running| running.file.clone());
-        let (group, rule) = (change.group.clone(), change.rule.clone());
-        let rule_id = RuleId { file, group, occurrence: 0, rule };
-        rule_id.notice(change.time_ms, change.from, &change.alert)
-    })
+    transitions.filter(move |change| is_pending_change(change.to) && !change.is_silenced).map(
+        |change| {
+            let file = groups(rules).iter().find(|running| running.group.name() == change.group);
+            let file = file.map_or(String::new(), |running| running.file.clone());
+            let (group, rule) = (change.group.clone(), change.rule.clone());
+            let rule_id = RuleId { file, group, occurrence: 0, rule };
+            rule_id.notice(change.time_ms, change.from, &change.alert)
+        },
+    )
 }
 
 /// Returns the link to a rule's expression, in the format of Prometheus's graph page.

@@ -202,8 +202,8 @@ impl Lane {
     }
 
     /// Collects the `ended` series, and prepares the snapshot if it has anything new. The snapshot
-/// is deferred if the protocol waits for its earlier payloads.
-fn prepare_or_defer(&mut self, due_snapshot: DueSnapshot, ended: RemovedSeries) {
+    /// is deferred if the protocol waits for its earlier payloads.
+    fn prepare_or_defer(&mut self, due_snapshot: DueSnapshot, ended: RemovedSeries) {
         let snapshot = &due_snapshot.snapshot;
         self.ended_limit = self.ended_limit.max(snapshot.len()).max(ended.required_limit());
         self.ended.join(ended, self.ended_limit);
@@ -235,7 +235,8 @@ fn prepare_or_defer(&mut self, due_snapshot: DueSnapshot, ended: RemovedSeries) 
                 self.requeue_ended(ended);
             }
         }
-        let (mut ended, is_final) = (std::mem::take(&mut self.ended), self.final_snapshot.is_some());
+        let (mut ended, is_final) =
+            (std::mem::take(&mut self.ended), self.final_snapshot.is_some());
         ended.omit_sent(&self.sent_cursor);
         self.sent_cursor.advance(snapshot);
         let (snapshot, has_deferred_series) = self.outgoing.of(snapshot, &ended, is_final);

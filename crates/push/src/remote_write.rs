@@ -72,7 +72,8 @@ impl Protocol for RemoteWrite {
         let (version, first_payload) = (self.encoder.version(), payloads.len());
         let bodies = self.encoder.encode(snapshot);
         payloads.extend(bodies.map(|body| payload(version, body.to_vec())));
-        let (sent_once, unacknowledged) = (SentOnce::of(&self.encoder), payloads.len() - first_payload);
+        let (sent_once, unacknowledged) =
+            (SentOnce::of(&self.encoder), payloads.len() - first_payload);
         if !sent_once.is_empty() && unacknowledged > 0 {
             self.pending.push_back(Pending {
                 generation: snapshot.generation(),
@@ -92,7 +93,8 @@ impl Protocol for RemoteWrite {
     }
 
     fn answered(&mut self, part: Option<Part>, payload: &Payload, answer: &Answer<'_>) -> Verdict {
-        let has_counts = RemoteWriteVersion::COUNTED.iter().any(|name| answer.header(name).is_some());
+        let has_counts =
+            RemoteWriteVersion::COUNTED.iter().any(|name| answer.header(name).is_some());
         match version_of(payload).answer(answer.status, has_counts) {
             RemoteWriteAnswer::Written => {
                 if let Some(part) = part {
@@ -107,7 +109,9 @@ impl Protocol for RemoteWrite {
                 fallback.map_or(Verdict::Refused, Verdict::Instead)
             }
             RemoteWriteAnswer::Refused | RemoteWriteAnswer::TryAgain => {
-                let Some(rejected) = rejected_points(payload, answer) else { return Verdict::Refused };
+                let Some(rejected) = rejected_points(payload, answer) else {
+                    return Verdict::Refused;
+                };
                 // The response does not show whether the staleness markers were written.
                 if let Some(part) = part {
                     self.lost(part);
@@ -141,7 +145,8 @@ impl Protocol for RemoteWrite {
 
     fn lost(&mut self, part: Part) {
         self.encoder.lost(part.generation);
-        if let Some(pending) = self.position(part.generation).and_then(|index| self.pending.remove(index))
+        if let Some(pending) =
+            self.position(part.generation).and_then(|index| self.pending.remove(index))
         {
             pending.sent_once.send_again(&mut self.encoder);
         }

@@ -92,7 +92,9 @@ impl Scheduler {
         loop {
             let (now, working) = (Instant::now(), Working::begin(Work::Pushes));
             match event {
-                Some(Event::Finished(lane_index, outcome)) => self.lanes[lane_index].settle(outcome, now),
+                Some(Event::Finished(lane_index, outcome)) => {
+                    self.lanes[lane_index].settle(outcome, now)
+                }
                 Some(Event::Stop) => {
                     (stop_at, is_stopping) = (now.checked_add(self.flush_timeout), true);
                     for (lane_index, lane) in self.lanes.iter_mut().enumerate() {

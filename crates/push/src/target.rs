@@ -351,9 +351,14 @@ impl Target {
             return Err(invalid(setting, reason.to_owned()));
         }
         let mut settings = self.settings;
-        for (setting, duration) in [("every", settings.interval), ("time_limit", settings.time_limit)] {
+        for (setting, duration) in
+            [("every", settings.interval), ("time_limit", settings.time_limit)]
+        {
             if duration < MIN_PUSH_INTERVAL {
-                return Err(invalid(setting, format!("{duration:?} is below {MIN_PUSH_INTERVAL:?}")));
+                return Err(invalid(
+                    setting,
+                    format!("{duration:?} is below {MIN_PUSH_INTERVAL:?}"),
+                ));
             }
         }
         let (first, longest) = settings.retry;

@@ -14,48 +14,48 @@ impl Samples {
         let has_empty = |sample: &Sample| sample.labels.iter().any(|(_, value)| value.is_empty());
         for family in &mut self.families {
             if family.series.iter().any(has_empty) {
-                normalize(family);
+                merge_series(family);
             }
         }
     }
 }
 
-fn normalize(family: &mut SampleFamily) {
+fn merge_series(family: &mut SampleFamily) {
     let mut original_labels = HashSet::new();
     let mut positions = HashMap::new();
     for mut sample in std::mem::take(&mut family.series) {
         let is_duplicate = !original_labels.insert(sample.labels.clone());
         sample.labels.retain(|(_, value)| !value.is_empty());
-        let at = *positions.entry(sample.labels.clone()).or_insert(family.series.len());
-        let first = family.series.get_mut(at).filter(|_| !is_duplicate);
-        if !first.is_some_and(|first| add(family.kind, &mut first.value, &sample.value)) {
+        let position = *positions.entry(sample.labels.clone()).or_insert(family.series.len());
+        let first = family.series.get_mut(position).filter(|_| !is_duplicate);
+        if !first.is_some_and(|first| try_add(family.kind, &mut first.value, &sample.value)) {
             family.series.push(sample);
         }
     }
 }
 
-/// Adds `more` to `total`. Returns `false`, and changes nothing, if they cannot be added, as
-/// quantiles cannot.
-fn add(kind: SampleKind, total: &mut SampleValue, more: &SampleValue) -> bool {
-    match (total, more) {
-        (SampleValue::Number(total), SampleValue::Number(more)) => {
+/// Adds `addend` to `total`. Returns `false`, and changes nothing, if the values cannot be summed,
+/// as with summaries or different bucket bounds.
+fn try_add(kind: SampleKind, total: &mut SampleValue, addend: &SampleValue) -> bool {
+    match (total, addend) {
+        (SampleValue::Number(total), SampleValue::Number(addend)) => {
             let is_flag = matches!(kind, SampleKind::Info | SampleKind::StateSet);
-            *total = if is_flag { total.max(*more) } else { *total + more };
+            *total = if is_flag { total.max(*addend) } else { *total + addend };
             true
         }
-        (SampleValue::Hdr(total), SampleValue::Hdr(more)) => {
-            Arc::make_mut(total).merge(more).is_ok()
+        (SampleValue::Hdr(total), SampleValue::Hdr(addend)) => {
+            Arc::make_mut(total).merge(addend).is_ok()
         }
-        (SampleValue::Classic(total), SampleValue::Classic(more)) => {
+        (SampleValue::Classic(total), SampleValue::Classic(addend)) => {
             let bound = |bucket: &(f64, f64)| bucket.0;
-            if !total.buckets.iter().map(bound).eq(more.buckets.iter().map(bound)) {
+            if !total.buckets.iter().map(bound).eq(addend.buckets.iter().map(bound)) {
                 return false;
             }
-            for (sum, bucket) in total.buckets.iter_mut().zip(&more.buckets) {
+            for (sum, bucket) in total.buckets.iter_mut().zip(&addend.buckets) {
                 sum.1 += bucket.1;
             }
-            total.count += more.count;
-            total.sum = total.sum.zip(more.sum).map(|(total, more)| total + more);
+            total.count += addend.count;
+            total.sum = total.sum.zip(addend.sum).map(|(total, addend)| total + addend);
             true
         }
         _ => false,

@@ -18,7 +18,7 @@ pub(super) struct FlatSeries<'a> {
     /// Appended to the family's name, such as `_bucket`.
     pub(super) suffix: &'static str,
     /// The `le` or `quantile` label, if any.
-    pub(super) extra: Option<(&'static str, f64)>,
+    pub(super) bound_label: Option<(&'static str, f64)>,
     pub(super) kind: Kind,
     pub(super) value: ExternalValue<'a>,
 }
@@ -38,8 +38,8 @@ fn flatten_sample<'a>(
 ) {
     use ExternalValue::Number;
     let labels = &sample.labels[..];
-    let mut emit = |suffix, extra, kind, value| {
-        visit(FlatSeries { family, labels, suffix, extra, kind, value });
+    let mut emit = |suffix, bound_label, kind, value| {
+        visit(FlatSeries { family, labels, suffix, bound_label, kind, value });
     };
     // The counts of a gauge histogram can decrease.
     let (count_kind, count_suffix, sum_suffix) = match family.kind {
@@ -48,7 +48,7 @@ fn flatten_sample<'a>(
     };
     match &sample.value {
         SampleValue::Malformed(_) => {}
-        SampleValue::Number(value) => emit("", None, kind(family, *value), Number(*value)),
+        SampleValue::Number(value) => emit("", None, scalar_kind(family, *value), Number(*value)),
         SampleValue::Hdr(histogram) => {
             let kind = histogram.explicit().map_or(Kind::Histogram, |_| Kind::FloatHistogram);
             emit("", None, kind, ExternalValue::Histogram(histogram));
@@ -84,7 +84,8 @@ fn flatten_sample<'a>(
     }
 }
 
-fn kind(family: &SampleFamily, value: f64) -> Kind {
+/// Returns the engine's kind for a numeric sample of `family`.
+fn scalar_kind(family: &SampleFamily, value: f64) -> Kind {
     match family.kind {
         SampleKind::Counter => Kind::FloatCounter,
         SampleKind::Summary => Kind::Summary,
@@ -95,7 +96,7 @@ fn kind(family: &SampleFamily, value: f64) -> Kind {
 
 impl FlatSeries<'_> {
     pub(super) fn key(&self) -> SeriesKey<'_> {
-        let bound = self.extra.map(|(_, bound)| bound);
+        let bound = self.bound_label.map(|(_, bound)| bound);
         SeriesKey { name: &self.family.name, suffix: self.suffix, labels: self.labels, bound }
     }
 
@@ -140,11 +141,11 @@ impl FlatSeries<'_> {
 /// names: `http.requests` becomes `http_requests`. See
 /// <https://prometheus.io/docs/instrumenting/escaping_schemes/>.
 pub(super) fn valid_name(name: &str, allow_colons: bool) -> String {
-    let is_valid = |at, c: char| {
+    let is_valid = |offset, c: char| {
         c == '_'
             || c.is_ascii_alphabetic()
             || (allow_colons && c == ':')
-            || (at > 0 && c.is_ascii_digit())
+            || (offset > 0 && c.is_ascii_digit())
     };
-    name.char_indices().map(|(at, c)| if is_valid(at, c) { c } else { '_' }).collect()
+    name.char_indices().map(|(offset, c)| if is_valid(offset, c) { c } else { '_' }).collect()
 }

@@ -41,8 +41,8 @@ pub struct HostSource {
     traffic: Traffic,
 }
 
-/// Received and sent bytes, accumulated per interface so that the totals do not fall when one
-/// disappears or is reset.
+/// Received and sent bytes, accumulated per interface so that the totals do not fall when an
+/// interface disappears or is reset.
 #[derive(Clone, Debug, Default)]
 struct Traffic {
     interfaces: BTreeMap<String, [f64; 2]>,
@@ -53,7 +53,7 @@ impl Traffic {
     /// Adds each interface's increase since the last call, given the contents of `/proc/net/dev`.
     /// Returns `None` if there has never been an interface.
     fn update(&mut self, devices: &str) -> Option<[f64; 2]> {
-        let now: BTreeMap<_, _> = devices.lines().filter_map(interface).collect();
+        let now: BTreeMap<_, _> = devices.lines().filter_map(parse_interface).collect();
         for (name, counts) in &now {
             let before = self.interfaces.get(name).copied().unwrap_or_default();
             for ((total, now), before) in self.totals.iter_mut().zip(*counts).zip(before) {
@@ -182,9 +182,9 @@ fn cpu_ticks(stat: &str) -> Option<(f64, f64)> {
 /// Returns the non-idle fraction of the time between two readings, or `None` if no time has passed.
 fn cpu_usage(before: Option<(f64, f64)>, now: Option<(f64, f64)>) -> Option<f64> {
     let ((total_before, idle_before), (total, idle)) = (before?, now?);
-    let span = total - total_before;
+    let elapsed_ticks = total - total_before;
     // The kernel's idle time can decrease slightly.
-    (span > 0.0).then(|| (1.0 - (idle - idle_before) / span).clamp(0.0, 1.0))
+    (elapsed_ticks > 0.0).then(|| (1.0 - (idle - idle_before) / elapsed_ticks).clamp(0.0, 1.0))
 }
 
 fn memory_usage(meminfo: &str) -> Option<f64> {
@@ -194,7 +194,7 @@ fn memory_usage(meminfo: &str) -> Option<f64> {
 
 /// Parses a line of `/proc/net/dev` into a name and the received and sent bytes. Skips the loopback
 /// interface.
-fn interface(line: &str) -> Option<(String, [f64; 2])> {
+fn parse_interface(line: &str) -> Option<(String, [f64; 2])> {
     let (name, numbers) = line.split_once(':').filter(|(name, _)| name.trim() != "lo")?;
     let mut numbers = numbers.split_whitespace().map(|word| word.parse::<f64>().ok());
     Some((name.trim().to_owned(), [numbers.next()??, numbers.nth(7)??]))

@@ -39,9 +39,9 @@ use tachometer_support::sync::Mutex;
 /// | Summary | The same series as a [`Summary`](tachometer_engine::Summary) |
 /// | Any other | A gauge |
 ///
-/// Exemplars and timestamps are left out. So is a series that is already in the registry, and a
-/// metric that cannot be parsed. If `encode` fails, the snapshot has none of its series. These
-/// three cases degrade monitoring, so they are logged and shown in health.
+/// Exemplars and timestamps are left out. A series that is already in the registry, a metric that
+/// cannot be parsed, and all series of a failed `encode` call are also left out. Those three cases
+/// degrade monitoring, so they are logged and shown in health.
 pub fn include<E: Display>(
     registry: &Registry,
     encode: impl FnMut(&mut String) -> Result<(), E> + Send + 'static,
@@ -52,8 +52,8 @@ pub fn include<E: Display>(
     let encoder = Mutex::new((encode, String::new()));
     registry.before_snapshots(move || {
         let Some(mut encoder) = encoder.try_lock() else {
-            // An earlier call has not returned. It never will if it began before this process was
-            // forked.
+            // An earlier call has not returned. If that call began before this process was forked,
+            // it never returns.
             return publisher.interrupt();
         };
         let (encode, text) = &mut *encoder;
@@ -62,7 +62,9 @@ pub fn include<E: Display>(
         let problem = match encoded.and_then(|()| parse(text)) {
             Ok(samples) => {
                 let malformed = samples.malformed().next().map(ToString::to_string);
-                publisher.publish(&samples.families.into_iter().map(family).collect::<Vec<_>>());
+                publisher.publish(
+                    &samples.families.into_iter().map(to_collected_family).collect::<Vec<_>>(),
+                );
                 malformed
             }
             Err(error) => {
@@ -86,20 +88,22 @@ fn parse(text: &str) -> Result<Samples, String> {
     read(format, text.as_bytes(), None).map_err(|error| error.to_string())
 }
 
-fn family(SampleFamily { name, kind, help, series, .. }: SampleFamily) -> CollectedFamily {
+fn to_collected_family(
+    SampleFamily { name, kind, help, series, .. }: SampleFamily,
+) -> CollectedFamily {
     let convert = |Sample { mut labels, value, .. }| {
         for (name, _) in &mut labels {
             *name = valid_name(name, false);
         }
         // `prometheus-client` writes labels in the order of a map, which can change.
         labels.sort_unstable();
-        Some((labels, collected(kind, value)?))
+        Some((labels, to_collected_value(kind, value)?))
     };
     let series = series.into_iter().filter_map(convert).collect();
     CollectedFamily { name: valid_name(&name, true), help, series }
 }
 
-fn collected(kind: SampleKind, value: SampleValue) -> Option<CollectedValue> {
+fn to_collected_value(kind: SampleKind, value: SampleValue) -> Option<CollectedValue> {
     Some(match value {
         SampleValue::Number(value) if kind == SampleKind::Counter => CollectedValue::Counter(value),
         SampleValue::Number(value) => CollectedValue::Gauge(value),

@@ -1,10 +1,11 @@
 //! Polls other programs and the machine for tachometer.
 //!
 //! Applications use `tachometer::source`, which has the overview. That module does not re-export
-//! the following items.
+//! these items:
 //!
-//! [`check_settings`] is for `tachometer-config`, [`unreported_sources`] for `tacho fleet`, and
-//! [`own_declarations`] for the metrics reference.
+//! - [`check_settings`], which is for `tachometer-config`;
+//! - [`unreported_sources`], which is for `tacho fleet`;
+//! - [`own_declarations`], which is for the metrics reference.
 
 #![deny(unsafe_code)]
 #![warn(missing_docs)]

@@ -77,9 +77,9 @@ const REASONS: [&str; 9] = [
     "malformed",
     "failed",
     "panicked",
-    RECEIVER,
+    RECEIVER_PANIC_REASON,
 ];
-pub(super) const RECEIVER: &str = "receiver";
+pub(super) const RECEIVER_PANIC_REASON: &str = "receiver";
 
 impl SourceMetrics {
     /// Creates the handles for `source`. If `metrics` is `None`, nothing is recorded.
@@ -121,8 +121,8 @@ impl SourceMetrics {
         let mut problem = metrics.problem.lock();
         if problem.as_ref().map(|(current, _)| current.as_str()) != message {
             *problem = message.map(|message| {
-                let short = truncate(message, MAX_LABEL_VALUE_BYTES);
-                let gauge = metrics.problems.member([&metrics.name, short]);
+                let truncated = truncate(message, MAX_LABEL_VALUE_BYTES);
+                let gauge = metrics.problems.member([&metrics.name, truncated]);
                 gauge.set(1.0);
                 (message.to_owned(), gauge)
             });
@@ -131,7 +131,9 @@ impl SourceMetrics {
 
     pub(super) fn record_failure(&self, reason: &str) {
         let Some(metrics) = &self.0 else { return };
-        if let Some((_, counter)) = metrics.failures.iter().find(|(known, _)| *known == reason) {
+        if let Some((_, counter)) =
+            metrics.failures.iter().find(|(label_value, _)| *label_value == reason)
+        {
             counter.inc();
         }
     }

@@ -65,6 +65,7 @@ impl PageSource {
         PageSourceBuilder { name, url, http: Settings::default(), formats }
     }
 
+    /// Returns the `Accept` header, with a decreasing weight for each format.
     fn accept(&self) -> String {
         let formats = self.formats.iter().filter(|&&f| !(self.skip_json && f == PageFormat::Json));
         let weighted = formats.enumerate().map(|(at, format)| {
@@ -118,11 +119,11 @@ impl Source for PageSource {
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let start = std::time::Instant::now();
         let response = http::get(&self.client, &self.accept(), limits)?;
-        let read = self.read(&response, limits);
+        let result = self.read(&response, limits);
         let is_json = PageFormat::of_content_type(&response.content_type) == Some(PageFormat::Json);
         let has_other_formats = self.formats.iter().any(|format| *format != PageFormat::Json);
-        if read.is_ok() || !is_json || !has_other_formats || self.skip_json {
-            return read;
+        if result.is_ok() || !is_json || !has_other_formats || self.skip_json {
+            return result;
         }
         // The JSON is not a tachometer snapshot. Retry, and stop requesting JSON from this server.
         self.skip_json = true;

@@ -38,12 +38,14 @@ struct State {
     /// Whether the source was removed. Later results are discarded.
     removed: bool,
     last_good: Option<Moment>,
-    /// The status after the last poll. Fields that change between polls are not kept current.
+    /// The status after the last poll. [`PolledSource::status`] fills in the fields that change
+    /// between polls.
     status: SourceStatus,
     /// When the next poll is due, on the engine's monotonic clock.
     due: Duration,
     series: Option<SourceSeries>,
-    /// The `up` series, if the other series outlive a failed poll.
+    /// The `up` series. It is kept separately if `stale_after` lets the other series outlive a
+    /// failed poll.
     separate_up: Option<SourceSeries>,
     /// `None` after the source is removed, or if the caller reports problems.
     condition: Option<Condition>,
@@ -76,14 +78,13 @@ impl PolledSource {
         registry: &Registry,
         metrics: Option<&Sources>,
         engine: &EngineHandle,
-        reports: bool,
+        reports_degradation: bool,
     ) -> PolledSource {
         let name = source.name().to_owned();
         let series = settings
             .shown
             .then(|| SourceSeries::new(registry, &name, &settings, source.is_distinct()));
-        let interval = settings.interval;
-        let is_separate = settings.up_metric && settings.stale_after.is_some();
+        let has_separate_up = settings.up_metric && settings.stale_after.is_some();
         let state = State {
             started: None,
             timed_out: false,
@@ -91,9 +92,9 @@ impl PolledSource {
             last_good: None,
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
             due: engine.now().elapsed,
-            separate_up: series.as_ref().filter(|_| is_separate).map(SourceSeries::for_up),
+            separate_up: series.as_ref().filter(|_| has_separate_up).map(SourceSeries::for_up),
             series,
-            condition: reports
+            condition: reports_degradation
                 .then(|| engine.condition(Part::Source, format!("source {name:?} has recovered"))),
         };
         PolledSource {
@@ -131,12 +132,12 @@ impl PolledSource {
     }
 
     /// Completes the poll in progress. Returns `None` if it was already reported as timed out, or
-    /// if the source was removed. `no_jitter` disables the random offset of the schedule.
+    /// if the source was removed. With a manual clock, the schedule has no random offset.
     pub(super) fn end(
         &self,
         now: Moment,
         result: Result<Samples, SourceError>,
-        no_jitter: bool,
+        is_manual_clock: bool,
     ) -> Option<CompletedPoll> {
         let mut state = self.state.lock();
         let started = state.started.take()?;
@@ -154,7 +155,7 @@ impl PolledSource {
             }
             result => result,
         };
-        state.schedule(started.elapsed, self.settings.interval, no_jitter);
+        state.schedule(started.elapsed, self.settings.interval, is_manual_clock);
         if timed_out {
             return None;
         }
@@ -256,9 +257,9 @@ impl PolledSource {
 
 impl State {
     /// Schedules the next poll. Polls keep their phase, whether or not they succeed.
-    fn schedule(&mut self, started: Duration, interval: Duration, no_jitter: bool) {
+    fn schedule(&mut self, started: Duration, interval: Duration, is_manual_clock: bool) {
         let next = self.due.saturating_add(interval);
-        self.due = if self.status.polls == 0 && !no_jitter {
+        self.due = if self.status.polls == 0 && !is_manual_clock {
             // Spreads out sources that started together.
             started.saturating_add(with_jitter(interval))
         } else if (self.due..next).contains(&started) {
@@ -278,12 +279,12 @@ impl State {
 
     /// Publishes a failed poll. Returns whether that ended the source's series.
     fn publish_failure(&mut self, started: Moment, settings: &PollSettings) -> bool {
-        let ends = settings.stale_after.is_none();
-        let series = if ends { &mut self.series } else { &mut self.separate_up };
+        let ends_series = settings.stale_after.is_none();
+        let series = if ends_series { &mut self.series } else { &mut self.separate_up };
         if let Some(series) = series {
             series.fail(started.unix, settings.up_metric.then_some(false));
         }
-        ends && !std::mem::replace(&mut self.status.stale, true)
+        ends_series && !std::mem::replace(&mut self.status.stale, true)
     }
 
     fn publish_success(

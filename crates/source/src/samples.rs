@@ -31,9 +31,10 @@ pub struct Samples {
 /// A metric with its series.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SampleFamily {
-    /// The name of its samples, under which Prometheus stores the series. It includes the `_total`
-    /// suffix of a counter or the `_info` suffix of an info metric, if the samples have it. It
-    /// excludes the suffixes of a histogram or summary, such as `_bucket`, `_count` and `_sum`.
+    /// The name of the family's samples, under which Prometheus stores the series. It includes the
+    /// `_total` suffix of a counter or the `_info` suffix of an info metric, if the samples have
+    /// it. It excludes the suffixes of a histogram or summary, such as `_bucket`, `_count` and
+    /// `_sum`.
     pub name: String,
     /// The metric type, or [`SampleKind::Unknown`] if the input did not specify one.
     pub kind: SampleKind,
@@ -76,7 +77,7 @@ impl SampleKind {
     }
 
     /// Returns the type with this name. Prometheus calls the unknown type `untyped`.
-    pub(super) fn named(name: &str) -> Option<SampleKind> {
+    pub(super) fn from_name(name: &str) -> Option<SampleKind> {
         let name = if name == "untyped" { "unknown" } else { name };
         KINDS.iter().find(|(_, other)| *other == name).map(|(kind, _)| *kind)
     }
@@ -311,9 +312,9 @@ impl Sample {
 
 impl SampleValue {
     /// Converts a histogram from another engine. A metric's bounds are never freed, so received
-    /// bounds go into a store of limited size, which rejects negative bounds. A float histogram
-    /// whose bounds do not fit becomes a classic histogram.
-    fn received(mut histogram: HistogramSnapshot) -> SampleValue {
+    /// bounds are interned in a store of limited size. If the store is full or a bound is negative,
+    /// a float histogram becomes a classic histogram.
+    fn from_received_histogram(mut histogram: HistogramSnapshot) -> SampleValue {
         if let Some(explicit) = histogram.explicit().cloned() {
             histogram.set_exported_bounds(explicit.bounds());
             if histogram.exported_bounds() == Buckets::Auto {
@@ -364,7 +365,9 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
                     JsonValue::UpDownCounter(count) => SampleValue::Number(count as f64 / divisor),
                     JsonValue::Gauge(value) => SampleValue::Number(value / divisor),
                     JsonValue::FloatCounter(value) => SampleValue::Number(value),
-                    JsonValue::Histogram(histogram) => SampleValue::received(histogram),
+                    JsonValue::Histogram(histogram) => {
+                        SampleValue::from_received_histogram(histogram)
+                    }
                     _ => return None,
                 };
                 let created = Some(series.created.as_secs_f64());
@@ -373,7 +376,8 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
             let kind = match family.kind {
                 Kind::Counter | Kind::FloatCounter => SampleKind::Counter,
                 Kind::UpDownCounter | Kind::Gauge => SampleKind::Gauge,
-                // Its samples are the quantiles. The sum and the count are families of their own.
+                // A summary's samples are its quantiles. The sum and the count are families of
+                // their own.
                 Kind::Summary => SampleKind::Summary,
                 Kind::Histogram | Kind::FloatHistogram => SampleKind::Histogram,
                 Kind::Info => SampleKind::Info,

@@ -70,7 +70,7 @@ struct SourceInfo {
     registry: Registry,
     name: String,
     /// The labels added to each series.
-    added: LabelPairs,
+    added_labels: LabelPairs,
     /// The time of the last poll, in milliseconds since the Unix epoch.
     time_ms: Option<u64>,
     /// Whether a history needs the poll time.
@@ -82,29 +82,29 @@ impl SourceSeries {
         registry: &Registry,
         name: &str,
         settings: &PollSettings,
-        distinct: bool,
+        is_distinct: bool,
     ) -> SourceSeries {
-        let mut added = settings.labels.clone();
-        let has_source_label = added.iter().any(|(label, _)| label == SOURCE);
-        if settings.source_label.unwrap_or(!distinct) && !has_source_label {
-            added.push((SOURCE.to_owned(), name.to_owned()));
+        let mut added_labels = settings.labels.clone();
+        let has_source_label = added_labels.iter().any(|(label, _)| label == SOURCE);
+        if settings.source_label.unwrap_or(!is_distinct) && !has_source_label {
+            added_labels.push((SOURCE.to_owned(), name.to_owned()));
         }
         let (table, name) = (Table::new(registry, Origin::Scraped), name.to_owned());
         let info = SourceInfo {
             registry: registry.clone(),
             name,
-            added,
+            added_labels,
             time_ms: None,
             needs_time: false,
         };
         SourceSeries { table, info, has_up: false }
     }
 
-    /// Returns an empty set with the same labels, for an `up` that changes while these series do
-    /// not.
+    /// Returns an empty set with the same labels. It holds `up` separately, so that a failed poll
+    /// can change `up` and leave these series unchanged.
     pub(super) fn for_up(&self) -> SourceSeries {
-        let SourceInfo { registry, name, added, .. } = &self.info;
-        let settings = PollSettings { labels: added.clone(), ..PollSettings::new() };
+        let SourceInfo { registry, name, added_labels, .. } = &self.info;
+        let settings = PollSettings { labels: added_labels.clone(), ..PollSettings::new() };
         SourceSeries::new(registry, &format!("{name}/{}", UP.name), &settings, true)
     }
 
@@ -133,10 +133,10 @@ impl SourceSeries {
         });
         // If the poll time is rejected, the history falls back to snapshot times, so no series is
         // lost.
-        let mut lacks_time = self.info.needs_time && !self.table.contains(TIME);
+        let mut is_time_rejected = self.info.needs_time && !self.table.contains(TIME);
         let mut left_out = DroppedSeries::default();
         for Refusal { name, cause, error } in refusals {
-            if name == SCRAPE_TIME && std::mem::take(&mut lacks_time) {
+            if name == SCRAPE_TIME && std::mem::take(&mut is_time_rejected) {
                 continue;
             }
             let reason = match cause {
@@ -173,8 +173,9 @@ impl SourceInfo {
         let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         // The history identifies polls by their times, so keep them increasing. A step back of a
         // second or more is treated as a clock adjustment.
-        let is_used = |last: &u64| last.checked_sub(now).is_some_and(|behind| behind < 1_000);
-        self.time_ms = Some(self.time_ms.filter(is_used).map_or(now, |last| last + 1));
+        let would_not_increase =
+            |last: &u64| last.checked_sub(now).is_some_and(|behind| behind < 1_000);
+        self.time_ms = Some(self.time_ms.filter(would_not_increase).map_or(now, |last| last + 1));
         self.needs_time = self.needs_time || needs_scrape_times(&self.registry);
     }
 
@@ -193,13 +194,16 @@ impl SourceInfo {
                 let help =
                     "When the source's last scrape started, in seconds since the Unix epoch.";
                 let source = (SCRAPE_TIME_SOURCE.to_owned(), self.name.clone());
-                (gauge(SCRAPE_TIME, help, Unit::Seconds), [&self.added[..], &[source]].concat())
+                (
+                    gauge(SCRAPE_TIME, help, Unit::Seconds),
+                    [&self.added_labels[..], &[source]].concat(),
+                )
             });
         }
         if let Some(up) = up {
             update.set(UP, Kind::Gauge, ExternalValue::Number(f64::from(up)), || {
                 let help = "Whether the last scrape of the target succeeded: 1 or 0.";
-                (gauge(UP.name, help, Unit::None), self.added.clone())
+                (gauge(UP.name, help, Unit::None), self.added_labels.clone())
             });
         }
     }
@@ -209,8 +213,10 @@ impl SourceInfo {
         let labels = flat.labels.iter();
         let mut labels: Vec<_> =
             labels.map(|(name, value)| (valid_name(name, false), value.clone())).collect();
-        labels.extend(flat.extra.map(|(name, bound)| (name.to_owned(), canonical_bound(bound))));
-        for (name, value) in &self.added {
+        labels.extend(
+            flat.bound_label.map(|(name, bound)| (name.to_owned(), canonical_bound(bound))),
+        );
+        for (name, value) in &self.added_labels {
             let mut renamed = name.clone();
             while labels.iter().any(|(label, _)| *label == renamed) {
                 renamed.insert_str(0, "exported_");

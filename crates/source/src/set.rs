@@ -1,7 +1,7 @@
 //! A set of sources. Each is polled on its own thread, and a watchdog thread detects timeouts and
 //! stale series. With a manual clock there are no threads, and the caller does both.
 
-use super::metrics::{self, RECEIVER};
+use super::metrics::{self, RECEIVER_PANIC_REASON};
 use super::polled::{CompletedPoll, PolledSource};
 use super::{PollSettings, Polled, Receiver, Source, SourceError, SourceStatus};
 use std::fmt;
@@ -207,6 +207,7 @@ impl Sources {
             let mut workers = self.guard.workers.lock();
             let at = workers.iter().position(|(source_name, _)| source_name == name);
             let worker = at.map(|at| workers.swap_remove(at));
+            // Release the lock before the worker is stopped.
             drop((workers, worker));
         }
         removed.is_some()
@@ -308,7 +309,7 @@ impl SourceSet {
     fn notify_receivers(&self, entry: &PolledSource, call: impl Fn(&dyn Receiver)) {
         for receiver in &self.receivers {
             if catch_unwind(AssertUnwindSafe(|| call(&**receiver))).is_err() {
-                entry.metrics.record_failure(RECEIVER);
+                entry.metrics.record_failure(RECEIVER_PANIC_REASON);
             }
         }
     }
@@ -338,7 +339,8 @@ impl SourceSet {
         let until_due = || entry.due().saturating_sub(self.engine.now().elapsed).min(MAX_SLEEP);
         if until_due().is_zero() {
             if entry.awaits_snapshot()
-                && entry.settings.interval >= self.engine.interval().min(MIN_STORED_INTERVAL)
+                && entry.settings.interval
+                    >= self.engine.interval().min(MIN_FORCED_SNAPSHOT_INTERVAL)
                 && needs_scrape_times(&self.registry)
             {
                 // The history would otherwise miss the previous poll.
@@ -347,13 +349,14 @@ impl SourceSet {
             self.poll(entry);
             // If another thread is polling the source, it stays due until that poll ends.
             if entry.is_polling() {
-                return BUSY_RETRY;
+                return BUSY_RETRY_DELAY;
             }
         }
         until_due()
     }
 
-    /// Wakes the watchdog by the time that `entry` can time out or become stale.
+    /// Schedules the watchdog for no later than the earliest time at which `entry` can time out or
+    /// become stale.
     fn wake_watchdog(&self, entry: &PolledSource) {
         if let Some(watchdog) = self.watchdog.get() {
             let settings = &entry.settings;
@@ -365,11 +368,11 @@ impl SourceSet {
 
 /// The longest that a thread sleeps before it checks whether the engine still exists.
 const MAX_SLEEP: Duration = Duration::from_secs(3_600);
-/// The shortest interval at which a source causes extra snapshots, so that the history has each of
-/// its polls.
-const MIN_STORED_INTERVAL: Duration = Duration::from_secs(1);
+/// A source whose interval is at least this long forces extra snapshots if necessary, so that the
+/// history stores each of its polls.
+const MIN_FORCED_SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait before retrying a source that another thread is polling.
-const BUSY_RETRY: Duration = Duration::from_millis(5);
+const BUSY_RETRY_DELAY: Duration = Duration::from_millis(5);
 
 impl Drop for StopGuard {
     fn drop(&mut self) {

@@ -124,7 +124,7 @@ impl PollSettings {
     }
 }
 
-/// Returns an error if `name` or one of the `settings` of a source is invalid.
+/// Returns an error if one of the `settings` of the source `name` is invalid.
 pub fn check_settings(settings: &PollSettings, name: &str) -> Result<(), Error> {
     let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
     let spans = [

@@ -24,7 +24,8 @@ fn every_section_applies_its_credentials_certificate_and_proxy() {
         let section_with = |keys: &[&str]| {
             keys.iter().fold(section.to_owned(), |text, key| format!("{text}\n{prefix}{key}"))
         };
-        let pair = section_with(&["client_certificate = '/missing.crt'", "client_key = '/missing.key'"]);
+        let pair =
+            section_with(&["client_certificate = '/missing.crt'", "client_key = '/missing.key'"]);
         assert!(startup_error(&pair).contains("/missing.crt"), "{section}");
         let key_only = section_with(&["client_key = '/missing.key'"]);
         assert!(startup_error(&key_only).contains("or neither"), "{section}");

@@ -177,7 +177,8 @@ fn history_keys_are_validated_and_applied() {
         assert!(error.reason.contains(expected), "{line}: {error}");
         assert_eq!(error.place.map(|place| place.0), Some(2), "{line}: {error}");
     }
-    let directory = std::env::temp_dir().join(format!("tachometer-configured-{}", std::process::id()));
+    let directory =
+        std::env::temp_dir().join(format!("tachometer-configured-{}", std::process::id()));
     let text = "[history]\ntiers = [{ step = \"1s\", span = \"10m\" }]";
     let variables = [
         ("TACHOMETER_HISTORY_DIRECTORY", directory.to_str().unwrap()),

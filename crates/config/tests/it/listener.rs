@@ -47,7 +47,8 @@ fn every_setting_takes_effect() {
     assert_eq!(get(address, "/internal/metrics").status, 401);
     assert_eq!(get(address, "/internal/health").status, 401);
     // The `Basic` value is `ann:hunter2-ann` in base 64.
-    for credentials in ["Bearer hunter2-text", "Bearer hunter2-file", "Basic YW5uOmh1bnRlcjItYW5u"] {
+    for credentials in ["Bearer hunter2-text", "Bearer hunter2-file", "Basic YW5uOmh1bnRlcjItYW5u"]
+    {
         let header = format!("Authorization: {credentials}\r\n");
         let answer = get_with(address, "/internal/metrics", &header);
         assert_eq!(answer.value("events_total"), Some("7"), "{credentials}");
@@ -200,7 +201,8 @@ fn prometheus_scrapes_a_listener_with_tls_and_authentication() {
     let authorized = server::Prometheus::scraping_with(listener.local_addr(), &settings("hunter2"));
     authorized.wait_for("events_total{node=\"n1\"}", 7.0);
     drop(authorized);
-    let unauthorized = server::Prometheus::scraping_with(listener.local_addr(), &settings("hunter3"));
+    let unauthorized =
+        server::Prometheus::scraping_with(listener.local_addr(), &settings("hunter3"));
     unauthorized.wait_for("up", 0.0);
     assert!(unauthorized.query("events_total").is_none());
     drop(unauthorized);

@@ -11,5 +11,5 @@ mod rule_files;
 mod scrape;
 mod secrets;
 mod targets;
-mod worst;
 mod variations;
+mod worst;

@@ -114,8 +114,7 @@ struct Holder {
 fn secrets_are_resolved_but_never_displayed() {
     let path = std::env::temp_dir().join(format!("tachometer-secret-{}", std::process::id()));
     std::fs::write(&path, "hunter2\n").unwrap();
-    let places =
-        ["password = \"hunter2\"".to_owned(), format!("password = {{ file = {path:?} }}")];
+    let places = ["password = \"hunter2\"".to_owned(), format!("password = {{ file = {path:?} }}")];
     for text in places {
         let holder: Holder = toml::from_str(&text).unwrap();
         assert_eq!(holder.password.reveal().unwrap(), "hunter2");

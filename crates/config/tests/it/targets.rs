@@ -200,7 +200,9 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
             "remote-write targets do not have this key",
         ),
     ];
-    for (before, line, line_number, expected) in cases.into_iter().chain(type_specific_cases).chain(remote_write_cases) {
+    for (before, line, line_number, expected) in
+        cases.into_iter().chain(type_specific_cases).chain(remote_write_cases)
+    {
         let error = Config::parse(&format!("[targets.t]\n{before}\n{line}\n")).unwrap_err();
         assert!(error.reason.contains(expected), "{line}: {error}");
         assert_eq!(error.place.map(|place| place.0), Some(line_number), "{line}: {error}");
@@ -374,11 +376,7 @@ fn a_url_is_displayed_without_credentials_or_query() {
     ] {
         let url = TargetUrl::new(url);
         assert_eq!(url.to_string(), shown);
-        assert_eq!(
-            TargetUrl::new(shown).to_string(),
-            shown,
-            "redaction is idempotent"
-        );
+        assert_eq!(TargetUrl::new(shown).to_string(), shown, "redaction is idempotent");
         assert!(!format!("{url:?}").contains("hunt"));
     }
 }

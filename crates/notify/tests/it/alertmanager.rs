@@ -6,8 +6,8 @@ use crate::node::{Node, node_with};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::ready_path::PathBuf;
 use std::process::Command;
+use std::ready_path::PathBuf;
 use std::time::Duration;
 use tachometer::notify::{Alertmanager, Notifier, Webhook};
 use tachometer::query::Labels;
@@ -185,7 +185,9 @@ fn no_alert_is_lost_during_an_alertmanager_outage() {
         .map(|(name, address)| alertmanager(name, address, &hook_after_outage));
     // The first Alertmanager has lost alert b, which is only resent after the resend delay.
     wait_until("c to reach the first Alertmanager", || active_groups(addresses[0]) == ["c"]);
-    wait_until("b and c to reach the second Alertmanager", || active_groups(addresses[1]) == ["b", "c"]);
+    wait_until("b and c to reach the second Alertmanager", || {
+        active_groups(addresses[1]) == ["b", "c"]
+    });
     wait_for_message(&hook_after_outage, "c", "firing");
     assert!(notifier.shutdown(PATIENCE).is_complete());
     assert!(notifier.status().iter().all(|status| status.dropped == 0 && status.sent == 4));

@@ -16,7 +16,8 @@ const HOUR: Duration = Duration::from_secs(3_600);
 fn full_queue_drops_resolved_alerts_first_then_the_oldest() {
     let address = free_address();
     let mut node = node();
-    let alertmanager_handler = Alertmanager::new([format!("http://{address}")]).queue(3).retry(HOUR, HOUR);
+    let alertmanager_handler =
+        Alertmanager::new([format!("http://{address}")]).queue(3).retry(HOUR, HOUR);
     let notifier = node.notifier().handler("am", alertmanager_handler).start().unwrap();
     node.step(&notifier, &["a"]);
     // Entries in flight are never dropped, so wait for the attempt to fail.
@@ -107,7 +108,11 @@ fn each_alert_in_a_message_counts_against_the_capacity() {
     assert_eq!(waiting_and_dropped(), (1, 2), "one message with four alerts");
     // A change that exceeds the capacity is split into several messages.
     node.step(&notifier, &["a", "b", "c", "d", "e", "f", "g", "h", "i"]);
-    assert_eq!(waiting_and_dropped(), (1, 4), "the last message, with one changed alert, evicts the others");
+    assert_eq!(
+        waiting_and_dropped(),
+        (1, 4),
+        "the last message, with one changed alert, evicts the others"
+    );
     let server = Fake::good(&address.to_string());
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let [request] = &server.requests()[..] else { panic!("one request") };
@@ -135,7 +140,8 @@ fn alertmanager_batches_preserve_event_order() {
     let bodies: Vec<Vec<Value>> =
         server.requests().iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect();
     assert!(bodies.iter().all(|body| (1..=64).contains(&body.len())));
-    let is_resolved = |alert: &Value| parse_time_ms(alert["endsAt"].as_str().unwrap()) == node.now_ms;
+    let is_resolved =
+        |alert: &Value| parse_time_ms(alert["endsAt"].as_str().unwrap()) == node.now_ms;
     for body in &bodies {
         let names: std::collections::HashSet<_> =
             body.iter().map(|alert| alert["labels"]["group"].to_string()).collect();
@@ -164,7 +170,8 @@ fn unreachable_receiver_and_full_queue_degrade_monitoring() {
     let is_reported =
         |text| engine.degradations().iter().any(|degradation| degradation.what.contains(text));
     let backoff = Duration::from_millis(10);
-    let alertmanager_handler = Alertmanager::new([format!("http://{address}")]).queue(2).retry(backoff, backoff);
+    let alertmanager_handler =
+        Alertmanager::new([format!("http://{address}")]).queue(2).retry(backoff, backoff);
     let notifier = node.notifier().handler("am", alertmanager_handler).start().unwrap();
     node.step(&notifier, &["a"]);
     wait_until("the failure", || is_reported("does not receive alerts"));

@@ -74,8 +74,12 @@ fn silenced_alerts_are_reported_when_the_silence_ends() {
     let mut node = node();
     let (callback, received) = recording_callback();
     let alertmanager_handler = Alertmanager::new([format!("http://{}", server.address)]);
-    let notifier =
-        node.notifier().handler("mine", callback).handler("am", alertmanager_handler).start().unwrap();
+    let notifier = node
+        .notifier()
+        .handler("mine", callback)
+        .handler("am", alertmanager_handler)
+        .start()
+        .unwrap();
     silence(&mut node, "a", 5);
     silence(&mut node, "b", 5);
     node.step(&notifier, &["a", "b"]);
@@ -164,7 +168,8 @@ fn alerts_are_resent_to_alertmanager_after_the_delay() {
     node.step_by(61_000, &notifier, &["z"]);
     record_request(&node, 5);
     // The send time, `startsAt` and `endsAt` of each request, relative to the start.
-let expected = [(1_000, 1_000, 241_000),
+    let expected = [
+        (1_000, 1_000, 241_000),
         (62_000, 1_000, 302_000),
         (63_000, 1_000, 63_000),
         (124_000, 1_000, 63_000),
@@ -188,7 +193,8 @@ fn seconds(text: &str) -> f64 {
         year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))
     };
     let (year, month) = (number(0, 4), number(5, 7));
-    let month_lengths = [31, if is_leap_year(year) { 29 } else { 28 }, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+    let month_lengths =
+        [31, if is_leap_year(year) { 29 } else { 28 }, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
     let years: u32 = (1970..year).map(|year| if is_leap_year(year) { 366 } else { 365 }).sum();
     let months: u32 = month_lengths[..month as usize - 1].iter().sum();
     let days = years + months + number(8, 10) - 1;

@@ -248,7 +248,8 @@ fn delivery_does_not_wait_for_a_timer() {
     // Every delay is an hour, so a delivery that waited for any of them would time the test out.
     let hook = Webhook::new(server.url()).retry(HOUR, HOUR).time_limit(HOUR);
     let alertmanager_handler = Alertmanager::new([format!("http://{}", server.address)]);
-    let alertmanager_handler = alertmanager_handler.retry(HOUR, HOUR).time_limit(HOUR).resend_delay(HOUR);
+    let alertmanager_handler =
+        alertmanager_handler.retry(HOUR, HOUR).time_limit(HOUR).resend_delay(HOUR);
     let notifier = node.notifier().handler("hook", hook).handler("am", alertmanager_handler);
     let notifier = notifier.handler("mine", callback.retry(HOUR, HOUR)).start().unwrap();
     for round in 1..=5 {

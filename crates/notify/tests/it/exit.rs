@@ -73,7 +73,11 @@ fn last_interval_reaches_every_destination() {
 #[test]
 fn unresponsive_server_does_not_block_exit() {
     if let Some((.., engine, _pusher)) = child_setup() {
-        std::process::exit(if engine.shutdown(Duration::from_millis(100)) { FLUSHED } else { NOT_FLUSHED });
+        std::process::exit(if engine.shutdown(Duration::from_millis(100)) {
+            FLUSHED
+        } else {
+            NOT_FLUSHED
+        });
     }
     let server = Fake::answering("127.0.0.1:0", |_, _| hang());
     assert_eq!(run_child(&server, Path::new("/")), Some(NOT_FLUSHED));

@@ -88,11 +88,17 @@ fn failed_write_resumes_where_it_stopped() {
     let notifier = node.notifier().handler("log", log).start().unwrap();
     let (callback, _) = recording_callback();
     let reference = mock_writer(usize::MAX, |_| false);
-    let reference_notifier = node.notifier().handler("log", Log::to(reference.clone())).handler("x", callback);
+    let reference_notifier =
+        node.notifier().handler("log", Log::to(reference.clone())).handler("x", callback);
     let reference_notifier = reference_notifier.start().unwrap();
     node.step(&notifier, &["a"]);
     let evaluation = tachometer::rules::Evaluation::default();
-    tachometer::rules::RuleObserver::evaluated(&reference_notifier, node.now_ms, &evaluation, &node.rules);
+    tachometer::rules::RuleObserver::evaluated(
+        &reference_notifier,
+        node.now_ms,
+        &evaluation,
+        &node.rules,
+    );
     assert!(reference_notifier.shutdown(PATIENCE).is_complete());
     wait_until("the whole line", || writer.text() == reference.text());
     let failed = notifier.status()[0].clone();

@@ -44,7 +44,10 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
         .notifier()
         .handler("right", handler_for("https", "hunter2").ca_file(&authority.certificate))
         .handler("wrong password", handler_for("https", "hunter3").ca_file(&authority.certificate))
-        .handler("wrong authority", handler_for("https", "hunter2").ca_file(&other_authority.certificate))
+        .handler(
+            "wrong authority",
+            handler_for("https", "hunter2").ca_file(&other_authority.certificate),
+        )
         .handler("not encrypted", handler_for("http", "hunter2"))
         .start()
         .unwrap();
@@ -72,6 +75,7 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
     assert!(!notifier.shutdown(100 * MS).is_complete());
     drop(notifier);
     let restarted = node.notifier();
-    let restarted = restarted.handler("x", handler_for("https", "hunter2").ca_file(&authority.certificate));
+    let restarted =
+        restarted.handler("x", handler_for("https", "hunter2").ca_file(&authority.certificate));
     assert!(restarted.start().unwrap().shutdown(PATIENCE).is_complete(), "nothing was due");
 }

@@ -43,7 +43,7 @@ pub fn retry_delay(encoded: &[u8]) -> Option<Duration> {
 
 fn retry_delay_of_status(status: &[u8]) -> Option<Duration> {
     // Field 3 of `google.rpc.Status` is `details`.
-let details = Fields::of(status).filter_map(|field| field.bytes(3));
+    let details = Fields::of(status).filter_map(|field| field.bytes(3));
     details.filter_map(delay_of_detail).next()
 }
 

@@ -44,11 +44,11 @@ pub(super) fn outcome(headers: &HeaderMap, message: &[u8], call: &Call) -> Optio
     let delay = headers.get("grpc-status-details-bin");
     let delay = delay.and_then(|details| details::retry_delay(details.as_bytes()));
     let retryable = match code {
-// CANCELLED, DEADLINE_EXCEEDED, ABORTED, OUT_OF_RANGE, UNAVAILABLE and DATA_LOSS.
+        // CANCELLED, DEADLINE_EXCEEDED, ABORTED, OUT_OF_RANGE, UNAVAILABLE and DATA_LOSS.
         1 | 4 | 10 | 11 | 14 | 15 => true,
         // PERMISSION_DENIED and UNAUTHENTICATED.
-7 | 16 => call.credentials_can_change,
-// RESOURCE_EXHAUSTED.
+        7 | 16 => call.credentials_can_change,
+        // RESOURCE_EXHAUSTED.
         8 => delay.is_some(),
         _ => false,
     };
@@ -58,7 +58,7 @@ pub(super) fn outcome(headers: &HeaderMap, message: &[u8], call: &Call) -> Optio
     let advice = match code {
         7 | 16 => "check the target's credentials",
         // UNIMPLEMENTED.
-12 => "check the target's port: the server does not accept OTLP metrics there",
+        12 => "check the target's port: the server does not accept OTLP metrics there",
         8 => "it specified no retry delay, so the error is permanent",
         _ => "it rejected the payload as invalid",
     };

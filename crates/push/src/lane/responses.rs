@@ -52,7 +52,7 @@ impl Lane {
             Ok(Verdict::Taken) => self.record_delivery(),
             Ok(Verdict::Partly { rejected, message }) => {
                 self.record_delivery();
-self.status.rejected = self.status.rejected.saturating_add(rejected);
+                self.status.rejected = self.status.rejected.saturating_add(rejected);
                 if let Some(metrics) = &self.metrics {
                     metrics.rejected_points.add(rejected);
                 }
@@ -64,7 +64,8 @@ self.status.rejected = self.status.rejected.saturating_add(rejected);
             }
             Ok(Verdict::Instead(_)) | Err(_) => {
                 if answer.is_success() {
-                    self.record_delivery(); } else {
+                    self.record_delivery();
+                } else {
                     self.discard_first(DropReason::Refused);
                 }
                 if verdict.is_err() {

@@ -116,7 +116,9 @@ impl Target {
             warn_invalid(&headers);
             self.http.headers.clear();
         }
-        for (key, value) in parse_variable("OTEL_RESOURCE_ATTRIBUTES", parse_pairs).unwrap_or_default() {
+        for (key, value) in
+            parse_variable("OTEL_RESOURCE_ATTRIBUTES", parse_pairs).unwrap_or_default()
+        {
             self = self.resource(key, value);
         }
         if let Some(name) = variable("OTEL_SERVICE_NAME") {

@@ -13,7 +13,7 @@ use tachometer_export::wire::Wire as _;
 #[derive(Debug, Default)]
 pub(super) struct Bounds {
     /// The ID of the layout that `by_name` was built from.
-layout: u64,
+    layout: u64,
     by_name: HashMap<String, &'static [f64]>,
 }
 
@@ -88,8 +88,8 @@ impl Converter<'_> {
     }
 
     /// Converts a `Metric`. Its fields are 1 `name`, 3 `unit`, 9 `histogram` and
-/// 10 `exponential_histogram`.
-fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
+    /// 10 `exponential_histogram`.
+    fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
         let text = |number| {
             let bytes = Fields::of(metric).find_map(|field| field.bytes(number));
             std::str::from_utf8(bytes.unwrap_or_default()).ok()
@@ -101,7 +101,11 @@ fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
                 continue;
             };
             let bounds = self.bounds(text(1)?, text(3)?);
-            write_message(&mut out, 9, &map_field(histogram, 1, |point| self.point(point, bounds))?);
+            write_message(
+                &mut out,
+                9,
+                &map_field(histogram, 1, |point| self.point(point, bounds))?,
+            );
         }
         Some(out)
     }
@@ -112,12 +116,12 @@ fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
         for field in Fields::of(point) {
             let value = field.value;
             match field.number {
-// `attributes`
-1 => write_message(&mut out, 9, value.bytes().ok()?),
+                // `attributes`
+                1 => write_message(&mut out, 9, value.bytes().ok()?),
                 6 => buckets.scale = value.sint().ok()?,
                 7 => buckets.zero_count = value.double().ok()?.to_bits(),
                 // `positive`, whose fields are 1 `offset` and 2 `bucket_counts`
-8 => {
+                8 => {
                     for field in Fields::of(value.bytes().ok()?) {
                         if field.number == 1 {
                             buckets.offset = field.value.sint().ok()?;
@@ -129,7 +133,7 @@ fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
                     }
                 }
                 // `exemplars`, `min` and `max`
-11 => write_message(&mut out, 8, value.bytes().ok()?),
+                11 => write_message(&mut out, 8, value.bytes().ok()?),
                 12 => out.double(11, value.double().ok()?),
                 13 => out.double(12, value.double().ok()?),
                 // Times, count, sum and flags have the same numbers in both messages.
@@ -137,15 +141,15 @@ fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
             }
         }
         // Fields 6 and 7 are `bucket_counts` and `explicit_bounds`.
-let counts = self.counts(&buckets, bounds);
-out.bytes(6, &counts.iter().flat_map(|count| count.to_le_bytes()).collect::<Vec<_>>());
+        let counts = self.counts(&buckets, bounds);
+        out.bytes(6, &counts.iter().flat_map(|count| count.to_le_bytes()).collect::<Vec<_>>());
         out.bytes(7, &bounds.iter().flat_map(|bound| bound.to_le_bytes()).collect::<Vec<_>>());
         Some(out)
     }
 
     fn json(&self, request: &mut Json) -> Option<()> {
-        let scopes =
-            array_items(request, "resourceMetrics").flat_map(|resource| array_items(resource, "scopeMetrics"));
+        let scopes = array_items(request, "resourceMetrics")
+            .flat_map(|resource| array_items(resource, "scopeMetrics"));
         for metric in scopes.flat_map(|scope| array_items(scope, "metrics")) {
             let Some(mut histogram) = metric.as_object_mut()?.remove("exponentialHistogram") else {
                 continue;
@@ -162,7 +166,9 @@ out.bytes(6, &counts.iter().flat_map(|count| count.to_le_bytes()).collect::<Vec<
                     scale: remove_field("scale").as_i64().unwrap_or(0),
                     zero_count: count(&remove_field("zeroCount")),
                     offset: positive["offset"].as_i64().unwrap_or(0),
-                    counts: array_items(&mut positive, "bucketCounts").map(|value| count(value)).collect(),
+                    counts: array_items(&mut positive, "bucketCounts")
+                        .map(|value| count(value))
+                        .collect(),
                 };
                 point["bucketCounts"] =
                     self.counts(&buckets, bounds).iter().map(u64::to_string).collect();
@@ -174,7 +180,10 @@ out.bytes(6, &counts.iter().flat_map(|count| count.to_le_bytes()).collect::<Vec<
     }
 }
 
-fn array_items<'a>(object: &'a mut Json, key: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {
+fn array_items<'a>(
+    object: &'a mut Json,
+    key: &str,
+) -> impl Iterator<Item = &'a mut Json> + use<'a> {
     object.get_mut(key).and_then(Json::as_array_mut).into_iter().flatten()
 }
 

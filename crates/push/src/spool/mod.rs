@@ -51,7 +51,7 @@ pub(super) struct Spool {
     /// The memory budget. It is twice the bound, to allow for the entry in flight.
     claim: Claim,
     /// The number of the next entry.
-next_number: u64,
+    next_number: u64,
     file: Option<SpoolFile>,
     /// The path of the file, and the tracker that reports whether it is usable.
     location: Option<(PathBuf, Arc<WriteStatus>)>,
@@ -111,7 +111,7 @@ impl Spool {
             // Renumber the entries in memory, because the file may already use their numbers.
             for entry in &mut self.entries {
                 entry.number = self.next_number;
-self.next_number += 1;
+                self.next_number += 1;
             }
             for (index, (number, payload)) in (usize::from(self.sending)..).zip(contents.waiting) {
                 let bytes = record::entry_bytes(&payload);
@@ -124,7 +124,8 @@ self.next_number += 1;
         }
         for index in 0..self.entries.len() {
             if !self.entries[index].is_written {
-                let (number, payload) = (self.entries[index].number, self.entries[index].payload.clone());
+                let (number, payload) =
+                    (self.entries[index].number, self.entries[index].payload.clone());
                 self.write(number, &payload)?;
                 self.entries[index].is_written = true;
             }
@@ -191,7 +192,7 @@ self.next_number += 1;
     /// Assigns the next number to a payload and writes it to the file.
     fn new_entry(&mut self, payload: Payload, part: Option<Part>, replaced: u8) -> Entry {
         let (number, bytes) = (self.next_number, record::entry_bytes(&payload));
-self.next_number += 1;
+        self.next_number += 1;
         self.bytes += bytes;
         let is_written = self.write(number, &payload).is_ok();
         Entry { number, payload: Arc::new(payload), part, replaced, bytes, is_written }
@@ -241,7 +242,7 @@ self.next_number += 1;
     }
 
     /// Accounts for an entry that has left the queue, in the memory budget and in the file.
-fn settle(&mut self, entry: &Entry) {
+    fn settle(&mut self, entry: &Entry) {
         self.bytes -= entry.bytes;
         self.claim.hold(self.bytes);
         if let Some(file) = &mut self.file {

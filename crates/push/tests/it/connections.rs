@@ -1,6 +1,6 @@
 //! Tests of connections with rotated credentials, moved hosts and proxies.
 
-use crate::node::{Node, OK, SHORT_DELAY, text_target, with_short_delays, start};
+use crate::node::{Node, OK, SHORT_DELAY, start, text_target, with_short_delays};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
@@ -146,7 +146,8 @@ fn listener_reloads_its_certificate_and_secrets() {
 
 /// Creates a certificate as `openssl req -x509` does by default, which marks it as an authority.
 fn self_signed(folder: &Path, name: &str, subject: &str) -> Identity {
-    let [certificate, key] = ["crt", "key"].map(|extension| folder.join(format!("{name}.{extension}")));
+    let [certificate, key] =
+        ["crt", "key"].map(|extension| folder.join(format!("{name}.{extension}")));
     let mut command = std::process::Command::new("openssl");
     command.args([
         "req",
@@ -268,7 +269,8 @@ fn an_encrypted_request_goes_through_a_tunnel() {
         false
     };
     let (node, proxy) = (Node::new(), Fake::start("127.0.0.1:0", tunnel, |_, _| {}));
-    let target = text_target("https://store.invalid/").bearer_token("t").ca_file(&authority.certificate);
+    let target =
+        text_target("https://store.invalid/").bearer_token("t").ca_file(&authority.certificate);
     let pusher = start(&node, target.proxy(proxy.address.to_string()));
     node.step(&pusher);
     wait_until("delivery", || pusher.status()[0].sent == 1);
@@ -296,7 +298,8 @@ fn otlp_targets_and_proxies_follow_the_environment() {
     ]);
     let log = run_in(child, || {
         let (node, proxy) = (Node::new(), Fake::good(&address));
-        let pusher = start(&node, with_short_delays(Target::otlp_from_env()).header("x-team", "code"));
+        let pusher =
+            start(&node, with_short_delays(Target::otlp_from_env()).header("x-team", "code"));
         node.step(&pusher);
         proxy.wait_for(1);
         let request = &proxy.requests()[0];

@@ -1,7 +1,7 @@
 //! Tests that each snapshot, including the final one, arrives once and in order, even if the host
 //! moves.
 
-use crate::node::{Node, SHORT_DELAY, TIMEOUT, text_target, start};
+use crate::node::{Node, SHORT_DELAY, TIMEOUT, start, text_target};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};

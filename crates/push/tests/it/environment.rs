@@ -1,7 +1,7 @@
 //! The `OTEL_*` variables that select a target's protocol and endpoint, or turn it off.
 
 use crate::grpc_server::{Reply, Server};
-use crate::node::{Node, with_short_delays, start};
+use crate::node::{Node, start, with_short_delays};
 use tachometer::{Pusher, Target};
 use test_support::process::stderr_of;
 use test_support::push::fake::{Fake, wait_until};
@@ -50,12 +50,18 @@ fn protocols_are_case_insensitive_and_grpc_needs_no_scheme() {
 #[test]
 fn only_targets_whose_endpoint_comes_from_the_environment_are_disabled() {
     let Some(log) = stderr_of(|| {
-        for disabling_variable in [("OTEL_SDK_DISABLED", "TRUE"), ("OTEL_METRICS_EXPORTER", "none")] {
+        for disabling_variable in [("OTEL_SDK_DISABLED", "TRUE"), ("OTEL_METRICS_EXPORTER", "none")]
+        {
             let (silent, explicit) = (Fake::good("127.0.0.1:0"), Fake::good("127.0.0.1:0"));
             let (node, url) = (Node::new(), silent.url());
             let pusher = Pusher::builder(&node.engine)
                 .target("otel", from_env(&[disabling_variable, (ENDPOINT, &url)]))
-                .target("own", with_short_delays(with_variables(&[disabling_variable], || Target::otlp(explicit.url()))))
+                .target(
+                    "own",
+                    with_short_delays(with_variables(&[disabling_variable], || {
+                        Target::otlp(explicit.url())
+                    })),
+                )
                 .start()
                 .unwrap();
             node.step(&pusher);

@@ -3,7 +3,7 @@
 
 use crate::grpc_server;
 use crate::grpc_server::{Call, Reply, Server, status};
-use crate::node::{Node, SHORT_DELAY, with_short_delays, start};
+use crate::node::{Node, SHORT_DELAY, start, with_short_delays};
 use base64::Engine as _;
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::collector::metrics::v1::{
@@ -82,7 +82,7 @@ fn request_follows_the_grpc_and_otlp_specifications() {
 #[test]
 fn statuses_are_retried_or_dropped_as_otlp_specifies() {
     // Encodes a `google.rpc.Status` with code 8 and a `RetryInfo` detail.
-let retry_info = |seconds: u8| {
+    let retry_info = |seconds: u8| {
         let info = [0x0A, 2, 0x08, seconds];
         let kind = b"type.googleapis.com/google.rpc.RetryInfo";
         let any = [&[0x0A, kind.len() as u8][..], kind, &[0x12, 4], &info].concat();
@@ -251,7 +251,8 @@ fn failing_servers_do_not_delay_a_healthy_one() {
         ("http", url_of(http.address), 200),
         ("plain", url_of(plain.address), 30_000),
     ] {
-        let target = with_short_delays(Target::otlp_grpc(url)).time_limit(Duration::from_millis(limit));
+        let target =
+            with_short_delays(Target::otlp_grpc(url)).time_limit(Duration::from_millis(limit));
         builder = builder.target(name, target);
     }
     let pusher = builder.start().unwrap();
@@ -426,7 +427,9 @@ fn collector_outage_loses_and_duplicates_nothing() {
     wait_until("delivery", || pusher.status().iter().all(|status| status.waiting == 0));
     // The collector prints asynchronously.
     let assert_printed = |snapshots: u64| {
-        wait_until("cumulative points", || printed_points(&folder, "all").len() as u64 >= snapshots);
+        wait_until("cumulative points", || {
+            printed_points(&folder, "all").len() as u64 >= snapshots
+        });
         let sum = || printed_points(&folder, "deltas").iter().map(|point| point.2).sum::<u64>();
         wait_until("deltas", || sum() >= 3 * snapshots);
         assert_eq!(sum(), 3 * snapshots);

@@ -32,7 +32,8 @@ fn requests_to_influxdb_are_as_documented() {
     assert!(second.stop().is_complete());
     let requests = server.requests();
     assert_eq!(requests.len(), 2);
-    let request_line = "POST /p/api/v2/write?u=a&org=my%20org&bucket=b%2Fc&precision=ns HTTP/1.1\r\n";
+    let request_line =
+        "POST /p/api/v2/write?u=a&org=my%20org&bucket=b%2Fc&precision=ns HTTP/1.1\r\n";
     assert!(requests[0].head.starts_with(request_line), "{}", requests[0].head);
     assert_eq!(requests[0].header("Authorization"), Some("Token hunter2"));
     assert_eq!(requests[0].header("Content-Encoding"), Some("gzip"));
@@ -140,7 +141,9 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
         resolves.store(true, Ordering::SeqCst);
         let mut totals = StatsdTotals::default();
         // The deltas from the outage arrive, in any number of payloads.
-        totals.receive_until(&socket, |totals| totals.counters.get("raft_commits_total") == Some(&11));
+        totals.receive_until(&socket, |totals| {
+            totals.counters.get("raft_commits_total") == Some(&11)
+        });
         for _ in 0..10 {
             increment_all();
             steps.work();
@@ -150,7 +153,9 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
         increment_all();
         steps.work();
         assert!(pusher.stop().is_complete());
-        totals.receive_until(&socket, |totals| totals.counters.get("raft_commits_total") == Some(&22));
+        totals.receive_until(&socket, |totals| {
+            totals.counters.get("raft_commits_total") == Some(&22)
+        });
         totals.drain(&socket);
         assert_eq!(totals.counters.len(), 201);
         let name = |path: u64| {

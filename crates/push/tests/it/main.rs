@@ -2,7 +2,6 @@
 //! lost within the spool's bounds, nothing acknowledged is sent again, and no target delays
 //! another.
 
-mod retries;
 mod connections;
 mod delivery;
 mod environment;
@@ -18,6 +17,7 @@ mod receivers;
 mod remote_write;
 mod responses;
 mod restarts;
+mod retries;
 mod settings;
 mod spool;
 mod tls;

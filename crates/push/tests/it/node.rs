@@ -26,12 +26,17 @@ impl Node {
 
     /// Increments the counter, takes a snapshot, and waits until each target has a payload for it.
     pub fn step(&self, pusher: &Pusher) {
-        let payload_count = |status: &TargetStatus| status.waiting as u64 + status.sent + status.dropped;
+        let payload_count =
+            |status: &TargetStatus| status.waiting as u64 + status.sent + status.dropped;
         let before: Vec<u64> = pusher.status().iter().map(payload_count).collect();
         self.count.inc();
         self.engine.refresh();
         wait_until("the payloads of a snapshot", || {
-            pusher.status().iter().zip(&before).all(|(status, before)| payload_count(status) > *before)
+            pusher
+                .status()
+                .iter()
+                .zip(&before)
+                .all(|(status, before)| payload_count(status) > *before)
         });
     }
 

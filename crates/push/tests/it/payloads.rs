@@ -1,6 +1,6 @@
 //! Tests of payload contents: instance labels, quantiles, splitting and histogram formats.
 
-use crate::node::{Node, OK, with_short_delays, start};
+use crate::node::{Node, OK, start, with_short_delays};
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::{HistogramDataPoint, metric::Data};
 use prost::Message as _;
@@ -170,7 +170,8 @@ fn otlp_falls_back_to_explicit_buckets_and_converts_queued_payloads() {
             }
         }));
         server_cell.set(Arc::downgrade(&server)).unwrap();
-        let pusher = start(&node, with_short_delays(Target::otlp(server.url()).json(json).gzip(gzip)));
+        let pusher =
+            start(&node, with_short_delays(Target::otlp(server.url()).json(json).gzip(gzip)));
         for value in [0, 100] {
             size.record(value);
             node.step(&pusher);

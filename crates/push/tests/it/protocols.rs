@@ -1,6 +1,6 @@
 //! Tests of TCP lines, UDP datagrams and custom protocols.
 
-use crate::node::{Node, OK, TIMEOUT, with_short_delays, start};
+use crate::node::{Node, OK, TIMEOUT, start, with_short_delays};
 use std::net::UdpSocket;
 use std::sync::Arc;
 use std::sync::Barrier;
@@ -163,7 +163,8 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
         }
         _ => say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\ntaken"),
     });
-    let pusher = start(&node, with_short_delays(Target::http_with(server.url(), DeltaProtocol::default())));
+    let pusher =
+        start(&node, with_short_delays(Target::http_with(server.url(), DeltaProtocol::default())));
     let step = || {
         node.count.inc();
         node.engine.refresh();
@@ -207,7 +208,8 @@ fn a_protocol_can_offer_an_older_version_once() {
         0 | 3 | 4 => say(stream, "HTTP/1.1 415 Unsupported Media Type\r\n\r\n"),
         _ => say(stream, OK),
     });
-    let pusher = start(&node, with_short_delays(Target::http_with(server.url(), VersionedProtocol(2))));
+    let pusher =
+        start(&node, with_short_delays(Target::http_with(server.url(), VersionedProtocol(2))));
     for _ in 1..=3 {
         node.step(&pusher);
         // Wait for the response, which determines the version of the next payload.
@@ -232,7 +234,8 @@ impl Protocol for PanickingProtocol {
 #[test]
 fn protocol_panic_loses_only_one_payload() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
-    let target = Target::http_with(server.url(), PanickingProtocol(Page::new(TextEncoder::new()), 0));
+    let target =
+        Target::http_with(server.url(), PanickingProtocol(Page::new(TextEncoder::new()), 0));
     let pusher = start(&node, with_short_delays(target));
     wait_until("a panic", || node.failures("t", "panic") > 0);
     server.wait_for(1);

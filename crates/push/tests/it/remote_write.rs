@@ -94,7 +94,10 @@ fn receiver_without_2_0_gets_everything_as_1_0() {
         // The first 14 requests are seven payloads, each as 2.0 and then as 1.0. This is checked
         // below.
         let server = Fake::answering(&address.to_string(), move |number, stream| {
-            say(stream, if number < 14 && number % 2 == 0 { answer } else { RESPONSE_WITHOUT_COUNTS });
+            say(
+                stream,
+                if number < 14 && number % 2 == 0 { answer } else { RESPONSE_WITHOUT_COUNTS },
+            );
         });
         delivered(&pusher);
         for _ in 1..=2 {
@@ -146,7 +149,7 @@ fn receiver_that_reports_written_counts_keeps_2_0() {
     assert_eq!(requests[1].bytes, requests[2].bytes);
     assert_eq!(requests[1].bytes, requests[3].bytes);
     let decoded: Vec<_> = requests.iter().map(decode).collect();
-assert!(decoded.iter().all(|request| request.0 == RemoteWriteVersion::V2));
+    assert!(decoded.iter().all(|request| request.0 == RemoteWriteVersion::V2));
     let counts: Vec<_> = decoded.iter().flat_map(|request| commits(&request.1)).collect();
     let counts: Vec<u64> = counts.into_iter().map(|(count, _)| count.unwrap()).collect();
     assert_eq!(counts, [1, 2, 2, 2, 3]);
@@ -167,13 +170,15 @@ fn instance_label_is_added_unless_overridden() {
         let builder = tachometer::Engine::builder().registry(&registry).manual(&clock);
         let builder = engine.into_iter().fold(builder, |builder, node| builder.label("node", node));
         let engine = builder.start().unwrap();
-        let server = Fake::answering("127.0.0.1:0", |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
+        let server =
+            Fake::answering("127.0.0.1:0", |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
         let target = given
             .into_iter()
             .fold(target(&server), |target, instance| target.grouping("instance", instance));
         let pusher = Pusher::builder(&engine).target("t", target).start().unwrap();
         assert!(pusher.stop().is_complete());
-        let instance = decode(&server.requests()[0]).1.series[0].label("instance").map(str::to_owned);
+        let instance =
+            decode(&server.requests()[0]).1.series[0].label("instance").map(str::to_owned);
         let is_right = instance.as_deref().map_or(expected.is_none(), |instance| {
             expected.is_some_and(|expected| instance.ends_with(expected))
         });
@@ -191,7 +196,10 @@ fn partial_write_counts_the_rejected_points() {
             say(stream, &format!("{head}out of order sample\n"));
         }
         // Nothing was written.
-        1 => say(stream, &RESPONSE_WITH_COUNTS.replace("204 No Content", "400 Bad").replace(": 1", ": 0")),
+        1 => say(
+            stream,
+            &RESPONSE_WITH_COUNTS.replace("204 No Content", "400 Bad").replace(": 1", ": 0"),
+        ),
         _ => say(stream, RESPONSE_WITH_COUNTS),
     });
     let pusher = steps.push(target(&server).version(RemoteWriteVersion::V2).end_series(false));
@@ -216,7 +224,8 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
         idle.at([key]).inc();
     }
     let address = free_address();
-    let server = Fake::answering(&address.to_string(), |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
+    let server =
+        Fake::answering(&address.to_string(), |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
     let pusher = steps.push(target(&server).spool(2, 1 << 20));
     steps.step(&pusher);
     delivered(&pusher);
@@ -247,7 +256,8 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     let dropped = pusher.status()[0].dropped;
     assert!(dropped >= 7, "{dropped}");
 
-    let server = Fake::answering(&address.to_string(), |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
+    let server =
+        Fake::answering(&address.to_string(), |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
     delivered(&pusher);
     advance(&["stays", "back"], 1);
     delivered(&pusher);

@@ -1,6 +1,6 @@
 //! Tests of unusual HTTP responses and the errors that they cause.
 
-use crate::node::{OversizedProtocol, Node, OK, text_target, with_short_delays, start};
+use crate::node::{Node, OK, OversizedProtocol, start, text_target, with_short_delays};
 use std::io::Read as _;
 use tachometer::Target;
 use tachometer::limits::MAX_PUSH_RESPONSE_HEAD_BYTES;
@@ -64,7 +64,8 @@ fn a_rejection_is_read_although_the_server_closes_before_the_body_is_sent() {
         number > 0
     };
     let server = Fake::start("127.0.0.1:0", reject_early, |_, stream| say(stream, OK));
-    let target = with_short_delays(Target::http_with(server.url(), OversizedProtocol)).time_limit(PATIENCE);
+    let target =
+        with_short_delays(Target::http_with(server.url(), OversizedProtocol)).time_limit(PATIENCE);
     let pusher = start(&node, target.spool(2, 64 << 20));
     node.step(&pusher);
     wait_until("a result", || pusher.status()[0].waiting == 0);

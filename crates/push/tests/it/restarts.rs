@@ -40,7 +40,8 @@ impl Node {
 
     /// Records a commit, takes a snapshot, and waits until the target has a payload for it.
     fn step(&self, pusher: &Pusher) {
-        let payload_count = || pusher.status().iter().map(|s| s.waiting as u64 + s.sent).sum::<u64>();
+        let payload_count =
+            || pusher.status().iter().map(|s| s.waiting as u64 + s.sent).sum::<u64>();
         let before = payload_count();
         self.work();
         self.engine.refresh();
@@ -92,10 +93,12 @@ fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
     let expected =
         |last: u64| -> Vec<(u64, u64)> { (1..=last).map(|at| (at, started + at * 1000)).collect() };
     let start_pusher = |flush_timeout| {
-        let pusher = Pusher::builder(&node.engine).target("store", target()).flush_within(flush_timeout);
+        let pusher =
+            Pusher::builder(&node.engine).target("store", target()).flush_within(flush_timeout);
         pusher.start().unwrap()
     };
-    let wait_for_delivery = |pusher: &Pusher| wait_until("delivery", || pusher.status()[0].waiting == 0);
+    let wait_for_delivery =
+        |pusher: &Pusher| wait_until("delivery", || pusher.status()[0].waiting == 0);
     let assert_stored_up_to = |last| {
         // Samples become visible only after a delay.
         wait_until("the samples", || {

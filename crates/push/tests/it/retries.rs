@@ -1,7 +1,9 @@
 //! Tests that a server's response causes a retry or drops the payload, and that targets do not
 //! delay each other.
 
-use crate::node::{OversizedProtocol, Node, OK, SHORT_DELAY, TIMEOUT, text_target, with_short_delays, start};
+use crate::node::{
+    Node, OK, OversizedProtocol, SHORT_DELAY, TIMEOUT, start, text_target, with_short_delays,
+};
 use std::time::Duration;
 use tachometer::{Pusher, Target};
 use test_support::loopback::NEVER;
@@ -147,7 +149,11 @@ fn failing_targets_do_not_delay_a_healthy_one() {
     let timeout = Duration::from_millis(400);
     let pusher = Pusher::builder(&node.engine)
         .target("hangs", text_target(hangs.url()).time_limit(timeout))
-        .target("deaf", with_short_delays(Target::http_with(never_reads.url(), OversizedProtocol)).time_limit(timeout))
+        .target(
+            "deaf",
+            with_short_delays(Target::http_with(never_reads.url(), OversizedProtocol))
+                .time_limit(timeout),
+        )
         .target("drips", text_target(drips.url()).time_limit(timeout))
         .target("floods", text_target(floods.url()).time_limit(timeout))
         .target("down", text_target(format!("http://{}/", nobody())))
@@ -196,7 +202,8 @@ fn a_large_payload_to_a_slow_reader_arrives_whole() {
         },
         |_, stream| say(stream, OK),
     );
-    let target = with_short_delays(Target::http_with(server.url(), OversizedProtocol)).time_limit(fake::PATIENCE);
+    let target = with_short_delays(Target::http_with(server.url(), OversizedProtocol))
+        .time_limit(fake::PATIENCE);
     let pusher = start(&node, target.spool(2, 64 << 20));
     node.step(&pusher);
     wait_until("the response", || pusher.status()[0].sent == 1);

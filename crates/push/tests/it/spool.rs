@@ -1,6 +1,8 @@
 //! Tests of the spool: its bounds, its order, and persistence across restarts.
 
-use crate::node::{OversizedProtocol, Node, OK, SHORT_DELAY, text_target, with_short_delays, start};
+use crate::node::{
+    Node, OK, OversizedProtocol, SHORT_DELAY, start, text_target, with_short_delays,
+};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -76,7 +78,10 @@ fn payload_in_flight_is_not_dropped() {
 #[test]
 fn a_payload_larger_than_the_spool_is_dropped() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
-    let pusher = start(&node, with_short_delays(Target::http_with(server.url(), OversizedProtocol)).spool(5, 1 << 20));
+    let pusher = start(
+        &node,
+        with_short_delays(Target::http_with(server.url(), OversizedProtocol)).spool(5, 1 << 20),
+    );
     node.step(&pusher);
     assert_eq!((node.dropped("t", "too_large"), pusher.status()[0].waiting), (1, 0));
 }

@@ -19,7 +19,9 @@ use test_support::push::steps::accepted;
 
 /// Returns the error of the first attempt, and asserts that it was counted under `reason`.
 fn error_of(node: &Node, target: Target, reason: &str) -> String {
-    let builder = Pusher::builder(&node.engine).target("t", with_short_delays(target)).flush_within(SHORT_DELAY);
+    let builder = Pusher::builder(&node.engine)
+        .target("t", with_short_delays(target))
+        .flush_within(SHORT_DELAY);
     let pusher = builder.start().unwrap();
     let before = node.failures("t", reason);
     node.count.inc();
@@ -57,7 +59,10 @@ fn victoria_metrics_accepts_pushes_over_tls() {
     let clock = tachometer::ManualClock::index(now - Duration::from_secs(3600));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
     let target = Target::victoria_metrics(format!("https://{address}"));
-    let target = target.ca_file(&authority.certificate).every(SHORT_DELAY).retry(SHORT_DELAY, SHORT_DELAY * 10);
+    let target = target
+        .ca_file(&authority.certificate)
+        .every(SHORT_DELAY)
+        .retry(SHORT_DELAY, SHORT_DELAY * 10);
     let pusher = Pusher::builder(&engine).target("store", target).start().unwrap();
     let work = || {
         count.inc();
@@ -293,7 +298,8 @@ fn peers_without_tls_do_not_delay_other_targets() {
     }
     // Wait for each error, because on a busy machine some attempts fail at a different stage.
     for index in 1..pusher.status().len() {
-        let expected = if index == 1 { "the timeout expired during the TLS handshake" } else { "TLS" };
+        let expected =
+            if index == 1 { "the timeout expired during the TLS handshake" } else { "TLS" };
         let last_error = || pusher.status()[index].last_error.clone();
         wait_until(expected, || last_error().is_some_and(|error| error.contains(expected)));
     }

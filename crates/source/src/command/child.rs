@@ -33,7 +33,8 @@ impl Child {
         let ((stdout, stdout_writer), (stderr, stderr_writer)) = (io::pipe()?, io::pipe()?);
         // A duplicate's descriptor is above 2, so setting up one standard stream cannot close
         // another.
-        let (stdout_writer, stderr_writer) = (stdout_writer.try_clone()?, stderr_writer.try_clone()?);
+        let (stdout_writer, stderr_writer) =
+            (stdout_writer.try_clone()?, stderr_writer.try_clone()?);
         let (mut actions, mut attributes) = (MaybeUninit::uninit(), MaybeUninit::uninit());
         let (actions, attributes) = (actions.as_mut_ptr(), attributes.as_mut_ptr());
         let mut id = 0;

@@ -23,7 +23,8 @@ pub(super) fn run(
         let program = program.display();
         SourceError::Unreachable { reason: format!("{program} cannot be run: {error}") }
     })?;
-    let (stdout, stderr_tail) = match read_output(&mut child, limits, deadline) { Ok(output) => output,
+    let (stdout, stderr_tail) = match read_output(&mut child, limits, deadline) {
+        Ok(output) => output,
         Err(error) => {
             kill_group(&mut child);
             return Err(error);

@@ -12,14 +12,14 @@ type Labels = Vec<(String, String)>;
 
 #[derive(Debug, Default)]
 pub(super) struct Families {
-    open_metrics: bool,
+    is_open_metrics: bool,
     /// The first type declared for each name, anywhere in the input.
     declared_kinds: HashMap<String, SampleKind>,
     builders: Vec<FamilyBuilder>,
     /// Indexes into `builders`, by the name in a `# TYPE` line or a sample.
     by_name: HashMap<String, usize>,
     /// The family of the previous sample. The next sample usually belongs to it too.
-    last: usize,
+    previous: usize,
 }
 
 /// A family that is not complete yet.
@@ -36,8 +36,8 @@ struct FamilyBuilder {
 }
 
 impl Families {
-    pub(super) fn new(open_metrics: bool) -> Families {
-        Families { open_metrics, ..Families::default() }
+    pub(super) fn new(is_open_metrics: bool) -> Families {
+        Families { is_open_metrics, ..Families::default() }
     }
 
     /// Returns the size of the families, excluding their series and strings.
@@ -46,9 +46,9 @@ impl Families {
     }
 
     /// Returns the index of the family `name`, adding it if necessary.
-    fn family(&mut self, name: &str) -> usize {
-        if let Some(&at) = self.by_name.get(name) {
-            return at;
+    fn find_or_add(&mut self, name: &str) -> usize {
+        if let Some(&index) = self.by_name.get(name) {
+            return index;
         }
         self.add(name)
     }
@@ -69,68 +69,73 @@ impl Families {
 
     /// Sets the type of the following samples. Earlier samples with the same name keep their type.
     pub(super) fn set_kind(&mut self, name: &str, kind: SampleKind) {
-        self.last = self.family(name);
-        let FamilyBuilder { family, suffixed, .. } = &self.builders[self.last];
+        self.previous = self.find_or_add(name);
+        let FamilyBuilder { family, suffixed, .. } = &self.builders[self.previous];
         if !(family.series.is_empty() && suffixed.is_empty()) && family.kind != kind {
-            self.last = self.add(name);
+            self.previous = self.add(name);
         }
-        self.builders[self.last].family.kind = kind;
+        self.builders[self.previous].family.kind = kind;
     }
 
     /// Marks the family of `name` as malformed because one of its lines is invalid.
     pub(super) fn mark_malformed(&mut self, name: &str, error: SourceError) {
-        let at = self.find_family(Some(name)).or_else(|| {
+        let index = self.find_or_add_declared(name).or_else(|| {
             let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
             let mut stems = stems.filter_map(|stem| self.by_name.get(stem).copied());
-            stems.find(|&at| self.open_metrics || self.builders[at].family.kind.has_parts())
+            stems
+                .find(|&index| self.is_open_metrics || self.builders[index].family.kind.has_parts())
         });
-        let at = at.unwrap_or_else(|| self.add(name));
-        self.builders[at].malformed.get_or_insert(error);
+        let index = index.unwrap_or_else(|| self.add(name));
+        self.builders[index].malformed.get_or_insert(error);
     }
 
-    pub(super) fn help(&mut self, name: &str, help: String) {
-        let at = self.family(name);
-        self.builders[at].family.help = help;
+    pub(super) fn set_help(&mut self, name: &str, help: String) {
+        let index = self.find_or_add(name);
+        self.builders[index].family.help = help;
     }
 
-    pub(super) fn unit(&mut self, name: &str, unit: &str) {
-        let at = self.family(name);
-        self.builders[at].family.unit = unit.to_owned();
+    pub(super) fn set_unit(&mut self, name: &str, unit: &str) {
+        let index = self.find_or_add(name);
+        self.builders[index].family.unit = unit.to_owned();
     }
 
-    pub(super) fn sample(&mut self, mut line: Line<'_>) -> Result<(), String> {
-        // Try the previous sample's family first, then the full name, then the name without each
-        // suffix.
-        for suffix in [None, Some("")].into_iter().chain(SUFFIXES.map(Some)) {
-            let stem = suffix.and_then(|suffix| line.name.strip_suffix(suffix));
-            let at = if suffix.is_none() { Some(self.last) } else { self.find_family(stem) };
-            let Some((at, builder)) = at.and_then(|at| Some((at, self.builders.get_mut(at)?)))
-            else {
+    pub(super) fn add_sample(&mut self, mut line: Line<'_>) -> Result<(), String> {
+        // Try the previous sample's family first.
+        if let Some(builder) = self.builders.get_mut(self.previous) {
+            match builder.try_add(line, self.is_open_metrics)? {
+                AddResult::Added => return Ok(()),
+                AddResult::OtherFamily(returned) => line = returned,
+            }
+        }
+        // Then try the full name, and the name without each suffix.
+        for suffix in [""].into_iter().chain(SUFFIXES) {
+            let stem = line.name.strip_suffix(suffix);
+            let Some(index) = stem.and_then(|stem| self.find_or_add_declared(stem)) else {
                 continue;
             };
-            match builder.try_add(line, self.open_metrics)? {
-                Some(other) => line = other,
-                None => {
-                    self.last = at;
+            match self.builders[index].try_add(line, self.is_open_metrics)? {
+                AddResult::Added => {
+                    self.previous = index;
                     return Ok(());
                 }
+                AddResult::OtherFamily(returned) => line = returned,
             }
         }
         // A histogram or summary cannot hold a plain sample with its own name, so such a sample
         // starts an untyped family.
-        self.last = match self.find_family(Some(&line.name)) {
-            Some(at) if !self.builders[at].family.kind.has_parts() => at,
+        self.previous = match self.find_or_add_declared(&line.name) {
+            Some(index) if !self.builders[index].family.kind.has_parts() => index,
             _ => {
-                let at = self.add(&line.name);
-                self.builders[at].family.kind = SampleKind::Unknown;
-                at
+                let index = self.add(&line.name);
+                self.builders[index].family.kind = SampleKind::Unknown;
+                index
             }
         };
-        self.builders[self.last].try_add(line, self.open_metrics).map(drop)
+        self.builders[self.previous].try_add(line, self.is_open_metrics).map(drop)
     }
 
-    fn find_family(&mut self, name: Option<&str>) -> Option<usize> {
-        let name = name?;
+    /// Returns the index of the family `name`. Adds it only if a `# TYPE` line declares it.
+    fn find_or_add_declared(&mut self, name: &str) -> Option<usize> {
         let is_declared = self.declared_kinds.contains_key(name);
         self.by_name.get(name).copied().or_else(|| is_declared.then(|| self.add(name)))
     }
@@ -151,35 +156,44 @@ impl SampleKind {
     }
 }
 
+/// The result of [`FamilyBuilder::try_add`].
+enum AddResult<'a> {
+    Added,
+    /// The line belongs to another family.
+    OtherFamily(Line<'a>),
+}
+
 impl FamilyBuilder {
     /// Adds a line, or returns it if it belongs to another family.
     fn try_add<'a>(
         &mut self,
         line: Line<'a>,
-        open_metrics: bool,
-    ) -> Result<Option<Line<'a>>, String> {
+        is_open_metrics: bool,
+    ) -> Result<AddResult<'a>, String> {
         use SampleKind::{Counter, GaugeHistogram, Histogram, Info, Summary};
         let Some(suffix) = line.name.strip_prefix(self.family.name.as_str()) else {
-            return Ok(Some(line));
+            return Ok(AddResult::OtherFamily(line));
         };
-        let has = |name: &str| {
+        let has_label = |name: &str| {
             line.labels.iter().any(|(label, value)| label == name && !value.is_empty())
         };
         match (self.family.kind, suffix) {
-            (Histogram | GaugeHistogram, "_bucket") if has("le") => self.add_bound("le", line)?,
-            (Summary, "") if has("quantile") => self.add_bound("quantile", line)?,
+            (Histogram | GaugeHistogram, "_bucket") if has_label("le") => {
+                self.add_bound("le", line)?
+            }
+            (Summary, "") if has_label("quantile") => self.add_bound("quantile", line)?,
             (Histogram | Summary, "_count") | (GaugeHistogram, "_gcount") => {
                 self.series_mut(line.labels, line.time_ms).set_count(line.value);
             }
             (Histogram | Summary, "_sum") | (GaugeHistogram, "_gsum") => {
                 self.series_mut(line.labels, line.time_ms).set_sum(line.value);
             }
-            (Counter | Histogram | Summary, "_created") if open_metrics => {
+            (Counter | Histogram | Summary, "_created") if is_open_metrics => {
                 self.created.push((line.labels, line.value));
             }
             (kind, suffix)
                 if suffix.is_empty() && !kind.has_parts()
-                    || open_metrics
+                    || is_open_metrics
                         && matches!((kind, suffix), (Counter, "_total") | (Info, "_info")) =>
             {
                 let sample = Sample::new(line.labels, SampleValue::Number(line.value));
@@ -192,16 +206,16 @@ impl FamilyBuilder {
                 }
                 series.push(Sample { time_ms: line.time_ms, ..sample });
             }
-            _ => return Ok(Some(line)),
+            _ => return Ok(AddResult::OtherFamily(line)),
         }
-        Ok(None)
+        Ok(AddResult::Added)
     }
 
     /// Adds a bucket or a quantile, whose bound is the label `name`.
     fn add_bound(&mut self, name: &str, line: Line<'_>) -> Result<(), String> {
         let Line { mut labels, value, time_ms, .. } = line;
-        let at = labels.iter().position(|(label, _)| label == name);
-        let bound = at.map(|at| labels.remove(at).1).unwrap_or_default();
+        let index = labels.iter().position(|(label, _)| label == name);
+        let bound = index.map(|index| labels.remove(index).1).unwrap_or_default();
         let bound = number(&bound).map_err(|error| format!("{name}: {error}"))?;
         if bound.is_nan() {
             return Err(format!("{name} is NaN"));
@@ -214,9 +228,9 @@ impl FamilyBuilder {
     fn series_mut(&mut self, labels: Labels, time_ms: Option<i64>) -> &mut SampleValue {
         let SampleFamily { kind, series, .. } = &mut self.family;
         let is_last = series.last().is_some_and(|last| last.labels == labels);
-        let at = match self.by_labels.get(&labels) {
+        let index = match self.by_labels.get(&labels) {
             _ if is_last => series.len() - 1,
-            Some(&at) => at,
+            Some(&index) => index,
             None => {
                 let value = match kind {
                     SampleKind::Summary => SampleValue::Summary(SummaryValue::default()),
@@ -231,10 +245,10 @@ impl FamilyBuilder {
                 series.len() - 1
             }
         };
-        &mut series[at].value
+        &mut series[index].value
     }
 
-    /// Returns a family for each name that its samples have.
+    /// Returns the family, and a second one for its `_total` or `_info` samples.
     fn finish(self) -> [Option<SampleFamily>; 2] {
         let FamilyBuilder { mut family, mut suffixed, created, malformed, .. } = self;
         if let Some(error) = malformed {

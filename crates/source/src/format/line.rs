@@ -25,19 +25,20 @@ pub(super) fn parse(line: &str, open_metrics: bool) -> Result<Line<'_>, String> 
         cursor.labels(&mut name, &mut labels)?;
         cursor.skip_blanks();
     }
-    let name = name.ok_or_else(|| format!("expected a metric name, found {}", cursor.found()))?;
+    let name =
+        name.ok_or_else(|| format!("expected a metric name, found {}", cursor.describe_rest()))?;
     let value = number(cursor.word()?)?;
     cursor.skip_blanks();
     let mut time_ms = None;
     if !cursor.rest.is_empty() && !cursor.rest.starts_with('#') {
-        time_ms = Some(time(cursor.word()?, open_metrics)?);
+        time_ms = Some(parse_timestamp(cursor.word()?, open_metrics)?);
         cursor.skip_blanks();
     }
     if open_metrics && cursor.eat('#') {
-        exemplar(&mut cursor)?;
+        skip_exemplar(&mut cursor)?;
     }
     if !cursor.rest.is_empty() {
-        return Err(format!("expected the end of the line, found {}", cursor.found()));
+        return Err(format!("expected the end of the line, found {}", cursor.describe_rest()));
     }
     Ok(Line { name, labels, value, time_ms })
 }
@@ -68,7 +69,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Describes the remaining input for an error message.
-    fn found(&self) -> String {
+    fn describe_rest(&self) -> String {
         match self.rest {
             "" => "the end of the line".to_owned(),
             rest => excerpt(rest, 20),
@@ -83,7 +84,7 @@ impl<'a> Cursor<'a> {
                 || is_also_valid(byte)
                 || (at > 0 && byte.is_ascii_digit())
         };
-        let end = self.rest.bytes().enumerate().position(|found| !is_valid(found));
+        let end = self.rest.bytes().enumerate().position(|indexed_byte| !is_valid(indexed_byte));
         let (name, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
         self.rest = rest;
         (!name.is_empty()).then_some(name)
@@ -104,9 +105,9 @@ impl<'a> Cursor<'a> {
     fn quoted(&mut self) -> Result<Cow<'a, str>, String> {
         let mut is_escaped = false;
         let end = self.rest.bytes().position(|byte| {
-            let ends = byte == b'"' && !is_escaped;
+            let is_closing_quote = byte == b'"' && !is_escaped;
             is_escaped = byte == b'\\' && !is_escaped;
-            ends
+            is_closing_quote
         });
         let end = end.ok_or("a quoted string is not closed on its line")?;
         let (text, rest) = self.rest.split_at(end);
@@ -131,13 +132,13 @@ impl<'a> Cursor<'a> {
             } else if let Some(label) = self.name(|_| false) {
                 Cow::Borrowed(label)
             } else {
-                return Err(format!("expected a label or '}}', found {}", self.found()));
+                return Err(format!("expected a label or '}}', found {}", self.describe_rest()));
             };
             self.skip_blanks();
             if self.eat('=') {
                 self.skip_blanks();
                 if !self.eat('"') {
-                    let found = self.found();
+                    let found = self.describe_rest();
                     return Err(format!("expected '\"' after {label}=, found {found}"));
                 }
                 let value = self.quoted()?;
@@ -148,11 +149,14 @@ impl<'a> Cursor<'a> {
             } else if quoted && name.is_none() && !label.is_empty() {
                 *name = Some(label);
             } else {
-                return Err(format!("expected '=' after label {label:?}, found {}", self.found()));
+                return Err(format!(
+                    "expected '=' after label {label:?}, found {}",
+                    self.describe_rest()
+                ));
             }
             self.skip_blanks();
             if !self.eat(',') && !self.rest.starts_with('}') {
-                return Err(format!("expected ',' or '}}', found {}", self.found()));
+                return Err(format!("expected ',' or '}}', found {}", self.describe_rest()));
             }
         }
         labels.sort_by(|a, b| a.0.cmp(&b.0));
@@ -164,10 +168,13 @@ impl<'a> Cursor<'a> {
 }
 
 /// Validates and discards the exemplar after `#`.
-fn exemplar(cursor: &mut Cursor<'_>) -> Result<(), String> {
+fn skip_exemplar(cursor: &mut Cursor<'_>) -> Result<(), String> {
     cursor.skip_blanks();
     if !cursor.eat('{') {
-        return Err(format!("expected '{{' of an exemplar after '#', found {}", cursor.found()));
+        return Err(format!(
+            "expected '{{' of an exemplar after '#', found {}",
+            cursor.describe_rest()
+        ));
     }
     // Pass a placeholder name so that a quoted metric name is rejected.
     cursor.labels(&mut Some(Cow::Borrowed("")), &mut Vec::new())?;
@@ -175,7 +182,7 @@ fn exemplar(cursor: &mut Cursor<'_>) -> Result<(), String> {
     number(cursor.word()?)?;
     cursor.skip_blanks();
     if !cursor.rest.is_empty() {
-        time(cursor.word()?, true)?;
+        parse_timestamp(cursor.word()?, true)?;
         cursor.skip_blanks();
     }
     Ok(())
@@ -191,7 +198,7 @@ pub(super) fn number(word: &str) -> Result<f64, String> {
 
 /// Parses a timestamp into milliseconds. OpenMetrics writes seconds, and the text format
 /// milliseconds.
-fn time(word: &str, open_metrics: bool) -> Result<i64, String> {
+fn parse_timestamp(word: &str, open_metrics: bool) -> Result<i64, String> {
     let ms = if open_metrics {
         let ms = number(word).ok().map(|seconds| (seconds * 1e3).round());
         // The limit is far beyond any real timestamp, and fits in an `i64`.

@@ -20,7 +20,7 @@ pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, 
         let number = samples.families.len() + 1;
         let malformed_error =
             |reason: String| SourceError::malformed(format!("metric family {number}: {reason}"));
-        let family = family(delimited(&mut input).map_err(malformed_error)?, allowance);
+        let family = parse_family(delimited(&mut input).map_err(malformed_error)?, allowance);
         // If the family exceeded the allowance, this fails too and stops the parse.
         allowance.take(size_of::<SampleFamily>() + size_of::<Sample>()).map_err(exceeded)?;
         let family =
@@ -45,7 +45,7 @@ macro_rules! read {
     };
 }
 
-fn family(bytes: &[u8], allowance: &Allowance) -> Result<SampleFamily, String> {
+fn parse_family(bytes: &[u8], allowance: &Allowance) -> Result<SampleFamily, String> {
     let mut family = SampleFamily::default();
     // A missing enum field has the value 0.
     let (mut kind, mut metrics) = (0, Vec::new());
@@ -73,8 +73,8 @@ fn family(bytes: &[u8], allowance: &Allowance) -> Result<SampleFamily, String> {
     };
     family.series.reserve_exact(metrics.len());
     for metric in metrics {
-        let read = parse_metric(metric, family.kind, allowance);
-        family.series.push(read.map_err(|reason| format!("{}: {reason}", family.name))?);
+        let sample = parse_metric(metric, family.kind, allowance);
+        family.series.push(sample.map_err(|reason| format!("{}: {reason}", family.name))?);
     }
     Ok(family)
 }
@@ -144,14 +144,15 @@ fn summary(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Strin
     read!(bytes, field {
         1 => summary.count = Some(field.uint()? as f64),
         2 => summary.sum = Some(field.double()?),
-        3 => summary.quantiles.push(pair(field.bytes()?)?),
+        3 => summary.quantiles.push(quantile(field.bytes()?)?),
         4 => *created = Some(timestamp(field.bytes()?)?),
     });
     summary.quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
     Ok(SampleValue::Summary(summary))
 }
 
-fn pair(bytes: &[u8]) -> Result<(f64, f64), String> {
+/// Parses a quantile and its value.
+fn quantile(bytes: &[u8]) -> Result<(f64, f64), String> {
     let mut pair = (0.0, 0.0);
     read!(bytes, field {
         1 => pair.0 = field.double()?,
@@ -178,6 +179,7 @@ fn bucket(bytes: &[u8]) -> Result<(f64, f64), String> {
 /// counts.
 #[derive(Debug, Default)]
 struct Buckets {
+    /// The offset and length of each span.
     spans: Vec<(i64, u64)>,
     deltas: Vec<i64>,
     counts: Vec<f64>,
@@ -186,17 +188,17 @@ struct Buckets {
 fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String> {
     let mut native = NativeHistogram::default();
     let (mut positive, mut negative) = (Buckets::default(), Buckets::default());
-    let mut count = (0.0, None);
-    let mut zeros = (0.0, None);
+    let (mut integer_count, mut float_count) = (0.0, None);
+    let (mut integer_zero_count, mut float_zero_count) = (0.0, None);
     read!(bytes, field {
-        1 => count.0 = field.uint()? as f64,
+        1 => integer_count = field.uint()? as f64,
         2 => native.sum = field.double()?,
         3 => native.classic.push(bucket(field.bytes()?)?),
-        4 => count.1 = Some(field.double()?),
+        4 => float_count = Some(field.double()?),
         5 => native.schema = field.sint()?.clamp(i32::MIN.into(), i32::MAX.into()) as i32,
         6 => native.zero_threshold = field.double()?,
-        7 => zeros.0 = field.uint()? as f64,
-        8 => zeros.1 = Some(field.double()?),
+        7 => integer_zero_count = field.uint()? as f64,
+        8 => float_zero_count = Some(field.double()?),
         9 => negative.spans.push(span(field)?),
         10 => field.sints(&mut negative.deltas)?,
         11 => field.doubles(&mut negative.counts)?,
@@ -206,8 +208,8 @@ fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Str
         15 => *created = Some(timestamp(field.bytes()?)?),
     });
     // A positive float count marks a float histogram.
-    native.count = count.1.filter(|float| *float > 0.0).unwrap_or(count.0);
-    native.zero_count = zeros.1.filter(|float| *float > 0.0).unwrap_or(zeros.0);
+    native.count = float_count.filter(|float| *float > 0.0).unwrap_or(integer_count);
+    native.zero_count = float_zero_count.filter(|float| *float > 0.0).unwrap_or(integer_zero_count);
     let mut classic = ClassicHistogram {
         count: native.count,
         sum: Some(native.sum),
@@ -229,8 +231,8 @@ fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Str
         return Err(format!("a native histogram has schema {}, not -4 to 8", native.schema));
     }
     native.classic = classic.buckets;
-    native.positive = positive.read()?;
-    native.negative = negative.read()?;
+    native.positive = positive.decode()?;
+    native.negative = negative.decode()?;
     Ok(SampleValue::Native(native))
 }
 
@@ -244,7 +246,8 @@ fn span(field: Value<'_>) -> Result<(i64, u64), String> {
 }
 
 impl Buckets {
-    fn read(self) -> Result<Vec<(i32, f64)>, String> {
+    /// Returns the index and count of each bucket that is not empty.
+    fn decode(self) -> Result<Vec<(i32, f64)>, String> {
         let Buckets { spans, deltas, counts } = self;
         let available = deltas.len().max(counts.len());
         let mut out = Vec::with_capacity(available);

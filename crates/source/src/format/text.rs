@@ -42,18 +42,18 @@ pub(super) fn parse(
     }
     let mut saw_eof = false;
     let mut line_number = 1;
-    for (at, line) in lines().enumerate().filter(|(_, line)| !line.is_empty()) {
-        line_number = at + 1;
+    for (index, line) in lines().enumerate().filter(|(_, line)| !line.is_empty()) {
+        line_number = index + 1;
         if saw_eof {
             return Err(malformed(line_number, "unexpected text after # EOF"));
         }
-        // Each label has an equals sign. They are counted before they are parsed, because one line
-        // can have millions.
+        // Each label has an equals sign. Labels are counted before they are parsed, because one
+        // line can have millions.
         let labels = line.bytes().filter(|byte| *byte == b'=').count();
         let bytes = size_of::<Sample>() + labels * size_of::<(String, String)>() + line.len();
         allowance.take(bytes).map_err(too_large)?;
         let before = families.bytes();
-        let read = match line.strip_prefix('#') {
+        let result = match line.strip_prefix('#') {
             Some(comment) if open_metrics && comment.trim_end() == " EOF" => {
                 saw_eof = true;
                 Ok(())
@@ -62,16 +62,16 @@ pub(super) fn parse(
             None if !is_utf8 && line.contains(char::REPLACEMENT_CHARACTER) => {
                 Err("the text is not valid UTF-8".to_owned())
             }
-            None => line::parse(line, open_metrics).and_then(|line| families.sample(line)),
+            None => line::parse(line, open_metrics).and_then(|line| families.add_sample(line)),
         };
-        if let Err(reason) = read {
+        if let Err(reason) = result {
             let comment = line
                 .strip_prefix('#')
                 .and_then(split_keyword)
                 .and_then(|part| split_metric_name(part.1));
             let name = comment.map(|comment| comment.0);
-            let first = || line.split(['{', ' ', '\t']).next().unwrap_or_default().into();
-            let name = name.unwrap_or_else(first);
+            let first_word = || line.split(['{', ' ', '\t']).next().unwrap_or_default().into();
+            let name = name.unwrap_or_else(first_word);
             families.mark_malformed(&name, malformed(line_number, &reason));
         }
         allowance.take(families.bytes() - before).map_err(too_large)?;
@@ -93,8 +93,8 @@ fn split_keyword(comment: &str) -> Option<(&str, &str)> {
 fn parse_type(body: &str) -> Result<(Cow<'_, str>, SampleKind), String> {
     let (name, kind) = split_metric_name(body).ok_or("expected a metric name after TYPE")?;
     let kind = kind.trim_matches(BLANK).to_ascii_lowercase();
-    let known = SampleKind::named(&kind);
-    Ok((name, known.ok_or_else(|| format!("{} is not a metric type", excerpt(&kind, 40)))?))
+    let parsed_kind = SampleKind::from_name(&kind);
+    Ok((name, parsed_kind.ok_or_else(|| format!("{} is not a metric type", excerpt(&kind, 40)))?))
 }
 
 fn apply_comment(families: &mut Families, comment: &str, open_metrics: bool) -> Result<(), String> {
@@ -108,8 +108,8 @@ fn apply_comment(families: &mut Families, comment: &str, open_metrics: bool) -> 
             let (name, body) =
                 name.ok_or_else(|| format!("expected a metric name after {keyword}"))?;
             match keyword {
-                "HELP" => families.help(&name, unescape(body, open_metrics)),
-                _ if open_metrics => families.unit(&name, body.trim_matches(BLANK)),
+                "HELP" => families.set_help(&name, unescape(body, open_metrics)),
+                _ if open_metrics => families.set_unit(&name, body.trim_matches(BLANK)),
                 _ => {}
             }
         }

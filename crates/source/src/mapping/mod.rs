@@ -147,7 +147,7 @@ impl MetricMapping {
         let mut labels = Vec::new();
         for (name, text) in &self.label_paths {
             let label = Path::parse(text).map_err(invalid)?;
-            if !path.0.starts_with(label.split().0) {
+            if !path.0.starts_with(label.split_after_last_wildcard().0) {
                 return Err(invalid(format!(
                     "label {name:?} is read from {text:?}, which must match the metric's path {:?} up to its last [*]",
                     self.path
@@ -199,6 +199,7 @@ impl Mapping {
         let allowance = allowance(input, limits);
         let families = self.metrics.iter().map(|metric| metric.read(document.root(), &allowance));
         let families = families.collect::<Result<_, _>>();
+        // Report an exceeded allowance as such, and not as malformed input.
         allowance.take(0).map_err(exceeded)?;
         Ok(Samples { families: families.map_err(SourceError::malformed)? })
     }
@@ -210,12 +211,14 @@ impl CompiledMetric {
         let mut lookups = vec![None; self.labels.len()];
         walk(&self.path.0, root, &mut Vec::new(), &mut |value, matches| {
             let read = value::read(value, family.kind, self.metric.scale)
-                .map_err(|reason| format!("{}{reason}", self.path.at(matches)))?;
+                .map_err(|reason| format!("{}{reason}", self.path.format_with(matches)))?;
             let Some(value) = read else { return Ok(()) };
             allowance.take(size_of::<Sample>() + value.heap_bytes())?;
             let mut labels = self.metric.labels.clone();
-            for ((name, path), last) in self.labels.iter().zip(&mut lookups) {
-                labels.extend(label(root, path, matches, last)?.map(|text| (name.clone(), text)));
+            for ((name, path), last_lookup) in self.labels.iter().zip(&mut lookups) {
+                labels.extend(
+                    label_value(root, path, matches, last_lookup)?.map(|text| (name.clone(), text)),
+                );
             }
             for (name, value) in &labels {
                 allowance.take_label(name, value)?;
@@ -224,7 +227,7 @@ impl CompiledMetric {
             Ok(())
         })?;
         if family.series.is_empty() && self.path.wildcard_count() == 0 && !self.metric.optional {
-            let path = self.path.at(&[]);
+            let path = self.path.format_with(&[]);
             return Err(format!("{path}: the value for {} is missing", family.name));
         }
         Ok(family)
@@ -233,15 +236,15 @@ impl CompiledMetric {
 
 /// Returns a label's value for the series found at `matches`, or `None` if it is missing or empty.
 ///
-/// `last` caches the start and result of the previous lookup, because lookups take linear time and
-/// adjacent series often share a label.
-fn label<'a>(
+/// `last_lookup` holds the starting value and the result of the previous lookup, because lookups
+/// take linear time and adjacent series often share a label.
+fn label_value<'a>(
     root: Json<'a>,
     path: &Path,
     matches: &[Match<'a>],
-    last: &mut Option<(Json<'a>, Option<Json<'a>>)>,
+    last_lookup: &mut Option<(Json<'a>, Option<Json<'a>>)>,
 ) -> Result<Option<String>, String> {
-    let (_, rest) = path.split();
+    let (_, rest) = path.split_after_last_wildcard();
     // Each `[*]` in the label's path is also in the metric's path.
     let wildcard = path.wildcard_count().checked_sub(1).and_then(|at| matches.get(at));
     let start = match wildcard {
@@ -255,15 +258,16 @@ fn label<'a>(
         Some(wildcard) => wildcard.value,
         None => root,
     };
-    let cached = last.filter(|(from, _)| from.is_same(start));
-    let (_, found) = *last.insert(cached.unwrap_or_else(|| (start, follow(start, rest))));
+    let cached = last_lookup.filter(|(from, _)| from.is_same(start));
+    let (_, found) = *last_lookup.insert(cached.unwrap_or_else(|| (start, follow(start, rest))));
     match found.map(Json::value) {
         None | Some(Value::Null) => Ok(None),
         Some(Value::String(text)) => Ok(Some(text.to_owned()).filter(|text| !text.is_empty())),
         Some(Value::Number(number)) => Ok(Some(number.to_string())),
         Some(Value::Bool(flag)) => Ok(Some(flag.to_string())),
-        Some(_) => {
-            Err(format!("{}: expected a string, found a list or an object", path.at(matches)))
-        }
+        Some(_) => Err(format!(
+            "{}: expected a string, found a list or an object",
+            path.format_with(matches)
+        )),
     }
 }

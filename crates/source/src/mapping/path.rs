@@ -42,20 +42,21 @@ impl Path {
                 let (index, remainder) = inside
                     .split_once(']')
                     .ok_or_else(|| syntax_error("'[' has no matching ']'"))?;
-                let number = |_| syntax_error("expected an index, '*' or a quoted name inside []");
+                let invalid_index =
+                    |_| syntax_error("expected an index, '*' or a quoted name inside []");
                 match index {
                     "*" => (Step::Wildcard, remainder),
-                    index => (Step::Index(index.parse().map_err(number)?), remainder),
+                    index => (Step::Index(index.parse().map_err(invalid_index)?), remainder),
                 }
             } else {
-                let named = match rest.strip_prefix('.') {
-                    Some(named) => named,
+                let name_and_rest = match rest.strip_prefix('.') {
+                    Some(name_and_rest) => name_and_rest,
                     // Only the first name may omit the dot.
                     None if steps.is_empty() => rest,
                     None => return Err(syntax_error("expected '.' or '['")),
                 };
-                let end = named.find(['.', '[', ']']).unwrap_or(named.len());
-                let (name, remainder) = named.split_at(end);
+                let end = name_and_rest.find(['.', '[', ']']).unwrap_or(name_and_rest.len());
+                let (name, remainder) = name_and_rest.split_at(end);
                 if name.is_empty() || remainder.starts_with(']') {
                     let reason = "expected a name; write a name with special characters as [\"…\"]";
                     return Err(syntax_error(reason));
@@ -76,13 +77,13 @@ impl Path {
     }
 
     /// Splits the steps after the last `[*]`.
-    pub(super) fn split(&self) -> (&[Step], &[Step]) {
+    pub(super) fn split_after_last_wildcard(&self) -> (&[Step], &[Step]) {
         let last = self.0.iter().rposition(|step| *step == Step::Wildcard);
         self.0.split_at(last.map_or(0, |at| at + 1))
     }
 
     /// Formats the path, replacing each `[*]` with its match.
-    pub(super) fn at(&self, matches: &[Match<'_>]) -> String {
+    pub(super) fn format_with(&self, matches: &[Match<'_>]) -> String {
         let mut out = String::new();
         let mut matches = matches.iter();
         for step in &self.0 {

@@ -35,11 +35,11 @@ pub(super) fn read(
             quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
             Ok(Some(SampleValue::Summary(SummaryValue { count, sum, quantiles })))
         }
-        _ => Ok(Some(SampleValue::Number(number(value).map_err(expected)? * scale))),
+        _ => Ok(Some(SampleValue::Number(number(value).map_err(expected_number_error)? * scale))),
     }
 }
 
-fn expected(found: String) -> String {
+fn expected_number_error(found: String) -> String {
     format!(": expected a number, found {found}")
 }
 
@@ -66,34 +66,35 @@ fn field(value: Json<'_>, name: &str) -> Result<Option<f64>, String> {
     };
     match object.get(name).filter(|found| !found.is_null()) {
         None => Ok(None),
-        Some(found) => {
-            number(found).map(Some).map_err(|found| format!(".{name}{}", expected(found)))
-        }
+        Some(found) => number(found)
+            .map(Some)
+            .map_err(|found| format!(".{name}{}", expected_number_error(found))),
     }
 }
 
-/// Reads pairs of a bound and a count, or of a quantile and a value.
+/// Reads the member `name` as pairs of a bound and a count, or of a quantile and a value. The keys
+/// name the two parts of a pair that is written as an object.
 fn pairs(
     value: Json<'_>,
     name: &str,
-    first: &str,
-    second: &str,
+    first_key: &str,
+    second_key: &str,
 ) -> Result<Vec<(f64, f64)>, String> {
-    let pair = |at: String, bound: Option<Result<f64, String>>, value: Option<Json<'_>>| {
+    let pair = |position: String, bound: Option<Result<f64, String>>, value: Option<Json<'_>>| {
         let (Some(bound), Some(value)) = (bound, value) else {
             return Err(format!(
-                ".{name}[{at}]: expected two numbers, or an object with {first:?} and {second:?}"
+                ".{name}[{position}]: expected two numbers, or an object with {first_key:?} and {second_key:?}"
             ));
         };
-        let invalid = |found| format!(".{name}[{at}]{}", expected(found));
+        let invalid = |found| format!(".{name}[{position}]{}", expected_number_error(found));
         match bound.map_err(invalid)? {
             bound if bound.is_nan() => Err(invalid("NaN".to_owned())),
             bound => Ok((bound, number(value).map_err(invalid)?)),
         }
     };
-    let element = |(at, value): (usize, Json<'_>)| match value.as_array() {
-        Some(mut items) => pair(at.to_string(), items.next().map(number), items.next()),
-        None => pair(at.to_string(), value.get(first).map(number), value.get(second)),
+    let element = |(position, value): (usize, Json<'_>)| match value.as_array() {
+        Some(mut items) => pair(position.to_string(), items.next().map(number), items.next()),
+        None => pair(position.to_string(), value.get(first_key).map(number), value.get(second_key)),
     };
     let member = |(key, value)| pair(format!("{key:?}"), Some(parse_number(key)), Some(value));
     match value.get(name).map(Json::value) {

@@ -45,13 +45,13 @@ fn parses_command_output() {
 
 #[test]
 fn errors_describe_the_failure() {
-    let failed = |text| poll(text, LONG_TIMEOUT).unwrap_err();
-    let error = failed("echo 'a 1'; echo first >&2; echo no such disk >&2; exit 3");
+    let error_of = |text| poll(text, LONG_TIMEOUT).unwrap_err();
+    let error = error_of("echo 'a 1'; echo first >&2; echo no such disk >&2; exit 3");
     let message = error.to_string();
     assert!(message.contains("3") && message.ends_with(": no such disk"), "{message}");
     assert_eq!(error.reason(), "failed");
-    assert!(failed("kill -9 $$").to_string().contains("signal: 9"));
-    let error = failed("echo; echo 'b c'");
+    assert!(error_of("kill -9 $$").to_string().contains("signal: 9"));
+    let error = error_of("echo; echo 'b c'");
     assert!(matches!(error, SourceError::Malformed { line: Some(2), .. }), "{error}");
     let mut limits = limits(LONG_TIMEOUT);
     limits.bytes = 100_000;
@@ -96,7 +96,7 @@ fn timeout_kills_the_process_group() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_command_does_not_inherit_the_blocked_signals_of_its_thread() {
-    // A shell may reset the mask itself, so `sed` reads its own.
+    // A shell may reset the mask itself, so run `sed` directly and let it read its own mask.
     let program = ["-n", r#"s/^SigBlk:\s*\(.*\)/blocked{mask="\1"} 1/p"#, "/proc/self/status"];
     let mut source = CommandSource::new("mask", "/bin/sed", program).unwrap();
     let poll = move || source.poll(&limits(LONG_TIMEOUT)).unwrap();

@@ -20,7 +20,7 @@ fn poll(
     samples
 }
 
-fn assert_expands(result: Result<Samples, SourceError>) {
+fn assert_exceeds_allowance(result: Result<Samples, SourceError>) {
     let error = result.map(drop).unwrap_err().to_string();
     assert!(error.starts_with("the input expands to more than "), "{error}");
 }
@@ -30,12 +30,14 @@ fn text_parsing_stops_at_the_memory_allowance() {
     let result = poll("lines", "a 1\n".repeat(500_000).as_bytes(), |source| source);
     assert_eq!(result.map(drop), Err(SourceError::TooManySeries { series: 500_000, limit: 1_000 }));
     let help: String = (0..200_000).map(|at| format!("# HELP m{at} x\n")).collect();
-    assert_expands(poll("help", help.as_bytes(), |source| source));
+    assert_exceeds_allowance(poll("help", help.as_bytes(), |source| source));
 }
 
 #[test]
 fn protobuf_with_many_empty_families_is_rejected() {
-    assert_expands(poll("empty", &[0; 1 << 20], |source| source.format(PageFormat::Protobuf)));
+    assert_exceeds_allowance(poll("empty", &[0; 1 << 20], |source| {
+        source.format(PageFormat::Protobuf)
+    }));
 }
 
 fn mapping() -> Mapping {
@@ -46,7 +48,7 @@ fn mapping() -> Mapping {
 #[test]
 fn repeated_mapping_label_counts_against_the_allowance() {
     let page = format!(r#"{{"name":"{}","all":[{}0]}}"#, "x".repeat(500_000), "0,".repeat(100_000));
-    assert_expands(poll("label", page.as_bytes(), |source| source.mapping(mapping())));
+    assert_exceeds_allowance(poll("label", page.as_bytes(), |source| source.mapping(mapping())));
 }
 
 #[test]

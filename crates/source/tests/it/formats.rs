@@ -25,13 +25,13 @@ fn encoded(format: PageFormat, snapshot: &Snapshot) -> Vec<u8> {
     }
 }
 
-fn same(left: f64, right: f64) -> bool {
+fn is_same(left: f64, right: f64) -> bool {
     left == right || (left.is_nan() && right.is_nan())
 }
 
 /// Compares with a tolerance, because dividing and parsing a decimal can differ in the last digit.
-fn close(left: f64, right: f64) -> bool {
-    same(left, right) || (left - right).abs() <= 4.0 * f64::EPSILON * left.abs()
+fn is_close(left: f64, right: f64) -> bool {
+    is_same(left, right) || (left - right).abs() <= 4.0 * f64::EPSILON * left.abs()
 }
 
 /// Asserts that encoding and parsing `snapshot` yields exactly its series and values.
@@ -63,14 +63,17 @@ fn assert_round_trip(format: PageFormat, snapshot: &Snapshot) {
                 let is_typed = format != PageFormat::OpenMetrics || name.ends_with("_total");
                 let kind = if is_typed { SampleKind::Counter } else { SampleKind::Unknown };
                 assert_eq!(family.kind, kind, "{name}");
-                assert!(close(count as f64 / divisor, *value), "{format:?}: {name} {value}");
+                assert!(is_close(count as f64 / divisor, *value), "{format:?}: {name} {value}");
             }
             (Value::UpDownCounter(count), SampleValue::Number(value)) => {
                 assert_eq!(family.kind, SampleKind::Gauge, "{name}");
-                assert!(same(count as f64, *value), "{format:?}: {name} {value}");
+                assert!(is_same(count as f64, *value), "{format:?}: {name} {value}");
             }
             (Value::Gauge(recorded), SampleValue::Number(value)) => {
-                assert!(same(recorded / divisor, *value), "{format:?}: {name} {recorded} {value}");
+                assert!(
+                    is_same(recorded / divisor, *value),
+                    "{format:?}: {name} {recorded} {value}"
+                );
             }
             (Value::Histogram(recorded), SampleValue::Hdr(read)) => assert_eq!(**recorded, **read),
             (Value::Histogram(recorded), SampleValue::Classic(read)) => {
@@ -78,7 +81,7 @@ fn assert_round_trip(format: PageFormat, snapshot: &Snapshot) {
                     (format == PageFormat::Json, recorded.count() as f64),
                     (false, read.count)
                 );
-                assert!(close(recorded.sum_exported(), read.sum.unwrap()), "{name}");
+                assert!(is_close(recorded.sum_exported(), read.sum.unwrap()), "{name}");
                 assert_eq!(read.buckets.last(), Some(&(f64::INFINITY, read.count)), "{name}");
                 assert!(read.buckets.is_sorted(), "{name}");
             }
@@ -242,13 +245,13 @@ fn byte_order_marks_and_line_endings_are_accepted() {
     let bytes = |mark: &[u8], encode: fn(u16) -> [u8; 2]| {
         [mark, &units.iter().copied().flat_map(encode).collect::<Vec<u8>>()].concat()
     };
-    for saved in [
+    for contents in [
         ["\u{feff}", page].concat().into_bytes(),
         bytes(b"\xff\xfe", u16::to_le_bytes),
         bytes(b"\xfe\xff", u16::to_be_bytes),
         page.replace("\r\n", "\r").into_bytes(),
     ] {
-        assert_eq!(Samples::parse(PageFormat::Text, &saved), text(page));
+        assert_eq!(Samples::parse(PageFormat::Text, &contents), text(page));
     }
     assert_eq!(
         text(page).unwrap().get("a_total", &[("city", "Zürich")]).unwrap().as_number(),

@@ -32,16 +32,16 @@ fn invalid_responses_have_descriptive_errors() {
     };
     let bomb = compress(&vec![b'#'; 10 << 20]);
     let head = |headers: &str| format!("{HEAD}{headers}\r\n").into_bytes();
-    let with = |headers: &str, body: &[u8]| [&head(headers)[..], body].concat();
+    let response_with = |headers: &str, body: &[u8]| [&head(headers)[..], body].concat();
     let status = |line: &str| format!("HTTP/1.1 {line}\r\nContent-Length: 0\r\n\r\n").into_bytes();
     for (response, reason, expected) in [
-        (with("", b"up{ 1\n"), "malformed", "line 1"),
-        (with("", b"\xff\xfe"), "malformed", "UTF-8"),
-        (with("", &[b'#'; 2 << 20]), "too_large", "1048576 bytes"),
-        (with("Content-Encoding: gzip\r\n", &bomb), "too_large", "1048576 bytes"),
-        (with("Content-Encoding: gzip\r\n", b"no gzip"), "malformed", "gzip"),
-        (with("Content-Encoding: br\r\n", b"x"), "malformed", "\"br\""),
-        (with("Content-Length: 50\r\n", b"up 1\n"), "unreachable", "127.0.0.1"),
+        (response_with("", b"up{ 1\n"), "malformed", "line 1"),
+        (response_with("", b"\xff\xfe"), "malformed", "UTF-8"),
+        (response_with("", &[b'#'; 2 << 20]), "too_large", "1048576 bytes"),
+        (response_with("Content-Encoding: gzip\r\n", &bomb), "too_large", "1048576 bytes"),
+        (response_with("Content-Encoding: gzip\r\n", b"no gzip"), "malformed", "gzip"),
+        (response_with("Content-Encoding: br\r\n", b"x"), "malformed", "\"br\""),
+        (response_with("Content-Length: 50\r\n", b"up 1\n"), "unreachable", "127.0.0.1"),
         (
             b"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 1\r\n\r\nx".to_vec(),
             "malformed",
@@ -74,22 +74,23 @@ fn invalid_responses_have_descriptive_errors() {
 fn endless_responses_stop_at_the_time_or_size_limit() {
     // The server hangs before the first byte, in the head or in the body, or trickles the body.
     let prefixes = ["", "HTTP/1.1 200 OK\r\nX", &format!("{HEAD}\r\nup "), &format!("{HEAD}\r\n")];
-    for (at, prefix) in prefixes.into_iter().enumerate() {
+    for (case, prefix) in prefixes.into_iter().enumerate() {
         let prefix = prefix.to_owned();
         let fake = server(move |stream| {
             say(stream, &prefix);
             let start = Instant::now();
-            // Keep the connection open for much longer than the client's timeout.
-            while start.elapsed() < LONG_TIMEOUT && (at < 3 || stream.write_all(b"#").is_ok()) {
+            // Only the last case trickles. Keep the connection open for much longer than the
+            // client's timeout.
+            while start.elapsed() < LONG_TIMEOUT && (case < 3 || stream.write_all(b"#").is_ok()) {
                 std::thread::sleep(Duration::from_millis(10));
-                if at < 3 && stream.peek(&mut [0]).is_ok_and(|read| read == 0) {
+                if case < 3 && stream.peek(&mut [0]).is_ok_and(|read| read == 0) {
                     break;
                 }
             }
         });
         let limit = Duration::from_millis(200);
         let error = poll(fake.address, limit, 1 << 20).unwrap_err();
-        assert_eq!(error, SourceError::TimedOut { limit }, "{at}");
+        assert_eq!(error, SourceError::TimedOut { limit }, "{case}");
     }
     // This response never ends.
     let flood = server(|stream| {

@@ -37,9 +37,9 @@ fn series(format: PageFormat, page: &str) -> Vec<Series> {
 /// Returns an engine that includes the text in the mutex. Encoding fails while that is `None`.
 fn engine_with_include(registry: &Registry) -> (Engine, Arc<Mutex<Option<&'static str>>>) {
     let text = Arc::new(Mutex::new(Some("")));
-    let read = text.clone();
+    let shared_text = text.clone();
     source::include(registry, move |page| {
-        read.lock().unwrap().map(|text| page.push_str(text)).ok_or("on purpose")
+        shared_text.lock().unwrap().map(|text| page.push_str(text)).ok_or("on purpose")
     });
     (by_hand(registry), text)
 }
@@ -165,7 +165,7 @@ fn a_conflict_or_a_failure_degrades_monitoring() {
         let registry = Registry::new();
         registry.counter("own_total", "Ours.").unwrap();
         let (engine, text) = engine_with_include(&registry);
-        let reports = |page| {
+        let is_reported = |page| {
             *text.lock().unwrap() = page;
             engine.refresh();
             engine
@@ -174,6 +174,6 @@ fn a_conflict_or_a_failure_degrades_monitoring() {
                 .iter()
                 .any(|degradation| degradation.what.starts_with(expected))
         };
-        assert_eq!([Some(""), page, Some("")].map(reports), [false, true, false], "{page:?}");
+        assert_eq!([Some(""), page, Some("")].map(is_reported), [false, true, false], "{page:?}");
     }
 }

@@ -29,11 +29,11 @@ fn samples(count: u64) -> Samples {
 }
 
 /// One snapshot for each of the `counts` of a source. `None` is a failed poll.
-fn polled(counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<Snapshot>> {
-    polled_in(&Fixture::new(false), counts, settings)
+fn polled_snapshots(counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<Snapshot>> {
+    polled_snapshots_in(&Fixture::new(false), counts, settings)
 }
 
-fn polled_in(
+fn polled_snapshots_in(
     fixture: &Fixture,
     counts: &[Option<u64>],
     settings: PollSettings,
@@ -48,8 +48,8 @@ fn polled_in(
     counts.iter().map(poll).collect()
 }
 
-/// Like [`polled`], but for an included registry, with a snapshot every second.
-fn included(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snapshot>> {
+/// Like [`polled_snapshots`], but for an included registry, with a snapshot every second.
+fn included_snapshots(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snapshot>> {
     let next = Arc::new(Mutex::new(None));
     let read = next.clone();
     source::include(&fixture.registry, move |text| {
@@ -63,15 +63,16 @@ fn included(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snapshot>> {
     counts.iter().map(take).collect()
 }
 
-/// Returns the snapshots sent to a push target that takes one in `every`, and the last.
-fn pushed(all: &[Arc<Snapshot>], every: usize) -> Vec<Arc<Snapshot>> {
-    let (mut gone, mut outgoing, mut sent) =
+/// Returns the snapshots sent to a push target that receives one in `every` snapshots, and the last
+/// one.
+fn pushed_snapshots(all: &[Arc<Snapshot>], every: usize) -> Vec<Arc<Snapshot>> {
+    let (mut removed, mut outgoing, mut sent) =
         (RemovedSeries::default(), Outgoing::default(), Vec::new());
     for (at, now) in all.iter().enumerate() {
-        gone.add(&all[at.saturating_sub(1)], now, 10);
+        removed.add(&all[at.saturating_sub(1)], now, 10);
         let is_last = at + 1 == all.len();
         if is_last || (at + 1) % every == 0 {
-            sent.push(outgoing.of(now, &std::mem::take(&mut gone), is_last).0);
+            sent.push(outgoing.of(now, &std::mem::take(&mut removed), is_last).0);
         }
     }
     sent
@@ -123,13 +124,14 @@ fn deltas_sum_to_the_source_total() {
     for (counts, total) in cases {
         let expiring = PollSettings::new().stale_after(Duration::from_secs(5));
         let variants = [
-            ("polled", polled(counts, PollSettings::new())),
-            ("stale_after", polled(counts, expiring)),
-            ("included", included(&Fixture::new(false), counts)),
+            ("polled", polled_snapshots(counts, PollSettings::new())),
+            ("stale_after", polled_snapshots(counts, expiring)),
+            ("included", included_snapshots(&Fixture::new(false), counts)),
         ];
         for (variant, all) in variants {
             for every in 1..=counts.len() {
-                let (sent, case) = (pushed(&all, every), format!("{variant}, {counts:?}, {every}"));
+                let (sent, case) =
+                    (pushed_snapshots(&all, every), format!("{variant}, {counts:?}, {every}"));
                 assert_eq!(statsd_totals(&sent), [total; 2], "StatsD: {case}");
                 assert_eq!(otlp_totals(&sent), [total; 2], "OTLP: {case}");
             }
@@ -139,8 +141,8 @@ fn deltas_sum_to_the_source_total() {
 
 #[test]
 fn a_cumulative_target_gets_the_value_of_the_source() {
-    let all = polled(&[Some(100), None, Some(110), None, Some(120)], PollSettings::new());
-    let last = pushed(&all, all.len()).remove(0);
+    let all = polled_snapshots(&[Some(100), None, Some(110), None, Some(120)], PollSettings::new());
+    let last = pushed_snapshots(&all, all.len()).remove(0);
     assert_eq!((last.counter("n_total"), last.histogram("h").unwrap().count()), (Ok(120), 120));
 }
 
@@ -149,7 +151,8 @@ fn resumed_included_counter_has_no_increase() {
     let fixture = Fixture::new(false);
     let history = History::builder().start(&fixture.engine).unwrap();
     let counts = [vec![Some(1_000); 20], vec![None, Some(1_000), Some(1_000)]].concat();
-    let now_ms = included(&fixture, &counts).pop().unwrap().unix_time().as_millis() as i64;
+    let now_ms =
+        included_snapshots(&fixture, &counts).pop().unwrap().unix_time().as_millis() as i64;
     for query in ["increase(n_total[10s])", "histogram_count(increase(h[10s]))"] {
         let answer = Query::parse(query).unwrap().instant(&history, now_ms, &Settings::default());
         let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };
@@ -164,9 +167,9 @@ fn windows_and_deltas_include_increases_during_a_failure() {
         let fixture = Fixture::new(false);
         let history = History::builder().start(&fixture.engine).unwrap();
         let all = if is_polled {
-            polled_in(&fixture, &counts, PollSettings::new())
+            polled_snapshots_in(&fixture, &counts, PollSettings::new())
         } else {
-            included(&fixture, &counts)
+            included_snapshots(&fixture, &counts)
         };
         let window =
             |name| history.between(name, &[], all[0].unix_time(), all[7].unix_time()).unwrap();

@@ -191,7 +191,7 @@ fn invalid_line_drops_its_family_and_is_reported() {
         }
         fixture.page()
     };
-    let now = read(
+    let exported = read(
         "# TYPE requests_total counter\nrequests_total 5\nbackup{of=\"a\"} 3\nbackup age 5\nqueue 7\n\
          # TYPE wait histogram\nwait_sum 1\nwait_bucket{le=\"x\"} 2\n",
     );
@@ -202,9 +202,9 @@ fn invalid_line_drops_its_family_and_is_reported() {
         "tachometer_source_left_out_total{reason=\"malformed\",source=\"node\"} 2",
         &format!("tachometer_source_problem{{problem=\"{problem}\",source=\"node\"}} 1"),
     ] {
-        assert!(now.lines().any(|found| found == line), "{line}\n{now}");
+        assert!(exported.lines().any(|found| found == line), "{line}\n{exported}");
     }
-    assert!(!now.contains("\nbackup") && !now.contains("\nwait"), "{now}");
+    assert!(!exported.contains("\nbackup") && !exported.contains("\nwait"), "{exported}");
     let status = fixture.sources.status().remove(0);
     let left_out = (2, "line 4: expected a number, found \"age\"".to_owned());
     assert_eq!((status.up, status.left_out), (true, vec![left_out]));

@@ -15,23 +15,24 @@ use tachometer::{
 const START: f64 = 1_700_000_000.0;
 
 /// A source whose response the test sets.
-struct Target(Arc<Mutex<Option<Samples>>>);
+struct FakeTarget(Arc<Mutex<Option<Samples>>>);
 
-impl Target {
-    fn new(fixture: &Fixture, name: &str, settings: PollSettings) -> Target {
+impl FakeTarget {
+    fn new(fixture: &Fixture, name: &str, settings: PollSettings) -> FakeTarget {
         let (next, source) = settable_source(name);
         fixture.sources.add(source, settings).unwrap();
-        Target(next)
+        FakeTarget(next)
     }
 
     fn serve(&self, page: &str) {
         *self.0.lock().unwrap() = Some(Samples::parse(PageFormat::Text, page.as_bytes()).unwrap());
     }
 
-    fn count(&self, value: impl std::fmt::Display) {
+    fn serve_count(&self, value: impl std::fmt::Display) {
         self.serve(&format!("# TYPE n_total counter\nn_total {value}\n"));
     }
 
+    /// Serves a snapshot of `other` in the JSON format.
     fn relay(&self, other: &Fixture) {
         let page = JsonEncoder::new().to_vec(&other.engine.refresh());
         *self.0.lock().unwrap() = Some(Samples::parse(PageFormat::Json, &page).unwrap());
@@ -55,7 +56,7 @@ fn run_one_second(fixture: &Fixture) {
 }
 
 /// Evaluates `query` at `seconds` after the start.
-fn at(history: &dyn Source, seconds: f64, query: &str) -> Option<f64> {
+fn query_at(history: &dyn Source, seconds: f64, query: &str) -> Option<f64> {
     let time_ms = ((START + seconds) * 1e3).round() as i64;
     let answer = Query::parse(query).unwrap().instant(history, time_ms, &Settings::default());
     let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };
@@ -77,22 +78,22 @@ fn each_scrape_is_one_sample_at_its_own_time() {
     let history = History::builder().start(&fixture.engine).unwrap();
     // This series has the target's label, but is not scraped.
     let _local = fixture.registry.metric("local", "Local.").label("source", "a").gauge().unwrap();
-    let a = Target::new(&fixture, "a", every(5));
-    let unlabeled = Target::new(&fixture, "b", every(3).source_label(false));
+    let a = FakeTarget::new(&fixture, "a", every(5));
+    let unlabeled = FakeTarget::new(&fixture, "b", every(3).source_label(false));
     for time in 0..=62 {
-        a.count(20 * time);
+        a.serve_count(20 * time);
         unlabeled.serve("steady 1\n");
         run_one_second(&fixture);
     }
     for time in [40.1, 42.0, 44.9, 60.0, 62.3, 62.9] {
-        assert_near(at(&history, time, "irate(n_total[20s])"), 20.0);
-        assert_near(at(&history, time, "rate(n_total[20s])"), 20.0);
-        assert_near(at(&history, time, "count_over_time(n_total[20s])"), 4.0);
-        assert_near(at(&history, time, "count_over_time(steady[30s])"), 10.0);
-        assert_near(at(&history, time, "count_over_time(local[20s])"), 20.0);
+        assert_near(query_at(&history, time, "irate(n_total[20s])"), 20.0);
+        assert_near(query_at(&history, time, "rate(n_total[20s])"), 20.0);
+        assert_near(query_at(&history, time, "count_over_time(n_total[20s])"), 4.0);
+        assert_near(query_at(&history, time, "count_over_time(steady[30s])"), 10.0);
+        assert_near(query_at(&history, time, "count_over_time(local[20s])"), 20.0);
         let scraped = (time / 5.0).floor() * 5.0;
-        assert_near(at(&history, time, "timestamp(n_total)"), START + scraped);
-        assert_near(at(&history, time, "n_total"), 20.0 * scraped);
+        assert_near(query_at(&history, time, "timestamp(n_total)"), START + scraped);
+        assert_near(query_at(&history, time, "n_total"), 20.0 * scraped);
     }
 }
 
@@ -104,20 +105,20 @@ fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
         History::builder().tier(s(1), s(30)).tier(s(10), s(3_600)).directory(&directory)
     };
     let check = |history: &History| {
-        assert_near(at(history, 100.0, "irate(n_total[60s])"), 20.0);
-        assert_near(at(history, 395.0, "irate(n_total[15s])"), 20.0);
-        assert_near(at(history, 395.0, "count_over_time(n_total[14s])"), 2.0);
-        assert_near(at(history, 395.0, "count_over_time(local[14s])"), 14.0);
+        assert_near(query_at(history, 100.0, "irate(n_total[60s])"), 20.0);
+        assert_near(query_at(history, 395.0, "irate(n_total[15s])"), 20.0);
+        assert_near(query_at(history, 395.0, "count_over_time(n_total[14s])"), 2.0);
+        assert_near(query_at(history, 395.0, "count_over_time(local[14s])"), 14.0);
     };
     {
         let fixture = Fixture::new(false);
         let history = tiers().start(&fixture.engine).unwrap();
         let local =
             fixture.registry.metric("local", "Local.").label("source", "a").gauge().unwrap();
-        let target = Target::new(&fixture, "a", every(7));
+        let target = FakeTarget::new(&fixture, "a", every(7));
         for time in 0..400 {
             local.set(f64::from(time));
-            target.count(20 * time);
+            target.serve_count(20 * time);
             run_one_second(&fixture);
         }
         check(&history);
@@ -132,14 +133,14 @@ fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
 fn a_rare_scrape_stays_within_the_lookback() {
     let fixture = Fixture::new(false);
     let history = History::builder().start(&fixture.engine).unwrap();
-    Target::new(&fixture, "a", every(3_600)).serve("backup_age 7\n");
+    FakeTarget::new(&fixture, "a", every(3_600)).serve("backup_age 7\n");
     for _ in 0..120 {
         fixture.sources.poll_due();
         fixture.engine.refresh();
         fixture.clock.advance(Duration::from_secs(10));
     }
     for time in [1.0, 299.0, 301.0, 700.0, 1_195.0] {
-        assert_eq!(at(&history, time, "backup_age"), Some(7.0), "at {time}");
+        assert_eq!(query_at(&history, time, "backup_age"), Some(7.0), "at {time}");
     }
 }
 
@@ -148,8 +149,9 @@ fn the_first_failed_scrape_ends_the_series_and_sets_up_to_zero() {
     let fixture = Fixture::new(false);
     let history = History::builder().start(&fixture.engine).unwrap();
     let settings = |job| every(5).label("job", job).up_metric(true);
-    let plain = Target::new(&fixture, "a", settings("plain"));
-    let kept = Target::new(&fixture, "b", settings("kept").stale_after(Duration::from_secs(12)));
+    let plain = FakeTarget::new(&fixture, "a", settings("plain"));
+    let kept =
+        FakeTarget::new(&fixture, "b", settings("kept").stale_after(Duration::from_secs(12)));
     for time in 0..70 {
         for target in [&plain, &kept] {
             if (8..62).contains(&time) { target.fail() } else { target.serve("leader 1\n") }
@@ -165,15 +167,15 @@ fn the_first_failed_scrape_ends_the_series_and_sets_up_to_zero() {
         }
     }
     for (time, up) in [(9.999, 1.0), (10.0, 0.0), (64.999, 0.0), (65.0, 1.0)] {
-        assert_eq!(at(&history, time, "up{job='plain'}"), Some(up), "at {time}");
-        assert_eq!(at(&history, time, "up{job='kept'}"), Some(up), "at {time}");
-        assert_eq!(at(&history, time, "leader{job='plain'}"), (up == 1.0).then_some(1.0));
+        assert_eq!(query_at(&history, time, "up{job='plain'}"), Some(up), "at {time}");
+        assert_eq!(query_at(&history, time, "up{job='kept'}"), Some(up), "at {time}");
+        assert_eq!(query_at(&history, time, "leader{job='plain'}"), (up == 1.0).then_some(1.0));
     }
-    assert_eq!(at(&history, 69.0, "count_over_time(up{job='plain'}[2m])"), Some(14.0));
-    assert_eq!(at(&history, 69.0, "count_over_time(up{job='kept'}[2m])"), Some(14.0));
-    assert_eq!(at(&history, 69.0, "count_over_time(leader{job='kept'}[2m])"), Some(3.0));
-    assert_eq!(at(&history, 17.0, "timestamp(leader{job='kept'})"), Some(START + 5.0));
-    assert_eq!(at(&history, 18.0, "leader{job='kept'}"), None);
+    assert_eq!(query_at(&history, 69.0, "count_over_time(up{job='plain'}[2m])"), Some(14.0));
+    assert_eq!(query_at(&history, 69.0, "count_over_time(up{job='kept'}[2m])"), Some(14.0));
+    assert_eq!(query_at(&history, 69.0, "count_over_time(leader{job='kept'}[2m])"), Some(3.0));
+    assert_eq!(query_at(&history, 17.0, "timestamp(leader{job='kept'})"), Some(START + 5.0));
+    assert_eq!(query_at(&history, 18.0, "leader{job='kept'}"), None);
     fixture.sources.remove("a");
     fixture.sources.remove("b");
     assert!(fixture.engine.refresh().is_empty());
@@ -185,7 +187,7 @@ fn a_histogram_has_its_scrape_times_and_continues_after_a_failed_scrape() {
     let sizes = peer.registry.histogram("size", "Sizes.").unwrap();
     sizes.record_n(7, 10_000);
     let history = History::builder().start(&fixture.engine).unwrap();
-    let target = Target::new(&fixture, "a", every(5));
+    let target = FakeTarget::new(&fixture, "a", every(5));
     for time in 0..=62 {
         sizes.record_n(7, 20);
         if time == 45 {
@@ -196,14 +198,17 @@ fn a_histogram_has_its_scrape_times_and_continues_after_a_failed_scrape() {
         run_one_second(&fixture);
     }
     for time in [32.0, 40.1, 57.0, 63.0] {
-        assert_near(at(&history, time, "histogram_count(rate(size[30s]))"), 20.0);
-        assert_near(at(&history, time, "histogram_count(irate(size[30s]))"), 20.0);
-        assert_near(at(&history, time, "irate(size_count[30s])"), 20.0);
-        assert_near(at(&history, time, "timestamp(size)"), START + (time / 5.0).floor() * 5.0);
+        assert_near(query_at(&history, time, "histogram_count(rate(size[30s]))"), 20.0);
+        assert_near(query_at(&history, time, "histogram_count(irate(size[30s]))"), 20.0);
+        assert_near(query_at(&history, time, "irate(size_count[30s])"), 20.0);
+        assert_near(
+            query_at(&history, time, "timestamp(size)"),
+            START + (time / 5.0).floor() * 5.0,
+        );
     }
-    assert_eq!(at(&history, 32.0, "count_over_time(size[20s])"), Some(4.0));
-    assert_eq!(at(&history, 63.0, "histogram_count(size)"), Some(11_220.0));
-    assert_eq!(at(&history, 45.0, "histogram_count(size)"), None);
+    assert_eq!(query_at(&history, 32.0, "count_over_time(size[20s])"), Some(4.0));
+    assert_eq!(query_at(&history, 63.0, "histogram_count(size)"), Some(11_220.0));
+    assert_eq!(query_at(&history, 45.0, "histogram_count(size)"), None);
 }
 
 #[test]
@@ -217,10 +222,11 @@ fn a_counter_stays_a_counter_whatever_its_values() {
     ];
     for values in cases {
         let fixture = Fixture::new(false);
-        let (a, b) = (Target::new(&fixture, "a", every(1)), Target::new(&fixture, "b", every(1)));
+        let (a, b) =
+            (FakeTarget::new(&fixture, "a", every(1)), FakeTarget::new(&fixture, "b", every(1)));
         for (value_a, value_b) in values {
-            a.count(value_a);
-            b.count(value_b);
+            a.serve_count(value_a);
+            b.serve_count(value_b);
             fixture.advance(1);
             let (page, now) = (fixture.page(), fixture.engine.refresh());
             let lines = format!(
@@ -250,10 +256,10 @@ fn a_counter_stays_a_counter_whatever_its_values() {
 fn deltas_continue_across_a_counters_first_fraction() {
     let fixture = Fixture::new(false);
     let history = History::builder().start(&fixture.engine).unwrap();
-    let target = Target::new(&fixture, "a", every(1));
+    let target = FakeTarget::new(&fixture, "a", every(1));
     let mut statsd = StatsdEncoder::new();
     let mut snapshot = |value| {
-        target.count(value);
+        target.serve_count(value);
         fixture.advance(1);
         let now = fixture.engine.refresh();
         let sent = String::from_utf8(statsd.to_vec(&now)).unwrap();
@@ -265,16 +271,16 @@ fn deltas_continue_across_a_counters_first_fraction() {
     let definition = fraction.select("n_total", &[]).next().unwrap().definition;
     assert_eq!((definition.kind, definition.unit), (Kind::FloatCounter, Unit::None));
     assert_eq!(fraction.since(&whole).float_counter("n_total"), Ok(1.5));
-    assert_near(at(&history, 2.0, "irate(n_total[1m])"), 1.5);
+    assert_near(query_at(&history, 2.0, "irate(n_total[1m])"), 1.5);
 }
 
 #[test]
 fn a_fraction_in_one_of_the_applications_counters_is_truncated() {
     let fixture = Fixture::new(false);
     fixture.registry.counter("n_total", "Local.").unwrap().add(1);
-    let target = Target::new(&fixture, "a", every(1));
+    let target = FakeTarget::new(&fixture, "a", every(1));
     for (value, total) in [(3.0, 4), (3.5, 4), (4.25, 5)] {
-        target.count(value);
+        target.serve_count(value);
         fixture.advance(1);
         assert_eq!(fixture.engine.refresh().counter("n_total"), Ok(total));
     }
@@ -289,7 +295,7 @@ fn histograms_keep_the_bounds_of_all_targets() {
         let peer = Fixture::new(false);
         let metric = peer.registry.metric("slo_seconds", "Latency.").unit(Unit::Nanoseconds);
         metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap().record(500_000_000);
-        Target::new(&fixture, name, every(60)).relay(&peer);
+        FakeTarget::new(&fixture, name, every(60)).relay(&peer);
         fixture.advance(1);
         assert_eq!(fixture.page().matches("slo_seconds_bucket").count(), buckets);
     }
@@ -297,7 +303,7 @@ fn histograms_keep_the_bounds_of_all_targets() {
     for (source, le, count) in [("a", 0.3, 0), ("a", 0.7, 1), ("b", 0.7, 1)] {
         let series = format!("slo_seconds_bucket{{source=\"{source}\",le=\"{le}\"}}");
         assert!(page.contains(&format!("{series} {count}\n")), "{series}\n{page}");
-        assert_eq!(at(&history, 3.0, &series), Some(f64::from(count)));
+        assert_eq!(query_at(&history, 3.0, &series), Some(f64::from(count)));
     }
 }
 
@@ -317,7 +323,7 @@ fn a_peer_cannot_send_unlimited_lists_of_bounds() {
         }
         for (bound, expected) in [(limit - 1, 1), (limit, Buckets::COUNT.len())] {
             let fixture = Fixture::new(false);
-            *Target::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples(bound));
+            *FakeTarget::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples(bound));
             fixture.advance(0);
             assert_eq!(fixture.page().matches("size_bucket").count(), expected + 1);
         }
@@ -337,7 +343,7 @@ fn samples_keep_their_names() {
         # EOF\n";
     let fixture = Fixture::new(false);
     let samples = Samples::parse(PageFormat::OpenMetrics, page.as_bytes()).unwrap();
-    *Target::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples);
+    *FakeTarget::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples);
     fixture.advance(0);
     let now = fixture.engine.refresh();
     let lines = page.lines().filter(|line| !line.starts_with('#'));
@@ -357,7 +363,7 @@ fn float_histograms_of_peers_keep_their_detail_or_their_own_bounds() {
         let peer = Fixture::new(false);
         let metric = peer.registry.metric("slo_seconds", "Latency.");
         metric.float_histogram(&[bound]).unwrap().record(0.49);
-        Target::new(&fixture, name, every(1)).relay(&peer);
+        FakeTarget::new(&fixture, name, every(1)).relay(&peer);
         // Sources whose series had to change representation publish them in the second poll.
         fixture.advance(1);
         fixture.advance(1);

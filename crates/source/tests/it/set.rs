@@ -170,8 +170,8 @@ fn hdr_histograms_from_another_engine_are_preserved() {
     assert_eq!(first.histogram("wait_seconds").unwrap(), original);
     assert!(fixture.page().contains("wait_seconds_bucket{k=\"v\",source=\"s\",le=\"0.1\"} 316"));
     wait.record_n(5, 20);
-    let more = peer.engine.refresh().histogram("wait_seconds").unwrap();
-    *next.lock().unwrap() = Some(samples_of(&more));
+    let updated = peer.engine.refresh().histogram("wait_seconds").unwrap();
+    *next.lock().unwrap() = Some(samples_of(&updated));
     fixture.advance(15);
     let second = fixture.engine.refresh();
     let delta = second.since(&first).histogram("wait_seconds").unwrap();
@@ -329,15 +329,15 @@ fn a_failing_source_is_polled_at_its_interval() {
         counted.fetch_add(1, Ordering::Relaxed);
         Err(SourceError::failed("no"))
     }));
-    let mut at = Vec::new();
+    let mut poll_times = Vec::new();
     for second in 0..100 {
         let before = polls.load(Ordering::Relaxed);
         fixture.advance(u64::from(second > 0));
         if polls.load(Ordering::Relaxed) > before {
-            at.push(second);
+            poll_times.push(second);
         }
     }
-    assert_eq!(at, [0, 15, 30, 45, 60, 75, 90]);
+    assert_eq!(poll_times, [0, 15, 30, 45, 60, 75, 90]);
 }
 
 /// A receiver that logs each call as text.

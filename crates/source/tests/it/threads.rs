@@ -10,11 +10,11 @@ use tachometer::source::{PollSettings, Polled, Source, SourceError, Sources, fro
 use tachometer::{Engine, Registry};
 use test_support::loopback::wait_until;
 
-const SHORT: Duration = Duration::from_millis(10);
+const SHORT_INTERVAL: Duration = Duration::from_millis(10);
 
 fn engine() -> (Registry, Engine) {
     let registry = Registry::new();
-    let engine = Engine::builder().registry(&registry).interval(SHORT).start().unwrap();
+    let engine = Engine::builder().registry(&registry).interval(SHORT_INTERVAL).start().unwrap();
     (registry, engine)
 }
 
@@ -42,7 +42,7 @@ fn hung_source_does_not_block_others_and_is_not_polled_again() {
         }
     };
     let (polls, release, hung) = blocking_source("hangs");
-    let settings = || PollSettings::new().interval(SHORT);
+    let settings = || PollSettings::new().interval(SHORT_INTERVAL);
     let healthy_polls = Arc::new(AtomicU64::new(0));
     let mut builder = Sources::builder().receiver(receiver);
     builder = builder.source(hung, settings().time_limit(Duration::from_millis(30)));
@@ -107,7 +107,8 @@ fn sources_are_polled_in_the_background_and_become_stale() {
         0 => Err(SourceError::failed("no")),
         value => Ok(level(value as f64)),
     });
-    let settings = PollSettings::new().interval(SHORT).stale_after(Duration::from_millis(200));
+    let settings =
+        PollSettings::new().interval(SHORT_INTERVAL).stale_after(Duration::from_millis(200));
     let sources = Sources::builder().source(source, settings).start(&engine).unwrap();
     let wait_for_level = |expected: Option<f64>| {
         wait_until("the series", || engine.snapshot().gauge("level").ok() == expected);

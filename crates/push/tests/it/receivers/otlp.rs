@@ -108,7 +108,10 @@ fn assert_median(points: &[Point]) {
     let count: u64 = buckets.clone().map(|bucket| bucket.2).sum();
     let below: u64 = buckets.clone().filter(|bucket| bucket.1 < 0.05).map(|bucket| bucket.2).sum();
     let at_or_below: u64 = buckets.filter(|bucket| bucket.0 <= 0.0505).map(|bucket| bucket.2).sum();
-    assert!(count > 0 && below <= count / 2 && count / 2 <= at_or_below, "{below}, {at_or_below} of {count}");
+    assert!(
+        count > 0 && below <= count / 2 && count / 2 <= at_or_below,
+        "{below}, {at_or_below} of {count}"
+    );
 }
 
 /// A collector whose output file is appended to across restarts.

@@ -100,7 +100,9 @@ fn check_gateway(address: SocketAddr, at: u64, next: u64) -> Result<(), String> 
     }
     // Values of exactly 50 ms may be counted as slightly larger.
     let count_up_to_50_ms = value("raft_commit_latency_seconds_bucket", ",le=\"0.05\"");
-    if !count_up_to_50_ms.is_some_and(|count_up_to_50_ms| (0.49 * count..=0.5 * count).contains(&count_up_to_50_ms)) {
+    if !count_up_to_50_ms
+        .is_some_and(|count_up_to_50_ms| (0.49 * count..=0.5 * count).contains(&count_up_to_50_ms))
+    {
         return Err(format!("{count_up_to_50_ms:?} of {count} are at most 50 ms"));
     }
     // The gateway must have only the recent peers, each with its final value.
