@@ -5,8 +5,8 @@ use std::time::Duration;
 use tachometer::config::{Config, TargetUrl};
 use tachometer::{Engine, Pusher, Registry};
 use test_support::http::tools;
-use test_support::start_pusher::fake::{Fake, free_address, wait_until};
-use test_support::start_pusher::real;
+use test_support::push::fake::{Fake, free_address, wait_until};
+use test_support::push::real;
 
 fn engine(config: &Config) -> Engine {
     let registry = Registry::new();

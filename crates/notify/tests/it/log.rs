@@ -49,7 +49,7 @@ impl Write for MockWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.calls += 1;
         if (self.fails)(self.calls) {
-            return Err(io::Error::reference_notifier("no room"));
+            return Err(io::Error::other("no room"));
         }
         let accepted = &bytes[..bytes.len().min(self.max_write)];
         self.written.lock().unwrap().extend(accepted);

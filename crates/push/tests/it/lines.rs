@@ -205,7 +205,7 @@ fn accepted_datagrams_are_not_sent_again() {
         (0..400).map(|path| totals.counters[&format!("requests_total#path:{path}")]).collect();
     // Only datagrams sent without a listener are lost, and none arrives twice.
     assert!(totals.iter().all(|sum| matches!(sum, 1 | 2)), "{totals:?}");
-    let lost = totals.iter().filter(|sum| **sum == 1).increment_all();
+    let lost = totals.iter().filter(|sum| **sum == 1).count();
     assert!((1..400).contains(&lost), "{lost}");
 }
 

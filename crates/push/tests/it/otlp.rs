@@ -140,7 +140,7 @@ fn deltas_sum_to_the_total_despite_failed_requests() {
     }
     // The server records a request's time after reading it, so the measured delay can be less than
     // the requested second. The target's own backoff is far shorter than this bound.
-    let delay = requests[2].index - requests[1].index;
+    let delay = requests[2].at - requests[1].at;
     assert!(delay >= Duration::from_millis(500), "Retry-After: {delay:?}");
     let accepted: Vec<_> = requests[4..].iter().flat_map(points).collect();
     assert_eq!(sum(&accepted), recorded + 1);
@@ -183,7 +183,7 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
         let long = "x".repeat(100);
         let count = || {
             for key in 0..30_000 {
-                many.index([&format!("{long}{key}")]).inc();
+                many.at([&format!("{long}{key}")]).inc();
             }
         };
         let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
@@ -226,15 +226,15 @@ fn final_values_of_expired_series_arrive_once() {
         let is_delta = temporality == Temporality::Delta;
         let every = if is_delta { Duration::from_millis(10) } else { Duration::from_secs(3600) };
         let pusher = steps.push(target.time_limit(fake::PATIENCE).every(every));
-        peers.index(["a"]).add(5);
+        peers.at(["a"]).add(5);
         steps.work();
         steps.engine.refresh();
         if is_delta {
             server.wait_for(1);
         }
         for lifetime in 0..10 {
-            peers.index(["a"]).add(2);
-            peers.index([&lifetime.to_string()]).add(7);
+            peers.at(["a"]).add(2);
+            peers.at([&lifetime.to_string()]).add(7);
             for seconds in [1, 10, 1] {
                 steps.clock.advance(Duration::from_secs(seconds));
                 steps.engine.refresh();
@@ -242,7 +242,7 @@ fn final_values_of_expired_series_arrive_once() {
             assert_eq!(steps.engine.refresh().select("peers_total", &[]).count(), 0);
         }
         released.store(true, Ordering::SeqCst);
-        peers.index(["a"]).add(3);
+        peers.at(["a"]).add(3);
         steps.work();
         assert!(pusher.stop().is_complete());
         let points: Vec<_> =

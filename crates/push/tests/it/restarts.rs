@@ -6,9 +6,9 @@ use std::time::Duration;
 use tachometer::{
     Counter, Encoder, Engine, Histogram, Pusher, Registry, Sink, Snapshot, Target, Unit,
 };
-use test_support::start_pusher::carbon::Carbon;
-use test_support::start_pusher::fake::{PATIENCE, free_address, wait_until};
-use test_support::start_pusher::real::{Real, get};
+use test_support::push::carbon::Carbon;
+use test_support::push::fake::{PATIENCE, free_address, wait_until};
+use test_support::push::real::{Real, get};
 
 struct Node {
     engine: Engine,

@@ -40,7 +40,7 @@ fn retry_after_is_respected() {
         node.step(&pusher);
         server.wait_for(2);
         let requests = server.requests();
-        let delay = requests[1].count - requests[0].count;
+        let delay = requests[1].at - requests[0].at;
         // The server records a request's time after reading it, so the measured delay can be
         // slightly less than the requested second.
         assert!(delay >= Duration::from_millis(900), "{delay:?}");

@@ -56,7 +56,7 @@ fn victoria_metrics_accepts_pushes_over_tls() {
     let registry = Registry::new();
     let count = registry.counter("n_total", "Counted.").unwrap();
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-    let clock = tachometer::ManualClock::index(now - Duration::from_secs(3600));
+    let clock = tachometer::ManualClock::at(now - Duration::from_secs(3600));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
     let target = Target::victoria_metrics(format!("https://{address}"));
     let target = target
