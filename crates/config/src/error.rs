@@ -200,7 +200,7 @@ fn find_path(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -
     false
 }
 
-/// Returns the key on the line that contains the offset `offset`, for text that is not valid TOML. Only
+/// Returns the key on the line that contains `offset`, for text that is not valid TOML. Only
 /// known keys are returned, because the line may be part of a multi-line secret.
 fn key_at(text: &str, offset: usize) -> Option<&str> {
     let start = text.get(..offset)?.rfind('\n').map_or(0, |end| end + 1);

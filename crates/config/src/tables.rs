@@ -61,7 +61,8 @@ macro_rules! settings {
             }
         }
     };
-    // As above, for newer keys that are fields of `ConnectionSettings`. They are stored in the URL `$url`.
+    // As above, for newer keys that are fields of `ConnectionSettings`. They are stored in the URL
+    // in `$url`.
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      $all:ident adds to $url:ident { $($(#[$new_attribute:meta])* $new:ident: $new_type:ty,)+ }) => {
         $crate::tables::settings! {

@@ -150,7 +150,8 @@ fn start_notifier(
     builder.map(|builder| builder.start().map(Arc::new)).transpose()
 }
 
-/// Runs a [`BundleReloader`] when the registry gains a bundle, or the last copy of one is unregistered.
+/// Runs a [`BundleReloader`] when the registry gains a bundle, or the last copy of a bundle is
+/// unregistered.
 #[derive(Debug)]
 struct BundleWatch {
     /// The [`registrations`] at the last snapshot.

@@ -24,7 +24,8 @@ fn alertmanager(name: &str, address: SocketAddr, hook: &Fake) -> Real {
     alertmanager_with(name, address, hook, &[], "/am/-/ready")
 }
 
-/// Like [`alertmanager`], with extra arguments. Waits until `ready_path` responds, unless it is empty.
+/// Like [`alertmanager`], with extra arguments. Waits until `ready_path` responds, unless it is
+/// empty.
 pub fn alertmanager_with(
     name: &str,
     address: SocketAddr,
