@@ -22,7 +22,7 @@ macro_rules! settings {
         }
 
         impl $crate::tables::Table for $name {
-            fn set_keys(&self) -> Vec<&'static str> {
+            fn non_default_keys(&self) -> Vec<&'static str> {
                 let default = $name::default();
                 let keys = [$((self.$key != default.$key).then_some(stringify!($key))),+];
                 keys.into_iter().flatten().collect()
@@ -33,7 +33,7 @@ macro_rules! settings {
     // are fields of `$all`, which is the form in which the table is read and written.
     ($(#[$attribute:meta])* pub struct $name:ident {
         $($(#[$item_attribute:meta])* pub $key:ident: $type:ty $(= $default:expr)?,)+
-    } $all:ident adds { $($new:ident: $new_type:ty,)+ }) => {
+    } $all:ident adds { $($(#[$new_attribute:meta])* $new:ident: $new_type:ty,)+ }) => {
         $crate::tables::settings! {
             $(#[$attribute])* pub struct $name { $($(#[$item_attribute])* pub $key: $type $(= $default)?,)+ }
         }
@@ -42,7 +42,7 @@ macro_rules! settings {
         #[serde(default, deny_unknown_fields, expecting = "a table of settings")]
         pub(crate) struct $all {
             $($(#[$item_attribute])* $key: $type,)+
-            $($new: $new_type,)+
+            $($(#[$new_attribute])* $new: $new_type,)+
         }
 
         impl Default for $all {
@@ -58,6 +58,33 @@ macro_rules! settings {
 
             pub(crate) fn split(self) -> ($name, ($($new_type,)+)) {
                 ($name { $($key: self.$key,)+ }, ($(self.$new,)+))
+            }
+        }
+    };
+    // As above, for newer keys that are fields of `ConnectionSettings`. They are stored in the URL
+    // in `$url`.
+    ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
+     $all:ident adds to $url:ident { $($(#[$new_attribute:meta])* $new:ident: $new_type:ty,)+ }) => {
+        $crate::tables::settings! {
+            $(#[$attribute])* pub struct $name { $($keys)+ }
+            $all adds { $($(#[$new_attribute])* $new: $new_type,)+ }
+        }
+
+        impl TryFrom<$all> for $name {
+            type Error = String;
+
+            #[allow(clippy::needless_update, reason = "a table may add every key")]
+            fn try_from(all: $all) -> Result<Self, String> {
+                let (mut table, ($($new,)+)) = all.split();
+                let connection = $crate::url::ConnectionSettings { $($new,)+ ..Default::default() };
+                connection.attach(stringify!($url), &mut table.$url).map(|()| table)
+            }
+        }
+
+        impl From<$name> for $all {
+            fn from(table: $name) -> Self {
+                let connection = $crate::url::ConnectionSettings::of(&table.$url);
+                Self::join(table, ($(connection.$new,)+))
             }
         }
     };
@@ -93,7 +120,7 @@ pub(crate) use {settings, types};
 
 pub(crate) trait Table {
     /// Returns the keys whose values differ from their defaults.
-    fn set_keys(&self) -> Vec<&'static str>;
+    fn non_default_keys(&self) -> Vec<&'static str>;
 }
 
 pub(crate) trait Type: Copy + PartialEq + 'static {
@@ -121,17 +148,17 @@ pub(super) fn check_type<T: Type>(
         let reason = format!("has no `type`; expected one of {}", names(&|_| true));
         return Err(KeyError::at(path, reason));
     };
-    let (set, keys) = (table.set_keys(), || {
+    let (present_keys, keys) = (table.non_default_keys(), || {
         specific_keys.iter().flat_map(|(types, keys)| keys.iter().map(move |key| (*key, *types)))
     });
     // Report misplaced keys first, because a wrong type would also explain any missing ones.
     if let Some((key, types)) =
-        keys().find(|(key, types)| set.contains(key) && !types.contains(kind))
+        keys().find(|(key, types)| present_keys.contains(key) && !types.contains(kind))
     {
         let reason = misplaced(name, &names(&|candidate| types.contains(candidate)));
         return Err(KeyError::at(&[path, &[key]].concat(), reason));
     }
-    let is_missing = |key: &str| required.contains(&key) && !set.contains(&key);
+    let is_missing = |key: &str| required.contains(&key) && !present_keys.contains(&key);
     match keys().find(|(key, types)| is_missing(key) && types.contains(kind)) {
         None => Ok(*kind),
         Some((key, _)) => {

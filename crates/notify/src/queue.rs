@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::{EngineHandle, unix_now};
+use tachometer_net::retry::Backoff;
 use tachometer_query::Labels;
 use tachometer_support::worker::Mailbox;
 
@@ -106,7 +107,7 @@ pub(super) struct Queue {
     metrics: Option<EndpointMetrics>,
     pub(super) capacity: usize,
     /// The prefix of each log message.
-    name: String,
+    log_prefix: String,
     /// Raised while delivery attempts fail.
     delivery_failure: Condition,
     /// Reported when notifications are dropped.
@@ -147,15 +148,15 @@ impl Queue {
         metrics: Option<EndpointMetrics>,
         engine: &EngineHandle,
     ) -> Queue {
-        let name = format!("handler {handler:?}: {endpoint}");
+        let log_prefix = format!("handler {handler:?}: {endpoint}");
         let delivery_failure =
-            engine.condition(Part::Notify, format!("{name} receives alerts again"));
-        let data_loss =
-            engine.condition(Part::Notify, format!("{name}: notifications are no longer dropped"));
+            engine.condition(Part::Notify, format!("{log_prefix} receives alerts again"));
+        let data_loss = engine
+            .condition(Part::Notify, format!("{log_prefix}: notifications are no longer dropped"));
         let (handler, endpoint) = (handler.to_owned(), endpoint.to_owned());
         let status = HandlerStatus { handler, endpoint, ..HandlerStatus::default() };
         let state = Mailbox::new(State { status, ..State::default() });
-        Queue { state, metrics, capacity, name, delivery_failure, data_loss }
+        Queue { state, metrics, capacity, log_prefix, delivery_failure, data_loss }
     }
 
     /// Updates the endpoint's metrics, if they are enabled.
@@ -231,7 +232,7 @@ impl Queue {
     }
 
     /// Records that the entries in flight were delivered.
-    pub(super) fn delivered(&self) {
+    pub(super) fn record_delivery(&self) {
         let now = unix_now();
         let mut state = self.state.lock();
         let count = state.finish_attempt(false);
@@ -248,12 +249,12 @@ impl Queue {
 
     /// Records a retryable failure. The entries in flight stay queued, unless newer copies replace
     /// them.
-    pub(super) fn failed(&self, reason: Failure, message: String) {
+    pub(super) fn record_failure(&self, reason: Failure, message: String) {
         let mut state = self.state.lock();
         state.finish_attempt(true);
         let warning = format!(
             "{} does not receive alerts: {message}; they stay queued and are retried",
-            self.name
+            self.log_prefix
         );
         self.delivery_failure.raise(Level::Warn, warning);
         state.status.last_error = Some(message);
@@ -263,7 +264,7 @@ impl Queue {
 
     /// Records a rejection. The entries in flight are dropped, unless there are several and `split`
     /// is set, in which case they are retried one at a time.
-    pub(super) fn refused(&self, reason: Failure, message: String, split: bool) {
+    pub(super) fn record_refusal(&self, reason: Failure, message: String, split: bool) {
         let mut state = self.state.lock();
         self.update_metrics(|metrics| metrics.failures.at(reason).inc());
 
@@ -283,17 +284,17 @@ impl Queue {
         self.update_length_gauge(&state);
     }
 
-    /// Waits before the next attempt. A final flush that began after the previous attempt started
-    /// cuts the wait short, unless the server requested the delay.
-    pub(super) fn back_off(&self, delay: Duration, server_requested: bool) {
+    /// Waits until the next attempt is due, the flush deadline passes or the queue closes. A final
+    /// flush that began after the previous attempt started resets `backoff`.
+    pub(super) fn wait_to_retry(&self, backoff: &mut Backoff) {
         let mut state = self.state.lock();
-        let retry_at = Instant::now() + delay;
-        loop {
+        while !state.is_closed {
+            if state.flush_deadline.is_some() && !state.attempted_during_flush {
+                backoff.reset();
+            }
+            let Some(retry_at) = backoff.retry_at() else { return };
             let until = state.flush_deadline.map_or(retry_at, |deadline| retry_at.min(deadline));
-            let is_cut_short = !server_requested
-                && !state.attempted_during_flush
-                && state.flush_deadline.is_some();
-            if is_cut_short || state.is_closed || Instant::now() >= until {
+            if Instant::now() >= until {
                 return;
             }
             state = self.state.wait(state, Some(until));
@@ -344,7 +345,7 @@ impl Queue {
             }
             DropReason::Shutdown => "the notifier stopped before everything was delivered",
         };
-        let message = format!("{}: notifications are dropped: {cause}", self.name);
+        let message = format!("{}: notifications are dropped: {cause}", self.log_prefix);
         self.data_loss.occurred(Level::Error, message);
     }
 }
@@ -388,9 +389,9 @@ impl State {
 
     /// Removes the entry with the lowest priority that is not in flight.
     fn evict(&mut self) -> Option<Notification> {
-        let from = self.last_in_flight.map_or(0, |last| last + 1);
-        let oldest = || self.entries.range(from..).next().map(|(position, _)| *position);
-        let position = self.resolved.range(from..).next().copied().or_else(oldest)?;
+        let first_evictable = self.last_in_flight.map_or(0, |last| last + 1);
+        let oldest = || self.entries.range(first_evictable..).next().map(|(position, _)| *position);
+        let position = self.resolved.range(first_evictable..).next().copied().or_else(oldest)?;
         self.remove(position)
     }
 

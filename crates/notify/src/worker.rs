@@ -1,5 +1,5 @@
 //! The worker thread of one endpoint. It delivers queued notifications and backs off after a
-//! failure. Each push wakes it directly, so no timer delays the first attempt.
+//! failure. Each new notification wakes the thread directly, so no timer delays the first attempt.
 
 use super::delivery::DeliverySettings;
 use super::metrics::Failure;
@@ -7,7 +7,7 @@ use super::queue::{Notification, Queue};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tachometer_net::retry::Backoff;
 use tachometer_support::limits::MAX_NOTIFY_RETRY_AFTER;
 
@@ -33,7 +33,7 @@ pub(super) enum Outcome {
         retry_after: Option<Duration>,
     },
     /// A permanent failure. With `split`, the entries of a batch are retried one at a time, because
-    /// only one of them may be invalid.
+    /// the others may be valid even if one is not.
     Refused {
         message: String,
         split: bool,
@@ -42,27 +42,27 @@ pub(super) enum Outcome {
 
 /// Delivers notifications until the queue closes or the final flush ends.
 pub(super) fn run(queue: &Arc<Queue>, mut deliver: Box<dyn Deliver>, delivery: &DeliverySettings) {
-    let mut backoff = Backoff::new(delivery.min_backoff, delivery.max_backoff);
+    let mut backoff =
+        Backoff::new(delivery.min_backoff, delivery.max_backoff, MAX_NOTIFY_RETRY_AFTER);
     while let Some((entries, timeout)) = queue.next_batch(deliver.max_batch_len(), delivery.timeout)
     {
         let attempt = AssertUnwindSafe(|| deliver.deliver(&entries, timeout));
         match catch_unwind(attempt) {
             Ok(Outcome::Delivered) => {
-                queue.delivered();
+                queue.record_delivery();
                 backoff.reset();
             }
             Ok(Outcome::Failed { reason, message, retry_after }) => {
-                queue.failed(reason, message);
-                let requested = retry_after.unwrap_or_default().min(MAX_NOTIFY_RETRY_AFTER);
-                let delay = backoff.next_delay();
-                queue.back_off(requested.max(delay), requested > delay);
+                queue.record_failure(reason, message);
+                backoff.record_failure(retry_after, Instant::now());
+                queue.wait_to_retry(&mut backoff);
             }
             Ok(Outcome::Refused { message, split }) => {
-                queue.refused(Failure::Refused, message, split);
+                queue.record_refusal(Failure::Refused, message, split);
                 backoff.reset();
             }
             // The panic hook has already printed the details.
-            Err(_) => queue.refused(Failure::Panic, "it panicked".to_owned(), false),
+            Err(_) => queue.record_refusal(Failure::Panic, "it panicked".to_owned(), false),
         }
     }
     queue.close();

@@ -4,9 +4,7 @@ use super::otlp::OtlpProtocol;
 use super::protocol::{Page, Protocol};
 #[cfg(feature = "remote-write")]
 use super::remote_write::RemoteWrite;
-use super::statsd::Statsd;
 use super::target::{Address, Method, Target, UrlKind};
-use std::any::Any;
 use tachometer_engine::Error;
 use tachometer_export::{
     Encoder, GraphiteEncoder, InfluxEncoder, OtlpEncoder, StatsdEncoder, Temporality,
@@ -57,13 +55,8 @@ pub(super) struct RemoteWriteOptions {
 
 impl Format {
     /// Returns the format that sends the output of `encoder`.
-    ///
-    /// A [`StatsdEncoder`] must learn what was delivered, or it sends each total as an increment.
-    pub(super) fn of_encoder(mut encoder: impl Encoder + 'static) -> Format {
-        match (&mut encoder as &mut dyn Any).downcast_mut::<StatsdEncoder>() {
-            Some(statsd) => Format::Custom(Box::new(Statsd::new(std::mem::take(statsd)))),
-            None => Format::Custom(Box::new(Page::new(encoder))),
-        }
+    pub(super) fn of_encoder(encoder: impl Encoder + 'static) -> Format {
+        Format::Custom(Box::new(Page::new(encoder)))
     }
 
     /// Creates the protocol. The error holds the name of the invalid setting and the reason.
@@ -81,7 +74,7 @@ impl Format {
                     let invalid = |error: Error| ("datagram_bytes", error.to_string());
                     encoder = encoder.datagram_bytes(*bytes).map_err(invalid)?;
                 }
-                Box::new(Statsd::new(encoder))
+                Box::new(Page::new(encoder))
             }
             #[cfg(feature = "remote-write")]
             Format::RemoteWrite(_) if gzip => {
@@ -212,7 +205,7 @@ impl Target {
     /// Histograms are sent as native histograms. If the receiver responds that it accepts only
     /// classic histograms, the target switches to those and converts the queued payloads.
     /// Prometheus up to 3.7 responds this way unless it was started with
-    /// `--enable-feature=native-histograms`. VictoriaMetrics does not report it, so set
+    /// `--enable-feature=native-histograms`. VictoriaMetrics gives no such response, so set
     /// [`classic_histograms`](Target::classic_histograms) explicitly.
     ///
     /// A series that disappears is ended with a staleness marker, as are all series when the pusher
@@ -236,7 +229,7 @@ impl Target {
             end_series: true,
         };
         Self::from_url(url, UrlKind::Exact(Method::Post), Format::RemoteWrite(remote))
-            .with_instance()
+            .with_instance_label()
     }
 
     /// Creates a target that pushes OTLP over gRPC to the receiver at `url`. Requires the `grpc`
@@ -296,8 +289,8 @@ impl Target {
     }
 
     fn influx_at(url: impl Into<String>, endpoint: Endpoint) -> Target {
-        let format = Format::Custom(Box::new(Page::new(InfluxEncoder::new())));
-        Self::from_url(url, UrlKind::Endpoint(endpoint), format).gzip(true).with_instance()
+        let format = Format::of_encoder(InfluxEncoder::new());
+        Self::from_url(url, UrlKind::Endpoint(endpoint), format).gzip(true).with_instance_label()
     }
 
     /// Creates a target that sends Graphite's tagged plaintext format to the Carbon server at
@@ -332,8 +325,8 @@ impl Target {
     }
 }
 
-/// Defines setters for options of one format. Using one with another format fails when the pusher
-/// starts.
+/// Defines setters for options of one format. Calling such a setter on a target of another format
+/// is an error when the pusher starts.
 macro_rules! options {
     ($format:ident, $only:literal: $($(#[$doc:meta])* $name:ident($($value:ident: $type:ty),*) => |$options:ident| $set:expr;)+) => { $(
         $(#[$doc])*

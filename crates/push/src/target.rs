@@ -194,7 +194,7 @@ impl Target {
     pub fn victoria_metrics(url: impl Into<String>) -> Target {
         let url_kind = UrlKind::Endpoint(Endpoint::new("/api/v1/import/prometheus", &[]));
         let page = Page::new(TextEncoder::new()).time_in_query("timestamp").split_at_lines();
-        Self::from_url(url, url_kind, Format::Custom(Box::new(page))).with_instance()
+        Self::from_url(url, url_kind, Format::Custom(Box::new(page))).with_instance_label()
     }
 
     /// Creates a target that pushes the Prometheus text format to the Pushgateway at `url`, such as
@@ -203,7 +203,7 @@ impl Target {
     /// While the gateway is unavailable, only the latest payload is kept, regardless of the
     /// [spool](Target::spool) size, because it supersedes all earlier ones.
     pub fn pushgateway(url: impl Into<String>, job: impl Into<String>) -> Target {
-        let page = Format::Custom(Box::new(Page::new(TextEncoder::new())));
+        let page = Format::of_encoder(TextEncoder::new());
         let mut target =
             Self::from_url(url, UrlKind::Group(Group::new(job.into()), Method::Put), page);
         target.settings.supersedes = true;
@@ -257,7 +257,7 @@ impl Target {
         self
     }
 
-    pub(super) fn with_instance(mut self) -> Target {
+    pub(super) fn with_instance_label(mut self) -> Target {
         self.settings.adds_instance = true;
         self
     }
@@ -351,9 +351,14 @@ impl Target {
             return Err(invalid(setting, reason.to_owned()));
         }
         let mut settings = self.settings;
-        for (setting, span) in [("every", settings.interval), ("time_limit", settings.time_limit)] {
-            if span < MIN_PUSH_INTERVAL {
-                return Err(invalid(setting, format!("{span:?} is below {MIN_PUSH_INTERVAL:?}")));
+        for (setting, duration) in
+            [("every", settings.interval), ("time_limit", settings.time_limit)]
+        {
+            if duration < MIN_PUSH_INTERVAL {
+                return Err(invalid(
+                    setting,
+                    format!("{duration:?} is below {MIN_PUSH_INTERVAL:?}"),
+                ));
             }
         }
         let (first, longest) = settings.retry;
@@ -414,8 +419,8 @@ impl Address {
             }
             Address::Url(url, url_kind) => (url, url_kind),
         };
-        let bad = |reason| invalid("url")(format!("bad URL: {reason}"));
-        let url = Url::parse(url.reveal()).map_err(bad)?;
+        let invalid_url = |reason| invalid("url")(format!("bad URL: {reason}"));
+        let url = Url::parse(url.reveal()).map_err(invalid_url)?;
         Dialer::check(&url, http)?;
         check_headers(&http.headers, url_kind)?;
         let query = url.query.clone().unwrap_or_default();
@@ -428,7 +433,7 @@ impl Address {
                 Route::Http(*method, group.url(url).map_err(invalid("grouping"))?)
             }
             #[cfg(feature = "grpc")]
-            UrlKind::Grpc => Route::Grpc(grpc::uri(&url).map(|_| url).map_err(bad)?),
+            UrlKind::Grpc => Route::Grpc(grpc::uri(&url).map(|_| url).map_err(invalid_url)?),
         };
         Ok((route, query))
     }

@@ -11,5 +11,5 @@ mod rule_files;
 mod scrape;
 mod secrets;
 mod targets;
+mod variations;
 mod worst;
-mod written;

@@ -7,7 +7,7 @@ use tachometer::{Engine, ManualClock, Peaks, Registry};
 use test_support::own_process;
 
 #[test]
-fn the_section_adds_to_the_setting_of_later_engines() {
+fn the_section_applies_to_engines_that_start_later() {
     own_process(|| {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("peaks.toml");
         std::fs::write(&path, "[peaks]\nwindow = '10m'\nhistograms = ['batch*']\n").unwrap();
@@ -20,13 +20,31 @@ fn the_section_adds_to_the_setting_of_later_engines() {
         }
         engine.refresh();
         clock.advance(Duration::from_secs(599));
-        let now = engine.refresh();
-        assert_eq!([now.gauge("batch_max"), now.gauge("size_max")], [Ok(7.0), Ok(7.0)]);
+        let snapshot = engine.refresh();
+        assert_eq!([snapshot.gauge("batch_max"), snapshot.gauge("size_max")], [Ok(7.0), Ok(7.0)]);
 
         for (key, value) in [("window", "'0s'"), ("histograms", "['*_seconds']")] {
             std::fs::write(&path, format!("[peaks]\n{key} = {value}\n")).unwrap();
             let error = Config::check_file(&path).unwrap_err().to_string();
             assert!(error.contains(&format!("peaks.{key}")), "{error}");
+        }
+    });
+}
+
+#[test]
+fn a_configured_window_replaces_the_one_in_code_even_if_it_is_the_default() {
+    own_process(|| {
+        for (text, expected) in [("", 7.0), ("peaks.window = '1m'", 0.0)] {
+            Config::parse_all(text).unwrap().1.apply_changes().unwrap();
+            let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+            let peaks = Peaks::new().window(Duration::from_secs(600)).histograms(["size"]);
+            let engine = Engine::builder().registry(&registry).manual(&clock).peaks(peaks);
+            let engine = engine.start().unwrap();
+            registry.histogram("size", "Help.").unwrap().record(7);
+            engine.refresh();
+            assert_eq!(engine.refresh().gauge("size_max"), Ok(7.0));
+            clock.advance(Duration::from_secs(120));
+            assert_eq!(engine.refresh().gauge("size_max"), Ok(expected), "{text}");
         }
     });
 }

@@ -59,8 +59,8 @@ fn points_of(request: &Request, name: &str) -> Vec<(u64, u64, u64)> {
 
 /// Asserts that the deltas have no gaps or overlaps, and returns their sum.
 fn sum(points: &[(u64, u64, u64)]) -> u64 {
-    let follows = |pair: &[(u64, u64, u64)]| pair[0].1 == pair[1].0;
-    assert!(points.windows(2).all(follows), "{points:?}");
+    let is_contiguous = |pair: &[(u64, u64, u64)]| pair[0].1 == pair[1].0;
+    assert!(points.windows(2).all(is_contiguous), "{points:?}");
     points.iter().map(|point| point.2).sum()
 }
 
@@ -79,7 +79,7 @@ fn rejected_points_are_counted_and_not_resent() {
         }
     };
     let servers = [false, true].map(|json| Fake::answering("127.0.0.1:0", partial(json)));
-    let target = |at: usize| eager(Target::otlp(url(servers[at].address)).json(at == 1));
+    let target = |index: usize| eager(Target::otlp(url(servers[index].address)).json(index == 1));
     let pusher = Pusher::builder(&steps.engine);
     let pusher = pusher.target("protobuf", target(0)).target("json", target(1)).start().unwrap();
     for _ in 1..=3 {
@@ -138,8 +138,8 @@ fn deltas_sum_to_the_total_despite_failed_requests() {
     for request in &requests[1..4] {
         assert_eq!(request.bytes, requests[4].bytes);
     }
-    // A request's time is taken after it is read, so the first may be late. The target's own
-    // backoff is far shorter.
+    // The server records a request's time after reading it, so the measured delay can be less than
+    // the requested second. The target's own backoff is far shorter than this bound.
     let delay = requests[2].at - requests[1].at;
     assert!(delay >= Duration::from_millis(500), "Retry-After: {delay:?}");
     let accepted: Vec<_> = requests[4..].iter().flat_map(points).collect();

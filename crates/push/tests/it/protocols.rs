@@ -1,18 +1,20 @@
 //! Tests of TCP lines, UDP datagrams and custom protocols.
 
-use crate::node::{Node, OK, TIMEOUT, quick, start};
+use crate::node::{Node, OK, TIMEOUT, start, with_short_delays};
 use std::net::UdpSocket;
 use std::sync::Arc;
 use std::sync::Barrier;
 use tachometer::push::{Page, Part, Payload, Protocol};
-use tachometer::{Registry, Snapshot, Target, TextEncoder};
+use tachometer::{
+    Encoder, OtlpEncoder, Registry, Snapshot, StatsdEncoder, Target, Temporality, TextEncoder,
+};
 use test_support::loopback::hang;
 use test_support::push::fake::{self, Fake, say, wait_until};
 
 #[test]
 fn lines_arrive_and_are_confirmed_by_the_end_of_the_connection() {
     let (node, server) = (Node::new(), Fake::answering("127.0.0.1:0", |_, _| {}));
-    let target = quick(Target::lines(server.address.to_string(), TextEncoder::new()));
+    let target = with_short_delays(Target::lines(server.address.to_string(), TextEncoder::new()));
     let pusher = start(&node, target);
     for _ in 1..=5 {
         node.step(&pusher);
@@ -39,12 +41,12 @@ fn lines_are_resent_if_the_peer_resets_or_does_not_close() {
             }
         },
     );
-    let target = quick(Target::lines(server.address.to_string(), TextEncoder::new()));
+    let target = with_short_delays(Target::lines(server.address.to_string(), TextEncoder::new()));
     let pusher = start(&node, target.time_limit(TIMEOUT));
     node.step(&pusher);
     wait_until("the confirmation", || pusher.status()[0].sent == 1);
     assert_eq!(server.values("n_total"), [1, 1]);
-    // Last, because reading a counter takes a snapshot, which is pushed too.
+    // Check this last, because reading a counter takes a snapshot, which is pushed too.
     assert_eq!((node.failures("t", "closed"), node.failures("t", "timeout")), (1, 1));
 }
 
@@ -60,10 +62,10 @@ fn datagrams_carry_whole_lines() {
     server.set_read_timeout(Some(fake::PATIENCE)).unwrap();
     let address = server.local_addr().unwrap().to_string();
     let target = Target::datagrams(address, TextEncoder::new()).datagram_bytes(200);
-    let pusher = start(&node, quick(target));
+    let pusher = start(&node, with_short_delays(target));
     node.step(&pusher);
     let snapshot = node.engine.snapshot();
-    let page = String::from_utf8(tachometer::Encoder::to_vec(&mut TextEncoder::new(), &snapshot));
+    let page = String::from_utf8(TextEncoder::new().to_vec(&snapshot));
     let page = page.unwrap();
     let mut received = String::new();
     let mut datagram = [0; 65_536];
@@ -77,14 +79,56 @@ fn datagrams_carry_whole_lines() {
     assert_eq!(received, page);
 }
 
+#[test]
+fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
+    /// Creates a target for a URL.
+    type NewTarget = fn(String) -> Target;
+    fn otlp() -> OtlpEncoder {
+        OtlpEncoder::json().temporality(Temporality::Delta)
+    }
+    let (statsd_format, otlp_format) = ("n_total:N|c", r#""asInt":"N""#);
+    let cases: [(NewTarget, &str); 5] = [
+        (|url| Target::http(url, StatsdEncoder::new()), statsd_format),
+        (
+            |url| Target::http(url, Box::new(StatsdEncoder::new()) as Box<dyn Encoder>),
+            statsd_format,
+        ),
+        (|url| Target::http_with(url, Page::new(StatsdEncoder::new())), statsd_format),
+        (|url| Target::http(url, otlp()), otlp_format),
+        (|url| Target::http_with(url, Page::new(otlp())), otlp_format),
+    ];
+    for (index, (new_target, format)) in cases.into_iter().enumerate() {
+        let registry = Registry::new();
+        let count = registry.counter("n_total", "Counted.").unwrap();
+        let node = Node { engine: test_support::by_hand(&registry), count };
+        let server = Fake::answering("127.0.0.1:0", |number, stream| {
+            say(stream, if number == 1 { "HTTP/1.1 400 Bad\r\n\r\n" } else { OK });
+        });
+        let pusher = start(&node, with_short_delays(new_target(server.url())));
+        // The second request is rejected, so the third also includes its 4.
+        for (number, (added, expected)) in
+            [(3, "3"), (4, "4"), (5, "9"), (6, "6")].into_iter().enumerate()
+        {
+            node.count.add(added);
+            node.engine.refresh();
+            wait_until("the response", || {
+                let status = &pusher.status()[0];
+                status.sent + status.dropped > number as u64
+            });
+            let body = &server.requests()[number].body;
+            assert!(body.contains(&format.replace('N', expected)), "case {index}: {body}");
+        }
+    }
+}
+
 /// Sends the increase since the last delivered payload.
 #[derive(Debug, Default)]
-struct Deltas {
+struct DeltaProtocol {
     confirmed: u64,
     prepared: u64,
 }
 
-impl Protocol for Deltas {
+impl Protocol for DeltaProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         self.prepared = snapshot.counter("n_total").unwrap();
         let line = format!("n_total {}\n", self.prepared - self.confirmed);
@@ -109,7 +153,7 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
     let server = Fake::answering("127.0.0.1:0", move |number, stream| match number {
         0 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
         1 => say(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
-        // Held back while several snapshots are taken.
+        // This response is delayed while several snapshots are taken.
         2 => {
             gate.wait();
             say(
@@ -119,7 +163,8 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
         }
         _ => say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\ntaken"),
     });
-    let pusher = start(&node, quick(Target::http_with(server.url(), Deltas::default())));
+    let pusher =
+        start(&node, with_short_delays(Target::http_with(server.url(), DeltaProtocol::default())));
     let step = || {
         node.count.inc();
         node.engine.refresh();
@@ -142,9 +187,9 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
 
 /// Sends version 2, and falls back to version 1 if the server rejects it.
 #[derive(Debug)]
-struct Versions(u8);
+struct VersionedProtocol(u8);
 
-impl Protocol for Versions {
+impl Protocol for VersionedProtocol {
     fn prepare(&mut self, _: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         let body = format!("version_total {}\n", self.0).into_bytes();
         payloads.push(Payload::new(body, "text/plain"));
@@ -163,7 +208,8 @@ fn a_protocol_can_offer_an_older_version_once() {
         0 | 3 | 4 => say(stream, "HTTP/1.1 415 Unsupported Media Type\r\n\r\n"),
         _ => say(stream, OK),
     });
-    let pusher = start(&node, quick(Target::http_with(server.url(), Versions(2))));
+    let pusher =
+        start(&node, with_short_delays(Target::http_with(server.url(), VersionedProtocol(2))));
     for _ in 1..=3 {
         node.step(&pusher);
         // Wait for the response, which determines the version of the next payload.
@@ -173,11 +219,11 @@ fn a_protocol_can_offer_an_older_version_once() {
     assert_eq!((pusher.status()[0].sent, node.dropped("t", "refused")), (2, 1));
 }
 
-/// Panics every second time.
+/// A protocol that panics in every second call. The number counts the calls.
 #[derive(Debug)]
-struct Panicking(Page<TextEncoder>, u32);
+struct PanickingProtocol(Page<TextEncoder>, u32);
 
-impl Protocol for Panicking {
+impl Protocol for PanickingProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         self.1 += 1;
         assert!(self.1.is_multiple_of(2), "intentional panic");
@@ -188,8 +234,9 @@ impl Protocol for Panicking {
 #[test]
 fn protocol_panic_loses_only_one_payload() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
-    let target = Target::http_with(server.url(), Panicking(Page::new(TextEncoder::new()), 0));
-    let pusher = start(&node, quick(target));
+    let target =
+        Target::http_with(server.url(), PanickingProtocol(Page::new(TextEncoder::new()), 0));
+    let pusher = start(&node, with_short_delays(target));
     wait_until("a panic", || node.failures("t", "panic") > 0);
     server.wait_for(1);
     drop(pusher);
@@ -199,7 +246,7 @@ fn protocol_panic_loses_only_one_payload() {
 fn pushgateway_grouping_labels_are_encoded_in_the_path() {
     let node = Node::new();
     let encoded = "%CE%A0%CF%81%CE%BF%CE%BC%CE%B7%CE%B8%CE%B5%CF%8D%CF%82";
-    // Most are the examples of Pushgateway's documentation.
+    // Most cases are examples from Pushgateway's documentation.
     for (base, job, labels, path) in [
         ("", "batch", &[("instance", "a b:1")][..], "/job/batch/instance/a%20b%3A1".to_owned()),
         (
@@ -219,7 +266,7 @@ fn pushgateway_grouping_labels_are_encoded_in_the_path() {
         let target = Target::pushgateway(format!("http://{}{base}", server.address), job);
         let target =
             labels.iter().fold(target, |target, (name, value)| target.grouping(*name, *value));
-        let pusher = start(&node, quick(target));
+        let pusher = start(&node, with_short_delays(target));
         node.step(&pusher);
         server.wait_for(1);
         let prefix = base.trim_end_matches('/');
