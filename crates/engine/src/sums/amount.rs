@@ -57,6 +57,19 @@ impl Amount {
         }
     }
 
+    /// Returns the value of a counter, encoded like a snapshot's scalars.
+    pub(super) fn bits(&self) -> Option<u64> {
+        match self {
+            Amount::Integer(count) => Some(*count),
+            Amount::Float(total) => Some(total.to_bits()),
+            Amount::Histogram(_) => None,
+        }
+    }
+
+    pub(super) fn histogram(&self) -> Option<&HistogramSnapshot> {
+        if let Amount::Histogram(histogram) = self { Some(histogram) } else { None }
+    }
+
     pub(super) fn is_zero(&self) -> bool {
         match self {
             Amount::Integer(count) => *count == 0,

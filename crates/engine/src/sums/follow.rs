@@ -3,7 +3,7 @@
 //! An ended series is in only one more snapshot, which a reader may never request. A tracker
 //! therefore looks at every snapshot.
 
-use super::amount::{can_add, merge};
+use super::amount::{Amount, can_add};
 use super::family;
 use super::rules::{Rule, Rules, SumOver};
 use crate::aggregate::handle::EngineHandle;
@@ -11,12 +11,11 @@ use crate::aggregate::subscribe::Subscriber;
 use crate::degraded::{Condition, Part};
 use crate::limits::MAX_ENDED_SUMS;
 use crate::logging::Level;
-use crate::{Definition, HistogramSnapshot, Kind};
+use crate::{Definition, Kind};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
-use tachometer_model::definition::{add_scalars, is_cumulative};
+use tachometer_model::definition::is_cumulative;
 use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
-use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
 use tachometer_support::sync::Mutex;
 
@@ -32,38 +31,30 @@ pub(super) struct Ended {
 pub(super) struct EndedSum {
     /// The first series that ended, with the earliest start time of all series in this sum.
     pub(super) series: SeriesLayout,
-    /// The bits of a counter.
-    pub(super) count: u64,
-    pub(super) histogram: HistogramSnapshot,
+    pub(super) total: Amount,
 }
 
 impl Ended {
     fn add(&mut self, series: &SeriesLayout, rule: &Rule<'_>, columns: &Columns) {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
-        let sum = self.sums.entry(labels).or_insert_with(|| EndedSum {
-            series: series.clone(),
-            count: 0,
-            histogram: HistogramSnapshot::empty_of(&self.definition),
-        });
+        let empty = || EndedSum { series: series.clone(), total: Amount::zero(&self.definition) };
+        let sum = self.sums.entry(labels).or_insert_with(empty);
         sum.series.created_ns = sum.series.created_ns.min(series.created_ns);
-        match self.definition.kind {
-            Kind::Histogram | Kind::FloatHistogram => {
-                merge(&mut sum.histogram, &columns.histograms[series.value], &self.definition);
-            }
-            kind => sum.count = add_scalars(kind, sum.count, columns.scalars[series.value]),
-        }
+        sum.total.add(&Amount::read(&self.definition, columns, series.value), &self.definition);
     }
 
     fn subtract_baseline(&mut self, series: &SeriesLayout, rule: &Rule<'_>) {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
         let Some(sum) = self.sums.get_mut(&labels) else { return };
-        if let Some(Ok(rest)) = series.baseline_histogram().map(|it| sum.histogram.since(it)) {
-            sum.histogram = rest;
-        } else if let Some(baseline) = series.baseline_count(&self.definition) {
-            sum.count = match self.definition.kind {
-                Kind::Counter => sum.count.saturating_sub(baseline),
-                _ => (f64::from_bits(sum.count) - f64::from_bits(baseline)).max(0.0).to_bits(),
-            };
+        match (&mut sum.total, series.baseline_count(&self.definition)) {
+            (Amount::Integer(count), Some(bits)) => *count = count.saturating_sub(bits),
+            (Amount::Float(total), Some(bits)) => *total = (*total - f64::from_bits(bits)).max(0.0),
+            (Amount::Histogram(total), _) => {
+                if let Some(Ok(rest)) = series.baseline_histogram().map(|it| total.since(it)) {
+                    *total = Arc::new(rest);
+                }
+            }
+            _ => {}
         }
     }
 }
@@ -92,9 +83,8 @@ fn widen_ended(state: &mut SumState) {
             && state.ended.get(&definition.name).is_some_and(was_integer)
             && let Some(ended) = Arc::make_mut(&mut state.ended).get_mut(&definition.name)
         {
-            let divisor = ended.definition.unit.divisor() as f64;
             for sum in ended.sums.values_mut() {
-                sum.count = (sum.count as f64 / divisor).to_bits();
+                sum.total.convert(&ended.definition, definition);
             }
             ended.definition = definition.clone();
         }

@@ -1,8 +1,8 @@
 //! Computes the sums of a snapshot, including the final values of ended series.
 
-use super::amount::merge;
+use super::amount::{Amount, merge};
 use super::family;
-use super::follow::{Ended, EndedSum, SumState};
+use super::follow::{Ended, SumState};
 use super::rules::Rules;
 use crate::{Exemplar, HistogramSnapshot};
 use std::collections::BTreeMap;
@@ -101,12 +101,13 @@ impl Plan {
         for family in &self.layout.families {
             let ended = state.ended_of(&family.definition);
             for series in &family.series {
-                let ended = ended.and_then(|ended| ended.sums.get(&series.labels));
+                let ended =
+                    ended.and_then(|ended| ended.sums.get(&series.labels)).map(|sum| &sum.total);
                 if is_histogram(family.definition.kind) {
                     columns.push(sum_of(family, all, &self.histograms[series.value], ended));
-                } else if let Some(ended) = ended {
+                } else if let Some(bits) = ended.and_then(Amount::bits) {
                     let sum = &mut columns.scalars[series.value];
-                    *sum = add_scalars(family.definition.kind, *sum, ended.count);
+                    *sum = add_scalars(family.definition.kind, *sum, bits);
                 }
             }
         }
@@ -120,14 +121,14 @@ fn sum_of(
     family: &FamilyLayout,
     all: &Columns,
     parts: &[usize],
-    ended: Option<&EndedSum>,
+    ended: Option<&Amount>,
 ) -> HistogramRow {
     if let ([only], None) = (parts, ended) {
         return all.histogram(*only);
     }
     let mut sum = HistogramSnapshot::empty_of(&family.definition);
     let live = parts.iter().map(|part| &*all.histograms[*part]);
-    for part in live.chain(ended.map(|ended| &ended.histogram)).filter(|part| !part.is_empty()) {
+    for part in live.chain(ended.and_then(Amount::histogram)).filter(|part| !part.is_empty()) {
         merge(&mut sum, part, &family.definition);
     }
     let latest = |all: &&Arc<[Exemplar]>| all.iter().map(|one| one.unix_time).max();
