@@ -168,8 +168,12 @@ mod tests {
 
     #[test]
     fn handles_are_small() {
-        assert!(size_of::<Counter>() <= 24);
-        assert!(size_of::<Histogram>() <= 40);
+        let sizes = (size_of::<Counter>(), size_of::<Histogram>());
+        if cfg!(target_pointer_width = "64") {
+            assert_eq!(sizes, (24, 40));
+        } else {
+            assert!(sizes.0 <= 24 && sizes.1 <= 40, "{sizes:?}");
+        }
     }
 
     #[test]
