@@ -41,7 +41,6 @@ mod setters;
 pub mod standalone;
 mod summary;
 mod sums;
-mod thread;
 
 use tachometer_model::logging;
 

@@ -1,19 +1,19 @@
 //! Attaches components, such as a history or a listener, to a running engine.
 //!
 //! A component keeps an [`EngineHandle`], which does not keep the engine running. It receives each
-//! snapshot as a [`Subscriber`], and does slow work on an [`OwnThread`], or on a detached
-//! thread from [`spawn_thread`].
+//! snapshot as a [`Subscriber`], and does slow work on a
+//! [`Worker`](tachometer_support::worker::Worker), or on a detached thread from [`spawn_thread`].
 
-pub use crate::aggregate::core::is_tick;
 pub use crate::aggregate::handle::{EngineExt, EngineHandle};
 pub use crate::aggregate::own::{declarations as own_declarations, in_scope, register_own_metrics};
 pub use crate::aggregate::pulse::{EngineStatus, LATE_INTERVALS};
 pub use crate::aggregate::subscribe::Subscriber;
+pub use crate::aggregate::tick::is_tick;
 pub use crate::aggregate::time::{SystemClock, unix_now};
 pub use crate::peaks::{DEFAULT_PEAK_WINDOW, configure_peaks};
 pub use crate::registry::{is_registered, registry_age, registry_id};
 pub use crate::sums::worst::{DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, configure_worst};
 pub use crate::sums::{ActiveAlerts, Urgency};
-pub use crate::thread::OwnThread;
 pub use tachometer_kernel::time::Instant;
 pub use tachometer_kernel::{HAS_THREADS, spawn_thread};
+pub use tachometer_model::error::spawn_error;

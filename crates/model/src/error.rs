@@ -4,6 +4,7 @@ use crate::Unit;
 use std::fmt;
 use std::time::Duration;
 use tachometer_kernel::slots::Full;
+use tachometer_support::worker::SpawnError;
 
 /// An error during setup or while reading metrics. Recording does not return errors.
 #[derive(Clone, PartialEq, Eq)]
@@ -171,4 +172,11 @@ impl fmt::Display for Short<'_> {
             None => write!(f, "{:?}", self.0),
         }
     }
+}
+
+/// Converts `error` to the public error type. This is not a `From` implementation, which would
+/// become part of the public API.
+pub fn spawn_error(error: SpawnError) -> Error {
+    let reason = format!("{}; raise the limit on threads (ulimit -u)", error.cause);
+    Error::Io { attempt: error.attempt, kind: error.cause.kind(), reason }
 }

@@ -10,7 +10,7 @@
 pub mod bounds;
 pub mod definition;
 pub mod durations;
-mod error;
+pub mod error;
 pub mod labels;
 pub mod layout;
 pub mod limits;

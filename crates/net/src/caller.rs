@@ -3,9 +3,9 @@
 //! That code may be slow or never return. With its own thread it blocks no other call, and the
 //! owner detaches the thread instead of waiting for it.
 
-use crate::thread::spawn_error;
 use std::time::{Duration, Instant};
 use tachometer_engine::Error;
+use tachometer_engine::runtime::spawn_error;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// A delay that is effectively infinite but cannot overflow an `Instant`.

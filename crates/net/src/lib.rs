@@ -14,7 +14,6 @@ pub mod reload;
 pub mod retry;
 pub mod secret;
 pub mod settings;
-pub mod thread;
 #[cfg(feature = "tls")]
 pub mod tls;
 pub mod url;

@@ -15,8 +15,8 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::resources::{Work, Working};
+use tachometer_engine::runtime::spawn_error;
 use tachometer_net::client::{self, Client, Deadline, Dialer, Lookup, Options};
-use tachometer_net::thread::spawn_error;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// A target's client.

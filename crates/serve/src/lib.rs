@@ -81,7 +81,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_engine::diagnostics::Condition;
-use tachometer_engine::runtime::OwnThread;
 use tachometer_engine::{Engine, Error};
 
 /// The address that a [`Listener`] is bound to.
@@ -165,7 +164,7 @@ pub struct Listener {
     /// Wakes the worker so that it checks `stopping`.
     waker: Arc<Waker>,
     stopping: Arc<AtomicBool>,
-    thread: OwnThread,
+    thread: tachometer_support::worker::Worker,
     /// Keeps a failure of the worker in health reports until the listener is dropped.
     _failure: Arc<Condition>,
 }
@@ -223,13 +222,14 @@ impl Listener {
     /// have no effect. In a forked child process this does nothing, because the thread and the
     /// sockets belong to the parent.
     pub fn stop(&self) {
-        self.thread.stop(|| {
+        if !self.thread.is_forked() {
             // Release pairs with the acquire in `worker::Worker::run`, so the worker sees all
             // writes made before `stop`.
             self.stopping.store(true, Ordering::Release);
             // This fails only if the worker has already exited.
             let _ = self.waker.wake();
-        });
+            self.thread.join();
+        }
     }
 }
 

@@ -84,9 +84,18 @@ impl<S> Mailbox<S> {
         deadline: Option<Instant>,
     ) -> MutexGuard<'a, S> {
         match deadline.map(|deadline| deadline.saturating_duration_since(Instant::now())) {
-            Some(timeout) => self.0.changed.wait_timeout(state, timeout),
+            Some(timeout) => self.wait_timeout(state, timeout),
             None => self.0.changed.wait(state),
         }
+    }
+
+    /// Blocks until it is woken or `timeout` has passed. May wake spuriously.
+    pub fn wait_timeout<'a>(
+        &self,
+        state: MutexGuard<'a, S>,
+        timeout: Duration,
+    ) -> MutexGuard<'a, S> {
+        self.0.changed.wait_timeout(state, timeout)
     }
 
     /// Blocks while `condition` holds, until `deadline` at the latest. A stop request does not end
@@ -101,17 +110,6 @@ impl<S> Mailbox<S> {
             state = self.wait(state, deadline);
         }
         state
-    }
-
-    /// Like [`wait_while`](Self::wait_while), but also returns on a stop request. A worker waits
-    /// for work with this.
-    pub fn idle_while<'a>(
-        &self,
-        state: MutexGuard<'a, S>,
-        deadline: Option<Instant>,
-        mut condition: impl FnMut(&S) -> bool,
-    ) -> MutexGuard<'a, S> {
-        self.wait_while(state, deadline, |state| !self.is_stopping() && condition(state))
     }
 }
 
@@ -168,8 +166,16 @@ impl<S: Send + 'static, T: Send + 'static> Worker<S, T> {
 
 impl<S, T> Worker<S, T> {
     /// Returns a worker without a thread, for an owner that does the work on the calling thread.
-    pub fn without_thread(mailbox: Mailbox<S>) -> Self {
-        Worker { mailbox, handle: Mutex::new(None), id: None, fork_generation: forks() }
+    pub fn without_thread() -> Self
+    where
+        S: Default,
+    {
+        Worker {
+            mailbox: Mailbox::default(),
+            handle: Mutex::new(None),
+            id: None,
+            fork_generation: forks(),
+        }
     }
 
     /// Returns the mailbox. It must not be locked in a forked child.
@@ -283,7 +289,7 @@ pub fn wait_for_log_threads() {
 mod tests {
     use super::*;
     use std::cell::Cell;
-    use std::sync::mpsc;
+    use std::sync::{OnceLock, mpsc};
 
     fn distant_future() -> Instant {
         Instant::now() + Duration::from_secs(86_400)
@@ -294,8 +300,8 @@ mod tests {
         let run = |mailbox: &Mailbox<Option<u32>>| {
             let mut sum = 0;
             while !mailbox.is_stopping() {
-                sum +=
-                    mailbox.idle_while(mailbox.lock(), None, Option::is_none).take().unwrap_or(0);
+                let is_idle = |slot: &Option<u32>| slot.is_none() && !mailbox.is_stopping();
+                sum += mailbox.wait_while(mailbox.lock(), None, is_idle).take().unwrap_or(0);
                 mailbox.wake();
             }
             sum
@@ -308,6 +314,20 @@ mod tests {
         }
         assert_eq!([worker.stop(), worker.stop()], [Some(6), None]);
         assert!(worker.is_finished() && !mailbox.stop());
+    }
+
+    #[test]
+    fn joining_from_the_thread_itself_does_not_block() {
+        let shared: Arc<OnceLock<Worker<(), _>>> = Arc::default();
+        let on_thread = shared.clone();
+        let run = move |_: &Mailbox| {
+            let worker = on_thread.wait();
+            (worker.is_current(), worker.join().is_none())
+        };
+        let worker = shared
+            .get_or_init(|| Worker::spawn("own", "start it", Mailbox::default(), run).unwrap());
+        assert!(!worker.is_current());
+        assert_eq!([worker.join(), worker.join()], [Some((true, true)), None]);
     }
 
     #[test]

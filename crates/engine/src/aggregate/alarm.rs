@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::locks;
 use tachometer_kernel::time::Instant;
-use tachometer_support::sync::{Condvar, Mutex};
+use tachometer_support::worker::Mailbox;
 
 const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const LONGEST_POLL: Duration = Duration::from_millis(100);
@@ -15,34 +15,16 @@ const TARGET_FILL: f64 = 0.25;
 /// They are read between snapshots if this much of a journal was written in the previous interval.
 const BUSY_FILL: f64 = 0.75;
 
-/// Wakes the aggregator's thread.
+/// The state through which the aggregator's thread is woken.
 #[derive(Debug, Default)]
 pub(super) struct Alarm {
-    state: Mutex<State>,
-    changed: Condvar,
-}
-
-#[derive(Debug, Default)]
-struct State {
-    is_stopping: bool,
     /// Journals must be read between snapshots even while they are quiet.
     polls: bool,
 }
 
-impl Alarm {
-    pub(super) fn stop(&self) {
-        self.change(|state| state.is_stopping = true);
-    }
-
-    fn change(&self, change: impl FnOnce(&mut State)) {
-        change(&mut self.state.lock());
-        self.changed.notify_all();
-    }
-}
-
 /// The aggregator's side of an [`Alarm`].
 pub(super) struct Sleeper {
-    alarm: Arc<Alarm>,
+    alarm: Mailbox<Alarm>,
     /// The time between two reads of the journals.
     period: Duration,
     /// [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when the previous
@@ -56,12 +38,12 @@ pub(super) struct Sleeper {
 }
 
 impl Sleeper {
-    pub(super) fn new(alarm: Arc<Alarm>) -> Sleeper {
+    pub(super) fn new(alarm: Mailbox<Alarm>) -> Sleeper {
         let (watched, fork_generation) = (alarm.clone(), locks::forks());
         let watcher: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
             // In a forked child the thread does not exist, and may have left the mutex locked.
             if locks::forks() == fork_generation {
-                watched.change(|state| state.polls = true);
+                watched.update(|state| state.polls = true);
             }
         });
         let mut slots = locks::setup();
@@ -99,12 +81,12 @@ impl Sleeper {
         let is_busy = self.check_journals();
         loop {
             let left = due.map_or(LONG, |due| due.saturating_duration_since(Instant::now()));
-            let state = self.alarm.state.lock();
-            if state.is_stopping || left.is_zero() {
-                return state.is_stopping;
+            let state = self.alarm.lock();
+            if self.alarm.is_stopping() || left.is_zero() {
+                return self.alarm.is_stopping();
             }
             let polls = (state.polls || is_busy) && self.period < left;
-            drop(self.alarm.changed.wait_timeout(state, if polls { self.period } else { left }));
+            drop(self.alarm.wait_timeout(state, if polls { self.period } else { left }));
             if polls {
                 let _working = Working::begin(Work::Cuts);
                 self.period = next_period(self.period, locks::cutter().poll());

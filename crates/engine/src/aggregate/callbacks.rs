@@ -6,21 +6,22 @@
 //! callback is skipped until it returns. An engine with a manual clock has no threads and calls
 //! them directly.
 
-use super::core::{IS_AGGREGATOR, is_tick};
 use super::losses::listed;
 use super::pulse::Pulse;
+use super::tick::{IS_AGGREGATOR, is_tick};
 use crate::Definition;
 use crate::budget::processor::{Work, Working};
 use crate::degraded::{Condition, Conditions, Part};
 use crate::limits::{CALLBACK_TIMEOUT, MAX_BLOCKED_CALLBACKS};
 use crate::logging::Level;
 use crate::registry::Hook;
-use crate::thread::OwnThread;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+use tachometer_kernel::time::Instant;
+use tachometer_support::worker::{Mailbox, Worker};
 
 /// A timeout is this many waits without progress, so that a pause of the whole process counts as
 /// only one of them.
@@ -124,7 +125,7 @@ impl Callbacks {
     pub(super) fn collect(&mut self, collectors: Vec<Hook>) -> u64 {
         self.late.clear();
         self.blocked.retain(|(callback, helper)| {
-            let value = helper.mailbox.lock().results.values.pop();
+            let value = helper.0.mailbox().lock().results.values.pop();
             self.late.extend(value.map(|value| (callback.clone(), value)));
             value.is_none()
         });
@@ -146,7 +147,7 @@ impl Callbacks {
     pub(super) fn stop(&mut self) {
         self.blocked.clear();
         if let Some(helper) = self.helper.take() {
-            helper.thread.stop(|| helper.mailbox.close());
+            helper.0.stop();
         }
     }
 
@@ -168,7 +169,7 @@ impl Callbacks {
             let from = results.values.len();
             let count = callbacks[from..].iter().take_while(|one| !self.should_skip(one)).count();
             let batch = Batch { callbacks: callbacks.clone(), from, count, is_tick: is_tick() };
-            let done = helper.mailbox.run(batch, waits, pulse);
+            let done = helper.run(batch, waits, pulse);
             results.panics += done.panics;
             results.values.extend(&done.values);
             if done.values.len() == count {
@@ -218,48 +219,14 @@ impl Callbacks {
 
 /// A thread that calls callbacks. It ends once it is dropped and its current call returns.
 #[derive(Debug)]
-struct Helper {
-    mailbox: Arc<Mailbox>,
-    thread: OwnThread,
-}
+struct Helper(Worker<Calls>);
 
-impl Helper {
-    fn start(pulse: &Arc<Pulse>) -> Option<Helper> {
-        let mailbox = Arc::<Mailbox>::default();
-        let (own, pulse) = (mailbox.clone(), pulse.clone());
-        let serve = move || {
-            HELPER_OF.set(Arc::as_ptr(&pulse).addr());
-            own.serve();
-        };
-        let thread =
-            OwnThread::spawn("tachometer-call", "start a thread for metric callbacks", serve);
-        Some(Helper { mailbox, thread: thread.ok()? })
-    }
-}
-
-impl Drop for Helper {
-    fn drop(&mut self) {
-        if !self.thread.is_foreign() {
-            self.mailbox.close();
-        }
-    }
-}
-
-/// Where a helper receives callbacks and leaves their results.
-///
-/// It uses the standard locks because [`Mailbox::run`] must know whether a wait timed out.
+/// The callbacks that a helper is to call, and their results.
 #[derive(Debug, Default)]
-struct Mailbox {
-    state: Mutex<MailboxState>,
-    changed: Condvar,
-}
-
-#[derive(Debug, Default)]
-struct MailboxState {
+struct Calls {
     batch: Option<Batch>,
     results: Results,
     is_calling: bool,
-    is_closed: bool,
 }
 
 /// `count` consecutive callbacks, starting at index `from`.
@@ -271,60 +238,67 @@ struct Batch {
     is_tick: bool,
 }
 
-impl Mailbox {
-    fn lock(&self) -> MutexGuard<'_, MailboxState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+impl Helper {
+    fn start(pulse: &Arc<Pulse>) -> Option<Helper> {
+        let pulse = pulse.clone();
+        let run = move |mailbox: &Mailbox<Calls>| {
+            HELPER_OF.set(Arc::as_ptr(&pulse).addr());
+            serve(mailbox);
+        };
+        let attempt = "start a thread for metric callbacks";
+        Worker::spawn("tachometer-call", attempt, Mailbox::default(), run).ok().map(Helper)
     }
 
-    fn close(&self) {
-        self.lock().is_closed = true;
-        self.changed.notify_all();
-    }
-
-    /// Has the helper call `batch`, and returns the results up to the first call that lasts for
+    /// Has the thread call `batch`, and returns the results up to the first call that lasts for
     /// more than `waits` waits.
     fn run(&self, batch: Batch, waits: u32, pulse: &Pulse) -> Results {
         const WAIT: Duration = CALLBACK_TIMEOUT.checked_div(WAITS).expect("WAITS is not zero");
-        let count = batch.count;
-        let mut state = self.lock();
+        let (mailbox, count) = (self.0.mailbox(), batch.count);
+        let mut state = mailbox.lock();
         state.batch = Some(batch);
-        self.changed.notify_all();
+        mailbox.wake();
         let mut stalled = 0;
         while state.results.values.len() < count && stalled < waits {
-            let before = (state.is_calling, state.results.values.len());
-            let (woken, wait) =
-                self.changed.wait_timeout(state, WAIT).unwrap_or_else(PoisonError::into_inner);
-            state = woken;
+            let (before, began) = ((state.is_calling, state.results.values.len()), Instant::now());
+            state = mailbox.wait_timeout(state, WAIT);
             let is_same_call = before == (true, state.results.values.len());
-            stalled = if is_same_call { stalled + u32::from(wait.timed_out()) } else { 0 };
+            stalled = if is_same_call { stalled + u32::from(began.elapsed() >= WAIT) } else { 0 };
             // This wait is bounded, so the engine is alive.
             pulse.beat();
         }
         state.batch = None;
         std::mem::take(&mut state.results)
     }
+}
 
-    /// The helper's thread.
-    fn serve(&self) {
-        let (mut state, mut working) = (self.lock(), None);
-        while !state.is_closed {
-            let done = state.results.values.len();
-            let Some(batch) = state.batch.as_ref().filter(|batch| done < batch.count) else {
-                working = None;
-                self.changed.notify_all();
-                state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
-                continue;
-            };
-            let callback = batch.callbacks[batch.from + done].clone();
-            IS_AGGREGATOR.set(batch.is_tick);
-            state.is_calling = true;
-            drop(state);
-            working.get_or_insert_with(|| Working::begin(Work::Cuts));
-            let value = callback.call();
-            drop(callback);
-            state = self.lock();
-            state.is_calling = false;
-            state.results.push(value);
+impl Drop for Helper {
+    fn drop(&mut self) {
+        if !self.0.is_forked() {
+            self.0.mailbox().stop();
         }
+    }
+}
+
+/// The main loop of a helper's thread.
+fn serve(mailbox: &Mailbox<Calls>) {
+    let (mut state, mut working) = (mailbox.lock(), None);
+    while !mailbox.is_stopping() {
+        let done = state.results.values.len();
+        let Some(batch) = state.batch.as_ref().filter(|batch| done < batch.count) else {
+            working = None;
+            mailbox.wake();
+            state = mailbox.wait(state, None);
+            continue;
+        };
+        let callback = batch.callbacks[batch.from + done].clone();
+        IS_AGGREGATOR.set(batch.is_tick);
+        state.is_calling = true;
+        drop(state);
+        working.get_or_insert_with(|| Working::begin(Work::Cuts));
+        let value = callback.call();
+        drop(callback);
+        state = mailbox.lock();
+        state.is_calling = false;
+        state.results.push(value);
     }
 }

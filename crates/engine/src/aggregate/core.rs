@@ -12,6 +12,7 @@ use super::own::OwnMetrics;
 use super::pulse::{EngineStatus, Pulse};
 use super::stragglers::Stragglers;
 use super::subscribe::{Subscriber, Subscribers};
+use super::tick::IS_AGGREGATOR;
 use super::time::{Clock, EngineClock, ManualClock, Moment};
 use crate::budget::processor::{self, KINDS, Processor, Work, Working};
 use crate::degraded::Conditions;
@@ -22,7 +23,6 @@ use crate::record::clock;
 use crate::registry::Registry;
 use crate::sums::{ActiveAlerts, Worst};
 use crate::{Error, Snapshot};
-use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -33,6 +33,7 @@ use tachometer_kernel::sync::{Ordering, fence};
 use tachometer_kernel::time::Instant;
 use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
+use tachometer_support::worker::Mailbox;
 
 /// The state shared by an engine, its thread and its handles.
 #[derive(Debug)]
@@ -54,7 +55,6 @@ pub(super) struct Core {
     state: Mutex<State>,
     /// The number of snapshots whose cut has started.
     started_cuts: AtomicU64,
-    pub(super) alarm: Arc<Alarm>,
     /// Whether the final snapshot was taken. Set while holding `state`.
     closed: AtomicBool,
 }
@@ -104,16 +104,6 @@ fn next_tick(due: Instant, interval: Duration, now: Instant) -> (Option<Instant>
     let since_last = Duration::from_nanos((behind % interval_ns) as u64);
     let next = now.max(due).checked_add(interval - since_last);
     (next, (behind / interval_ns) as u64)
-}
-
-thread_local! {
-    pub(super) static IS_AGGREGATOR: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Returns `true` if this thread is taking a periodic snapshot, as opposed to one that was
-/// requested.
-pub fn is_tick() -> bool {
-    IS_AGGREGATOR.get()
 }
 
 impl Core {
@@ -170,17 +160,16 @@ impl Core {
             }),
             conditions,
             started_cuts: AtomicU64::new(0),
-            alarm: Arc::default(),
             closed: AtomicBool::new(false),
         })
     }
 
     /// The main loop of the aggregator thread.
-    pub(super) fn run(&self) {
+    pub(super) fn run(&self, alarm: &Mailbox<Alarm>) {
         IS_AGGREGATOR.set(true);
         let _watch = self.pulse.as_deref().map(Pulse::watch);
         clock::calibrate();
-        let mut sleeper = Sleeper::new(self.alarm.clone());
+        let mut sleeper = Sleeper::new(alarm.clone());
         // `None` means that the next tick is too far away for `Instant` to represent.
         let mut due = Instant::now().checked_add(self.interval);
         loop {

@@ -1,5 +1,6 @@
 //! The engine and its builder. [`core`](super::core) takes the snapshots.
 
+use super::alarm::Alarm;
 use super::callbacks::is_helper_of;
 use super::core::Core;
 use super::own::OwnMetrics;
@@ -9,11 +10,12 @@ use crate::logging::{flush_queue, settle};
 use crate::peaks::{HistogramPeaks, Peaks, check_peaks, with_configured};
 use crate::registry::{Kind, Registry, checked_labels};
 use crate::sums::worst::{Worst, check_worst, configured_worst};
-use crate::thread::OwnThread;
 use crate::{Error, Snapshot};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::HAS_THREADS;
+use tachometer_model::error::spawn_error;
+use tachometer_support::worker::{Mailbox, Worker};
 
 /// Merges the updates of all threads into snapshots, periodically on a background thread and on
 /// demand.
@@ -38,7 +40,7 @@ use tachometer_kernel::HAS_THREADS;
 pub struct Engine {
     pub(super) core: Arc<Core>,
     /// Empty with a manual clock, and where threads cannot be started.
-    thread: OwnThread,
+    thread: Worker<Alarm>,
 }
 
 /// A builder for an [`Engine`].
@@ -123,13 +125,13 @@ impl Engine {
     /// The snapshot contains every update that finished before this call. Later updates are not
     /// reported. Calling `stop` again returns the same snapshot.
     pub fn stop(&self) -> Arc<Snapshot> {
-        if !self.thread.is_foreign() && self.core.pulse.as_ref().is_some_and(is_helper_of) {
+        if !self.thread.is_forked() && self.core.pulse.as_ref().is_some_and(is_helper_of) {
             // The aggregator may be waiting for this callback.
-            self.core.alarm.stop();
+            self.thread.mailbox().stop();
             return self.snapshot();
         }
-        self.thread.stop(|| self.core.alarm.stop());
-        if self.thread.is_foreign() || self.thread.is_current() {
+        self.thread.stop();
+        if self.thread.is_forked() || self.thread.is_current() {
             // A subscriber that stops the engine runs inside a snapshot, so it cannot wait for the
             // final one.
             return self.snapshot();
@@ -253,10 +255,11 @@ impl EngineBuilder {
         let core = Arc::new(core);
         let thread_core = core.clone();
         let thread = if manual || !HAS_THREADS {
-            OwnThread::none()
+            Worker::without_thread()
         } else {
             let attempt = "start the aggregator thread";
-            OwnThread::spawn("tachometer", attempt, move || thread_core.run())?
+            let run = move |alarm: &Mailbox<Alarm>| thread_core.run(alarm);
+            Worker::spawn("tachometer", attempt, Mailbox::default(), run).map_err(spawn_error)?
         };
         Ok(Engine { core, thread })
     }

@@ -5,13 +5,13 @@
 //! decides when, and publishes what comes of it.
 
 use super::callbacks::{Callback, Callbacks};
-use super::core::is_tick;
 use super::histograms;
 use super::sources::{Source, Sources};
+use super::tick::is_tick;
 use super::time::{Clock, Moment};
 use crate::peaks::HistogramPeaks;
 use crate::registry::slowest::DrainedOperations;
-use crate::registry::{Kind, Registry, Rejected, expiry};
+use crate::registry::{Kind, Registry, Rejected, idle};
 use crate::{Error, Snapshot};
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -71,10 +71,10 @@ impl Generations {
         if let Some(base) = self.base.as_ref().filter(|_| !is_current) {
             columns.catch_up(base.columns());
         }
-        let slowest = self.registry.inner.slowest_tables();
-        let (moment, slowest) = (clock.now(), DrainedOperations::from_tables(&slowest));
         let mut cutter = locks::cutter();
         let registry = self.registry.inner.clone();
+        let slowest = registry.lock().slowest.all();
+        let (moment, slowest) = (clock.now(), DrainedOperations::from_tables(&slowest));
         let ended = registry.ended();
         let cut = locks::cut(&mut cutter, self.cut_timeout);
         // The series that ended before the cut have their final values, unless a thread is stuck in
@@ -192,7 +192,7 @@ impl Generations {
         (all.layout, all.turn, all.gains) =
             (layout.clone(), cutter.cuts(), gains.unwrap_or_default());
         let cutter = RefCell::new(cutter);
-        self.registry.inner.expire(&expiry::Generation {
+        self.registry.inner.expire(&idle::Generation {
             now: moment.elapsed,
             settled: cut.is_settled(),
             value: &|slot, kind| count(&cutter.borrow(), slot, kind),

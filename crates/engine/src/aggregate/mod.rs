@@ -17,4 +17,5 @@ mod sources;
 mod steady;
 mod stragglers;
 pub(crate) mod subscribe;
+pub(crate) mod tick;
 pub(crate) mod time;

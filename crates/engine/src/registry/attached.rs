@@ -6,9 +6,6 @@ use std::any::{Any, TypeId};
 use std::sync::Arc;
 use tachometer_kernel::locks;
 
-/// The values that are attached to one scope, with their types and keys.
-pub(super) type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
-
 impl Registry {
     /// Returns the whole registry of which this is a view.
     pub(crate) fn without_scope(&self) -> Registry {
@@ -31,7 +28,7 @@ pub fn attached<T: Any + Send + Sync>(
     let find_or = |made: Option<&Arc<T>>| {
         let _setup = locks::setup();
         let mut tables = registry.inner.lock();
-        let attached = &mut tables.scopes.enter(registry).attached;
+        let attached = &mut registry.contents(&mut tables.scopes).attached;
         let at = attached.binary_search_by(|(known, _)| known.cmp(&key));
         if let Err(free) = at {
             attached.insert(free, (key.clone(), made?.clone()));

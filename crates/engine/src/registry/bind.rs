@@ -2,8 +2,9 @@
 
 use super::held::{Allocation, Flag, class_of};
 use super::interner::borrowed;
+use super::labels::check_and_sort;
 use super::{Definition, HeldSlot, Kind, REJECTED_RECORDS, Registration, Registry, Rejected, Unit};
-use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_LABELS, MAX_REJECTED};
+use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_REJECTED};
 use crate::logging::{Level, log_message};
 use std::sync::Arc;
 use tachometer_kernel::binding::Route;
@@ -12,7 +13,6 @@ use tachometer_kernel::slots::Class;
 use tachometer_model::Error;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::layout::{Labels, ValueSource};
-use tachometer_model::names::{check_label_name, check_label_value};
 
 impl Registry {
     /// Registers one series per element of `combinations`, in neighbouring slots, or finds them if
@@ -59,7 +59,7 @@ impl Registry {
         let allocation = Allocation::new(&mut slots, definition, labels.len())?;
         // Create the family only now, so that a failed allocation does not claim the name.
         let registered = state.checked_family(definition).definition.clone();
-        let contents = state.scopes.enter(self);
+        let contents = self.contents(&mut state.scopes);
         let held = HeldSlot::owning(registered, allocation, &contents.scope, &labels);
         contents.add(held.registration());
         state.insert(held.registration());
@@ -67,7 +67,7 @@ impl Registry {
     }
 
     /// Validates the labels that a series has in addition to those of this scope, and returns them
-    /// as [`checked_labels`] does.
+    /// as [`checked_labels`](super::checked_labels) does.
     ///
     /// The state label of a state set stays even if it is empty, because OpenMetrics requires it.
     pub(super) fn own_labels<'a>(
@@ -134,7 +134,7 @@ impl Registry {
             return found(&series.source(), &labels);
         }
         let registered = family.definition.clone();
-        let contents = state.scopes.enter(self);
+        let contents = self.contents(&mut state.scopes);
         let registration =
             Registration::without_slot(registered, source, Some(contents.scope.clone()), labels);
         contents.add(&registration);
@@ -237,43 +237,4 @@ fn check_different(definition: &Definition, labels: &[Vec<(&str, &str)>]) -> Res
             Err(Error::InvalidName { name: definition.name.clone(), reason })
         }
     }
-}
-
-/// Validates labels and returns their canonical form: sorted by name, without those whose value is
-/// empty.
-///
-/// In the Prometheus data model an empty label is a missing label, so both forms must identify the
-/// same series.
-pub fn checked_labels(mut labels: Vec<(String, String)>, kind: Kind) -> Result<Labels, Error> {
-    check_and_sort(&[], &mut labels, kind)?;
-    labels.retain(|(_, value)| !value.is_empty());
-    Ok(labels.into())
-}
-
-/// Validates labels that are added to the valid labels of `scope`, and sorts them by name.
-fn check_and_sort<S: AsRef<str> + Ord>(
-    scope: &[(String, String)],
-    labels: &mut [(S, S)],
-    kind: Kind,
-) -> Result<(), Error> {
-    if scope.len() + labels.len() > MAX_LABELS {
-        return Err(Error::TooMany {
-            what: format!("labels on one series ({})", scope.len() + labels.len()),
-            limit: MAX_LABELS,
-            advice: "each label multiplies the number of series; remove labels that you do not query",
-        });
-    }
-    for (name, value) in &*labels {
-        check_label_name(name.as_ref(), kind)?;
-        check_label_value(name.as_ref(), value.as_ref())?;
-    }
-    labels.sort_unstable();
-    for (at, (name, _)) in labels.iter().enumerate() {
-        let is_repeated = labels.get(at + 1).is_some_and(|next| next.0 == *name);
-        if is_repeated || scope.iter().any(|other| other.0 == name.as_ref()) {
-            let reason = "the label occurs twice, counting constant labels".to_owned();
-            return Err(Error::InvalidName { name: name.as_ref().to_owned(), reason });
-        }
-    }
-    Ok(())
 }

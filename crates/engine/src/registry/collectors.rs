@@ -1,23 +1,11 @@
 //! Collectors: functions of the application that are called before each cut.
 
+use super::hook::{Deferred, Hook};
 use super::{Inner, Registry};
 use std::any::Any;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
-use tachometer_model::layout::Labels;
-
-/// A function that is called before each cut.
-#[derive(Clone)]
-pub(crate) struct Hook {
-    pub(crate) call: Arc<dyn Fn() + Send + Sync>,
-    /// The name that is logged if it blocks.
-    pub(crate) name: Option<Arc<str>>,
-    /// The hook is removed when this is dropped.
-    owner: Option<Weak<dyn Any + Send + Sync>>,
-    scope: Labels,
-}
-
-crate::debug! { Hook {} }
 
 /// A callback that was registered with [`Registry::add_collector`]. Dropping this value leaves the
 /// callback registered.
@@ -86,7 +74,8 @@ impl Registry {
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
         let id = tables.collectors.push(Hook { call, name, owner, scope: self.scope.clone() });
-        tables.scopes.enter(self).collectors.push(id);
+        self.contents(&mut tables.scopes).collectors.push(id);
+        self.inner.had_collectors.store(true, Ordering::Relaxed);
         Collector { registry: Arc::downgrade(&self.inner), id }
     }
 }
@@ -118,11 +107,6 @@ pub fn add_named_collector(
     registry.add_hook(Arc::new(collect), Some(name.into()), None)
 }
 
-/// A callback that runs when an engine starts on the registry.
-pub(crate) struct Deferred(pub(crate) Box<dyn FnOnce() + Send>);
-
-crate::debug! { Deferred {} }
-
 /// Calls `start` now if `registry` has an engine, and otherwise when one starts, before its first
 /// snapshot.
 pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) {
@@ -146,8 +130,11 @@ impl Inner {
         }
     }
 
-    /// Returns the hooks to call before a cut. Takes the cutter's lock.
+    /// Returns the hooks to call before a cut. Takes the cutter's lock if there may be any.
     pub(crate) fn collectors(&self) -> Vec<Hook> {
+        if !self.had_collectors.load(Ordering::Relaxed) {
+            return Vec::new();
+        }
         let (mut all, mut dead) = (Vec::new(), Vec::new());
         let no_fork = locks::cutter();
         self.for_each(

@@ -8,10 +8,10 @@
 //! registered later. The slots are reused once the series is removed and the last handle is
 //! dropped.
 
+use super::contents::Contents;
 use super::held::{Flag, NO_DETAIL, width_of};
 use super::interner::Key;
 use super::scan::CHUNK;
-use super::scope::Contents;
 use super::{HeldSlot, Hook, Inner, Kind, Registration, Registry, Tables, checked_labels};
 use crate::logging::{Level, log_message};
 use crate::standalone::{BorrowedSlots, Type};
@@ -125,9 +125,7 @@ impl HeldSlot {
     /// Unregisters the series in these slots, and those that were registered together with them.
     pub(crate) fn unregister(&self) {
         for registration in self.owners() {
-            if let Some(registry) =
-                registration.scope.as_ref().and_then(|scope| scope.registry.upgrade())
-            {
+            if let Some(registry) = registration.scope.as_ref().and_then(|scope| scope.registry()) {
                 registry.unregister(|tables, removed| tables.end(registration, removed));
             }
         }

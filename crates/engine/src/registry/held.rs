@@ -375,6 +375,11 @@ impl HeldSlot {
         owners.iter().map(HeldSlot::registration)
     }
 
+    /// Whether the series was unregistered.
+    pub(crate) fn is_unregistered(&self) -> bool {
+        self.owners().any(|registration| registration.is(Flag::Ended))
+    }
+
     /// Returns the first slot.
     #[inline]
     pub fn slot(&self) -> usize {

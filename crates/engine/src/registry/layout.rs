@@ -1,12 +1,9 @@
 //! Makes the [`Layout`] of a registry, from scratch or from the edits since the last one.
 
 mod build;
-mod edits;
 mod update;
 
 pub(crate) use build::layout_of;
-pub(super) use edits::{Edit, EditLog};
 use tachometer_model::layout::{
     Changes, Constants, FamilyLayout, Labels, Layout, Position, SeriesLayout, SeriesList,
-    ValueSource,
 };

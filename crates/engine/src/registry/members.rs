@@ -1,16 +1,17 @@
-//! The series (*members*) of a family with dynamic labels: how they are looked up and how they
-//! join.
+//! The series (*members*) of a family with dynamic labels, and how they are looked up.
 //!
 //! Updates find a [`Member`] in a lock-free table. Everything else about it is in a
-//! [`MemberState`], under a mutex. [`register`] creates a family, [`sweep`] removes its idle
-//! members, [`remove`] those that the application names, and [`overflow`] handles updates that
-//! exceed its limit.
+//! [`MemberState`], under a mutex. [`register`] creates a family, [`join`] adds members,
+//! [`sweep`] removes the idle ones, [`remove`] those that the application names, and [`overflow`]
+//! handles updates that exceed its limit.
 //!
 //! A flag marks a family as full, so that a flood of label values reaches the overflow series
 //! without taking a lock.
 
 pub(crate) mod encoding;
+mod filter;
 mod hold;
+mod join;
 pub(crate) mod key;
 mod overflow;
 mod register;
@@ -23,24 +24,23 @@ pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 pub(crate) use register::Options;
 
-use super::expiry::Idle;
-use super::held::{Allocation, Flag, Registration};
+use super::held::{HeldSlot, Registration};
+use super::idle::Idle;
 use super::scope::Scope;
-use super::{Definition, HeldSlot};
 use encoding::Encoding;
+use filter::Filter;
 use key::{Field, Packed, has_value, is_key};
 use once_cell::race::OnceBox;
-use overflow::Filter;
 use removals::Removals;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tachometer_kernel::lease::Lease;
-use tachometer_kernel::locks;
 use tachometer_kernel::record::{Access, Inside};
-use tachometer_kernel::slots::Slots;
 use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_kernel::table::{Hashed, Table};
+use tachometer_kernel::{Statistic, locks};
+use tachometer_model::Definition;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::Labels;
 
@@ -200,21 +200,10 @@ impl Members {
         })
     }
 
-    /// Returns the slot of `values` for one update, creating the series if the family has capacity.
-    /// Returns `None` if the family has ended.
-    pub(crate) fn resolve(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.keep(values, None)
-    }
-
-    /// Returns a slot that keeps the series of `values` from expiring, or that of the overflow
-    /// series if the family is full.
-    pub(crate) fn handle(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.keep(values, Some(false))
-    }
-
-    /// Like [`Members::handle`], but the series is removed when the last such slot is dropped.
-    pub(crate) fn own(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.keep(values, Some(true))
+    /// Notes that the label values with `hash` go to the overflow series, which is exported.
+    fn count_overflow(&self, hash: u64) {
+        tachometer_kernel::count(Statistic::OverflowSeries);
+        self.overflowed.get().inspect(|filter| filter.insert(hash));
     }
 
     fn may_join(&self, values: &[Packed<'_>]) -> bool {
@@ -225,21 +214,6 @@ impl Members {
 
     fn encoding(&self, nth: usize) -> Encoding {
         Encoding::nth(self.encodings, nth)
-    }
-
-    fn keep(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
-        let joined = self.may_join(values).then(|| self.join(values, handle)).flatten();
-        if joined.is_some() || self.has_ended() {
-            return joined;
-        }
-        self.export_overflow();
-        self.count_overflow(hash_of(values));
-        Some(self.overflow.clone())
-    }
-
-    fn allot(&self, slots: &mut Slots, labels: Labels) -> Option<HeldSlot> {
-        let allocation = Allocation::new(slots, &self.definition, 1).ok()?;
-        Some(HeldSlot::owning(self.definition.clone(), allocation, &self.home, &[labels]))
     }
 
     /// The labels of a member apart from the constant ones, in the canonical form: see
@@ -278,90 +252,6 @@ impl Members {
         // Relaxed: a sweep that misses it leaves it for the next one.
         self.departures.store(SOME, Ordering::Relaxed);
         self.home.request_sweep();
-    }
-
-    /// Returns the member for `values`. Creates it if the family has capacity, and cancels its
-    /// removal if one is pending. `handle` is `Some` if the caller creates a handle, and
-    /// `Some(true)` if that handle owns the member.
-    fn join(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
-        let (had_handle, owned) = (handle.is_some(), handle == Some(true));
-        let registry = self.home.registry.upgrade()?;
-        let mut slots = locks::setup();
-        let mut state = registry.lock();
-        if self.has_ended() {
-            return None;
-        }
-        let mut entries = self.lock();
-        if owned {
-            self.request_full_sweep(&mut entries);
-        }
-        let hash = hash_of(values);
-        if let Some(member) = self.table.find(hash, |member| is_key(&member.key, values)) {
-            let entry = &mut entries.all[member.position.load(Ordering::Relaxed) as usize];
-            entry.cancel_removal();
-            if had_handle {
-                // Updates through a handle do not mark the member as used.
-                entry.idle.renew();
-            } else {
-                member.touch();
-            }
-            entry.had_handle |= had_handle;
-            entry.owned |= owned;
-            return Some(entry.bound.clone());
-        }
-        let texts = values.iter().enumerate().map(|(nth, value)| self.encoding(nth).format(*value));
-        let labels = state.labels.intern_in(&self.scope, &self.own_labels(&Vec::from_iter(texts)));
-        state.evict(&self.definition.name, &labels);
-        let registered = state.families[&self.definition.name].live(&labels);
-        let is_adopted = registered.is_some();
-        let bound = match registered {
-            _ if entries.all.len() >= self.limit => None,
-            // A series that cannot be adopted does not make the family full.
-            Some(series) => Some(series.hold()?),
-            None => self.allot(&mut slots, labels),
-        };
-        let Some(bound) = bound else {
-            self.export_overflow_in(&mut state);
-            self.is_full.store(true, Ordering::Release);
-            self.lacks_slots.store(entries.all.len() < self.limit, Ordering::Release);
-            self.home.request_sweep();
-            return None;
-        };
-        // The family may have been full only for lack of slots, which have since been freed.
-        self.is_full.store(false, Ordering::Relaxed);
-        let (registration, _) = bound.series();
-        registration.set(Flag::Member);
-        if is_adopted {
-            registration.set(Flag::Adopted);
-        } else {
-            state.insert(registration);
-        }
-        let member = Arc::new(Member {
-            hash,
-            key: state.member_keys.share(hash, values),
-            lease: Lease::new(bound.slot() as u32),
-            registration: Arc::downgrade(bound.registration()),
-            position: AtomicU32::new(entries.all.len() as u32),
-            is_touched: AtomicBool::new(!had_handle),
-        });
-        self.table.insert(member.clone());
-        let len = entries.all.len();
-        if len == entries.all.capacity() {
-            // Less than doubling, because each scope has its own list.
-            entries.all.reserve_exact((len / 2).max(2));
-        }
-        let (idle, forgotten) = (Idle::default(), false);
-        entries.all.push(MemberState {
-            member,
-            bound: bound.clone(),
-            idle,
-            had_handle,
-            owned,
-            forgotten,
-            is_adopted,
-            is_late: self.is_overflow_exported.load(Ordering::Relaxed),
-        });
-        Some(bound)
     }
 }
 

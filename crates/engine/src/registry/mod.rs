@@ -4,22 +4,39 @@
 //! and tenants get one of their own, and a program that does not care uses [`Registry::global`],
 //! where `static` handles register on first use. [`Registry::scope`] gives a view whose series all
 //! carry further constant labels.
+//!
+//! The modules form three layers, and none imports from a later layer:
+//!
+//! 1. The parts of a registry, such as [`held`], [`series`], [`members`] and [`contents`].
+//! 2. The tables that own those parts, in [`state`].
+//! 3. The operations on the tables, such as [`bind`], [`end`], [`expiry`] and [`layout`], and the
+//!    submodules of [`members`] that change a family.
 
 pub(crate) mod attached;
 mod bind;
 pub(crate) mod borrowed;
 pub(crate) mod collectors;
+pub(crate) mod configure;
+mod contents;
 mod durations;
+mod edits;
 mod end;
 pub(crate) mod expiry;
 pub(crate) mod external;
 pub(crate) mod held;
+mod hook;
+pub(crate) mod idle;
 mod interner;
+mod labels;
 pub(crate) mod layout;
+mod list;
 pub(crate) mod members;
+mod rejected;
 pub(crate) mod resume;
+mod resumption;
 mod scan;
 mod scope;
+mod series;
 pub(crate) mod settings;
 pub(crate) mod slowest;
 mod sorted_map;
@@ -29,15 +46,20 @@ pub use settings::RegistrySettings;
 pub use tachometer_model::snapshot::REJECTED_RECORDS;
 pub use tachometer_model::{Buckets, Definition, Kind, Precision, Unit};
 
-pub use bind::checked_labels;
 pub use collectors::Collector;
-pub(crate) use collectors::Hook;
 pub use held::HeldSlot;
 pub(crate) use held::Registration;
-pub(crate) use state::{Family, Inner, Series, Tables};
+pub(crate) use hook::Hook;
+pub use labels::checked_labels;
+pub(crate) use labels::inherited;
+pub use rejected::Rejected;
+pub(crate) use series::Series;
+pub(crate) use state::{Family, Inner, Tables};
 
 use crate::declare::Bundle;
+use contents::{Contents, Scopes};
 use once_cell::sync::Lazy;
+use scope::Scope;
 use std::fmt;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
@@ -80,17 +102,6 @@ impl WeakRegistry {
 }
 
 crate::debug! { WeakRegistry { scope } }
-
-/// A `static` handle that could not be registered.
-#[derive(Clone, Debug)]
-pub struct Rejected {
-    /// The name of the metric.
-    pub name: String,
-    /// Why it was refused.
-    pub error: Error,
-    pub(crate) bound: HeldSlot,
-    pub(crate) kind: Kind,
-}
 
 static GLOBAL: Lazy<Registry> = Lazy::new(|| {
     // This allocates. A global allocator that records must not register its handles here meanwhile.
@@ -148,6 +159,15 @@ impl Registry {
         self.inner.lock().bundles.clone()
     }
 
+    /// Returns the registrations of this view's scope, which is added to `scopes` if necessary.
+    fn contents<'a>(&self, scopes: &'a mut Scopes) -> &'a mut Contents {
+        scopes.enter(&self.scope, || self.new_scope())
+    }
+
+    fn new_scope(&self) -> Arc<Scope> {
+        Scope::new(Arc::<Inner>::downgrade(&self.inner), self.scope.clone())
+    }
+
     /// Returns `true` if the bundle `name` was [declared](declare_bundle) under `prefix`.
     pub(crate) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
         let _setup = locks::setup();
@@ -171,14 +191,6 @@ pub fn overridden_scope(registry: &Registry, own: &[(String, String)]) -> Regist
         return registry.clone();
     }
     Registry { inner: registry.inner.clone(), scope: kept.into() }
-}
-
-/// The labels of `scope` whose names are not among those of `own`.
-pub(crate) fn inherited<'a>(
-    scope: &'a [(String, String)],
-    own: &'a [(String, String)],
-) -> impl Iterator<Item = &'a (String, String)> {
-    scope.iter().filter(|(name, _)| own.iter().all(|other| other.0 != *name))
 }
 
 /// Returns `true` if `registry` has a metric of this name, even if that is a family without series.

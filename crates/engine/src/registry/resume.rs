@@ -13,19 +13,20 @@
 //! - A series that is unregistered and registered again remains the same series. Readers that saw
 //!   it end use its final value as the baseline.
 
+use super::edits::Edit;
 use super::held::{Flag, next_registration_id};
 use super::interner::Key;
-use super::layout::Edit;
+use super::resumption::{has_fallen, is_below, labels_of};
 use super::scan::CHUNK;
 use super::{Inner, Kind, Registration, Tables};
-use crate::standalone::{BorrowedSlots, Series};
+use crate::standalone::BorrowedSlots;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
 use tachometer_model::definition::{is_counter, is_cumulative};
-use tachometer_model::layout::{FamilyLayout, Labels, Predecessor, SeriesLayout, ValueSource};
+use tachometer_model::layout::{FamilyLayout, Predecessor, SeriesLayout, ValueSource};
 use tachometer_model::page::Baseline;
 use tachometer_model::snapshot::Columns;
 
@@ -38,46 +39,6 @@ pub(crate) fn note_discontinuity(_locked: &Cutter) {
     DISCONTINUITIES.fetch_add(1, Ordering::Relaxed);
 }
 
-/// The resumption state of one registry.
-#[derive(Debug, Default)]
-pub(super) struct Resumption {
-    /// The value of [`DISCONTINUITIES`] at the last snapshot.
-    discontinuities: u64,
-    /// The series that were unregistered and still exist.
-    absent: BTreeMap<AbsentKey, (Weak<Series>, Predecessor)>,
-    /// When `absent` reaches this size, the entries of dropped series are removed.
-    prune_at: usize,
-    /// The registrations that were given a baseline since the last cut.
-    resumed: Vec<Weak<Registration>>,
-}
-
-/// The address of a series, and the name and labels of its registration.
-type AbsentKey = (usize, String, Labels);
-
-fn labels_of(registration: &Registration) -> &Labels {
-    registration.labels().next().expect("a standalone registration has one series")
-}
-
-fn absent_key(registration: &Registration, borrowed: &BorrowedSlots) -> AbsentKey {
-    let address = Arc::as_ptr(borrowed.series()).addr();
-    (address, registration.definition.name.clone(), labels_of(registration).clone())
-}
-
-/// Whether a counter whose slot holds `bits` is below the baseline of `predecessor`.
-fn is_below(series: &Series, bits: u64, predecessor: &Predecessor) -> bool {
-    match predecessor.baseline {
-        Some(Baseline::Integer(count)) => bits < count,
-        Some(Baseline::Count(count)) => has_fallen(series.of().number(bits), count),
-        _ => false,
-    }
-}
-
-/// Whether a float counter was reset. A change from NaN to a number counts, because only a reset
-/// can cause it.
-fn has_fallen(now: f64, then: f64) -> bool {
-    now < then || then.is_nan() && !now.is_nan()
-}
-
 /// Returns `series` as a predecessor whose baseline is its value in `columns`.
 fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predecessor {
     let mut predecessor = series.to_predecessor();
@@ -87,36 +48,6 @@ fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predeces
         _ => Baseline::Histogram(columns.histograms[series.value].clone()),
     });
     predecessor
-}
-
-impl Resumption {
-    /// Makes `registration` continue its series' previous registration, if the series was
-    /// unregistered earlier and has not been reset since.
-    pub(super) fn resume(&mut self, registration: &Arc<Registration>) {
-        let Some(borrowed) = registration.borrowed().filter(|_| !self.absent.is_empty()) else {
-            return;
-        };
-        if let Some((_, predecessor)) = self.absent.remove(&absent_key(registration, borrowed))
-            && !is_below(borrowed.series(), borrowed.series().bits(), &predecessor)
-        {
-            borrowed.continue_from(predecessor);
-            self.resumed.push(Arc::downgrade(registration));
-        }
-    }
-
-    fn remember(
-        &mut self,
-        registration: &Registration,
-        borrowed: &BorrowedSlots,
-        last: Predecessor,
-    ) {
-        if self.absent.len() >= self.prune_at {
-            self.absent.retain(|_, (series, _)| series.strong_count() > 0);
-            self.prune_at = 2 * self.absent.len() + 1;
-        }
-        let series = Arc::downgrade(borrowed.series());
-        self.absent.insert(absent_key(registration, borrowed), (series, last));
-    }
 }
 
 impl Inner {

@@ -4,6 +4,7 @@
 //! while the registry is locked.
 
 use super::interner::Key;
+use super::list::List;
 use super::{Definition, Inner, Series, Tables};
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -62,32 +63,6 @@ impl Cursor {
             }
         }
         Progress::Done
-    }
-}
-
-/// Values in the order of their insertion, for [`Inner::for_each`].
-#[derive(Debug)]
-pub(super) struct List<T> {
-    entries: BTreeMap<u64, T>,
-    next: u64,
-}
-
-impl<T> Default for List<T> {
-    fn default() -> Self {
-        List { entries: BTreeMap::new(), next: 0 }
-    }
-}
-
-impl<T> List<T> {
-    /// Appends `value` and returns its key.
-    pub(super) fn push(&mut self, value: T) -> u64 {
-        self.entries.insert(self.next, value);
-        self.next += 1;
-        self.next - 1
-    }
-
-    pub(super) fn remove(&mut self, key: u64) -> Option<T> {
-        self.entries.remove(&key)
     }
 }
 

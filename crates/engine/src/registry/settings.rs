@@ -5,13 +5,13 @@
 //! recorded with one bucket layout must never see another. The first read happens under the
 //! registry's lock, so all reads return the same settings.
 
-use super::{Buckets, Kind, Precision, Registry};
 use crate::Error;
 use crate::limits::{DEFAULT_FAMILY_LIMIT, MAX_FAMILY_LIMIT};
-use tachometer_kernel::locks;
 use tachometer_model::names::check_metric_name;
+use tachometer_model::{Buckets, Precision};
 
-/// Defaults and overrides for the metrics of a [`Registry`]; see [`Registry::configure`].
+/// Defaults and overrides for the metrics of a [`Registry`](crate::Registry); see
+/// [`Registry::configure`](crate::Registry::configure).
 ///
 /// ```
 /// use tachometer::{Precision, Registry, RegistrySettings};
@@ -30,8 +30,8 @@ pub struct RegistrySettings {
     precision: Precision,
     /// By pattern, in the order in which they were given.
     by_name: Vec<(String, Precision)>,
-    buckets: Vec<(String, Buckets)>,
-    family_limit: usize,
+    pub(super) buckets: Vec<(String, Buckets)>,
+    pub(super) family_limit: usize,
 }
 
 impl Default for RegistrySettings {
@@ -105,13 +105,13 @@ impl RegistrySettings {
         Err(Error::InvalidSetting { setting: "family_limit", reason })
     }
 
-    fn of(&self, name: &str, given: Option<Precision>) -> Precision {
+    pub(super) fn of(&self, name: &str, given: Option<Precision>) -> Precision {
         narrowest(&self.by_name, name).or(given).unwrap_or(self.precision)
     }
 }
 
 /// The value of the narrowest pattern that matches `name`.
-fn narrowest<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Option<T> {
+pub(super) fn narrowest<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Option<T> {
     let rank = |(pattern, value): &(String, T)| match pattern.strip_suffix('*') {
         Some(beginning) if name.starts_with(beginning) => Some((beginning.len(), *value)),
         None if pattern == name => Some((usize::MAX, *value)),
@@ -140,8 +140,8 @@ pub fn check_pattern(pattern: &str) -> Result<(), Error> {
 /// The settings of a registry, and the metric that has made them final.
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
-    made: RegistrySettings,
-    asked_by: Option<String>,
+    pub(super) made: RegistrySettings,
+    pub(super) asked_by: Option<String>,
 }
 
 impl Settings {
@@ -150,71 +150,9 @@ impl Settings {
         self.made.family_limit
     }
 
-    fn settle(&mut self, name: &str) {
+    pub(super) fn settle(&mut self, name: &str) {
         self.asked_by.get_or_insert_with(|| name.to_owned());
     }
-}
-
-impl Registry {
-    /// Applies settings to the whole registry, including its views.
-    ///
-    /// Call this before registering any histogram or family with run-time labels, and before
-    /// starting the registry's engine. For [`Registry::global`], call it at the start of `main`.
-    /// Applying the same settings again has no effect. Settings add no cost to recording.
-    ///
-    /// # Errors
-    /// Returns an error if a histogram or family is already registered, a pattern is invalid, or
-    /// the series limit is out of range.
-    pub fn configure(&self, settings: RegistrySettings) -> Result<(), Error> {
-        settings.check()?;
-        let _setup = locks::setup();
-        let mut state = self.inner.lock();
-        if state.settings.made == settings {
-            return Ok(());
-        }
-        if let Some(name) = &state.settings.asked_by {
-            let reason = format!(
-                "{name} is already registered; configure the registry before registering any \
-                 metric in it and before starting its engine"
-            );
-            return Err(Error::InvalidSetting { setting: "registry settings", reason });
-        }
-        state.settings.made = settings;
-        Ok(())
-    }
-
-    /// Returns the precision of the metric `name`, whose own setting is `given`. The settings are
-    /// final after this call.
-    pub(crate) fn precision_of(
-        &self,
-        kind: Kind,
-        name: &str,
-        given: Option<Precision>,
-    ) -> Precision {
-        if kind != Kind::Histogram {
-            return given.unwrap_or(Precision::Two);
-        }
-        let settle = || {
-            let _setup = locks::setup();
-            let mut state = self.inner.lock();
-            state.settings.settle(name);
-            Box::new(state.settings.made.clone())
-        };
-        self.inner.final_settings.get_or_init(settle).of(name, given)
-    }
-}
-
-/// The configured [family limit](RegistrySettings::family_limit). Reading it does not make the
-/// settings final.
-pub fn configured_family_limit(registry: &Registry) -> usize {
-    let _setup = locks::setup();
-    registry.inner.lock().settings.made.family_limit
-}
-
-/// The bounds that the settings give the histogram `name`, if any.
-pub fn configured_buckets(registry: &Registry, name: &str) -> Option<Buckets> {
-    let _setup = locks::setup();
-    narrowest(&registry.inner.lock().settings.made.buckets, name)
 }
 
 #[cfg(test)]

@@ -1,15 +1,12 @@
 //! The tables in which a registry keeps the slowest operations of each metric until the next
 //! snapshot.
 
-use super::held::Flag;
-use super::{HeldSlot, Inner};
 use crate::limits::{MAX_STAGES, SLOWEST_OPERATIONS};
 use crate::logging::{Level, log_message};
 use crate::{Error, SlowOperation, Stamp};
 use std::cmp::Reverse;
 use std::sync::{Arc, Once};
 use std::time::Duration;
-use tachometer_kernel::locks;
 use tachometer_kernel::slowest::Table;
 use tachometer_model::layout::Layout;
 use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};
@@ -52,24 +49,14 @@ impl Slowest {
     }
 }
 
-impl HeldSlot {
-    /// Whether the series was unregistered.
-    pub(crate) fn is_unregistered(&self) -> bool {
-        self.owners().any(|registration| registration.is(Flag::Ended))
-    }
+/// The tables of a registry.
+#[derive(Debug, Default)]
+pub(crate) struct SlowestTables(Vec<Arc<Slowest>>);
 
-    /// Returns the registry of the series, if it still exists.
-    pub(crate) fn registry(&self) -> Option<Arc<Inner>> {
-        self.owners().next()?.scope.as_ref()?.registry.upgrade()
-    }
-}
-
-impl Inner {
+impl SlowestTables {
     /// Returns the table of the histogram `name`, and creates it if necessary.
-    pub(crate) fn slowest_of(&self, name: &str, stages: &[&str]) -> Result<Arc<Slowest>, Error> {
-        let _setup = locks::setup();
-        let all = &mut self.lock().slowest;
-        if let Some(known) = all.iter().find(|known| known.metric.name == name) {
+    pub(super) fn of(&mut self, name: &str, stages: &[&str]) -> Result<Arc<Slowest>, Error> {
+        if let Some(known) = self.0.iter().find(|known| known.metric.name == name) {
             if known.metric.stages == stages {
                 return Ok(known.clone());
             }
@@ -85,18 +72,16 @@ impl Inner {
             table: Table::new(SLOWEST_OPERATIONS, RECORDS),
             warning: Once::new(),
         });
-        all.push(slowest.clone());
+        self.0.push(slowest.clone());
         Ok(slowest)
     }
 
     /// Returns all tables. A table that no recorder refers to is removed, and returned one last
-    /// time. Takes the cutter's lock.
-    pub(crate) fn slowest_tables(&self) -> Vec<Arc<Slowest>> {
-        let _no_fork = locks::cutter();
-        let mut tables = self.lock();
+    /// time.
+    pub(crate) fn all(&mut self) -> Vec<Arc<Slowest>> {
         let mut all: Vec<_> =
-            tables.slowest.extract_if(.., |table| Arc::get_mut(table).is_some()).collect();
-        all.extend(tables.slowest.iter().cloned());
+            self.0.extract_if(.., |table| Arc::get_mut(table).is_some()).collect();
+        all.extend(self.0.iter().cloned());
         all
     }
 }

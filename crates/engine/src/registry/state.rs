@@ -1,27 +1,34 @@
 //! The tables of a registry.
 
-use super::collectors::{Deferred, Hook};
+use super::contents::Scopes;
+use super::edits::{Edit, EditLog};
 use super::held::{Flag, HeldSlot, Registration};
+use super::hook::{Deferred, Hook};
+use super::idle::Sweep;
 use super::interner::{Interner, Key};
-use super::layout::{Edit, EditLog};
+use super::list::List;
 use super::members::{Members, RecentKeys};
-use super::scan::List;
-use super::scope::Scopes;
+use super::rejected::Rejected;
+use super::resumption::Resumption;
+use super::scope::Scope;
+use super::series::Series;
+use super::settings::{RegistrySettings, Settings};
+use super::slowest::{Slowest, SlowestTables};
 use super::sorted_map::SortedMap;
-use super::{Definition, Kind, Rejected, expiry, settings};
 use once_cell::race::OnceBox;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::collections::VecDeque;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_kernel::time::Instant;
-use tachometer_model::Error;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::definition::is_cumulative;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource};
+use tachometer_model::{Definition, Error, Kind};
 
 #[derive(Debug, Default)]
 pub(crate) struct Inner {
@@ -32,7 +39,10 @@ pub(crate) struct Inner {
     pub(super) created: CreationTime,
     /// A copy of the settings that can be read without the lock, once a histogram has made them
     /// final.
-    pub(super) final_settings: OnceBox<settings::RegistrySettings>,
+    pub(super) final_settings: OnceBox<RegistrySettings>,
+    /// Whether a collector was ever added. Relaxed: a snapshot has to call only the collectors
+    /// whose registration happened before it.
+    pub(super) had_collectors: AtomicBool,
 }
 
 /// When a registry was created.
@@ -68,7 +78,7 @@ pub(crate) struct Tables {
     /// Whether the registry has ever had an external or a standalone series.
     pub(super) had_external: bool,
     /// What standalone series need in order to continue earlier registrations.
-    pub(super) resumption: super::resume::Resumption,
+    pub(super) resumption: Resumption,
     /// The values behind the quantiles of summaries that have ended, by the ID of each quantile's
     /// registration.
     pub(super) final_quantiles: BTreeMap<u64, crate::summary::FinalQuantile>,
@@ -77,15 +87,15 @@ pub(crate) struct Tables {
     /// The number of layouts that were started, modulo 2³².
     pub(super) epoch: u32,
     pub(crate) rejected: Vec<Rejected>,
-    pub(crate) settings: settings::Settings,
+    pub(crate) settings: Settings,
     /// The hooks that are called before each cut.
     pub(super) collectors: List<Hook>,
     /// The slowest operations of each metric that has stages.
-    pub(super) slowest: Vec<Arc<super::slowest::Slowest>>,
+    pub(crate) slowest: SlowestTables,
     /// The callbacks to run when an engine starts.
     pub(super) deferred: Vec<Deferred>,
     /// The sweepers that expire an adapter's idle series after each cut.
-    pub(super) sweepers: List<Weak<dyn expiry::Sweep>>,
+    pub(super) sweepers: List<Weak<dyn Sweep>>,
     /// The fork generation in which an engine runs on this registry.
     pub(crate) running: Option<u64>,
     /// The last complete snapshot of the engine that ran before, with its fork generation. It has
@@ -113,16 +123,6 @@ pub(crate) struct Family {
     pub(crate) is_external: bool,
 }
 
-#[derive(Debug)]
-pub(crate) struct Series {
-    /// Keeps the slots until the series is removed; handles hold it too.
-    pub(super) registration: Arc<Registration>,
-    /// Its index among the series of `registration`.
-    index: u32,
-    /// Equal to [`Tables::epoch`] if the series was registered after the latest layout was started.
-    pub(super) epoch: u32,
-}
-
 impl Family {
     /// All series, including those that wait.
     pub(super) fn all(&self) -> impl Iterator<Item = &Series> {
@@ -145,31 +145,17 @@ impl Family {
     }
 }
 
-impl Series {
-    pub(super) fn source(&self) -> ValueSource {
-        self.registration.source(self.index as usize)
+impl Scope {
+    /// Returns the registry of the scope, if it still exists.
+    pub(super) fn registry(&self) -> Option<Arc<Inner>> {
+        self.owner.upgrade()?.downcast().ok()
     }
+}
 
-    pub(super) fn labels(&self) -> &Labels {
-        self.registration.labels().nth(self.index as usize).expect("each series has labels")
-    }
-
-    /// Whether it is an [external](super::external) series.
-    pub(super) fn is_external(&self) -> bool {
-        matches!(self.source(), ValueSource::External(..))
-    }
-
-    /// The source in a layout, where a histogram that `has_durations` shows its pair of slots.
-    pub(super) fn layout_source(&self, has_durations: bool) -> ValueSource {
-        match self.source() {
-            ValueSource::Head(slot) if has_durations => ValueSource::Pair(slot),
-            source => source,
-        }
-    }
-
-    /// Holds the slot of the series, if it has one.
-    pub(super) fn hold(&self) -> Option<HeldSlot> {
-        Some(HeldSlot::sharing(self.source().slot()?, &[&self.registration]))
+impl HeldSlot {
+    /// Returns the registry of the series, if it still exists.
+    pub(crate) fn registry(&self) -> Option<Arc<Inner>> {
+        self.owners().next()?.scope.as_ref()?.registry()
     }
 }
 
@@ -177,6 +163,13 @@ impl Inner {
     pub(crate) fn lock(&self) -> Held<'_, Tables> {
         let _turn = lock(&self.turnstile);
         lock(&self.state)
+    }
+
+    /// Returns the table of the slowest operations of the histogram `name`, and creates it if
+    /// necessary.
+    pub(crate) fn slowest_of(&self, name: &str, stages: &[&str]) -> Result<Arc<Slowest>, Error> {
+        let _setup = locks::setup();
+        self.lock().slowest.of(name, stages)
     }
 
     /// Marks the registry as served by an engine of fork generation `generation`. Returns the
@@ -260,6 +253,21 @@ impl Tables {
         });
         family.is_external = false;
         family
+    }
+
+    /// Frees the name of a family without series, unless some may still join, so that short-lived
+    /// names do not accumulate.
+    pub(super) fn remove_family_if_unused(&mut self, name: &str) {
+        let is_unused = |family: &Family| family.series.is_empty() && family.dynamic.is_empty();
+        if !self.families.get(name).is_some_and(is_unused) {
+            return;
+        }
+        self.paired.remove(name);
+        if let Some(family) = self.families.remove(name) {
+            for claim in family.definition.claims() {
+                self.claims.remove(&claim);
+            }
+        }
     }
 
     /// The series of the interned `labels`, if they are registered, in neighbouring slots.

@@ -8,7 +8,7 @@ use crate::degraded::{Condition, Part};
 use crate::diagnostics::registry_condition;
 use crate::external::{Collected, CollectedFamily, CollectedValue, LabelPairs, SeriesKey};
 use crate::logging::Level;
-use crate::registry::expiry::{Generation, Sweep};
+use crate::registry::idle::{Generation, Sweep};
 use crate::registry::{checked_labels, inherited};
 use crate::{Definition, Error, Kind, Precision, Registry, Unit};
 use std::collections::BTreeMap;

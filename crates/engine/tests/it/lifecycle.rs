@@ -3,10 +3,9 @@
 //! share cuts, and keep snapshots indefinitely.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Barrier, OnceLock, mpsc};
+use std::sync::{Arc, Barrier, mpsc};
 use std::time::Duration;
 use tachometer::{Engine, Error, Histogram, ManualClock, Registry, TextEncoder, Unit};
-use tachometer_engine::runtime::OwnThread;
 use test_support::own_process;
 use test_support::process::{thread_id, wait_until_blocked};
 use test_support::{by_hand, by_hand_with};
@@ -488,21 +487,4 @@ fn the_engine_records_its_own_metrics() {
     let quiet = Registry::new();
     let quiet = Engine::builder().registry(&quiet).own_metrics(false).start().unwrap();
     assert!(quiet.refresh().is_empty());
-}
-
-#[test]
-fn the_first_joiner_gets_the_result_and_self_join_does_not_block() {
-    let (stop_sender, stop_receiver) = mpsc::channel::<()>();
-    let own: Arc<OnceLock<OwnThread<_>>> = Arc::default();
-    let on_thread = own.clone();
-    let run = move || {
-        let _ = stop_receiver.recv();
-        let own = on_thread.wait();
-        (own.is_current(), own.join().is_none())
-    };
-    let thread = own.get_or_init(|| OwnThread::spawn("own", "start it", run).unwrap());
-    assert!(!thread.is_current() && !thread.is_finished());
-    assert_eq!(thread.stop(|| drop(stop_sender)), Some((true, true)));
-    assert_eq!(thread.stop(|| ()), None);
-    assert!(thread.is_finished());
 }

@@ -9,7 +9,8 @@ use crate::store::Store;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_engine::Error;
-use tachometer_engine::runtime::OwnThread;
+use tachometer_engine::runtime::spawn_error;
+use tachometer_support::worker::{Mailbox, Worker};
 
 /// The location and settings of a log. `run` is the ID of the registry.
 #[derive(Debug)]
@@ -24,7 +25,7 @@ pub(crate) struct LogSettings {
 #[derive(Debug)]
 pub(crate) struct LogThread {
     pub(crate) queue: Arc<Queue>,
-    thread: OwnThread,
+    thread: Worker,
 }
 
 impl LogThread {
@@ -39,18 +40,21 @@ impl LogThread {
             settings.queue.lock().last_error = Some(reason.clone());
         }
         let queue = settings.queue.clone();
-        let run = move || run(owner, &settings, directory);
-        let thread = OwnThread::spawn("tachometer-history", "start the history thread", run)?;
+        let run = move |_: &Mailbox| run(owner, &settings, directory);
+        let attempt = "start the history thread";
+        let thread = Worker::spawn("tachometer-history", attempt, Mailbox::default(), run)
+            .map_err(spawn_error)?;
         Ok(LogThread { queue, thread })
     }
 }
 
 impl Drop for LogThread {
     fn drop(&mut self) {
-        self.thread.stop(|| {
+        if !self.thread.is_forked() {
             self.queue.lock().stop = true;
             self.queue.work.notify_one();
-        });
+            self.thread.join();
+        }
     }
 }
 

@@ -13,11 +13,12 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::{OwnThread, register_own_metrics};
+use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
 use tachometer_query::Source;
 use tachometer_support::sync::Mutex;
+use tachometer_support::worker::Worker;
 
 /// A builder for a [`RuleManager`].
 #[derive(Default)]
@@ -196,8 +197,11 @@ impl RuleManagerBuilder {
             state,
         });
         evaluator.adopt(&mut evaluator.rules());
-        let thread =
-            if handle.is_manual() { OwnThread::none() } else { evaluator.clone().spawn()? };
+        let thread = if handle.is_manual() {
+            Worker::without_thread()
+        } else {
+            evaluator.clone().spawn()?
+        };
         let subscriber = Arc::downgrade(&evaluator);
         handle.rank_by_alerts(subscriber.clone());
         handle.subscribe(subscriber, |_, _| {});

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::sync::Weak;
 use std::time::{Duration, Instant};
 use tachometer_engine::runtime::{
-    ActiveAlerts, EngineHandle, EngineStatus, OwnThread, Subscriber, Urgency,
+    ActiveAlerts, EngineHandle, EngineStatus, Subscriber, Urgency, spawn_error,
 };
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
@@ -27,6 +27,7 @@ use tachometer_history::rules::{Interest, Priority, now_ms, prioritize, record, 
 use tachometer_query::Source;
 use tachometer_query::bound::Bind;
 use tachometer_support::sync::{Mutex, MutexGuard};
+use tachometer_support::worker::Worker;
 
 /// One evaluation, as followers receive it.
 #[derive(Debug)]
@@ -136,9 +137,10 @@ impl ActiveAlerts for Evaluator {
 }
 
 impl Evaluator {
-    pub(super) fn spawn(self: Arc<Self>) -> Result<OwnThread, Error> {
+    pub(super) fn spawn(self: Arc<Self>) -> Result<Worker, Error> {
         let attempt = "start the thread that evaluates rules";
-        OwnThread::spawn("tachometer-rules", attempt, move || self.run())
+        Worker::spawn("tachometer-rules", attempt, Default::default(), move |_| self.run())
+            .map_err(spawn_error)
     }
 
     fn count(&self, counter: fn(&Manager) -> &Counter) {

@@ -21,8 +21,8 @@ pub use state_file::SavedState;
 use super::recorded::Layers;
 use super::{RuleFile, Rules, Silence};
 use std::sync::Arc;
-use tachometer_engine::runtime::OwnThread;
 use tachometer_query::{QueryError, Source};
+use tachometer_support::worker::Worker;
 
 /// Evaluates rules against an engine's history after each snapshot. Requires the `rules` and
 /// `history` features.
@@ -94,7 +94,7 @@ use tachometer_query::{QueryError, Source};
 pub struct RuleManager {
     evaluator: Arc<Evaluator>,
     /// There is no thread if the engine has a manual clock.
-    thread: OwnThread,
+    thread: Worker,
 }
 
 impl RuleManager {
@@ -176,12 +176,13 @@ impl RuleManager {
     ///
     /// Further calls have no effect. In a forked child process this does nothing.
     pub fn stop(&self) {
-        self.thread.stop(|| {
+        if !self.thread.is_forked() {
             // If there is a thread, it saves the state when it exits.
-            if self.evaluator.mailbox.stop() && self.thread.is_none() {
+            if self.evaluator.mailbox.stop() && !self.thread.has_thread() {
                 self.evaluator.save();
             }
-        });
+            self.thread.join();
+        }
     }
 
     pub(crate) fn evaluator(&self) -> &Arc<Evaluator> {

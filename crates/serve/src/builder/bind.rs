@@ -13,8 +13,9 @@ use std::net::{TcpListener, ToSocketAddrs};
 use std::path::Path;
 use std::sync::Arc;
 use tachometer_engine::diagnostics::{Level, Part};
-use tachometer_engine::runtime::{EngineExt as _, OwnThread};
+use tachometer_engine::runtime::{EngineExt as _, spawn_error};
 use tachometer_engine::{Engine, Error};
+use tachometer_support::worker::{Mailbox, Worker as Thread};
 
 impl ListenerBuilder {
     /// Binds to an IPv4 or IPv6 `address` and starts serving the snapshots of `engine`. See
@@ -127,13 +128,14 @@ impl ListenerBuilder {
         let failure =
             Arc::new(engine.handle().condition(Part::Http, format!("{name} works again")));
         let condition = failure.clone();
-        let run = move || {
+        let run = move |_: &Mailbox| {
             if let Err(error) = worker.run() {
                 let advice = "other code may have closed its file descriptors; bind a new listener";
                 condition.raise(Level::Warn, format_args!("{name} has stopped: {error}; {advice}"));
             }
         };
-        let thread = OwnThread::spawn("tachometer-http", attempt, run)?;
+        let thread = Thread::spawn("tachometer-http", attempt, Mailbox::default(), run)
+            .map_err(spawn_error)?;
         Ok(Listener { address, waker, stopping, thread, _failure: failure })
     }
 }

@@ -16,11 +16,12 @@ use std::sync::Arc;
 use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::Part;
-use tachometer_engine::runtime::{EngineHandle, OwnThread, SystemClock};
+use tachometer_engine::runtime::{EngineHandle, SystemClock, spawn_error};
 use tachometer_engine::{Clock, Error, Snapshot};
 use tachometer_records::{WriteStatus, is_transient};
 use tachometer_support::limits::ARTIFACT_PERIOD;
 use tachometer_support::sync::{Mutex, MutexGuard};
+use tachometer_support::worker::{Mailbox, Worker};
 
 /// A run in progress and its report file. See the [module documentation](super) for an example.
 ///
@@ -36,7 +37,7 @@ use tachometer_support::sync::{Mutex, MutexGuard};
 #[must_use = "the run ends when the artifact is dropped"]
 pub struct Artifact {
     shared: Arc<LiveRun>,
-    writer: OwnThread,
+    writer: Worker,
     /// Dropped to stop the writer.
     stop: Option<Sender<()>>,
 }
@@ -141,9 +142,10 @@ impl ArtifactBuilder {
         }
         panics::watch(&shared);
         let (writer_shared, (stop, stopped)) = (shared.clone(), bounded(0));
-        let run = move || writer_shared.run(&changes, &stopped);
+        let run = move |_: &Mailbox| writer_shared.run(&changes, &stopped);
         let attempt = "start the artifact writer thread";
-        let writer = OwnThread::spawn("tachometer-artifact", attempt, run)?;
+        let writer = Worker::spawn("tachometer-artifact", attempt, Mailbox::default(), run)
+            .map_err(spawn_error)?;
         Ok(Artifact { shared, writer, stop: Some(stop) })
     }
 }
@@ -253,7 +255,10 @@ impl Artifact {
     }
 
     fn stop_writer(&mut self) {
-        self.writer.stop(|| self.stop = None);
+        if !self.writer.is_forked() {
+            self.stop = None;
+            self.writer.join();
+        }
     }
 }
 

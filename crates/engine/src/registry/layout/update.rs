@@ -4,7 +4,8 @@
 //! read. The other series keep their indices in a snapshot's columns, and both layouts share them.
 
 use super::{Changes, Constants, Position};
-use super::{Edit, FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
+use super::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
+use crate::registry::edits::Edit;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

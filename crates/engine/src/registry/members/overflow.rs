@@ -5,36 +5,12 @@
 //! such increments to the member after each cut.
 
 use super::Members;
+use super::filter::Filter;
 use crate::registry::interner::Key;
 use crate::registry::{HeldSlot, Inner, Kind, Tables};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use tachometer_kernel::cut::Cutter;
-use tachometer_kernel::{Statistic, locks};
-
-/// A set of hashes that may have false positives.
-#[derive(Debug)]
-pub(super) struct Filter([AtomicU64; Filter::WORDS]);
-
-// Relaxed: the cut that has an update also has the insertion before it.
-impl Filter {
-    const WORDS: usize = 128;
-
-    fn bit(&self, hash: u64) -> (&AtomicU64, u64) {
-        (&self.0[(hash / 64) as usize % Self::WORDS], 1 << (hash % 64))
-    }
-
-    fn contains(&self, hash: u64) -> bool {
-        let (word, bit) = self.bit(hash);
-        word.load(Ordering::Relaxed) & bit != 0
-    }
-
-    fn insert(&self, hash: u64) {
-        if !self.contains(hash) {
-            let (word, bit) = self.bit(hash);
-            word.fetch_or(bit, Ordering::Relaxed);
-        }
-    }
-}
+use tachometer_kernel::locks;
 
 impl Members {
     /// The overflow series, for a record that must not wait for a lock; [`Members::settle`] exports
@@ -52,18 +28,12 @@ impl Members {
         }
     }
 
-    /// Notes that the label values with `hash` go to the overflow series, which is exported.
-    pub(super) fn count_overflow(&self, hash: u64) {
-        tachometer_kernel::count(Statistic::OverflowSeries);
-        self.overflowed.get().inspect(|filter| filter.insert(hash));
-    }
-
     /// Exports the overflow series, unless it is already exported.
     pub(super) fn export_overflow(&self) {
         if self.refused || self.is_overflow_exported.load(Ordering::Acquire) {
             return;
         }
-        let Some(registry) = self.home.registry.upgrade() else { return };
+        let Some(registry) = self.home.registry() else { return };
         let _setup = locks::setup();
         self.export_overflow_in(&mut registry.lock());
     }
@@ -75,8 +45,7 @@ impl Members {
         let (registration, labels) = self.overflow.series();
         let family = &tables.families[&self.definition.name];
         if self.definition.kind == Kind::UpDownCounter {
-            let empty = || Box::new(Filter([const { AtomicU64::new(0) }; Filter::WORDS]));
-            self.overflowed.get_or_init(empty);
+            self.overflowed.get_or_init(|| Box::new(Filter::new()));
             tables
                 .overflowed
                 .push(std::sync::Arc::downgrade(&family.dynamic[&Key::of(&self.scope)]));

@@ -4,10 +4,10 @@ use super::encoding::Encoding;
 use super::{Members, NONE};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::logging::{Level, log_message};
+use crate::registry::configure::configured_buckets;
 use crate::registry::held::{Allocation, Flag};
 use crate::registry::interner::Key;
 use crate::registry::scope::Scope;
-use crate::registry::settings::configured_buckets;
 use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables};
 use crate::{Error, Unit};
 use once_cell::race::OnceBox;
@@ -115,7 +115,7 @@ impl Members {
         let registered = state.checked_family(definition).definition.clone();
         let Tables { families, scopes, .. } = &mut *state;
         let family = families.get_mut(&definition.name).expect("made above");
-        let contents = scopes.enter(home);
+        let contents = home.contents(scopes);
         let sibling = family.dynamic.values().next().filter(|other| *other.keys == *keys);
         let keys = sibling.map_or_else(|| owned(keys), |other| other.keys.clone());
         let overflow = HeldSlot::owning(registered, allocation, &contents.scope, &[labels]);
@@ -161,7 +161,7 @@ impl Members {
         // The family was rejected. Its updates go to one sink, which is exported with the reason.
         let bound = registry.reject(definition, 1, error);
         let mut members =
-            Members::new(Scope::new(registry), registry.scope.clone(), owned(keys), options, bound);
+            Members::new(registry.new_scope(), registry.scope.clone(), owned(keys), options, bound);
         members.refused = true;
         Arc::new(members)
     }

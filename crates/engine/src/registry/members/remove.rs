@@ -7,10 +7,10 @@
 use super::key::{Packed, is_key};
 use super::removals::ALL;
 use super::{MemberState, Members, hash_of};
+use crate::registry::contents::Contents;
 use crate::registry::end::Removed;
 use crate::registry::held::Flag;
 use crate::registry::interner::Key;
-use crate::registry::scope::Contents;
 use crate::registry::{Kind, Registration, Tables};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering;
 impl Members {
     /// Removes the member of `values`. Returns `false` if there is none.
     pub(crate) fn remove(&self, values: &[Packed<'_>]) -> bool {
-        let Some(registry) = self.home.registry.upgrade() else { return false };
+        let Some(registry) = self.home.registry() else { return false };
         registry.unregister(|tables, removed| {
             self.take(values).map(|entry| entry.end(tables, removed)).is_some()
         })
@@ -26,7 +26,7 @@ impl Members {
 
     /// Removes all members.
     pub(crate) fn clear(&self) {
-        let Some(registry) = self.home.registry.upgrade() else { return };
+        let Some(registry) = self.home.registry() else { return };
         registry.unregister(|tables, removed| {
             for entry in self.take_all().iter() {
                 entry.end(tables, removed);
@@ -36,7 +36,7 @@ impl Members {
 
     /// Keeps the family from being unregistered. Returns `false` if that has just happened.
     pub(super) fn pin(&self) -> bool {
-        let Some(registry) = self.home.registry.upgrade() else { return true };
+        let Some(registry) = self.home.registry() else { return true };
         let _setup = tachometer_kernel::locks::setup();
         let _tables = registry.lock();
         self.is_pinned.store(true, Ordering::Relaxed);
@@ -45,7 +45,7 @@ impl Members {
 
     /// Unregisters the family. One that a `static` refers to only loses its members.
     pub(crate) fn unregister(&self) {
-        let Some(registry) = self.home.registry.upgrade() else { return };
+        let Some(registry) = self.home.registry() else { return };
         registry.unregister(|tables, removed| {
             self.end(tables, removed);
             let leave = |contents: &mut Contents| contents.families.retain(|it| !it.has_ended());

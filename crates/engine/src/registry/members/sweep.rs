@@ -8,8 +8,8 @@
 //! has had handles and they were dropped; one that never had any stays until it is forgotten.
 
 use super::{Member, MemberList, MemberState, Members, NONE, SOME};
-use crate::registry::expiry::{Generation, Step};
 use crate::registry::held::is_float;
+use crate::registry::idle::{Generation, Step};
 use crate::registry::interner::Key;
 use crate::registry::scan::CHUNK;
 use crate::registry::{Kind, Tables};
@@ -40,7 +40,7 @@ impl Members {
         if self.expire_after.is_none() && [NONE, releases].contains(&departures) {
             return;
         }
-        let Some(registry) = self.home.registry.upgrade() else { return };
+        let Some(registry) = self.home.registry() else { return };
         // The members were not looked at for a while, so a higher count does not mean recent use.
         let was_quiet = self.expire_after.is_none() && departures != SOME;
         let (mut end, mut sweep_requests, mut all_held) = (usize::MAX, None, true);

@@ -1,8 +1,9 @@
 //! The series that were added and removed since the latest layout.
 
-use super::{Labels, ValueSource};
-use crate::registry::{Definition, Series};
+use super::series::Series;
 use std::sync::Arc;
+use tachometer_model::Definition;
+use tachometer_model::layout::{Labels, ValueSource};
 
 /// The log has room for this many edits, plus half the series of its layout. With more, the next
 /// layout is built from scratch, which then costs about the same. That bounds the log if no
@@ -11,7 +12,7 @@ const LEAST_ROOM: usize = 1 << 10;
 
 /// The addition or removal of one series.
 #[derive(Debug)]
-pub(in crate::registry) struct Edit {
+pub(super) struct Edit {
     /// For an addition, the definition that snapshots show.
     pub(super) definition: Arc<Definition>,
     pub(super) labels: Labels,
@@ -23,7 +24,7 @@ pub(in crate::registry) struct Edit {
 impl Edit {
     /// `with_durations` is the definition of a histogram that shows its [pair of
     /// slots](tachometer_model::durations).
-    pub(in crate::registry) fn add(
+    pub(super) fn add(
         definition: &Arc<Definition>,
         with_durations: Option<&Arc<Definition>>,
         labels: &Labels,
@@ -37,7 +38,7 @@ impl Edit {
         }
     }
 
-    pub(in crate::registry) fn remove(labels: &Labels, series: &Series) -> Edit {
+    pub(super) fn remove(labels: &Labels, series: &Series) -> Edit {
         let registration = &series.registration;
         Edit {
             definition: registration.definition.clone(),
@@ -50,7 +51,7 @@ impl Edit {
 
 /// The edits since a layout was started, oldest first.
 #[derive(Debug, Default)]
-pub(in crate::registry) struct EditLog {
+pub(super) struct EditLog {
     /// The ID of that layout; `None` if edits are not being logged.
     since: Option<u64>,
     edits: Vec<Edit>,
@@ -58,7 +59,7 @@ pub(in crate::registry) struct EditLog {
 }
 
 impl EditLog {
-    pub(in crate::registry) fn push(&mut self, edit: impl FnOnce() -> Edit) {
+    pub(super) fn push(&mut self, edit: impl FnOnce() -> Edit) {
         match self.since {
             Some(_) if self.edits.len() < self.room => self.edits.push(edit()),
             Some(_) => self.stop(),
@@ -67,7 +68,7 @@ impl EditLog {
     }
 
     /// Discards the log, so that the next layout is built from scratch.
-    pub(in crate::registry) fn stop(&mut self) {
+    pub(super) fn stop(&mut self) {
         *self = EditLog::default();
     }
 

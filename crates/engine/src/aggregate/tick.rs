@@ -1,0 +1,13 @@
+//! Tells periodic snapshots from requested ones.
+
+use std::cell::Cell;
+
+thread_local! {
+    pub(super) static IS_AGGREGATOR: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Returns `true` if this thread is taking a periodic snapshot, as opposed to one that was
+/// requested.
+pub fn is_tick() -> bool {
+    IS_AGGREGATOR.get()
+}

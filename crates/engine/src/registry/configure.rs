@@ -1,0 +1,68 @@
+//! Applies [settings](super::settings) to a registry, and reads them.
+
+use super::settings::{RegistrySettings, narrowest};
+use super::{Buckets, Kind, Precision, Registry};
+use crate::Error;
+use tachometer_kernel::locks;
+
+impl Registry {
+    /// Applies settings to the whole registry, including its views.
+    ///
+    /// Call this before registering any histogram or family with run-time labels, and before
+    /// starting the registry's engine. For [`Registry::global`], call it at the start of `main`.
+    /// Applying the same settings again has no effect. Settings add no cost to recording.
+    ///
+    /// # Errors
+    /// Returns an error if a histogram or family is already registered, a pattern is invalid, or
+    /// the series limit is out of range.
+    pub fn configure(&self, settings: RegistrySettings) -> Result<(), Error> {
+        settings.check()?;
+        let _setup = locks::setup();
+        let mut state = self.inner.lock();
+        if state.settings.made == settings {
+            return Ok(());
+        }
+        if let Some(name) = &state.settings.asked_by {
+            let reason = format!(
+                "{name} is already registered; configure the registry before registering any \
+                 metric in it and before starting its engine"
+            );
+            return Err(Error::InvalidSetting { setting: "registry settings", reason });
+        }
+        state.settings.made = settings;
+        Ok(())
+    }
+
+    /// Returns the precision of the metric `name`, whose own setting is `given`. The settings are
+    /// final after this call.
+    pub(crate) fn precision_of(
+        &self,
+        kind: Kind,
+        name: &str,
+        given: Option<Precision>,
+    ) -> Precision {
+        if kind != Kind::Histogram {
+            return given.unwrap_or(Precision::Two);
+        }
+        let settle = || {
+            let _setup = locks::setup();
+            let mut state = self.inner.lock();
+            state.settings.settle(name);
+            Box::new(state.settings.made.clone())
+        };
+        self.inner.final_settings.get_or_init(settle).of(name, given)
+    }
+}
+
+/// The configured [family limit](RegistrySettings::family_limit). Reading it does not make the
+/// settings final.
+pub fn configured_family_limit(registry: &Registry) -> usize {
+    let _setup = locks::setup();
+    registry.inner.lock().settings.made.family_limit
+}
+
+/// The bounds that the settings give the histogram `name`, if any.
+pub fn configured_buckets(registry: &Registry, name: &str) -> Option<Buckets> {
+    let _setup = locks::setup();
+    narrowest(&registry.inner.lock().settings.made.buckets, name)
+}

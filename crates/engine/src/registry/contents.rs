@@ -1,0 +1,119 @@
+//! Tracks the registrations of each scope, so that unregistering or sweeping one scope does not
+//! scan the others.
+
+use super::held::Registration;
+use super::members::Members;
+use super::scope::Scope;
+use super::sorted_map::SortedMap;
+use foldhash::fast::FixedState;
+use std::any::{Any, TypeId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher, Hash};
+use std::sync::{Arc, Weak};
+use tachometer_model::layout::Labels;
+
+/// The values that are attached to one scope, with their types and keys.
+type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
+
+/// The current registrations of a scope.
+#[derive(Debug)]
+pub(super) struct Contents {
+    pub(super) scope: Arc<Scope>,
+    /// By ID. Members of families are not listed, and neither is anything in the scope without
+    /// labels, which cannot end.
+    pub(super) registrations: SortedMap<u64, Weak<Registration>>,
+    pub(super) families: Vec<Arc<Members>>,
+    /// Keys in the registry's list of collectors.
+    pub(super) collectors: Vec<u64>,
+    pub(super) attached: Attached,
+}
+
+impl Contents {
+    pub(super) fn add(&mut self, registration: &Arc<Registration>) {
+        if !self.scope.labels.is_empty() {
+            self.registrations.insert(registration.id(), Arc::downgrade(registration));
+        }
+    }
+}
+
+/// The scopes of a registry that have any contents.
+#[derive(Debug, Default)]
+pub(super) struct Scopes {
+    /// The hash comes first, so that a search compares no strings on its way.
+    pub(super) by_labels: BTreeMap<(u64, Labels), Contents>,
+    /// Each scope under the hash of each of its labels.
+    by_label: BTreeSet<(u64, Labels)>,
+}
+
+fn hash_of(value: impl Hash) -> u64 {
+    FixedState::default().hash_one(value)
+}
+
+fn key_of(labels: &Labels) -> (u64, Labels) {
+    (hash_of(labels), labels.clone())
+}
+
+impl Scopes {
+    /// The contents of the scope with `labels`. Adds the result of `create` if there is none.
+    pub(super) fn enter(
+        &mut self,
+        labels: &Labels,
+        create: impl FnOnce() -> Arc<Scope>,
+    ) -> &mut Contents {
+        self.by_labels.entry(key_of(labels)).or_insert_with(|| {
+            self.by_label.extend(labels.iter().map(|label| (hash_of(label), labels.clone())));
+            let (registrations, families, collectors, attached) = Default::default();
+            Contents { scope: create(), registrations, families, collectors, attached }
+        })
+    }
+
+    /// Lets `remove` take something out of a scope. If that empties the scope, removes it and
+    /// returns it.
+    ///
+    /// The result must be dropped outside the locks, because attached values have destructors of
+    /// their own.
+    #[must_use]
+    pub(super) fn leave(
+        &mut self,
+        labels: &Labels,
+        remove: impl FnOnce(&mut Contents),
+    ) -> Option<Contents> {
+        let contents = self.by_labels.get_mut(&key_of(labels))?;
+        remove(contents);
+        let Contents { registrations, families, collectors, .. } = contents;
+        let is_empty = registrations.is_empty() && families.is_empty() && collectors.is_empty();
+        (is_empty && !labels.is_empty()).then(|| self.remove(labels))?
+    }
+
+    /// Takes a series that has expired out of its scope, which stays.
+    pub(super) fn forget(&mut self, registration: &Registration) {
+        if let Some(contents) =
+            registration.scope.as_ref().and_then(|it| self.by_labels.get_mut(&key_of(&it.labels)))
+        {
+            contents.registrations.remove(&registration.id());
+        }
+    }
+
+    fn remove(&mut self, labels: &Labels) -> Option<Contents> {
+        for label in labels.iter() {
+            self.by_label.remove(&(hash_of(label), labels.clone()));
+        }
+        self.by_labels.remove(&key_of(labels))
+    }
+
+    /// Removes and returns the scopes that have all of `labels`, which is not empty.
+    pub(super) fn remove_within(&mut self, labels: &Labels) -> Vec<Contents> {
+        let with = |label: &(String, String)| {
+            let hash = hash_of(label);
+            let from = self.by_label.range((hash, Labels::default())..);
+            from.take_while(move |entry| entry.0 == hash).map(|entry| &entry.1)
+        };
+        // Advancing all lists together finds the shortest without reading the long ones.
+        let mut lists: Vec<_> = labels.iter().map(with).collect();
+        let rarest = (0..lists.len()).cycle().find(|&at| lists[at].next().is_none());
+        let candidates = rarest.into_iter().flat_map(|at| with(&labels[at]));
+        let has_all = |scope: &&Labels| labels.iter().all(|label| scope.contains(label));
+        let within: Vec<Labels> = candidates.filter(has_all).cloned().collect();
+        within.iter().filter_map(|scope| self.remove(scope)).collect()
+    }
+}

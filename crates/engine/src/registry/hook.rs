@@ -1,0 +1,23 @@
+//! The application's functions that a registry stores.
+
+use std::any::Any;
+use std::sync::{Arc, Weak};
+use tachometer_model::layout::Labels;
+
+/// A function that is called before each cut.
+#[derive(Clone)]
+pub(crate) struct Hook {
+    pub(crate) call: Arc<dyn Fn() + Send + Sync>,
+    /// The name that is logged if it blocks.
+    pub(crate) name: Option<Arc<str>>,
+    /// The hook is removed when this is dropped.
+    pub(super) owner: Option<Weak<dyn Any + Send + Sync>>,
+    pub(super) scope: Labels,
+}
+
+crate::debug! { Hook {} }
+
+/// A callback that runs when an engine starts on the registry.
+pub(crate) struct Deferred(pub(crate) Box<dyn FnOnce() + Send>);
+
+crate::debug! { Deferred {} }

@@ -1,0 +1,29 @@
+//! A list that can be read in chunks while it changes.
+
+use std::collections::BTreeMap;
+
+/// Values in the order of their insertion, each under a key that is never reused.
+#[derive(Debug)]
+pub(super) struct List<T> {
+    pub(super) entries: BTreeMap<u64, T>,
+    pub(super) next: u64,
+}
+
+impl<T> Default for List<T> {
+    fn default() -> Self {
+        List { entries: BTreeMap::new(), next: 0 }
+    }
+}
+
+impl<T> List<T> {
+    /// Appends `value` and returns its key.
+    pub(super) fn push(&mut self, value: T) -> u64 {
+        self.entries.insert(self.next, value);
+        self.next += 1;
+        self.next - 1
+    }
+
+    pub(super) fn remove(&mut self, key: u64) -> Option<T> {
+        self.entries.remove(&key)
+    }
+}

@@ -1,0 +1,32 @@
+//! Remembers which label values were counted in an overflow series.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// A set of hashes that may have false positives.
+#[derive(Debug)]
+pub(super) struct Filter([AtomicU64; Filter::WORDS]);
+
+// Relaxed: the cut that has an update also has the insertion before it.
+impl Filter {
+    const WORDS: usize = 128;
+
+    pub(super) fn new() -> Filter {
+        Filter([const { AtomicU64::new(0) }; Filter::WORDS])
+    }
+
+    fn bit(&self, hash: u64) -> (&AtomicU64, u64) {
+        (&self.0[(hash / 64) as usize % Self::WORDS], 1 << (hash % 64))
+    }
+
+    pub(super) fn contains(&self, hash: u64) -> bool {
+        let (word, bit) = self.bit(hash);
+        word.load(Ordering::Relaxed) & bit != 0
+    }
+
+    pub(super) fn insert(&self, hash: u64) {
+        if !self.contains(hash) {
+            let (word, bit) = self.bit(hash);
+            word.fetch_or(bit, Ordering::Relaxed);
+        }
+    }
+}

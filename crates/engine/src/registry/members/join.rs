@@ -1,0 +1,131 @@
+//! Adds members to a family.
+
+use super::key::{Packed, is_key};
+use super::{Member, MemberState, Members, hash_of};
+use crate::registry::HeldSlot;
+use crate::registry::held::{Allocation, Flag};
+use crate::registry::idle::Idle;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use tachometer_kernel::lease::Lease;
+use tachometer_kernel::locks;
+use tachometer_kernel::slots::Slots;
+use tachometer_model::layout::Labels;
+
+impl Members {
+    /// Returns the slot of `values` for one update, creating the series if the family has capacity.
+    /// Returns `None` if the family has ended.
+    pub(crate) fn resolve(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
+        self.keep(values, None)
+    }
+
+    /// Returns a slot that keeps the series of `values` from expiring, or that of the overflow
+    /// series if the family is full.
+    pub(crate) fn handle(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
+        self.keep(values, Some(false))
+    }
+
+    /// Like [`Members::handle`], but the series is removed when the last such slot is dropped.
+    pub(crate) fn own(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
+        self.keep(values, Some(true))
+    }
+
+    fn keep(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
+        let joined = self.may_join(values).then(|| self.join(values, handle)).flatten();
+        if joined.is_some() || self.has_ended() {
+            return joined;
+        }
+        self.export_overflow();
+        self.count_overflow(hash_of(values));
+        Some(self.overflow.clone())
+    }
+
+    fn allot(&self, slots: &mut Slots, labels: Labels) -> Option<HeldSlot> {
+        let allocation = Allocation::new(slots, &self.definition, 1).ok()?;
+        Some(HeldSlot::owning(self.definition.clone(), allocation, &self.home, &[labels]))
+    }
+
+    /// Returns the member for `values`. Creates it if the family has capacity, and cancels its
+    /// removal if one is pending. `handle` is `Some` if the caller creates a handle, and
+    /// `Some(true)` if that handle owns the member.
+    pub(super) fn join(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
+        let (had_handle, owned) = (handle.is_some(), handle == Some(true));
+        let registry = self.home.registry()?;
+        let mut slots = locks::setup();
+        let mut state = registry.lock();
+        if self.has_ended() {
+            return None;
+        }
+        let mut entries = self.lock();
+        if owned {
+            self.request_full_sweep(&mut entries);
+        }
+        let hash = hash_of(values);
+        if let Some(member) = self.table.find(hash, |member| is_key(&member.key, values)) {
+            let entry = &mut entries.all[member.position.load(Ordering::Relaxed) as usize];
+            entry.cancel_removal();
+            if had_handle {
+                // Updates through a handle do not mark the member as used.
+                entry.idle.renew();
+            } else {
+                member.touch();
+            }
+            entry.had_handle |= had_handle;
+            entry.owned |= owned;
+            return Some(entry.bound.clone());
+        }
+        let texts = values.iter().enumerate().map(|(nth, value)| self.encoding(nth).format(*value));
+        let labels = state.labels.intern_in(&self.scope, &self.own_labels(&Vec::from_iter(texts)));
+        state.evict(&self.definition.name, &labels);
+        let registered = state.families[&self.definition.name].live(&labels);
+        let is_adopted = registered.is_some();
+        let bound = match registered {
+            _ if entries.all.len() >= self.limit => None,
+            // A series that cannot be adopted does not make the family full.
+            Some(series) => Some(series.hold()?),
+            None => self.allot(&mut slots, labels),
+        };
+        let Some(bound) = bound else {
+            self.export_overflow_in(&mut state);
+            self.is_full.store(true, Ordering::Release);
+            self.lacks_slots.store(entries.all.len() < self.limit, Ordering::Release);
+            self.home.request_sweep();
+            return None;
+        };
+        // The family may have been full only for lack of slots, which have since been freed.
+        self.is_full.store(false, Ordering::Relaxed);
+        let (registration, _) = bound.series();
+        registration.set(Flag::Member);
+        if is_adopted {
+            registration.set(Flag::Adopted);
+        } else {
+            state.insert(registration);
+        }
+        let member = Arc::new(Member {
+            hash,
+            key: state.member_keys.share(hash, values),
+            lease: Lease::new(bound.slot() as u32),
+            registration: Arc::downgrade(bound.registration()),
+            position: AtomicU32::new(entries.all.len() as u32),
+            is_touched: AtomicBool::new(!had_handle),
+        });
+        self.table.insert(member.clone());
+        let len = entries.all.len();
+        if len == entries.all.capacity() {
+            // Less than doubling, because each scope has its own list.
+            entries.all.reserve_exact((len / 2).max(2));
+        }
+        let (idle, forgotten) = (Idle::default(), false);
+        entries.all.push(MemberState {
+            member,
+            bound: bound.clone(),
+            idle,
+            had_handle,
+            owned,
+            forgotten,
+            is_adopted,
+            is_late: self.is_overflow_exported.load(Ordering::Relaxed),
+        });
+        Some(bound)
+    }
+}

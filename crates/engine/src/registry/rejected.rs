@@ -1,0 +1,15 @@
+//! The record of a `static` handle that a registry has refused.
+
+use super::held::HeldSlot;
+use tachometer_model::{Error, Kind};
+
+/// A `static` handle that could not be registered.
+#[derive(Clone, Debug)]
+pub struct Rejected {
+    /// The name of the metric.
+    pub name: String,
+    /// Why it was refused.
+    pub error: Error,
+    pub(crate) bound: HeldSlot,
+    pub(crate) kind: Kind,
+}

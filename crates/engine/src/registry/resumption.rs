@@ -1,0 +1,79 @@
+//! Remembers the standalone series that were unregistered, so that they can
+//! [continue](super::resume) when they are registered again.
+
+use super::held::Registration;
+use crate::standalone::{BorrowedSlots, Series};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use tachometer_model::layout::{Labels, Predecessor};
+use tachometer_model::page::Baseline;
+
+/// The resumption state of one registry.
+#[derive(Debug, Default)]
+pub(super) struct Resumption {
+    /// The number of discontinuities in the process at the last snapshot.
+    pub(super) discontinuities: u64,
+    /// The series that were unregistered and still exist.
+    absent: BTreeMap<AbsentKey, (Weak<Series>, Predecessor)>,
+    /// When `absent` reaches this size, the entries of dropped series are removed.
+    prune_at: usize,
+    /// The registrations that were given a baseline since the last cut.
+    pub(super) resumed: Vec<Weak<Registration>>,
+}
+
+/// The address of a series, and the name and labels of its registration.
+type AbsentKey = (usize, String, Labels);
+
+pub(super) fn labels_of(registration: &Registration) -> &Labels {
+    registration.labels().next().expect("a standalone registration has one series")
+}
+
+fn absent_key(registration: &Registration, borrowed: &BorrowedSlots) -> AbsentKey {
+    let address = Arc::as_ptr(borrowed.series()).addr();
+    (address, registration.definition.name.clone(), labels_of(registration).clone())
+}
+
+/// Whether a counter whose slot holds `bits` is below the baseline of `predecessor`.
+pub(super) fn is_below(series: &Series, bits: u64, predecessor: &Predecessor) -> bool {
+    match predecessor.baseline {
+        Some(Baseline::Integer(count)) => bits < count,
+        Some(Baseline::Count(count)) => has_fallen(series.of().number(bits), count),
+        _ => false,
+    }
+}
+
+/// Whether a float counter was reset. A change from NaN to a number counts, because only a reset
+/// can cause it.
+pub(super) fn has_fallen(now: f64, then: f64) -> bool {
+    now < then || then.is_nan() && !now.is_nan()
+}
+
+impl Resumption {
+    /// Makes `registration` continue its series' previous registration, if the series was
+    /// unregistered earlier and has not been reset since.
+    pub(super) fn resume(&mut self, registration: &Arc<Registration>) {
+        let Some(borrowed) = registration.borrowed().filter(|_| !self.absent.is_empty()) else {
+            return;
+        };
+        if let Some((_, predecessor)) = self.absent.remove(&absent_key(registration, borrowed))
+            && !is_below(borrowed.series(), borrowed.series().bits(), &predecessor)
+        {
+            borrowed.continue_from(predecessor);
+            self.resumed.push(Arc::downgrade(registration));
+        }
+    }
+
+    pub(super) fn remember(
+        &mut self,
+        registration: &Registration,
+        borrowed: &BorrowedSlots,
+        last: Predecessor,
+    ) {
+        if self.absent.len() >= self.prune_at {
+            self.absent.retain(|_, (series, _)| series.strong_count() > 0);
+            self.prune_at = 2 * self.absent.len() + 1;
+        }
+        let series = Arc::downgrade(borrowed.series());
+        self.absent.insert(absent_key(registration, borrowed), (series, last));
+    }
+}
