@@ -1,0 +1,225 @@
+//! Reads the increases and cumulative values of histograms.
+
+use super::{Cell, SeriesData};
+use crate::column::chunk::Chunk;
+use crate::column::{Origin, Run};
+use crate::explicit;
+use crate::store::tier::Part;
+use crate::total::Total;
+#[cfg(feature = "promql")]
+use tachometer_engine::columns::Gain;
+use tachometer_engine::{Definition, HistogramSnapshot, Kind};
+
+impl SeriesData {
+    /// Returns a histogram's increase during each interruption that ends later than `after`,
+    /// converted to the definition `of`.
+    pub(crate) fn gained_in_gaps(&self, after: i64, of: &Definition) -> Vec<HistogramSnapshot> {
+        let definition = &self.key.definition;
+        let contents = |cell: Cell<&Chunk>| {
+            let (part, chunk, run, row) = self.locate(cell.time)?;
+            let (start, mut total) = (usize::from(run.start), Total::default());
+            if let Some(base) = chunk.base_at(start, run.origin, definition.precision) {
+                total.add(&base);
+            }
+            chunk.gained(part.block, definition.precision, (start..row + 1, true), |_, gain| {
+                total.add(gain)
+            });
+            Some(total.converted(definition, of))
+        };
+        let gained = self.gaps(after).filter_map(|(last, first)| {
+            let (last, first) = (contents(last)?, contents(first)?);
+            // If a count fell, the difference is the whole histogram.
+            first
+                .since(&last)
+                .ok()
+                .filter(|it| it.count().saturating_add(last.count()) == first.count())
+        });
+        gained.collect()
+    }
+
+    /// The sum of the values that a float histogram gained in the rows after `after` up to `to`.
+    pub(crate) fn float_sum(&self, after: i64, to: i64) -> f64 {
+        self.rise(after, to, |cell| {
+            if let Some(latest) = self.latest_at(cell.time) {
+                return latest.sum_exported();
+            }
+            let Some((part, chunk, run, row)) = self.locate(cell.time) else { return 0.0 };
+            let (start, precision) = (usize::from(run.start), self.key.definition.precision);
+            let base = chunk.base_at(start, run.origin, precision).map_or(0, |base| base.sum);
+            let gained = chunk.gained_sum(part.block, precision, start..row + 1);
+            explicit::float(base.wrapping_add(gained))
+        })
+    }
+
+    /// Returns the part, column, run and row at `time`. The series must be present at that time.
+    fn locate(&self, time: i64) -> Option<(&Part, &Chunk, Run, usize)> {
+        let at = self.rows.parts.partition_point(|part| part.times[part.hi - 1] < time);
+        let (part, chunk) = (self.rows.parts.get(at)?, self.columns[at].as_ref()?);
+        let row = part.times.partition_point(|&one| one < time);
+        let runs = chunk.runs(part.block, part.times.len());
+        Some((part, chunk, runs.filter(|run| usize::from(run.start) <= row).last()?, row))
+    }
+
+    /// Returns a histogram's cumulative value at `time`, if that is the newest row of the tier and
+    /// contains the series.
+    pub(crate) fn latest_at(&self, time: i64) -> Option<&HistogramSnapshot> {
+        let last = self.rows.parts.last().and_then(|part| part.times.last())?;
+        self.latest.as_deref().filter(|_| *last == time)
+    }
+
+    /// Returns a histogram's cumulative count at `time`, when the series must be present. May stop
+    /// early and return a partial count once that is nonzero and at least `enough`.
+    #[cfg(feature = "promql")]
+    pub(crate) fn count_at(&self, time: i64, enough: u64) -> u64 {
+        let Some((part, chunk, run, row)) = self.locate(time) else { return 0 };
+        let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
+        let (mut next, precision) = (usize::from(run.start), self.key.definition.precision);
+        let mut total = chunk.base_at(next, run.origin, precision).map_or(0, |base| count(&base));
+        // The first few rows usually reach `enough`.
+        let mut batch_rows = 4;
+        while next <= row && (total == 0 || total < enough) {
+            let rows = next..row.min(next + batch_rows) + 1;
+            (next, batch_rows) = (rows.end, 4 * batch_rows);
+            let add = |_, gain: &Gain| total = total.wrapping_add(count(gain));
+            chunk.gained(part.block, precision, (rows, true), add);
+        }
+        total
+    }
+
+    /// Returns a histogram's cumulative count in each row in which it is present.
+    #[cfg(feature = "promql")]
+    pub(crate) fn counts(&self) -> Vec<(i64, u64)> {
+        let mut counts = Vec::new();
+        let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
+        let add = |total: &mut u64, gain: &Gain| *total = total.wrapping_add(count(gain));
+        self.cumulative(0, add, |time, count| counts.push((time, *count)));
+        counts
+    }
+
+    /// Returns a histogram's increase over the rows later than `after`, up to and including `to`.
+    pub(crate) fn gained(&self, after: i64, to: i64) -> Total {
+        let precision = self.key.definition.precision;
+        let mut total = Total::default();
+        let base = |chunk: &Chunk| chunk.base(precision).unwrap_or_default();
+        // The index of the part whose base (its cumulative value at the start of the block) must
+        // still be added. If that part would also subtract its base, the two cancel and the base is
+        // not decoded.
+        let mut pending_base = None;
+        for (index, (part, chunk)) in self.parts().enumerate() {
+            let Some(chunk) = chunk else { continue };
+            let rows = part.times.len();
+            let lo = self.first_counted(index, after);
+            let hi = part.hi.min(part.times.partition_point(|&time| time <= to));
+            let has_pending_base = pending_base == Some(index);
+            let continues = hi == rows && self.continues_in_next_block(index);
+            // For the last part, the tier's latest value takes the place of the next block's base.
+            let is_last = index + 1 == self.columns.len() && hi == rows && self.is_unbroken(index);
+            let latest = self.latest.as_ref().filter(|_| is_last);
+            // Decode whichever is fewer: the block's rows before the window, or those within it.
+            if (continues || latest.is_some()) && (has_pending_base || lo < rows / 2) {
+                // The increase up to the end of a block is the next block's base (or the latest
+                // value), minus this block's base and the increases in its rows before the window.
+                if !has_pending_base {
+                    total.sub(&base(chunk));
+                }
+                if lo > 0 {
+                    chunk.gained(part.block, precision, (0..lo, true), |_, gain| total.sub(gain));
+                }
+                match latest {
+                    Some(latest) => total.add(&explicit::whole(latest)),
+                    None => pending_base = Some(index + 1),
+                }
+            } else {
+                if has_pending_base {
+                    total.add(&base(chunk));
+                }
+                if lo < hi {
+                    chunk.gained(part.block, precision, (lo..hi, true), |_, gain| total.add(gain));
+                }
+            }
+        }
+        if self.key.definition.kind == Kind::FloatHistogram {
+            total.sum = explicit::bits(self.float_sum(after, to));
+        }
+        total
+    }
+
+    /// Returns the first row of part `index` whose increase belongs to a window that starts after
+    /// `after`.
+    pub(crate) fn first_counted(&self, index: usize, after: i64) -> usize {
+        let (part, chunk) = (&self.rows.parts[index], &self.columns[index]);
+        let lo = part.lo.max(part.times.partition_point(|&time| time <= after));
+        // If no earlier row is retained, the first row is the baseline, and its own increase lies
+        // outside the window.
+        if index > 0 || part.times[part.lo] <= after {
+            return lo;
+        }
+        let continues = |run: Run| run.origin == Origin::Continues || usize::from(run.start) < lo;
+        let runs = chunk.iter().flat_map(|chunk| chunk.runs(part.block, part.times.len()));
+        let mut at = runs.filter(|run| run.end() > lo && usize::from(run.start) <= lo);
+        lo + usize::from(at.next().is_some_and(continues))
+    }
+
+    /// Returns `true` if the series is continuous to the end of the part's block and continues in
+    /// the next block. The block's total increase is then the difference between the two bases.
+    fn continues_in_next_block(&self, index: usize) -> bool {
+        let (part, next) = (&self.rows.parts[index], self.rows.parts.get(index + 1));
+        let then = self.columns.get(index + 1).and_then(Option::as_ref);
+        let Some((next, then)) = next.zip(then) else { return false };
+        self.is_unbroken(index)
+            && (next.tier, next.block) == (part.tier, part.block + 1)
+            && then.continues(next.block)
+    }
+
+    /// Returns `true` if the series has a single run in the part's block, which lasts to the end of
+    /// the block.
+    fn is_unbroken(&self, index: usize) -> bool {
+        let (part, chunk) = (&self.rows.parts[index], &self.columns[index]);
+        let rows = part.times.len();
+        let mut runs = chunk.iter().flat_map(|chunk| chunk.runs(part.block, rows));
+        runs.next().is_some_and(|run| run.end() == rows) && runs.next().is_none()
+    }
+
+    /// Calls `each` with the time and the cumulative value of every row that contains the
+    /// histogram, starting at part `first`. `add` accumulates the value.
+    #[cfg(feature = "promql")]
+    pub(crate) fn cumulative<T: Default>(
+        &self,
+        first: usize,
+        add: impl Fn(&mut T, &Gain),
+        mut each: impl FnMut(i64, &T),
+    ) {
+        let precision = self.key.definition.precision;
+        for (part, chunk) in self.parts().skip(first) {
+            let Some(chunk) = chunk else { continue };
+            let mut total = T::default();
+            let rows = |run: Run| {
+                let rows = usize::from(run.start)..run.end().min(part.hi);
+                rows.map(move |row| (row, run))
+            };
+            let mut rows = chunk.runs(part.block, part.times.len()).flat_map(rows).peekable();
+            // Advances to row `to`, whose increase is `gain`.
+            let mut advance_to = |to: usize, gain: Option<&Gain>| {
+                while let Some((row, run)) = rows.next_if(|(row, _)| *row <= to) {
+                    if row == usize::from(run.start) {
+                        total = T::default();
+                        if let Some(base) = chunk.base_at(row, run.origin, precision) {
+                            add(&mut total, &base);
+                        }
+                    }
+                    if let Some(gain) = gain
+                        && row == to
+                    {
+                        add(&mut total, gain);
+                    }
+                    if row >= part.lo {
+                        each(part.times[row], &total);
+                    }
+                }
+            };
+            let gained = |row: u32, gain: &Gain| advance_to(row as usize, Some(gain));
+            chunk.gained(part.block, precision, (0..part.hi, false), gained);
+            advance_to(part.hi, None);
+        }
+    }
+}

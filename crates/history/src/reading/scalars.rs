@@ -1,0 +1,69 @@
+//! Reads the values and increases of counters and gauges.
+
+use super::{SeriesData, Stretch};
+use crate::column::Origin;
+use tachometer_engine::Kind;
+
+impl SeriesData {
+    /// Calls `each` with the time of every row and the series' value, or `None` where the series is
+    /// absent. The value of a histogram is 0.
+    pub(crate) fn scalars(&self, mut each: impl FnMut(i64, Option<u64>)) {
+        for (part, chunk) in self.parts() {
+            let mut next = part.lo;
+            if let Some(chunk) = chunk {
+                let (values, mut index) = (chunk.values(), 0);
+                for run in chunk.runs(part.block, part.times.len()) {
+                    for row in usize::from(run.start).max(part.lo)..run.end().min(part.hi) {
+                        for &time in &part.times[next..row] {
+                            each(time, None);
+                        }
+                        each(part.times[row], Some(values[index + row - usize::from(run.start)]));
+                        next = row + 1;
+                    }
+                    index += usize::from(run.len);
+                }
+            }
+            for &time in &part.times[next..part.hi] {
+                each(time, None);
+            }
+        }
+    }
+
+    /// How much a counter rose in the rows after `after`.
+    pub(crate) fn increase(&self, after: i64) -> u64 {
+        let gaps = self.gaps(after).map(|(last, first)| first.value().saturating_sub(last.value()));
+        let in_gaps = gaps.fold(0, u64::wrapping_add);
+        self.stretches(after, i64::MAX).iter().fold(in_gaps, |increase: u64, stretch| {
+            let baseline = match (stretch.origin, stretch.before) {
+                (Origin::New, _) => 0,
+                (Origin::Continues, Some(before)) => before.value(),
+                _ => stretch.first.value(),
+            };
+            increase.wrapping_add(stretch.last.value()).wrapping_sub(baseline)
+        })
+    }
+
+    /// How much a float counter rose in the rows after `after`. A value below the previous one
+    /// counts from zero.
+    pub(crate) fn float_increase(&self, after: i64) -> f64 {
+        let exported = |bits| self.key.exported(bits);
+        let mut increase = self.rise(after, i64::MAX, |cell| exported(cell.value()));
+        for (last, first) in self.gaps(after) {
+            increase += (exported(first.value()) - exported(last.value())).max(0.0);
+        }
+        if self.key.definition.kind == Kind::Gauge {
+            // Format 1 stored some counters as gauges, for which a decrease does not start a new
+            // run.
+            let mut before = None;
+            self.scalars(|time, value| {
+                let value = value.map(exported);
+                let pair = std::mem::replace(&mut before, value).zip(value);
+                let fall = pair.filter(|(baseline, has)| time > after && has < baseline);
+                let continues = |one: &Stretch<_>| one.origin == Origin::Continues;
+                let fall = fall.filter(|_| self.stretches(time - 1, time).iter().all(continues));
+                increase += fall.map_or(0.0, |(baseline, _)| baseline);
+            });
+        }
+        increase
+    }
+}

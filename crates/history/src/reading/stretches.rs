@@ -1,0 +1,95 @@
+//! Divides the rows of a series into stretches, within which it is never reset.
+
+use crate::column::chunk::Chunk;
+use crate::column::{Origin, Run};
+use crate::store::tier::Part;
+use std::ops::Range;
+
+/// The values of one series in one block.
+pub(crate) trait Column: Copy {
+    /// Calls `each` with every run in which the series is present. `rows` is the number of rows in
+    /// `block`.
+    fn runs(self, block: u32, rows: usize, each: impl FnMut(Run));
+    /// See [`Chunk::value`].
+    fn value(self, index: usize) -> u64;
+}
+
+impl Column for &Chunk {
+    fn runs(self, block: u32, rows: usize, each: impl FnMut(Run)) {
+        Chunk::runs(self, block, rows).for_each(each);
+    }
+
+    fn value(self, index: usize) -> u64 {
+        Chunk::value(self, index)
+    }
+}
+
+/// Consecutive rows in which a series is present, without a restart or reset.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Stretch<C> {
+    /// How the first row relates to the series' earlier values.
+    pub(crate) origin: Origin,
+    /// The last earlier row in which the series is present.
+    pub(crate) before: Option<Cell<C>>,
+    pub(crate) first: Cell<C>,
+    pub(crate) last: Cell<C>,
+    pub(crate) rows: usize,
+}
+
+/// A series in one row. Its value is decoded on demand.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Cell<C> {
+    pub(crate) time: i64,
+    column: C,
+    /// The index of the value in the column.
+    index: usize,
+}
+
+impl<C: Column> Cell<C> {
+    pub(crate) fn value(self) -> u64 {
+        self.column.value(self.index)
+    }
+}
+
+/// Appends the stretches of a series to `found`. There is usually only one. A counter reset starts
+/// a new stretch, so increases and rates need only the ends of each. Only the given range of rows
+/// is examined in each part.
+pub(crate) fn stretches<'a, C: Column>(
+    parts: impl Iterator<Item = (&'a Part, Range<usize>, C)>,
+    found: &mut Vec<Stretch<C>>,
+) {
+    let mut last = None;
+    for (part, within, column) in parts {
+        let mut before = 0;
+        column.runs(part.block, part.times.len(), |run| {
+            let cell = |row: usize| Cell {
+                time: part.times[row],
+                column,
+                index: before + row - usize::from(run.start),
+            };
+            let rows = usize::from(run.start).max(part.lo)..run.end().min(within.end);
+            let first = rows.start.max(within.start);
+            if first < rows.end {
+                let origin = origin(run, first);
+                if found.is_empty() || origin != Origin::Continues {
+                    let before = if first > rows.start { Some(cell(first - 1)) } else { last };
+                    let first = cell(first);
+                    found.push(Stretch { origin, before, first, last: first, rows: 0 });
+                }
+                if let Some(stretch) = found.last_mut() {
+                    stretch.last = cell(rows.end - 1);
+                    stretch.rows += rows.end - first;
+                }
+            }
+            if !rows.is_empty() {
+                last = Some(cell(rows.end - 1));
+            }
+            before += usize::from(run.len);
+        });
+    }
+}
+
+/// Returns how `row` of `run` relates to the series' earlier values.
+fn origin(run: Run, row: usize) -> Origin {
+    if row == usize::from(run.start) { run.origin } else { Origin::Continues }
+}
