@@ -26,14 +26,16 @@ const AGE_DIVISORS: [u64; 2] = [16, 8];
 /// How many marks may remain after they were joined.
 const MARKS_AFTER_JOINING: usize = MAX_OPENRAFT_MARKS * 7 / 8;
 
+/// The fields that every append updates come first, so that they share a cache line.
 #[derive(Debug, Default)]
+#[repr(C)]
 pub(crate) struct Marks {
     list: VecDeque<Mark>,
+    /// The number and the bytes of the entries appended since startup. Before the first append, the
+    /// bytes are the assumed size of one entry.
+    appended: (u64, u64),
     /// The entries that were in the log at startup, and the time of the start.
     found: Option<(Range<u64>, Stamp)>,
-    /// The number and the bytes of the entries appended since. Before the first append, the bytes
-    /// are the assumed size of one entry.
-    appended: (u64, u64),
     /// The last entry that was reported as committed, and the number of commits since the last
     /// timed one.
     reported: u64,
@@ -51,6 +53,7 @@ struct Mark {
 }
 
 impl Mark {
+    #[inline]
     fn end(&self) -> u64 {
         self.first + self.entries
     }

@@ -2,6 +2,7 @@
 
 use super::marks::Marks;
 use super::silence::Silence;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftMetrics};
@@ -18,7 +19,7 @@ pub(crate) struct Member {
 
 pub(crate) struct Peer {
     pub metrics: PeerMetrics,
-    pub silence: Silence,
+    pub silence: Arc<Silence>,
     /// Whether this node leads it. Relaxed: it only decides what is shown.
     is_led: AtomicBool,
     progress: Mutex<Progress>,
@@ -46,7 +47,7 @@ impl Member {
     pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString) -> &Peer {
         self.peer.get_or_init(|| Peer {
             metrics: metrics.peer(&name.to_string()),
-            silence: Silence::new(),
+            silence: Arc::new(Silence::new()),
             is_led: AtomicBool::new(false),
             progress: Mutex::default(),
         })

@@ -4,15 +4,21 @@ use super::member::Member;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{ConfigChange, RaftMetrics};
+use tachometer_engine::Counter;
 use tachometer_engine::adapter::wall_time;
-use tachometer_support::sync::RwLock;
+use tachometer_support::sync::{Mutex, RwLock};
 
-/// A list, because a group has few members and every request looks one up.
-pub(crate) struct Members<Id>(RwLock<Vec<(Id, Arc<Member>)>>);
+pub(crate) struct Members<Id> {
+    /// A list, because a group has few members.
+    list: RwLock<Vec<(Id, Arc<Member>)>>,
+    /// The sender of the last append-entries request, and the counter of its requests. It is locked
+    /// before `list`.
+    last_sender: Mutex<Option<(Id, Counter)>>,
+}
 
 impl<Id> Default for Members<Id> {
     fn default() -> Self {
-        Self(RwLock::default())
+        Self { list: RwLock::default(), last_sender: Mutex::default() }
     }
 }
 
@@ -20,12 +26,12 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
     /// Calls `f` with the member `id`, which is registered if it is new.
     pub fn with<T>(&self, metrics: &RaftMetrics, id: &Id, f: impl FnOnce(&Arc<Member>) -> T) -> T {
         let has_id = |(known, _): &(Id, _)| known == id;
-        let members = self.0.read();
+        let members = self.list.read();
         if let Some((_, member)) = members.iter().find(|one| has_id(one)) {
             return f(member);
         }
         drop(members);
-        let mut members = self.0.write();
+        let mut members = self.list.write();
         let at = members.iter().position(has_id).unwrap_or_else(|| {
             members.push((id.clone(), Arc::new(Member::new(metrics, &id.to_string()))));
             members.len() - 1
@@ -33,15 +39,31 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         f(&members[at].1)
     }
 
+    /// Counts an append-entries request from `sender`. Only a change of the sender needs a lookup.
+    #[inline]
+    pub fn count_append_from(&self, metrics: &RaftMetrics, sender: &Id) {
+        match &mut *self.last_sender.lock() {
+            Some((id, requests)) if id == sender => requests.inc(),
+            last => last.insert((sender.clone(), self.appends_received(metrics, sender))).1.inc(),
+        }
+    }
+
+    #[cold]
+    fn appends_received(&self, metrics: &RaftMetrics, id: &Id) -> Counter {
+        self.with(metrics, id, |member| {
+            member.peer(metrics, id).metrics.append_entries_received.clone()
+        })
+    }
+
     /// Returns all members.
     pub fn all(&self) -> Vec<(Id, Arc<Member>)> {
-        self.0.read().clone()
+        self.list.read().clone()
     }
 
     /// Sets the time of each follower's last response. Called before each snapshot, because it also
     /// advances while the node is idle.
     pub fn publish_last_responses(&self) {
-        let (now, members) = (wall_time(), self.0.read());
+        let (now, members) = (wall_time(), self.list.read());
         let peers = members.iter().filter_map(|(_, member)| member.peer.get());
         for peer in peers {
             peer.publish_last_response(now);
@@ -52,12 +74,13 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
     /// membership that includes its peer.
     pub fn retain(&self, stays: impl Fn(&Id) -> bool) {
         let has_left = |(id, member): &(_, _)| !stays(id) && Arc::strong_count(member) == 1;
-        // Every call reads the map, so it is only locked for writing if needed.
-        let members = self.0.read();
+        // Hooks read the list, so it is only locked for writing if needed.
+        let members = self.list.read();
         if members.iter().any(has_left) {
             drop(members);
-            let mut members = self.0.write();
-            members.retain(|one| !has_left(one));
+            self.list.write().retain(|one| !has_left(one));
+            // The cached counter would keep a series of a removed member registered.
+            *self.last_sender.lock() = None;
         }
     }
 }
@@ -73,4 +96,30 @@ pub(crate) fn count_changes<Id: Ord>(metrics: &RaftMetrics, before: &Roles<Id>, 
     };
     metrics.config_changes.at(ConfigChange::AddNode).add(raised(before, after));
     metrics.config_changes.at(ConfigChange::RemoveNode).add(raised(after, before));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tachometer_engine::{Engine, ManualClock, Registry};
+
+    #[test]
+    fn requests_are_counted_by_sender_until_the_sender_is_removed() {
+        let (registry, clock) = (Registry::new(), ManualClock::at(std::time::Duration::ZERO));
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let (metrics, members) = (RaftMetrics::register(&registry).unwrap(), Members::default());
+        let received = |peer| {
+            // A series takes several snapshots to expire.
+            let snapshot = [(); 4].map(|()| engine.refresh())[3].clone();
+            snapshot.counter_with("raft_append_entries_received_total", &[("peer", peer)])
+        };
+        for sender in [2, 2, 3, 2] {
+            members.count_append_from(&metrics, &sender);
+        }
+        assert_eq!([received("2"), received("3")], [Some(3), Some(1)]);
+        members.retain(|id| *id != 2);
+        assert_eq!([received("2"), received("3")], [None, Some(1)]);
+        members.count_append_from(&metrics, &2);
+        assert_eq!(received("2"), Some(1));
+    }
 }

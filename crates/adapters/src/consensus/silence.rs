@@ -88,6 +88,7 @@ impl Silence {
     }
 
     /// Returns `true` if the follower has responded since the node became the leader.
+    #[inline]
     pub fn has_answered(&self) -> bool {
         self.has_answered.load(Relaxed)
     }
@@ -105,6 +106,7 @@ impl Silence {
         }
     }
 
+    #[inline]
     fn counted_at(&self) -> Stamp {
         Stamp::from_bits(self.counted_at.load(Relaxed))
     }

@@ -41,9 +41,9 @@
 //!
 //! # Cost
 //!
-//! Every entry and RPC is counted, and one in [`SAMPLE_EVERY`] is timed. Handles are cached, so the
-//! only lookup is for the sender of an append-entries request. An append takes a per-node lock and
-//! reads the clock twice. A probe that is [`off`](Probe::off) costs one branch per hook.
+//! Every entry and RPC is counted, and one in [`SAMPLE_EVERY`] is timed. Handles are cached, so no
+//! hook looks up labels. An append takes a per-node lock and reads the clock twice. A probe that is
+//! [`off`](Probe::off) costs one branch per hook.
 
 mod contents;
 #[cfg(feature = "openraft")]

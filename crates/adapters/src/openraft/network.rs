@@ -145,6 +145,7 @@ where
     }
 }
 
+#[inline]
 fn finish<C: RaftTypeConfig, K: Contents<C>, T, E: Error>(
     call: Call<'_, C::NodeId, K>,
     response: &Result<T, RPCError<C::NodeId, C::Node, E>>,

@@ -4,15 +4,22 @@ use super::NodeId;
 use super::state::ProbeState;
 use super::writes::{Proposed, Writes};
 use crate::consensus::member::{Member, Peer};
+use crate::consensus::silence::Silence;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Direction, Outcome, RaftMetrics, Rpc, RpcError};
-use tachometer_engine::Stamp;
+use tachometer_engine::{Counter, Stamp};
 
 /// The metrics of a connection to one peer. It keeps the peer's series registered.
 pub(crate) struct Connection<Id, K> {
     pub state: Arc<ProbeState<Id, K>>,
     member: Arc<Member>,
+    // Copies of what a successful append-entries request updates, which is otherwise spread over
+    // several cache lines of `member`.
+    silence: Arc<Silence>,
+    appends_sent: Counter,
+    append_bytes_sent: Counter,
+    appends_succeeded: Counter,
 }
 
 /// A request in flight.
@@ -34,8 +41,15 @@ impl Request {
 impl<Id: NodeId, K> Connection<Id, K> {
     pub fn new(state: &Arc<ProbeState<Id, K>>, target: &Id) -> Self {
         let member = state.members.with(&state.metrics, target, Arc::clone);
-        member.peer(&state.metrics, target);
-        Connection { state: state.clone(), member }
+        let Peer { metrics, silence, .. } = member.peer(&state.metrics, target);
+        Connection {
+            state: state.clone(),
+            silence: silence.clone(),
+            appends_sent: metrics.append_entries_sent.clone(),
+            append_bytes_sent: metrics.append_entries_sent_bytes.clone(),
+            appends_succeeded: metrics.requests(Rpc::AppendEntries).ok.clone(),
+            member,
+        }
     }
 }
 
@@ -46,14 +60,14 @@ impl<Id, K> Connection<Id, K> {
     }
 
     /// Counts an append-entries request with `bytes` of entries.
+    #[inline]
     pub fn append_sent(&self, bytes: u64) {
-        let metrics = &self.peer().metrics;
         if bytes == 0 {
-            return metrics.append_entries_sent.inc();
+            return self.appends_sent.inc();
         }
         let group = tachometer_engine::group();
-        group.add(&metrics.append_entries_sent, 1);
-        group.add(&metrics.append_entries_sent_bytes, bytes);
+        group.add(&self.appends_sent, 1);
+        group.add(&self.append_bytes_sent, bytes);
     }
 
     /// Starts a request, and returns a guard that abandons it if dropped without a result.
@@ -69,13 +83,24 @@ impl<Id, K> Connection<Id, K> {
     }
 
     /// Records a result. Only a request with a response is timed.
+    #[inline]
     pub fn finish(&self, request: Request, result: Result<(), RpcError>) {
-        let peer = self.peer();
-        let counters = peer.metrics.requests(request.rpc);
+        if request.rpc == Rpc::AppendEntries && request.weight == 0 && result.is_ok() {
+            self.appends_succeeded.inc();
+            self.silence.answered_call(request.started);
+        } else {
+            self.finish_slowly(request, result);
+        }
+    }
+
+    /// Records any result other than the success of an append-entries request that is not timed.
+    #[cold]
+    fn finish_slowly(&self, request: Request, result: Result<(), RpcError>) {
+        let counters = self.peer().metrics.requests(request.rpc);
         match result {
             Ok(()) => {
                 counters.ok.inc();
-                peer.silence.answered_call(request.started);
+                self.silence.answered_call(request.started);
                 if request.weight > 0 {
                     let durations = self.state.metrics.rpc_duration.at(request.rpc);
                     durations.record_n(request.started.elapsed_ns(), request.weight.into());
@@ -83,7 +108,7 @@ impl<Id, K> Connection<Id, K> {
             }
             Err(error) => {
                 counters.failed(error);
-                peer.silence.call_failed();
+                self.silence.call_failed();
             }
         }
     }

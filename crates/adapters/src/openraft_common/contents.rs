@@ -15,6 +15,7 @@ pub struct Commit<'a> {
 }
 
 impl<'a> Commit<'a> {
+    #[inline]
     pub(super) fn new(latency: &'a Histogram, now: Stamp) -> Self {
         Self { group: tachometer_engine::group(), latency, now }
     }

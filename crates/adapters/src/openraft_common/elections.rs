@@ -23,6 +23,8 @@ pub(crate) struct Vote<Id> {
     pub is_committed: bool,
 }
 
+/// The atomics come first, because the hooks of every entry read them.
+#[repr(C)]
 pub(crate) struct Elections<Id> {
     is_leader: AtomicBool,
     /// The time of the last pre-vote, as the bits of a [`Stamp`], or [`NO_PRE_VOTE`] if the node

@@ -59,14 +59,18 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     }
 
     /// Called when the commit index advances.
+    #[inline]
     pub fn committed(&self, index: u64) {
         let Some(shared) = &self.shared else { return };
         shared.committed(index);
         shared.writes.committed(index);
-        if shared.is_stamped || shared.is_paused() {
-            return;
+        if !shared.is_stamped && !shared.is_paused() {
+            Self::time_commit_from_append(shared, index);
         }
-        // Entries without a proposal timestamp are timed from their append.
+    }
+
+    /// Records the commit latency of entries that have no proposal timestamp.
+    fn time_commit_from_append(shared: &ProbeState<Id, K>, index: u64) {
         let mut marks = shared.marks.lock();
         if shared.elections.is_leader() {
             let latency = &shared.metrics.commit_latency;

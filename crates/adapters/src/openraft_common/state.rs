@@ -19,29 +19,36 @@ use tachometer_engine::{
 };
 use tachometer_support::sync::Mutex;
 
+/// The hooks run with cold caches, so the order of the fields is fixed. First come those that hooks
+/// only read, which fit one cache line if `Id` and `K` are one word each. The fields that hooks
+/// write are on later lines, so that they do not invalidate the first.
+#[repr(C, align(64))]
 pub(crate) struct ProbeState<Id, K> {
-    pub metrics: RaftMetrics,
-    pub node: Id,
-    pub contents: K,
+    is_paused: AtomicBool,
     /// Whether `contents` reports when entries were proposed.
     pub is_stamped: bool,
-    pub elections: Elections<Id>,
-    pub members: Members<Id>,
-    pub operations: NodeOperations<3>,
+    pub writes: Arc<Writes>,
     pub log_writes: Operations,
     pub applies: Operations,
-    pub snapshot_installs: Operations,
+    pub node: Id,
+    pub contents: K,
+    pub elections: Elections<Id>,
+
+    // Written for each entry or request.
+    pub members: Members<Id>,
+    commit_index: AtomicU64,
     pub marks: Mutex<Marks>,
-    pub writes: Arc<Writes>,
+
+    pub metrics: RaftMetrics,
+    pub operations: NodeOperations<3>,
+    pub snapshot_installs: Operations,
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
-    commit_index: AtomicU64,
     /// The last entry that was counted as committed, or was in the log when the process started.
     counted_upto: AtomicU64,
     followed_nodes: Arc<FollowedNodes>,
     trigger: AtomicU8,
-    is_paused: AtomicBool,
     /// The last term in which the node was the leader.
     leadership: Mutex<Option<Leadership>>,
     pub followed: Arc<Followed>,
@@ -128,12 +135,11 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Counts an append-entries request from `leader`.
+    #[inline]
     pub fn append_received(&self, leader: &Id) {
         if *leader != self.node {
             self.elections.end_pre_vote();
-            self.members.with(&self.metrics, leader, |member| {
-                member.peer(&self.metrics, leader).metrics.append_entries_received.inc();
-            });
+            self.members.count_append_from(&self.metrics, leader);
         }
     }
 

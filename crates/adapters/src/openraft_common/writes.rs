@@ -9,10 +9,12 @@ use tachometer_engine::{Stages, Stamp};
 use tachometer_support::sync::Mutex;
 
 /// The client writes of one node. While there are none, as on a follower, each hook is one load.
+///
+/// The atomics and the lock come first, so that they are next to the counts of the enclosing `Arc`.
+/// A hook updates several of these together.
 #[derive(Debug)]
+#[repr(C)]
 pub(crate) struct Writes {
-    stages: Stages<WriteStage>,
-    batches: Mutex<Batches>,
     /// The number of writes in progress. Relaxed: a write reaches the hooks through openraft's
     /// channel.
     open: AtomicU64,
@@ -21,6 +23,8 @@ pub(crate) struct Writes {
     appends: AtomicU64,
     /// A copy of [`Batches::log_ticks`] that a write reads without the lock. Relaxed: a statistic.
     log_ticks: AtomicU64,
+    batches: Mutex<Batches>,
+    stages: Stages<WriteStage>,
 }
 
 /// The start of a write.
