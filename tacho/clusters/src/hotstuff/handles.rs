@@ -1,21 +1,24 @@
 //! One replica's metric handles: the five bundles with a `replica` label, and the series of each
-//! current member.
+//! member.
 
-use parking_lot::{RwLock, RwLockReadGuard};
+use std::array;
+use std::sync::atomic::AtomicBool;
+
 use tachometer::catalogue::hotstuff2::{HotStuffMetrics, PeerMetrics, ValidatorMetrics};
 use tachometer::{Registry, catalogue};
 
 use super::config::{REPLICAS, ReplicaId, STORAGE_BYTES};
 
-/// The handles of one replica.
+/// The handles of one replica. Hooks only read them, so all threads can keep them cached.
 #[derive(Debug)]
 pub struct Handles {
+    pub is_paused: AtomicBool,
     pub metrics: HotStuffMetrics,
-    replica: ReplicaId,
-    members: RwLock<[Option<Member>; REPLICAS as usize]>,
+    /// The application never changes the validator set, so these need no lock.
+    members: [Member; REPLICAS as usize],
 }
 
-/// One replica's series about a member. They expire when these handles are dropped.
+/// One replica's series about a member.
 #[derive(Debug)]
 pub struct Member {
     pub validator: ValidatorMetrics,
@@ -30,32 +33,21 @@ impl Handles {
         let registry = registry.scope([("replica", replica.to_string().as_str())])?;
         let metrics = HotStuffMetrics::register(&registry)?;
         metrics.storage.storage_capacity.set(STORAGE_BYTES as f64);
-        Ok(Self { metrics, replica, members: RwLock::default() })
+        let members = array::from_fn(|position| {
+            let id = position as ReplicaId + 1;
+            let name = id.to_string();
+            Member {
+                validator: metrics.validator(&name),
+                peer: (id != replica).then(|| metrics.peer(&name)),
+            }
+        });
+        Ok(Self { is_paused: AtomicBool::new(false), metrics, members })
     }
 
     /// Returns the handles for `id`, if it is a member.
-    pub fn member(&self, id: ReplicaId) -> Option<impl std::ops::Deref<Target = Member> + '_> {
-        let position = usize::try_from(id).ok()?.checked_sub(1)?;
-        RwLockReadGuard::try_map(self.members.read(), |members| members.get(position)?.as_ref())
-            .ok()
-    }
-
-    /// Registers the series of a new member.
-    pub fn add(&self, id: ReplicaId) {
-        let name = id.to_string();
-        if let Some(slot) = self.members.write().get_mut(id as usize - 1) {
-            slot.get_or_insert_with(|| Member {
-                validator: self.metrics.validator(&name),
-                peer: (id != self.replica).then(|| self.metrics.peer(&name)),
-            });
-        }
-    }
-
-    /// Lets the series of a former member expire.
-    pub fn remove(&self, id: ReplicaId) {
-        if let Some(slot) = self.members.write().get_mut(id as usize - 1) {
-            *slot = None;
-        }
+    #[inline]
+    pub fn member(&self, id: ReplicaId) -> Option<&Member> {
+        self.members.get(usize::try_from(id).ok()?.checked_sub(1)?)
     }
 }
 
@@ -74,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn member_series_follow_membership() {
+    fn each_member_has_its_own_series() {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::ZERO);
         let engine = Engine::builder()
@@ -83,21 +75,14 @@ mod tests {
             .start()
             .expect("the engine starts");
         let handles = Handles::register(&registry, 1).expect("the metrics register");
-        for id in 1..=REPLICAS {
-            handles.add(id);
-        }
-        // A series takes several snapshots to expire.
-        let settled_snapshot = || (0..4).map(|_| engine.refresh()).last().expect("a snapshot");
+        let snapshot = engine.refresh();
         let has = |label: &str, value: &str| {
-            settled_snapshot().series().any(|series| series.label(label) == Some(value))
+            snapshot.series().any(|series| series.label(label) == Some(value))
         };
         assert!(has("peer", "2") && has("validator", "2"));
         // A replica is not its own peer, but it does vote.
         assert!(!has("peer", "1") && has("validator", "1"));
-        handles.remove(2);
-        assert!(handles.member(2).is_none() && handles.member(9).is_none());
-        assert!(!has("peer", "2") && !has("validator", "2") && has("peer", "3"));
-        handles.add(2);
-        assert!(has("peer", "2") && has("validator", "2"));
+        assert!(handles.member(REPLICAS).is_some());
+        assert!(handles.member(0).is_none() && handles.member(REPLICAS + 1).is_none());
     }
 }

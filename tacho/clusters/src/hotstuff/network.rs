@@ -273,9 +273,9 @@ impl Endpoint {
 
     fn transmit(&self, to: ReplicaId, kind: MessageKind, bytes: &Arc<[u8]>) {
         let probe = self.probe();
-        let sent_at = probe.stamp();
-        // A message to the replica itself bypasses the network.
+        // A message to the replica itself bypasses the network, and has no metrics.
         let is_loopback = to == self.id;
+        let sent_at = if is_loopback { Stamp::NONE } else { probe.stamp() };
         let due = if is_loopback { None } else { self.switch.due() };
         let envelope = Envelope { origin: self.id, kind, sent_at, due, bytes: bytes.clone() };
         let sent = || {
@@ -290,20 +290,10 @@ impl Endpoint {
 }
 
 impl Network for Endpoint {
-    fn init_validator_set(&mut self, validators: ValidatorSet) {
-        let ids = validators.validators().filter_map(|key| self.switch.members.id(key));
-        self.probe().members_initialized(ids);
-    }
+    // The validator set never changes, and the switch knows it from the start.
+    fn init_validator_set(&mut self, _: ValidatorSet) {}
 
-    fn update_validator_set(&mut self, updates: ValidatorSetUpdates) {
-        let id = |key| self.switch.members.id(key);
-        for member in updates.inserts().filter_map(|(key, _)| id(key)) {
-            self.probe().member_added(member);
-        }
-        for member in updates.deletes().filter_map(id) {
-            self.probe().member_removed(member);
-        }
-    }
+    fn update_validator_set(&mut self, _: ValidatorSetUpdates) {}
 
     fn broadcast(&mut self, message: Message) {
         if matches!(
@@ -334,14 +324,12 @@ impl Network for Endpoint {
         }
         // Relaxed: see `Switch::deliver`.
         self.switch.port(self.id).waiting.fetch_sub(1, Ordering::Relaxed);
-        let probe = self.probe();
-        let taken_at = probe.stamp();
-        let message = Message::try_from_slice(&bytes);
         if origin != self.id {
-            probe.message_received(origin, kind, bytes.len());
+            let taken_at = self.probe().stamp();
+            self.probe().message_received(origin, kind, bytes.len());
             self.switch.port(origin).probe.message_arrived(self.id, taken_at, sent_at);
         }
-        Some((self.switch.members.key(origin), message.ok()?))
+        Some((self.switch.members.key(origin), Message::try_from_slice(&bytes).ok()?))
     }
 }
 
@@ -367,189 +355,4 @@ fn kind_of(message: &Message) -> MessageKind {
 }
 
 #[cfg(test)]
-mod tests {
-    use hotstuff_rs::block_sync::messages::BlockSyncRequest;
-    use hotstuff_rs::hotstuff::messages::PhaseVote;
-    use hotstuff_rs::hotstuff::types::Phase;
-    use hotstuff_rs::pacemaker::messages::TimeoutVote;
-    use hotstuff_rs::pacemaker::types::TimeoutCertificate;
-    use hotstuff_rs::types::data_types::{
-        BlockHeight, ChainID, SignatureBytes, SignatureSet, ViewNumber,
-    };
-    use tachometer::{Engine, ManualClock, Registry, Snapshot};
-
-    use super::*;
-
-    struct TestNetwork {
-        engine: Engine,
-        switch: Arc<Switch>,
-        endpoints: Vec<Endpoint>,
-    }
-
-    /// Connects all replicas, and initializes their validator sets.
-    fn test_network() -> TestNetwork {
-        let registry = Registry::new();
-        let clock = ManualClock::at(Duration::ZERO);
-        let engine = Engine::builder()
-            .registry(&registry)
-            .manual(&clock)
-            .start()
-            .expect("the engine starts");
-        let probe = |id| Probe::register(&registry, id).expect("the metrics register");
-        let probes: Vec<Probe> = (1..=REPLICAS).map(probe).collect();
-        let switch = Arc::new(Switch::new(Members::new(), &probes));
-        let (_, validators) = switch.members().genesis();
-        let mut endpoints: Vec<Endpoint> = (1..=REPLICAS).map(|id| switch.connect(id)).collect();
-        for endpoint in &mut endpoints {
-            endpoint.init_validator_set(validators.committed_validator_set().clone());
-        }
-        TestNetwork { engine, switch, endpoints }
-    }
-
-    impl TestNetwork {
-        fn send(&mut self, from: ReplicaId, to: ReplicaId, message: impl Into<Message>) {
-            let key = self.switch.members().key(to);
-            self.endpoints[from as usize - 1].send(key, message.into());
-        }
-
-        fn receive(&mut self, id: ReplicaId) -> Option<(ReplicaId, Message)> {
-            let (key, message) = self.endpoints[id as usize - 1].recv()?;
-            Some((self.switch.members().id(&key).expect("a member"), message))
-        }
-
-        fn snapshot(&self) -> Arc<Snapshot> {
-            self.engine.refresh()
-        }
-    }
-
-    fn request() -> BlockSyncRequest {
-        BlockSyncRequest { chain_id: ChainID::new(1), start_height: BlockHeight::new(7), limit: 3 }
-    }
-
-    fn signature() -> SignatureBytes {
-        SignatureBytes::try_from_slice(&[0; 64]).expect("64 bytes")
-    }
-
-    #[test]
-    fn sender_and_receiver_count_exact_bytes() {
-        let mut network = test_network();
-        network.send(1, 2, request());
-        network.send(1, 1, request());
-        assert_eq!((network.switch.waiting(2), network.switch.delivered()), (1, 2));
-        let sent = network.snapshot();
-        let count = |snapshot: &Snapshot, name: &str, replica: &str| {
-            snapshot.counter_with(name, &[("replica", replica)]).unwrap_or(0)
-        };
-        let bytes = Message::from(request()).try_to_vec().expect("bytes").len() as u64;
-        assert_eq!(count(&sent, "hotstuff_bytes_sent_total", "1"), bytes);
-        assert_eq!(count(&sent, "hotstuff_bytes_received_total", "2"), 0);
-        let (from, message) = network.receive(2).expect("the value exists");
-        assert!(from == 1 && matches!(message, Message::BlockSyncMessage(_)));
-        let received = network.snapshot();
-        assert_eq!(count(&received, "hotstuff_bytes_received_total", "2"), bytes);
-        assert_eq!(network.switch.waiting(2), 0);
-        assert!(network.receive(2).is_none());
-    }
-
-    #[test]
-    fn messages_to_unreachable_replicas_are_lost() {
-        let mut network = test_network();
-        network.switch.set_isolated(3, true);
-        network.send(1, 3, request());
-        network.send(3, 3, request());
-        network.switch.disconnect(2);
-        network.send(1, 2, request());
-        let snapshot = network.snapshot();
-        let count = |name: &str, label| snapshot.counter_with(name, &[label]).expect(name);
-        let failed = "hotstuff_connection_failures_total";
-        assert_eq!(count("hotstuff_messages_lost_total", ("replica", "1")), 2);
-        assert_eq!(count(failed, ("error", "network")), 1);
-        assert_eq!(count(failed, ("error", "connection_refused")), 1);
-        assert_eq!(count("hotstuff_messages_lost_total", ("replica", "3")), 0);
-        let gauge =
-            |name: &str, id: &str| snapshot.gauge_with(name, &[("replica", id)]).expect(name);
-        assert_eq!(gauge("hotstuff_active_peers", "1"), 1.0);
-        assert_eq!(gauge("hotstuff_partition_affected_peers", "1"), 1.0);
-        assert_eq!(gauge("hotstuff_active_peers", "3"), 0.0);
-        network.switch.set_isolated(3, false);
-        network.send(1, 3, request());
-        assert!(network.receive(3).is_some());
-    }
-
-    #[test]
-    fn a_muted_replica_still_receives() {
-        let mut network = test_network();
-        network.switch.set_muted(3, true);
-        network.send(3, 1, request());
-        network.send(1, 3, request());
-        assert!(network.receive(1).is_none());
-        assert!(network.receive(3).is_some());
-        assert!(!network.switch.can_deliver(1, 3, MessageKind::Vote));
-        assert!(network.switch.can_deliver(3, 3, MessageKind::Vote));
-        network.switch.set_muted(3, false);
-        network.send(3, 1, request());
-        assert!(network.receive(1).is_some());
-    }
-
-    #[test]
-    fn a_slow_network_delays_messages_without_loss() {
-        let mut network = test_network();
-        let delay = Duration::from_millis(40);
-        network.switch.set_delay(delay);
-        let start = Instant::now();
-        network.send(1, 1, request());
-        network.send(1, 2, request());
-        network.send(3, 2, request());
-        assert!(network.receive(1).is_some(), "a message to itself is not delayed");
-        let from: Vec<_> = (0..2).filter_map(|_| Some(network.receive(2)?.0)).collect();
-        assert!(from == [1, 3] && start.elapsed() >= delay, "{from:?}");
-        let snapshot = network.snapshot();
-        let latency = snapshot
-            .histogram_with("hotstuff_peer_latency_seconds", &[("peer", "2"), ("replica", "1")]);
-        assert!(latency.expect("a latency histogram").min() >= Some(40_000_000));
-        network.switch.set_delay(Duration::ZERO);
-        assert!(network.switch.due().is_none());
-    }
-
-    #[test]
-    fn only_byzantine_votes_and_timeout_votes_are_altered() {
-        let mut network = test_network();
-        let block = CryptoHash::new([9; 32]);
-        let (chain_id, view) = (ChainID::new(1), ViewNumber::new(5));
-        let vote =
-            PhaseVote { chain_id, view, block, phase: Phase::Generic, signature: signature() };
-        let sent_as = |network: &mut TestNetwork| {
-            network.send(4, 1, HotStuffMessage::PhaseVote(vote.clone()));
-            match network.receive(1) {
-                Some((
-                    4,
-                    Message::ProgressMessage(ProgressMessage::HotStuffMessage(
-                        HotStuffMessage::PhaseVote(vote),
-                    )),
-                )) => vote.block,
-                _ => panic!("expected a vote"),
-            }
-        };
-        assert!(sent_as(&mut network) == block);
-        network.switch.set_byzantine(4, true);
-        assert!(sent_as(&mut network) != block);
-        network.switch.set_byzantine(4, false);
-        assert!(sent_as(&mut network) == block);
-
-        let certificate =
-            TimeoutCertificate { chain_id, view, signatures: SignatureSet::genesis() };
-        let signature = signature();
-        let vote = TimeoutVote { chain_id, view, signature, highest_tc: Some(certificate) };
-        network.send(1, 2, PacemakerMessage::TimeoutVote(vote));
-        let Some((
-            1,
-            Message::ProgressMessage(ProgressMessage::PacemakerMessage(
-                PacemakerMessage::TimeoutVote(vote),
-            )),
-        )) = network.receive(2)
-        else {
-            panic!("expected a vote")
-        };
-        assert!(vote.highest_tc.is_none() && vote.view == view);
-    }
-}
+mod tests;

@@ -8,7 +8,7 @@
 //! the preparation of their arguments.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 pub use tachometer::catalogue::hotstuff2::{
@@ -29,8 +29,6 @@ use crate::profiler::enter_hook;
 #[derive(Clone, Debug, Default)]
 pub struct Probe {
     handles: Option<Arc<Handles>>,
-    /// Has its own allocation, because all threads read it and adjacent fields would be written.
-    is_paused: Arc<AtomicBool>,
 }
 
 /// The periodically sampled state of a replica.
@@ -54,6 +52,7 @@ pub struct Commit<'a> {
 }
 
 /// Returns the nanoseconds since `started`, or `None` if the operation is not timed.
+#[inline]
 fn elapsed_ns(started: Stamp) -> Option<u64> {
     (started != Stamp::NONE).then(|| Stamp::now().ns_since(started))
 }
@@ -65,15 +64,16 @@ fn ns(duration: Duration) -> u64 {
 impl Probe {
     /// Creates a probe that records into `registry`.
     pub fn register(registry: &Registry, replica: ReplicaId) -> Result<Self, tachometer::Error> {
-        let handles = Some(Arc::new(Handles::register(registry, replica)?));
-        Ok(Self { handles, is_paused: Arc::default() })
+        Ok(Self { handles: Some(Arc::new(Handles::register(registry, replica)?)) })
     }
 
     /// Pauses or resumes recording. An operation that starts during a pause is not timed, and is
     /// not counted if its count is recorded together with its duration.
     pub fn pause(&self, is_paused: bool) {
-        // Relaxed, here and in `recording`: threads need not see the change at the same time.
-        self.is_paused.store(is_paused, Ordering::Relaxed);
+        if let Some(handles) = &self.handles {
+            // Relaxed, here and in `recording`: threads need not see the change at the same time.
+            handles.is_paused.store(is_paused, Ordering::Relaxed);
+        }
     }
 
     /// Returns whether the probe is enabled, even if it is paused.
@@ -85,7 +85,7 @@ impl Probe {
     #[inline]
     fn recording(&self) -> Option<&Handles> {
         // Relaxed: see `pause`.
-        self.handles.as_deref().filter(|_| !self.is_paused.load(Ordering::Relaxed))
+        self.handles.as_deref().filter(|handles| !handles.is_paused.load(Ordering::Relaxed))
     }
 
     /// Returns whether the probe is enabled and not paused.
@@ -254,25 +254,6 @@ impl Probe {
 
     // ---- network ----
 
-    /// Registers the series of the initial members.
-    pub fn members_initialized(&self, ids: impl Iterator<Item = ReplicaId>) {
-        for id in ids {
-            self.member_added(id);
-        }
-    }
-
-    pub fn member_added(&self, id: ReplicaId) {
-        if let Some(handles) = &self.handles {
-            handles.add(id);
-        }
-    }
-
-    pub fn member_removed(&self, id: ReplicaId) {
-        if let Some(handles) = &self.handles {
-            handles.remove(id);
-        }
-    }
-
     /// A connection was opened, either by the peer or by this replica.
     pub fn peer_connected(&self, by_peer: bool) {
         let _section = enter_hook();
@@ -366,22 +347,31 @@ impl Probe {
 
     // ---- storage ----
 
-    /// A key was read. One read in [`ONE_READ_IN`] is timed.
+    /// Counts a read that is about to start. Returns the current time if `sampler` selects the read
+    /// for timing, and otherwise [`Stamp::NONE`].
     #[inline]
-    pub fn key_read(&self, key: KeyType, started: Stamp) {
-        let Some(handles) = self.recording() else { return };
-        let storage = &handles.metrics.storage;
-        let read = (StorageOperation::Read, Outcome::Ok);
-        storage.storage_operations.at(read).inc();
-        if let Some(took) = elapsed_ns(started) {
-            storage.storage_read_duration.at(key).record_n(took, ONE_READ_IN.get().into());
+    pub fn read_started(&self, sampler: &mut Sampler) -> Stamp {
+        let Some(handles) = self.recording() else { return Stamp::NONE };
+        handles.metrics.storage.storage_operations.at((StorageOperation::Read, Outcome::Ok)).inc();
+        if sampler.draw().is_some() { Stamp::now() } else { Stamp::NONE }
+    }
+
+    /// A timed read finished. It represents [`ONE_READ_IN`] reads.
+    #[cold]
+    pub fn timed_read_finished(&self, key: KeyType, started: Stamp) {
+        if let Some(took) = elapsed_ns(started)
+            && let Some(handles) = self.recording()
+        {
+            let histogram = handles.metrics.storage.storage_read_duration.at(key);
+            histogram.record_n(took, ONE_READ_IN.get().into());
         }
     }
 
-    /// A key was written. One write in [`ONE_WRITE_IN`] is timed, and all are counted with their
-    /// batch.
-    #[inline]
-    pub fn key_written(&self, key: KeyType, started: Stamp) {
+    /// A timed write of a key finished. It represents [`ONE_WRITE_IN`] writes. All writes are
+    /// counted with their batch.
+    #[cold]
+    pub fn timed_write_finished(&self, key: KeyType, started: Stamp) {
+        let _section = enter_hook();
         if let Some(took) = elapsed_ns(started)
             && let Some(handles) = self.recording()
         {

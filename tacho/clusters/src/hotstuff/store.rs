@@ -17,6 +17,7 @@ use tachometer::Sampler;
 
 use super::config::BLOCKS_KEPT;
 use super::probe::{KeyType, Probe};
+use crate::clock::Stamp;
 use crate::profiler::in_hook;
 
 /// One in this many reads is timed.
@@ -69,9 +70,11 @@ impl Entries {
     }
 
     fn get(&self, probe: &Probe, key: &[u8]) -> Option<Vec<u8>> {
-        let started = in_hook(|| READS.with_borrow_mut(|reads| probe.stamp_sampled(reads)));
+        let started = in_hook(|| READS.with_borrow_mut(|reads| probe.read_started(reads)));
         let value = self.map.get(key).cloned();
-        in_hook(|| probe.key_read(key_type(key), started));
+        if started != Stamp::NONE {
+            in_hook(|| probe.timed_read_finished(key_type(key), started));
+        }
         value
     }
 
@@ -146,11 +149,14 @@ impl KVStore for Store {
                 continue;
             };
             let committed_height = committed_height(&key);
-            let (started, kind) = in_hook(|| {
-                (WRITES.with_borrow_mut(|writes| self.probe.stamp_sampled(writes)), key_type(&key))
+            let timed = in_hook(|| {
+                let started = WRITES.with_borrow_mut(|writes| self.probe.stamp_sampled(writes));
+                (started != Stamp::NONE).then(|| (key_type(&key), started))
             });
             entries.insert(key, value);
-            in_hook(|| self.probe.key_written(kind, started));
+            if let Some((kind, started)) = timed {
+                self.probe.timed_write_finished(kind, started);
+            }
             set += 1;
             if let Some(old) = committed_height.and_then(|height| height.checked_sub(BLOCKS_KEPT)) {
                 deleted += entries.remove_block(old);
