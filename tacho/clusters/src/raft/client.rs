@@ -37,12 +37,39 @@ pub struct Written {
     pub retries: u64,
 }
 
+/// Selects the commands to timestamp.
+enum Timing {
+    /// The cluster has no probe.
+    Never,
+    /// A sampler would select every command too, but draw a random number for each.
+    Always,
+    Sampled(Sampler),
+}
+
+impl Timing {
+    fn new(sample_every: Option<NonZeroU32>) -> Self {
+        match sample_every {
+            None => Self::Never,
+            Some(NonZeroU32::MIN) => Self::Always,
+            Some(interval) => Self::Sampled(Sampler::one_in(interval)),
+        }
+    }
+
+    #[inline]
+    fn selects_next(&mut self) -> bool {
+        match self {
+            Self::Never => false,
+            Self::Always => true,
+            Self::Sampled(sampler) => sampler.draw().is_some(),
+        }
+    }
+}
+
 /// A client with at most one write in flight.
 pub struct Client {
     router: Arc<Router>,
     leader: Option<Arc<Endpoint>>,
-    /// Selects the commands to timestamp; `None` if the cluster has no probe.
-    sampler: Option<Sampler>,
+    timing: Timing,
     timer: Pin<Box<Sleep>>,
     attempts: u64,
     attempt_at_last_expiry: u64,
@@ -61,7 +88,7 @@ impl Client {
         Self {
             router,
             leader: None,
-            sampler: sample_every.map(Sampler::one_in),
+            timing: Timing::new(sample_every),
             timer,
             attempts: 0,
             attempt_at_last_expiry: 0,
@@ -75,7 +102,7 @@ impl Client {
 
     /// Stores `value` under `key`, and waits until the write is committed and applied.
     pub async fn put(&mut self, key: u64, value: Value) -> Result<Written, TimedOut> {
-        let is_timed = in_hook(|| self.sampler.as_mut().and_then(Sampler::draw).is_some());
+        let is_timed = in_hook(|| self.timing.selects_next());
         let mut first_proposed_at = Stamp::NONE;
         let mut deadline = None;
         let mut retries = 0;
