@@ -9,12 +9,14 @@ use std::time::Duration;
 
 use anyhow::Context;
 use parking_lot::RwLock;
+use tachometer::limits::MAX_HISTOGRAMS;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
 use super::cluster::Cluster;
-use super::config::{ClusterConfig, LogKind};
+use super::config::{ClusterConfig, LogKind, NODES};
 use super::nodes::Nodes;
+use super::probe::HISTOGRAMS_PER_NODE;
 use super::stalls::Stall;
 use super::types::NodeId;
 use crate::context::RunContext;
@@ -22,6 +24,13 @@ use crate::timeline::{Event, Timeline};
 
 /// The maximum number of groups.
 pub const MAX_GROUPS: u64 = 10_000;
+
+/// The histograms that are left for the engine, and for replaced groups until they are reclaimed.
+const SPARE_HISTOGRAMS: u64 = 1_024;
+
+/// The maximum number of groups whose histograms fit in one process.
+const MAX_GROUPS_WITH_METRICS: u64 =
+    (MAX_HISTOGRAMS as u64 - SPARE_HISTOGRAMS) / (NODES * HISTOGRAMS_PER_NODE);
 
 /// The interval at which a group is replaced.
 const REPLACE_EVERY: Duration = Duration::from_secs(2);
@@ -85,6 +94,12 @@ impl Groups {
         anyhow::ensure!(
             (2..=MAX_GROUPS).contains(&count),
             "there must be 2 to {MAX_GROUPS} groups"
+        );
+        anyhow::ensure!(
+            config.metrics.is_none() || count <= MAX_GROUPS_WITH_METRICS,
+            "{count} groups need {} histograms for their {NODES} replicas each, but a process has \
+             at most {MAX_HISTOGRAMS}; use at most {MAX_GROUPS_WITH_METRICS} groups, or --no-metrics",
+            count * NODES * HISTOGRAMS_PER_NODE
         );
         let slowdown = u32::try_from(count)?.div_ceil(GROUPS_PER_HEARTBEAT);
         config.heartbeat = (config.heartbeat * slowdown).min(MAX_HEARTBEAT);
@@ -256,5 +271,17 @@ fn allow_more_open_files() {
         let mut limit = getrlimit(Resource::Nofile);
         limit.current = limit.maximum;
         let _ = setrlimit(Resource::Nofile, limit);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn groups_whose_histograms_do_not_fit_are_refused_before_any_starts() {
+        let error = Groups::start(ClusterConfig::new(LogKind::Memory), MAX_GROUPS).await;
+        let error = error.unwrap_err().to_string();
+        assert!(error.ends_with("use at most 6695 groups, or --no-metrics"), "{error}");
     }
 }

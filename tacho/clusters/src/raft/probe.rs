@@ -22,6 +22,9 @@ use super::router::Isolated;
 use super::types::{Batch, Entry, NodeId, Types, commands_of, payload_bytes};
 use crate::clock::Stamp;
 
+/// The number of histograms that a [`NodeProbe`] registers.
+pub const HISTOGRAMS_PER_NODE: u64 = 13;
+
 /// Describes this cluster's entries to the adapter. An entry holds many commands, some of which are
 /// timestamped.
 #[derive(Clone, Copy, Debug)]
@@ -127,5 +130,25 @@ impl NodeProbe {
         if let Some((writes, weight)) = &self.writes {
             writes.record_n(Stamp::now().ns_since(first_proposed_at), *weight);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use tachometer::{Engine, Kind, ManualClock};
+
+    use super::*;
+
+    #[test]
+    fn a_probe_registers_the_stated_number_of_histograms() {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let _probe = NodeProbe::register(&registry, "demo/0", 1, NonZeroU32::MIN).unwrap();
+        let snapshot = engine.refresh();
+        let own = snapshot.series().filter(|series| series.label("replica").is_some());
+        let histograms = own.filter(|series| series.definition.kind == Kind::Histogram).count();
+        assert_eq!(histograms as u64, HISTOGRAMS_PER_NODE);
     }
 }
