@@ -1,0 +1,73 @@
+//! Probes that are paused or off.
+
+use super::LIMIT;
+use super::cluster::{Cluster, of, state};
+use super::network::Switchboard;
+use super::store::{Log, Machine, Types};
+use openraft::{Config, Raft};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::Registry;
+use tachometer::catalogue::raft::NodeState;
+use tachometer::facade::openraft::Probe;
+use test_support::page::Samples;
+use test_support::{by_hand, page_of};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pause_records_nothing_and_leaves_no_trace() {
+    let cluster = Cluster::of_three().await;
+    let pause = |is_paused| cluster.places.values().for_each(|at| at.probe.pause(is_paused));
+    let sum = |page: &Samples, name: &str, labels: &[(&str, &str)]| -> f64 {
+        (1..=3).filter_map(|id| of(page, id, name, labels)).sum()
+    };
+    let proposals = |page: &Samples| sum(page, "proposals_total", &[("result", "ok")]);
+    let commits = |page: &Samples| sum(page, "commit_latency_seconds_count", &[]);
+    cluster.write(0..5).await;
+    pause(true);
+    assert!(cluster.places.values().all(|at| !at.probe.is_on()));
+    let before = cluster.page();
+    cluster.write(5..15).await;
+    // Longer than a peer may be silent.
+    tokio::time::sleep(Duration::from_millis(1_500)).await;
+    let after = cluster.page();
+    assert_eq!((proposals(&before), proposals(&after)), (5.0, 5.0));
+    assert_eq!(commits(&after), commits(&before));
+
+    pause(false);
+    cluster.write(15..20).await;
+    assert_eq!(proposals(&cluster.page()), 10.0);
+    // Commits during the pause are not recorded afterwards, and no peer counts as down.
+    assert!(commits(&cluster.page()) <= commits(&before) + 6.0);
+    let leader = cluster.leader().await;
+    for _ in 0..20 {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+        for follower in (1..=3).filter(|id| *id != leader) {
+            let name = follower.to_string();
+            let seen = of(&cluster.page(), leader, "node_state", &[("node", &name)]);
+            assert!(seen.is_some_and(state(NodeState::Follower)), "{follower}: {seen:?}");
+        }
+    }
+}
+
+/// A probe that is off changes nothing and registers nothing.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_probe_that_is_off_records_nothing() {
+    let registry = Registry::new();
+    let (engine, probe) = (by_hand(&registry), Probe::<Types>::off());
+    let network = probe.network(Switchboard::default().of(1));
+    let (log, machine) = (probe.log(Log::default()), probe.state_machine(Machine::default()));
+    let config = Arc::new(Config::default());
+    let raft = Raft::new(1, config, network, log, machine).await.expect("a node");
+    let node = probe.follow(raft);
+    node.initialize(BTreeMap::from([(1, ())])).await.expect("a new cluster");
+    let limit = Some(LIMIT);
+    node.wait(limit)
+        .metrics(|seen| seen.current_leader == Some(1), "it leads")
+        .await
+        .expect("alone");
+    assert_eq!(node.client_write(7).await.expect("it leads").data, 7);
+    node.shutdown().await.expect("it stops");
+    assert!(!probe.is_on() && probe.metrics().is_none());
+    assert!(!page_of(&engine).contains("raft_"));
+}
