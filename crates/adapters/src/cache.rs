@@ -6,7 +6,7 @@
 
 #![cfg_attr(
     not(all(feature = "metrics", feature = "opentelemetry", feature = "tracing")),
-    allow(dead_code, reason = "each facade uses a part")
+    allow(dead_code, reason = "each adapter uses a part")
 )]
 
 use arc_swap::ArcSwap;
@@ -25,7 +25,7 @@ const PARTITIONS: usize = 64;
 pub(crate) const HASHER: foldhash::quality::FixedState =
     foldhash::quality::FixedState::with_seed(0x7461_6368_6F6D_6574);
 
-/// Values of type `V` by keys of type `K`.
+/// A map from `K` to `V` whose callers supply the hash of each key.
 pub(crate) struct Cache<K, V> {
     partitions: Box<[ArcSwap<Partition<K, V>>]>,
     write_lock: Mutex<()>,
@@ -80,49 +80,51 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         &self.partitions[(hash >> 32) as usize % PARTITIONS]
     }
 
-    /// Applies `found` to the value whose key satisfies `is_key`.
+    /// Applies `read` to the value whose key satisfies `is_key`.
     #[inline]
     pub(crate) fn with<R>(
         &self,
         hash: u64,
         is_key: impl Fn(&K) -> bool,
-        found: impl FnOnce(&V) -> R,
+        read: impl FnOnce(&V) -> R,
     ) -> Option<R> {
         let partition = self.partition(hash).load();
-        partition.get(&hash)?.iter().find(|(key, _)| is_key(key)).map(|(_, value)| found(value))
+        partition.get(&hash)?.iter().find(|(key, _)| is_key(key)).map(|(_, value)| read(value))
     }
 
     /// Like [`Cache::with`], but creates the value if it is missing.
     ///
-    /// `make` returns the value, with a key if it should be cached, or `None` if the value cannot
+    /// `create` returns the value, with a key if it should be cached, or `None` if the value cannot
     /// be created. It is called under a lock, so that no series is created twice.
     #[inline]
     pub(crate) fn with_or_insert<R>(
         &self,
         hash: u64,
         is_key: impl Fn(&K) -> bool,
-        found: impl Fn(&V) -> R,
-        make: impl FnOnce() -> Option<(V, Option<K>)>,
+        read: impl Fn(&V) -> R,
+        create: impl FnOnce() -> Option<(V, Option<K>)>,
     ) -> Option<R> {
-        self.with(hash, &is_key, &found).or_else(|| self.make(hash, is_key, found, make))
+        self.with(hash, &is_key, &read).or_else(|| self.insert_missing(hash, is_key, read, create))
     }
 
     #[cold]
-    fn make<R>(
+    fn insert_missing<R>(
         &self,
         hash: u64,
         is_key: impl Fn(&K) -> bool,
-        found: impl Fn(&V) -> R,
-        make: impl FnOnce() -> Option<(V, Option<K>)>,
+        read: impl Fn(&V) -> R,
+        create: impl FnOnce() -> Option<(V, Option<K>)>,
     ) -> Option<R> {
         let _guard = self.write_lock.lock();
-        if let Some(known) = self.with(hash, is_key, &found) {
-            return Some(known);
+        if let Some(result) = self.with(hash, is_key, &read) {
+            return Some(result);
         }
-        let (value, key) = make()?;
-        let result = found(&value);
+        let (value, key) = create()?;
+        let result = read(&value);
         if let Some(key) = key {
-            self.change(hash, |partition| partition.entry(hash).or_default().push((key, value)));
+            self.update_partition(hash, |partition| {
+                partition.entry(hash).or_default().push((key, value))
+            });
         }
         Some(result)
     }
@@ -131,7 +133,9 @@ impl<K: Clone, V: Clone> Cache<K, V> {
     #[cold]
     pub(crate) fn insert(&self, hash: u64, key: K, value: V) {
         let _guard = self.write_lock.lock();
-        self.change(hash, |partition| partition.entry(hash).or_default().push((key, value)));
+        self.update_partition(hash, |partition| {
+            partition.entry(hash).or_default().push((key, value))
+        });
     }
 
     /// Removes a value. Concurrent readers may still hold it.
@@ -141,10 +145,10 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         K: PartialEq,
     {
         let _guard = self.write_lock.lock();
-        self.change(hash, |partition| {
-            if let Some(equal) = partition.get_mut(&hash) {
-                equal.retain(|(other, _)| other != key);
-                if equal.is_empty() {
+        self.update_partition(hash, |partition| {
+            if let Some(entries) = partition.get_mut(&hash) {
+                entries.retain(|(other, _)| other != key);
+                if entries.is_empty() {
                     partition.remove(&hash);
                 }
             }
@@ -153,13 +157,13 @@ impl<K: Clone, V: Clone> Cache<K, V> {
 
     /// Replaces a partition with a copy in which the entries of `hash` are changed. The caller
     /// holds the lock.
-    fn change(&self, hash: u64, change: impl FnOnce(&mut Partition<K, V>)) {
+    fn update_partition(&self, hash: u64, change: impl FnOnce(&mut Partition<K, V>)) {
         let partition = self.partition(hash);
         let mut changed = Partition::clone(&partition.load());
         let entries = |partition: &Partition<K, V>| partition.get(&hash).map_or(0, Vec::len);
-        let others = self.len() - entries(&changed);
+        let other_entries = self.len() - entries(&changed);
         change(&mut changed);
-        self.len.store(others + entries(&changed), Ordering::Relaxed);
+        self.len.store(other_entries + entries(&changed), Ordering::Relaxed);
         partition.store(Arc::new(changed));
     }
 }

@@ -114,9 +114,9 @@ struct Series {
     counters: HandleStore<Counter>,
     gauges: HandleStore<Gauge>,
     histograms: HandleStore<Histogram>,
-    /// The histograms that `compat` gives buckets.
+    /// The histograms for which `compat` configures buckets.
     float_histograms: HandleStore<FloatHistogram>,
-    /// If set, it and `float_histograms` take the place of `histograms`.
+    /// If set, these summaries and `float_histograms` replace `histograms`.
     compat: OnceLock<CompatSummaries>,
 }
 
@@ -125,8 +125,8 @@ struct Series {
 struct HandleStore<M> {
     /// Each series by the key that created it.
     cache: Cache<AnyKey, Arc<Handle<M>>>,
-    /// Each series by its name and sanitized labels, so that all ways of writing it share a handle.
-    /// Locked to make a series.
+    /// Each series by its name and sanitized labels, so that equivalent keys share a handle. Locked
+    /// while a series is created.
     by_series: Mutex<HashMap<(String, Labels), StoredHandle<M>>>,
 }
 
@@ -134,7 +134,7 @@ struct HandleStore<M> {
 struct StoredHandle<M> {
     /// `None` only during a sweep.
     handle: Option<Arc<Handle<M>>>,
-    cached: bool,
+    is_cached: bool,
 }
 
 impl Recorder {
@@ -153,7 +153,7 @@ impl Recorder {
             float_histograms: HandleStore::new(),
             compat: OnceLock::new(),
         };
-        // Relaxed: only unique.
+        // Relaxed: the ID only has to be unique.
         Ok(Recorder { id: IDS.fetch_add(1, Ordering::Relaxed), series: Arc::new(series) })
     }
 
@@ -250,8 +250,8 @@ impl Recorder {
         Ok(())
     }
 
-    /// The handle of `key`; `None` if its name has another type, or if it is a histogram in
-    /// `compat`.
+    /// Returns the handle of `key`, or `None` if its name is registered with another type, or if it
+    /// is a histogram and `compat` is set.
     #[inline(always)]
     fn handle<M: ThreadCached<K>, K: Key>(
         &self,
@@ -261,7 +261,7 @@ impl Recorder {
         table::find(self.id, key).or_else(|| self.find_or_create(store, key))
     }
 
-    /// As `handle`, for a key that is not in the thread's table.
+    /// Like `handle`, for a key that is not in the thread's table.
     #[cold]
     #[inline(never)]
     fn find_or_create<M: ThreadCached<K>, K: Key>(
@@ -272,18 +272,19 @@ impl Recorder {
         if M::KIND == Kind::Histogram && self.series.compat.get().is_some() {
             return None;
         }
-        let known = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone);
-        let (handle, overflow) = match known {
+        let cached = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone);
+        let (handle, is_overflow) = match cached {
             Some(handle) => (handle, false),
-            None => self.series.make(store, key)?,
+            None => self.series.find_or_register(store, key)?,
         };
-        if !overflow {
+        if !is_overflow {
             table::insert(self.id, key, &handle);
         }
         Some(handle)
     }
 
-    /// The handle of a metric that cannot be registered. It is `None` if that is no loss.
+    /// Returns a handle that counts the updates of a metric that cannot be registered. Returns
+    /// `None` for a duplicate process metric, whose updates are ignored without being counted.
     #[cold]
     fn refused(&self, kind: Kind, name: &str) -> Option<Arc<Refused>> {
         let names = &self.series.names;
@@ -293,8 +294,8 @@ impl Recorder {
 }
 
 impl Series {
-    /// Finds or makes the handle of `key`. Also returns whether it is the overflow series.
-    fn make<M: NativeMetric>(
+    /// Finds or creates the handle of `key`. Also returns whether it is the overflow series.
+    fn find_or_register<M: NativeMetric>(
         &self,
         store: &HandleStore<M>,
         key: &impl Key,
@@ -309,8 +310,10 @@ impl Series {
             return Some((resolved, false));
         }
         let canonical = (key.name().to_owned(), self.names.labels(M::KIND, key.labels()));
-        if let Some(StoredHandle { handle: Some(handle), cached }) = by_series.get_mut(&canonical) {
-            if !std::mem::replace(cached, true) {
+        if let Some(StoredHandle { handle: Some(handle), is_cached }) =
+            by_series.get_mut(&canonical)
+        {
+            if !std::mem::replace(is_cached, true) {
                 store.cache.insert(handle.key.hash(), handle.key.clone(), handle.clone());
             }
             return Some((handle.clone(), false));
@@ -322,7 +325,7 @@ impl Series {
         if !overflow {
             store.cache.insert(key.hash(), key, handle.clone());
             by_series
-                .insert(canonical, StoredHandle { handle: Some(handle.clone()), cached: true });
+                .insert(canonical, StoredHandle { handle: Some(handle.clone()), is_cached: true });
         }
         Some((handle, overflow))
     }
@@ -335,24 +338,24 @@ impl<M: NativeMetric> HandleStore<M> {
 
     /// Releases idle series, and drops those that have expired and have no other owner.
     fn sweep(&self, idle: Duration, generation: &Generation<'_>) {
-        // The owner of the lock may be waiting for the snapshot that calls this, so try again
-        // after the next one.
+        // The owner of the lock may be waiting for the snapshot that calls this, so skip this sweep
+        // instead of blocking.
         let Some(mut by_series) = self.by_series.try_lock() else { return };
-        by_series.retain(|_, known| {
-            let Some(handle) = known.handle.take() else { return false };
-            if !handle.step(idle, generation) {
-                known.handle = Some(handle);
-            } else if std::mem::take(&mut known.cached) {
+        by_series.retain(|_, stored| {
+            let Some(handle) = stored.handle.take() else { return false };
+            if !handle.advance_expiry(idle, generation) {
+                stored.handle = Some(handle);
+            } else if std::mem::take(&mut stored.is_cached) {
                 self.cache.remove(handle.key.hash(), &handle.key);
-                known.handle = Some(handle);
+                stored.handle = Some(handle);
             } else {
-                // No longer in the cache, so no thread's table can get it again.
-                known.handle = match Arc::try_unwrap(handle) {
+                // The handle has left the cache, so no thread can add it to its table again.
+                stored.handle = match Arc::try_unwrap(handle) {
                     Ok(last) => (!last.is_expired()).then(|| Arc::new(last)),
                     Err(handle) => Some(handle),
                 };
             }
-            known.handle.is_some()
+            stored.handle.is_some()
         });
     }
 }

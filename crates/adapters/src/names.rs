@@ -4,7 +4,7 @@
 
 #![cfg_attr(
     not(all(feature = "metrics", feature = "opentelemetry", feature = "tracing")),
-    allow(dead_code, reason = "each facade uses a part")
+    allow(dead_code, reason = "each adapter uses a part")
 )]
 
 mod measure;
@@ -12,8 +12,8 @@ mod measure;
 pub(crate) use measure::Measure;
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tachometer_engine::adapter::{
     ADAPTER_REFUSALS, HeldSlot, attached, configured_family_limit, overridden_scope, register_slot,
     unbind,
@@ -31,13 +31,14 @@ use tachometer_engine::{
     Precision, Registry, Unit, UpDownCounter, WeakRegistry,
 };
 use tachometer_support::input::text::truncate;
+use tachometer_support::sync::Mutex;
 
 /// A type of metric that an adapter records in.
 pub(crate) trait NativeMetric: Sized + 'static {
     const KIND: Kind;
 
     /// The handle of a series of this kind.
-    fn of(held: HeldSlot) -> Option<Self>;
+    fn from_slot(held: HeldSlot) -> Option<Self>;
 }
 
 macro_rules! native {
@@ -45,7 +46,7 @@ macro_rules! native {
         impl NativeMetric for $metric {
             const KIND: Kind = Kind::$metric;
 
-            fn of(held: HeldSlot) -> Option<Self> {
+            fn from_slot(held: HeldSlot) -> Option<Self> {
                 held.$convert()
             }
         }
@@ -71,13 +72,14 @@ pub(crate) struct Refused {
 #[derive(Debug)]
 pub(crate) struct Names {
     /// Weak to avoid a cycle: the registry owns the collectors of observable instruments, which own
-    /// this.
+    /// the `Names`.
     pub(crate) registry: WeakRegistry,
     /// The labels of the registry's scope.
     scope: Labels,
-    /// [`UNSET`] leaves it to the registry's settings.
+    /// The maximum number of series per metric, or [`UNSET`] to use the registry's setting.
     limit: AtomicUsize,
-    /// Whether names are sanitized by [`exporter_name`], and are one metric if they then collide.
+    /// Whether names are sanitized by [`exporter_name`], so that names that then collide refer to
+    /// one metric.
     like_exporter: AtomicBool,
     /// Whether names are case-insensitive, as in OpenTelemetry.
     ignores_case: bool,
@@ -93,9 +95,11 @@ const UNSET: usize = usize::MAX;
 struct Table {
     /// The bounds that were requested for histograms, in recorded units.
     bounds: HashMap<String, Vec<f64>>,
+    /// The help text and the measure of each described metric.
     described: HashMap<(Kind, String), (String, Option<Measure>)>,
-    names: HashMap<String, Name>,
-    taken: HashSet<String>,
+    names: HashMap<String, MetricInfo>,
+    /// The exported names that are in use.
+    exported_names: HashSet<String>,
     /// The series that count towards the limit, by the keys of `names`.
     series: HashMap<String, HashSet<Labels>>,
 }
@@ -108,7 +112,7 @@ pub(crate) type Labels = Vec<(String, String)>;
 const CACHE_ENTRIES_PER_SERIES: usize = 8;
 
 #[derive(Clone, Debug)]
-struct Name {
+struct MetricInfo {
     exported: String,
     help: String,
     kind: Kind,
@@ -121,10 +125,10 @@ struct Name {
 pub(crate) struct ResolvedSeries<M> {
     pub(crate) metric: M,
     pub(crate) measure: Measure,
-    /// Whether it is the overflow series, which must not be cached because it represents many label
-    /// sets.
+    /// Whether this is the overflow series, which must not be cached because it represents many
+    /// label sets.
     pub(crate) overflow: bool,
-    /// Whether this lookup created it.
+    /// Whether this lookup created the series.
     is_new: bool,
 }
 
@@ -165,14 +169,14 @@ impl Names {
             UNSET => self
                 .registry
                 .upgrade()
-                .map_or(DEFAULT_FAMILY_LIMIT, |it| configured_family_limit(&it)),
+                .map_or(DEFAULT_FAMILY_LIMIT, |registry| configured_family_limit(&registry)),
             limit => limit,
         }
     }
 
     /// Gives metrics the names that `metrics-exporter-prometheus` gives them.
     pub(crate) fn name_like_exporter(&self) {
-        // Relaxed, here and where it is read: it publishes nothing else.
+        // Relaxed, here and in `is_like_exporter`: the flag publishes nothing else.
         self.like_exporter.store(true, Ordering::Relaxed);
     }
 
@@ -195,8 +199,8 @@ impl Names {
         }
     }
 
-    /// Returns the labels that identify a series in this scope. Each takes precedence over the
-    /// scope's label of that name.
+    /// Returns the labels that identify a series in this scope. A metric's label takes precedence
+    /// over the scope's label of the same name.
     pub(crate) fn labels<'a>(
         &self,
         kind: Kind,
@@ -212,37 +216,33 @@ impl Names {
     pub(crate) fn is_duplicate_process_metric(&self, name: &str) -> bool {
         let exported = clean_name(name, true);
         is_process_metric(&exported)
-            && !self.lock().taken.contains(&exported)
+            && !self.table.lock().exported_names.contains(&exported)
             && self.registry.upgrade().is_some_and(|registry| is_registered(&registry, &exported))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Keeps the description of a metric until its first use.
     pub(crate) fn describe(&self, kind: Kind, name: &str, help: &str, measure: Option<Measure>) {
         let help = truncate(help, MAX_HELP_BYTES).to_owned();
-        self.lock().described.insert((kind, self.key(name)), (help, measure));
+        self.table.lock().described.insert((kind, self.key(name)), (help, measure));
     }
 
     /// Keeps the bounds of a histogram until its first use. They are in the caller's unit, which
     /// `measure` describes.
     pub(crate) fn set_bounds(&self, name: &str, bounds: &[f64], measure: Measure) {
         let scaled = bounds.iter().map(|bound| bound * measure.scale).collect();
-        self.lock().bounds.insert(self.key(name), scaled);
+        self.table.lock().bounds.insert(self.key(name), scaled);
     }
 
     /// The description of a metric, or else its name.
     pub(crate) fn help(&self, kind: Kind, name: &str) -> String {
-        let described = self.lock().described.get(&(kind, self.key(name))).cloned();
+        let described = self.table.lock().described.get(&(kind, self.key(name))).cloned();
         let help = described.map(|(help, _)| help).filter(|help| !help.is_empty());
         help.unwrap_or_else(|| truncate(name, MAX_HELP_BYTES).to_owned())
     }
 
     /// Whether [`Names::describe`] was called for a metric.
     pub(crate) fn is_described(&self, kind: Kind, name: &str) -> bool {
-        self.lock().described.contains_key(&(kind, self.key(name)))
+        self.table.lock().described.contains_key(&(kind, self.key(name)))
     }
 
     /// Returns the series of `name` and `labels`, and creates it if it is new. Returns `None` if
@@ -252,13 +252,13 @@ impl Names {
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Option<ResolvedSeries<M>> {
-        let ResolvedSeries { metric: bound, measure, overflow, is_new } =
+        let ResolvedSeries { metric: slot_handle, measure, overflow, is_new } =
             self.slot(M::KIND, name, labels, None)?;
-        Some(ResolvedSeries { metric: M::of(bound)?, measure, overflow, is_new })
+        Some(ResolvedSeries { metric: M::from_slot(slot_handle)?, measure, overflow, is_new })
     }
 
-    /// Like `series`, but returns the slot without a handle. A float histogram is given its
-    /// `bounds`.
+    /// Like `series`, but returns the slot without a handle. `bounds` is set only for a float
+    /// histogram.
     pub(crate) fn slot<'a>(
         &self,
         kind: Kind,
@@ -267,24 +267,25 @@ impl Names {
         bounds: Option<&[f64]>,
     ) -> Option<ResolvedSeries<HeldSlot>> {
         let registry = self.registry.upgrade()?;
-        let (mut table, key) = (self.lock(), self.key(name));
-        let new = table.known(kind, if self.is_like_exporter() { &key } else { name }, &key)?;
+        let (mut table, key) = (self.table.lock(), self.key(name));
+        let info =
+            table.find_or_derive(kind, if self.is_like_exporter() { &key } else { name }, &key)?;
         let (labels, series) = (self.labels(kind, labels), table.series.get(&key));
         let is_known = series.is_some_and(|series| series.contains(&labels));
         let overflow = !is_known && series.map_or(0, HashSet::len) >= self.limit();
-        let unit = if kind == Kind::Histogram { new.measure.unit } else { Unit::None };
+        let unit = if kind == Kind::Histogram { info.measure.unit } else { Unit::None };
         let labels =
             if overflow { vec![("overflow".to_owned(), "true".to_owned())] } else { labels };
         let scope = overridden_scope(&registry, &labels);
-        let buckets = bounds.map_or(new.buckets, Buckets::computed);
-        let builder = scope.metric(&new.exported, &new.help).unit(unit).buckets(buckets);
+        let buckets = bounds.map_or(info.buckets, Buckets::computed);
+        let builder = scope.metric(&info.exported, &info.help).unit(unit).buckets(buckets);
         let builder =
             labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
         let metric = register_slot(builder, kind).ok()?;
-        let measure = new.measure;
+        let measure = info.measure;
         // A metric keeps its name even if it only has the overflow series.
-        table.taken.insert(new.exported.clone());
-        table.names.entry(key.clone()).or_insert(new);
+        table.exported_names.insert(info.exported.clone());
+        table.names.entry(key.clone()).or_insert(info);
         self.refused.limit.add(overflow.into());
         let is_new = !overflow && table.series.entry(key).or_default().insert(labels);
         Some(ResolvedSeries { metric, measure, overflow, is_new })
@@ -293,34 +294,36 @@ impl Names {
     /// Returns the definition of a metric with external series, or `None` if the name has another
     /// type.
     pub(crate) fn definition(&self, kind: Kind, name: &str) -> Option<Definition> {
-        let (mut table, key) = (self.lock(), self.key(name));
-        let known = table.known(kind, name, &key)?;
-        table.taken.insert(known.exported.clone());
-        table.names.entry(key).or_insert(known.clone());
-        let Name { exported: name, help, .. } = known;
+        let (mut table, key) = (self.table.lock(), self.key(name));
+        let info = table.find_or_derive(kind, name, &key)?;
+        table.exported_names.insert(info.exported.clone());
+        table.names.entry(key).or_insert(info.clone());
+        let MetricInfo { exported: name, help, .. } = info;
         let (unit, precision, buckets) = (Unit::None, Precision::Two, Buckets::Auto);
         Some(Definition { name, help, kind, unit, precision, buckets })
     }
 
-    /// Unregisters a series that has no other owner. Returns `false` if it has one, or if the table
-    /// is locked: this does not wait.
-    pub(crate) fn forget<'a>(
+    /// Unregisters a series that has no other owner. Returns `false` without waiting if the series
+    /// has another owner or the table is locked.
+    pub(crate) fn try_unregister<'a>(
         &self,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
-        bound: &HeldSlot,
+        held: &HeldSlot,
     ) -> bool {
         let Some(registry) = self.registry.upgrade() else { return false };
-        let Ok(mut table) = self.table.try_lock() else { return false };
+        let Some(mut table) = self.table.try_lock() else { return false };
         let key = self.key(name);
-        let Table { names, taken, series, .. } = &mut *table;
-        let Some((known, own)) = names.get(&key).zip(series.get_mut(&key)) else { return false };
-        let labels = self.labels(known.kind, labels);
+        let Table { names, exported_names, series, .. } = &mut *table;
+        let Some((info, label_sets)) = names.get(&key).zip(series.get_mut(&key)) else {
+            return false;
+        };
+        let labels = self.labels(info.kind, labels);
         let scope = overridden_scope(&registry, &labels);
-        let is_removed = unbind(&scope, &known.exported, known.kind, labels.clone(), bound);
-        if is_removed && own.remove(&labels) && own.is_empty() {
+        let is_removed = unbind(&scope, &info.exported, info.kind, labels.clone(), held);
+        if is_removed && label_sets.remove(&labels) && label_sets.is_empty() {
             // Frees the name, so that short-lived names do not accumulate.
-            taken.remove(&known.exported);
+            exported_names.remove(&info.exported);
             names.remove(&key);
             series.remove(&key);
         }
@@ -329,21 +332,22 @@ impl Names {
 }
 
 impl Table {
-    /// Returns the metric of a name, which may be new, or `None` if it has another type.
-    fn known(&self, kind: Kind, raw: &str, key: &str) -> Option<Name> {
+    /// Returns the known metric of a name, or derives a new one. Returns `None` if the name has
+    /// another type.
+    fn find_or_derive(&self, kind: Kind, raw: &str, key: &str) -> Option<MetricInfo> {
         match self.names.get(key) {
-            Some(known) => (known.kind == kind).then(|| known.clone()),
-            None => Some(self.name(kind, raw, key)),
+            Some(info) => (info.kind == kind).then(|| info.clone()),
+            None => Some(self.derive_info(kind, raw, key)),
         }
     }
 
-    fn name(&self, kind: Kind, raw: &str, key: &str) -> Name {
-        // A description does not know whether its histogram has explicit buckets.
+    fn derive_info(&self, kind: Kind, raw: &str, key: &str) -> MetricInfo {
+        // All kinds of histogram are described as `Kind::Histogram`.
         let described = if is_histogram(kind) { Kind::Histogram } else { kind };
         let description = self.described.get(&(described, key.to_owned())).cloned();
         let (help, measure) = description.unwrap_or_default();
         let clean = clean_name(raw, true);
-        let measure = measure.unwrap_or_else(|| Measure::of(raw, Measure::FRACTION));
+        let measure = measure.unwrap_or_else(|| Measure::from_name(raw, Measure::FRACTION));
         let mut stem = clean.as_str();
         let mut suffix = String::new();
         if kind == Kind::Histogram {
@@ -354,11 +358,11 @@ impl Table {
                 suffix = "_values".to_owned();
             }
         }
-        // Leave space for the hash.
+        // Leave space for an underscore and the eight digits of the hash.
         let short = truncate(stem, MAX_NAME_BYTES - suffix.len() - 9);
         let mut exported = format!("{short}{suffix}");
         let (mut is_truncated, mut hash) = (short.len() < stem.len(), fingerprint(raw));
-        while is_truncated || self.taken.contains(&exported) {
+        while is_truncated || self.exported_names.contains(&exported) {
             exported = format!("{short}_{hash:08x}{suffix}");
             // Another metric may already be exported under this name.
             (is_truncated, hash) = (false, hash.wrapping_add(1));
@@ -367,7 +371,7 @@ impl Table {
         let help = truncate(&help, MAX_HELP_BYTES).to_owned();
         let buckets = self.bounds.get(key).filter(|_| kind == Kind::Histogram);
         let buckets = buckets.map_or(Buckets::Auto, |bounds| buckets_of(raw, bounds, measure.unit));
-        Name { exported, help, kind, measure, buckets }
+        MetricInfo { exported, help, kind, measure, buckets }
     }
 }
 
@@ -411,9 +415,9 @@ fn without_unit(name: &str, unit: Unit) -> &str {
     }
 }
 
-fn clean_name(raw: &str, colons: bool) -> String {
-    let fits = |c: char| c.is_ascii_alphanumeric() || c == '_' || (colons && c == ':');
-    let mut clean: String = raw.chars().map(|c| if fits(c) { c } else { '_' }).collect();
+fn clean_name(raw: &str, allow_colons: bool) -> String {
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || c == '_' || (allow_colons && c == ':');
+    let mut clean: String = raw.chars().map(|c| if is_valid(c) { c } else { '_' }).collect();
     if clean.chars().next().is_none_or(|first| first.is_ascii_digit()) {
         clean.insert(0, '_');
     }
@@ -463,16 +467,16 @@ mod tests {
     #[test]
     fn a_name_that_equals_the_hashed_name_of_another_stays_distinct() {
         let mut table = Table::default();
-        let mut take = |raw: &str| {
-            let name = table.name(Kind::Counter, raw, raw).exported;
-            assert!(table.taken.insert(name.clone()), "{name} is there already");
+        let mut register = |raw: &str| {
+            let name = table.derive_info(Kind::Counter, raw, raw).exported;
+            assert!(table.exported_names.insert(name.clone()), "{name} is already exported");
             name
         };
-        assert_eq!(take("a_b"), "a_b");
+        assert_eq!(register("a_b"), "a_b");
         let hashed = format!("a_b_{:08x}", fingerprint("a.b"));
-        assert_eq!(take(&hashed), hashed);
-        assert_ne!(take("a.b"), hashed);
-        assert_eq!(take(&"x".repeat(1_000)).len(), MAX_NAME_BYTES);
-        take(&"x".repeat(1_001));
+        assert_eq!(register(&hashed), hashed);
+        assert_ne!(register("a.b"), hashed);
+        assert_eq!(register(&"x".repeat(1_000)).len(), MAX_NAME_BYTES);
+        register(&"x".repeat(1_001));
     }
 }

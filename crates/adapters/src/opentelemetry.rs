@@ -48,8 +48,8 @@
 //! # Building an instrument again
 //!
 //! Building an instrument again returns the same instrument, even through another meter or another
-//! provider with the same registry and scope. It requires a lookup, so keep the instrument where
-//! speed matters.
+//! provider with the same registry and scope. Building requires a lookup, so keep the instrument
+//! where speed matters.
 //!
 //! Building an observable instrument again adds its callbacks. If several callbacks observe the
 //! same attributes, the newest wins. When an instrument has more than 64 callbacks, those whose
@@ -73,7 +73,7 @@ mod observed;
 
 use super::cache::{Cache, HASHER};
 use super::names::{Measure, Names, NativeMetric, Refused, ResolvedSeries};
-use observed::Observed;
+use observed::ObservableInstrument;
 use opentelemetry::metrics::{
     self as api, AsyncInstrumentBuilder, HistogramBuilder, InstrumentBuilder, InstrumentProvider,
     Meter, SyncInstrument,
@@ -87,8 +87,8 @@ use tachometer_engine::{
     Counter, Error, FloatCounter, Gauge, Histogram, Kind, Registry, Unit, UpDownCounter,
 };
 
-/// How many instruments a provider caches. Further ones work too, but building them again starts
-/// with an empty cache of series.
+/// How many instruments a provider caches. Further instruments work too, but each build of one
+/// starts with an empty cache of series.
 const CACHED_INSTRUMENTS: usize = 4_096;
 
 /// Creates meters whose instruments record into a [`Registry`]. See the [module
@@ -147,17 +147,16 @@ impl<M, T, F: Fn(&ResolvedSeries<M>, T, &Refused) + Copy + Send + Sync + 'static
     }
 }
 
-/// A sum of floats. It refuses values that are not finite, and a counter also those that are
-/// negative.
+/// Adds floats. It refuses values that are not finite, and also negative values for a counter.
 #[derive(Clone, Copy)]
 struct Sum;
 
 macro_rules! sum {
-    ($metric:ident, $least:expr) => {
+    ($metric:ident, $minimum:expr) => {
         impl Record<$metric, f64> for Sum {
             #[inline(always)]
             fn accepts(self, value: f64) -> bool {
-                ($least..=f64::MAX).contains(&value)
+                ($minimum..=f64::MAX).contains(&value)
             }
 
             #[inline(always)]
@@ -178,19 +177,19 @@ fn add(resolved: &ResolvedSeries<Counter>, value: u64, _: &Refused) {
     resolved.metric.add(value);
 }
 
-fn step(resolved: &ResolvedSeries<UpDownCounter>, value: i64, _: &Refused) {
+fn add_signed(resolved: &ResolvedSeries<UpDownCounter>, value: i64, _: &Refused) {
     resolved.metric.add(value);
 }
 
-/// Records an integer that is already in recorded units, without rounding.
-fn whole(resolved: &ResolvedSeries<Histogram>, value: u64, _: &Refused) {
+/// Records an integer without converting it to a float, which could round it.
+fn record_integer(resolved: &ResolvedSeries<Histogram>, value: u64, _: &Refused) {
     resolved.metric.record(match resolved.measure.scale {
         1.0 => value,
         scale => value.saturating_mul(scale as u64),
     });
 }
 
-fn float(resolved: &ResolvedSeries<Histogram>, value: f64, refused: &Refused) {
+fn record_float(resolved: &ResolvedSeries<Histogram>, value: f64, refused: &Refused) {
     match resolved.measure.recorded(value) {
         Some(recorded) => resolved.metric.record(recorded),
         None => refused.value.inc(),
@@ -209,29 +208,30 @@ macro_rules! set {
 struct Instrument<M, F> {
     names: Arc<Names>,
     name: Cow<'static, str>,
-    /// The unit that it was built with, if that is one of time or size.
+    /// The unit that the instrument was built with, if that is a unit of time or size.
     measure: Option<Measure>,
     series: Cache<Arc<[KeyValue]>, Arc<ResolvedSeries<M>>>,
     record: F,
 }
 
 impl<M: NativeMetric, F> Instrument<M, F> {
-    /// Applies `found` to the series of `attributes`, which is created if it is new. Returns `None`
+    /// Applies `read` to the series of `attributes`, which is created if it is new. Returns `None`
     /// if the name has another type.
     fn find<R>(
         &self,
         attributes: &[KeyValue],
-        found: impl Fn(&ResolvedSeries<M>) -> R,
+        read: impl Fn(&ResolvedSeries<M>) -> R,
     ) -> Option<R> {
-        let make = || {
+        let create = || {
             let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
             let keys = attributes.iter().map(|pair| pair.key.as_str());
             let labels = keys.zip(values.iter().map(|value| &**value));
             let mut resolved = self.names.series::<M>(&self.name, labels)?;
             // Instruments with the same name may have different units, such as seconds and
             // milliseconds.
-            let own = self.measure.filter(|own| own.unit == resolved.measure.unit);
-            resolved.measure = own.unwrap_or(resolved.measure);
+            let own_measure =
+                self.measure.filter(|own_measure| own_measure.unit == resolved.measure.unit);
+            resolved.measure = own_measure.unwrap_or(resolved.measure);
             let key = self.names.may_cache(&resolved, self.series.len()).then(|| attributes.into());
             Some((Arc::new(resolved), key))
         };
@@ -239,8 +239,8 @@ impl<M: NativeMetric, F> Instrument<M, F> {
         self.series.with_or_insert(
             hash,
             |key| **key == *attributes,
-            |resolved| found(resolved),
-            make,
+            |resolved| read(resolved),
+            create,
         )
     }
 }
@@ -266,7 +266,7 @@ where
         let (names, record) = (self.names.clone(), self.record);
         match self.find(attributes, ResolvedSeries::clone) {
             Some(resolved) => Box::new(Bound { resolved, names, record }),
-            None => Box::new(Unbound(names)),
+            None => Box::new(ConflictingBound(names)),
         }
     }
 }
@@ -286,12 +286,12 @@ impl<M: Send + Sync, T, F: Record<M, T>> api::BoundSyncInstrument<T> for Bound<M
     }
 }
 
-/// For an instrument whose name has another type. Every update is refused.
+/// The bound series of an instrument whose name has another type. Every update is refused.
 #[cfg(feature = "opentelemetry-bound")]
-struct Unbound(Arc<Names>);
+struct ConflictingBound(Arc<Names>);
 
 #[cfg(feature = "opentelemetry-bound")]
-impl<T> api::BoundSyncInstrument<T> for Unbound {
+impl<T> api::BoundSyncInstrument<T> for ConflictingBound {
     fn measure(&self, _: T) {
         self.0.refused.conflict.inc();
     }
@@ -323,16 +323,16 @@ struct Instruments {
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct InstrumentKey {
     /// The type of the [`Instrument`].
-    of: TypeId,
+    instrument_type: TypeId,
     name: Cow<'static, str>,
-    /// Its unit, and the bits of its scale.
+    /// The unit, and the bits of the scale.
     measure: Option<(Unit, u64)>,
     has_help: bool,
     has_bounds: bool,
 }
 
 impl Instruments {
-    /// Finds or creates an instrument. `otherwise` is how a histogram is recorded if neither `unit`
+    /// Finds or creates an instrument. `fallback` is how a histogram is recorded if neither `unit`
     /// nor its name gives a unit.
     fn instrument<M: NativeMetric + Send + Sync, F: Send + Sync + 'static>(
         &self,
@@ -340,23 +340,23 @@ impl Instruments {
         help: Option<Cow<'static, str>>,
         unit: Option<Cow<'static, str>>,
         bounds: Option<Vec<f64>>,
-        (record, otherwise): (F, Measure),
+        (record, fallback): (F, Measure),
     ) -> Arc<Instrument<M, F>> {
         let measure = unit.as_deref().and_then(measure);
         let key = InstrumentKey {
-            of: TypeId::of::<Instrument<M, F>>(),
+            instrument_type: TypeId::instrument_type::<Instrument<M, F>>(),
             name,
             measure: measure.map(|measure| (measure.unit, measure.scale.to_bits())),
             has_help: help.is_some(),
             has_bounds: bounds.is_some(),
         };
-        let make = || {
+        let create = || {
             let (names, name) = (self.names.clone(), key.name.clone());
-            let recorded = measure.unwrap_or_else(|| Measure::of(&name, otherwise));
+            let recorded = measure.unwrap_or_else(|| Measure::from_name(&name, fallback));
             if let Some(bounds) = &bounds {
                 names.set_bounds(&name, bounds, recorded);
             }
-            // Building it by its name alone keeps an earlier description.
+            // Building an instrument by its name alone keeps an earlier description.
             if help.is_some() || unit.is_some() || !names.is_described(M::KIND, &name) {
                 names.describe(M::KIND, &name, help.as_deref().unwrap_or_default(), Some(recorded));
             }
@@ -365,8 +365,8 @@ impl Instruments {
             Some((instrument, (self.built.len() < CACHED_INSTRUMENTS).then(|| key.clone())))
         };
         let hash = HASHER.hash_one(&key);
-        let found = self.built.with_or_insert(hash, |other| *other == key, Arc::clone, make);
-        found.and_then(|any| any.downcast().ok()).expect("the key includes the type")
+        let cached = self.built.with_or_insert(hash, |other| *other == key, Arc::clone, create);
+        cached.and_then(|any| any.downcast().ok()).expect("the key includes the type")
     }
 }
 
@@ -377,13 +377,13 @@ macro_rules! instruments {
         fn $name(&self, builder: $builder<'_, api::$handle<$number>>) -> api::$handle<$number> {
             let $builder { name, description, unit, $($bounds,)? .. } = builder;
             let bounds = None$(.or($bounds))?;
-            let how = ($record, Measure::$measure);
-            api::$handle::new(self.instrument::<$metric, _>(name, description, unit, bounds, how))
+            let recording = ($record, Measure::$measure);
+            api::$handle::new(self.instrument::<$metric, _>(name, description, unit, bounds, recording))
         }
     )* };
 }
 
-/// The same for observable instruments. All but counters are gauges.
+/// Implements the methods for observable instruments. All but counters become gauges.
 macro_rules! observed {
     ($($name:ident: $handle:ident<$number:ty>, $kind:ident;)*) => { $(
         fn $name(
@@ -394,7 +394,7 @@ macro_rules! observed {
             if let Some(help) = description {
                 self.names.describe(Kind::$kind, &name, &help, None);
             }
-            Observed::register(&self.names, (Kind::$kind, name), callbacks, |value| value as f64);
+            ObservableInstrument::register(&self.names, (Kind::$kind, name), callbacks, |value| value as f64);
             api::$handle::new()
         }
     )* };
@@ -404,13 +404,13 @@ impl InstrumentProvider for Instruments {
     instruments! {
         u64_counter: Counter<u64>, InstrumentBuilder, Counter, add, PLAIN;
         f64_counter: Counter<f64>, InstrumentBuilder, FloatCounter, Sum, PLAIN;
-        i64_up_down_counter: UpDownCounter<i64>, InstrumentBuilder, UpDownCounter, step, PLAIN;
+        i64_up_down_counter: UpDownCounter<i64>, InstrumentBuilder, UpDownCounter, add_signed, PLAIN;
         f64_up_down_counter: UpDownCounter<f64>, InstrumentBuilder, Gauge, Sum, PLAIN;
         u64_gauge: Gauge<u64>, InstrumentBuilder, Gauge, set!(u64), PLAIN;
         i64_gauge: Gauge<i64>, InstrumentBuilder, Gauge, set!(i64), PLAIN;
         f64_gauge: Gauge<f64>, InstrumentBuilder, Gauge, set!(f64), PLAIN;
-        u64_histogram: Histogram<u64>, HistogramBuilder, Histogram, whole, PLAIN, boundaries;
-        f64_histogram: Histogram<f64>, HistogramBuilder, Histogram, float, FRACTION, boundaries;
+        u64_histogram: Histogram<u64>, HistogramBuilder, Histogram, record_integer, PLAIN, boundaries;
+        f64_histogram: Histogram<f64>, HistogramBuilder, Histogram, record_float, FRACTION, boundaries;
     }
 
     observed! {

@@ -44,7 +44,7 @@ use tachometer_engine::runtime::is_tick;
 use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit};
 use tachometer_support::sync::Mutex;
 
-const OWN: &str = "/proc/self";
+const PROC_SELF: &str = "/proc/self";
 /// The initial buffer size for a file. `net/netstat` has about 4 KB.
 const INITIAL_BUFFER_BYTES: usize = 8 << 10;
 /// The maximum number of bytes that are read from a file.
@@ -62,7 +62,7 @@ const CLOCK_STEP: Duration = Duration::from_millis(500);
 /// Returns an error if a name is already registered with a different definition, or if there are
 /// too many series.
 pub fn register(registry: &Registry) -> Result<(), Error> {
-    register_at(registry, Path::new(OWN))
+    register_at(registry, Path::new(PROC_SELF))
 }
 
 /// Registers the metrics of the process whose procfs directory is `directory`.
@@ -76,11 +76,11 @@ pub fn register(registry: &Registry) -> Result<(), Error> {
 /// # Errors
 /// See [`register`].
 pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
-    let registered = attached(registry, "", Registered::default);
+    let registered = attached(registry, "", RegisteredDirectories::default);
     let mut registered = registered.0.lock();
     let process = Procfs::new(directory).identity();
-    let is_same = |known: &PathBuf| {
-        known == directory || process.is_some() && Procfs::new(known).identity() == process
+    let is_same = |other: &PathBuf| {
+        other == directory || process.is_some() && Procfs::new(other).identity() == process
     };
     if !registered.iter().any(is_same) {
         add_collector(registry, directory)?;
@@ -91,7 +91,7 @@ pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
 
 /// The directories that are read for one scope of a registry.
 #[derive(Default)]
-struct Registered(Mutex<Vec<PathBuf>>);
+struct RegisteredDirectories(Mutex<Vec<PathBuf>>);
 
 fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let mut source = Procfs::new(directory);
@@ -130,6 +130,7 @@ enum Handle {
 
 struct ProcessSeries {
     source: Procfs,
+    /// The ID of the process that last updated the series. It changes in a forked child.
     process: u32,
     handles: Vec<Handle>,
 }
@@ -164,7 +165,8 @@ impl ProcessSeries {
 
 struct Procfs {
     directory: PathBuf,
-    own: bool,
+    /// Whether `directory` belongs to this process.
+    is_self: bool,
     /// The boot time of the machine, and both clocks when it was read.
     boot: Option<(f64, SystemTime, Instant)>,
     /// The last reading and its time.
@@ -177,9 +179,9 @@ struct Procfs {
 
 impl Procfs {
     fn new(directory: &Path) -> Procfs {
-        let own = directory == Path::new(OWN);
+        let is_self = directory == Path::new(PROC_SELF);
         let (directory, buffer) = (directory.to_owned(), Vec::with_capacity(INITIAL_BUFFER_BYTES));
-        Procfs { directory, own, boot: None, last: None, network: None, buffer }
+        Procfs { directory, is_self, boot: None, last: None, network: None, buffer }
     }
 
     /// Returns the contents of a file, or an empty string if it cannot be read.
@@ -201,14 +203,14 @@ impl Procfs {
     }
 
     fn read(&mut self) -> Reading {
-        let used = self.own.then(usage).flatten();
+        let used = self.is_self.then(usage).flatten();
         if let Some((mut reading, at)) = self.last
             && let Some(used) = used
             && is_tick()
             && at.elapsed() < FILES_INTERVAL
         {
-            let counted = [used.cpu_ns, used.voluntary_switches, used.involuntary_switches];
-            for (entry, value) in reading.iter_mut().zip(counted) {
+            let values = [used.cpu_ns, used.voluntary_switches, used.involuntary_switches];
+            for (entry, value) in reading.iter_mut().zip(values) {
                 entry.2 = Some(value);
             }
             return reading;
@@ -219,6 +221,7 @@ impl Procfs {
             // The name, in parentheses, may contain anything, so the numbers begin after the last
             // parenthesis. The first is field 3.
             let fields = stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace();
+            // Fields 3 to 24, as numbered in proc_pid_stat(5).
             let mut numbers = [None; 22];
             for (number, field) in numbers.iter_mut().zip(fields) {
                 *number = field.parse().ok();
@@ -226,11 +229,11 @@ impl Procfs {
             numbers
         };
         let field = |n: usize| -> Option<f64> { stat[n - 3] };
-        let in_ticks = || {
+        let cpu_ns_from_ticks = || {
             Some(((field(14)? + field(15)?) / ticks * Unit::Nanoseconds.divisor() as f64).floor())
         };
         let io = self.text("io");
-        let disk = [after(&io, "read_bytes:"), after(&io, "write_bytes:")];
+        let disk = [number_after(&io, "read_bytes:"), number_after(&io, "write_bytes:")];
         let pages =
             self.text("statm").split_whitespace().nth(1).and_then(|n| n.parse::<f64>().ok());
         let network = self.network();
@@ -238,7 +241,7 @@ impl Procfs {
         let start = field(22).and_then(|started| Some(self.boot()? + started / ticks));
         let switches = "context_switches_total";
         let reading = [
-            ("cpu_seconds_total", None, used.map(|used| used.cpu_ns).or_else(in_ticks)),
+            ("cpu_seconds_total", None, used.map(|used| used.cpu_ns).or_else(cpu_ns_from_ticks)),
             (switches, Some("voluntary"), used.map(|used| used.voluntary_switches)),
             (switches, Some("involuntary"), used.map(|used| used.involuntary_switches)),
             ("minor_page_faults_total", None, field(10)),
@@ -273,15 +276,17 @@ impl Procfs {
     /// Returns the boot time on the wall clock, which changes when that clock is set.
     fn boot(&mut self) -> Option<f64> {
         let now = (SystemTime::now(), Instant::now());
-        let is_set = |(_, wall, steady): &(f64, SystemTime, Instant)| {
+        let was_clock_set = |(_, wall, steady): &(f64, SystemTime, Instant)| {
             let passed = now.1.duration_since(*steady);
-            let differs = |by: Duration| now.0.duration_since(*wall + by).is_ok();
-            differs(passed + CLOCK_STEP) || !differs(passed.saturating_sub(CLOCK_STEP))
+            let wall_advanced_by = |by: Duration| now.0.duration_since(*wall + by).is_ok();
+            wall_advanced_by(passed + CLOCK_STEP)
+                || !wall_advanced_by(passed.saturating_sub(CLOCK_STEP))
         };
-        if self.boot.as_ref().is_none_or(is_set) {
-            let machine = |text: &str| after(text, "btime ");
-            let own = machine(&self.text("../stat"));
-            let boot = own.or_else(|| machine(&fs::read_to_string("/proc/stat").ok()?));
+        if self.boot.as_ref().is_none_or(was_clock_set) {
+            let parse_boot_time = |text: &str| number_after(text, "btime ");
+            let from_directory = parse_boot_time(&self.text("../stat"));
+            let boot =
+                from_directory.or_else(|| parse_boot_time(&fs::read_to_string("/proc/stat").ok()?));
             self.boot = boot.map(|boot| (boot, now.0, now.1));
         }
         self.boot.map(|(boot, ..)| boot)
@@ -289,22 +294,23 @@ impl Procfs {
 
     /// Returns the limits on open files and on the address space.
     fn limits(&mut self) -> [Option<f64>; 2] {
-        if self.own {
-            let limit = |what| getrlimit(what).current.map_or(f64::INFINITY, |limit| limit as f64);
-            return [Resource::Nofile, Resource::As].map(|what| Some(limit(what)));
+        if self.is_self {
+            let limit =
+                |resource| getrlimit(resource).current.map_or(f64::INFINITY, |limit| limit as f64);
+            return [Resource::Nofile, Resource::As].map(|resource| Some(limit(resource)));
         }
         let limits = self.text("limits");
-        ["Max open files", "Max address space"].map(|name| after(&limits, name))
+        ["Max open files", "Max address space"].map(|name| number_after(&limits, name))
     }
 
     fn open_files(&self) -> Option<f64> {
         let directory = self.directory.join("fd");
-        let counted = || fs::metadata(&directory).ok().map(|files| files.len());
-        if let Some(count @ 1..) = self.own.then(counted).flatten() {
+        let size = || fs::metadata(&directory).ok().map(|files| files.len());
+        if let Some(count @ 1..) = self.is_self.then(size).flatten() {
             return Some(count as f64);
         }
         let entries = fs::read_dir(directory).ok()?.count();
-        Some(entries.saturating_sub(usize::from(self.own)) as f64)
+        Some(entries.saturating_sub(usize::from(self.is_self)) as f64)
     }
 }
 
@@ -317,7 +323,7 @@ fn ip_octets(netstat: &str, column: &str) -> Option<f64> {
 }
 
 /// Returns the first number on the line that starts with `name`.
-fn after(text: &str, name: &str) -> Option<f64> {
+fn number_after(text: &str, name: &str) -> Option<f64> {
     let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
     match rest.split_whitespace().next()? {
         "unlimited" => Some(f64::INFINITY),

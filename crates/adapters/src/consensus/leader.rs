@@ -12,9 +12,9 @@ const IN_SYNC_ENTRIES: u64 = 1_000;
 pub(crate) struct Leader<'a> {
     pub marks: &'a Marks,
     pub last_index: u64,
-    /// The last entry of its log when it was elected.
-    pub inherited: u64,
-    /// Whether it was elected too recently to have found out what its followers have.
+    /// The last index of the leader's log at its election.
+    pub last_index_at_election: u64,
+    /// Whether the election was too recent for the leader to know its followers' progress.
     pub is_new: bool,
     pub votes: bool,
     pub quorum_acked_index: u64,
@@ -23,7 +23,7 @@ pub(crate) struct Leader<'a> {
 /// A leader's view of one follower.
 pub(crate) struct Follower<'a> {
     pub peer: &'a Peer,
-    /// The last entry that it has confirmed to this leader.
+    /// The last entry that the follower has confirmed to this leader.
     pub matched: Option<u64>,
     pub votes: bool,
     pub responds: bool,
@@ -38,12 +38,13 @@ impl Leader<'_> {
         let (mut largest_lag, mut in_sync) = (0, u32::from(self.votes));
         for Follower { peer, matched, votes, responds } in followers {
             // A follower that has confirmed nothing is certainly missing this leader's entries.
-            // Only one that responds and still confirms nothing, such as a new member, is known to
-            // be missing the older ones too.
+            // Only a follower that responds and still confirms nothing, such as a new member, is
+            // known to be missing the older ones too.
             let is_unknown = self.is_new || !peer.silence.has_answered();
-            let has = matched.or(is_unknown.then_some(self.inherited)).unwrap_or(0);
-            let lag = self.last_index.saturating_sub(has);
-            peer.publish_progress(matched, has + 1, lag, self.marks);
+            let replicated =
+                matched.or(is_unknown.then_some(self.last_index_at_election)).unwrap_or(0);
+            let lag = self.last_index.saturating_sub(replicated);
+            peer.publish_progress(matched, replicated + 1, lag, self.marks);
             largest_lag = largest_lag.max(lag);
             in_sync += u32::from(votes && responds && matched.is_some() && lag <= IN_SYNC_ENTRIES);
         }
@@ -53,7 +54,7 @@ impl Leader<'_> {
     }
 }
 
-/// Sets the same gauges on a node that does not lead.
+/// Resets the gauges of [`Leader::publish`] on a node that is not the leader.
 pub(crate) fn publish_no_followers<'a>(
     metrics: &RaftMetrics,
     peers: impl Iterator<Item = &'a Peer>,

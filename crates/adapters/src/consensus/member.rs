@@ -20,7 +20,7 @@ pub(crate) struct Member {
 pub(crate) struct Peer {
     pub metrics: PeerMetrics,
     pub silence: Arc<Silence>,
-    /// Whether this node leads it. Relaxed: it only decides what is shown.
+    /// Whether this node is the peer's leader. Relaxed: the flag only decides what is exported.
     is_led: AtomicBool,
     progress: Mutex<Progress>,
 }
@@ -29,7 +29,8 @@ pub(crate) struct Peer {
 #[derive(Default)]
 struct Progress {
     matched: Option<u64>,
-    /// The first entry that it was missing, and the time of its append, which outlives a purge.
+    /// The first entry that the follower was missing, and the time of its append. The time is kept
+    /// here because a purge removes it from the marks.
     missing: Option<(u64, Stamp)>,
 }
 
@@ -53,20 +54,20 @@ impl Member {
         })
     }
 
-    /// Sets the gauges of its state.
+    /// Sets the gauges of the member's state.
     pub fn publish(&self, state: NodeState) {
-        let is = |wanted| f64::from(u8::from(state == wanted));
+        let one_if = |wanted| f64::from(u8::from(state == wanted));
         self.state.set(state.value());
-        self.leads.set(is(NodeState::Leader));
-        self.follows.set(is(NodeState::Follower));
+        self.leads.set(one_if(NodeState::Leader));
+        self.follows.set(one_if(NodeState::Follower));
     }
 }
 
 impl Peer {
     /// Called when this node becomes the leader.
-    pub fn lead(&self) {
+    pub fn reset_for_new_leader(&self) {
         self.silence.restart();
-        // Another leader may have replaced the entry.
+        // Another leader may have replaced the missing entry.
         self.progress.lock().missing = None;
     }
 
@@ -83,14 +84,15 @@ impl Peer {
         if let (Some(before), Some(now)) = (progress.matched, matched) {
             self.metrics.entries_replicated.add(now.saturating_sub(before));
         }
-        let known = progress.missing.filter(|(index, _)| *index == first_missing).map(|(_, at)| at);
-        let since = known.or_else(|| marks.appended_at(first_missing)).filter(|_| lag > 0);
+        let remembered =
+            progress.missing.filter(|(index, _)| *index == first_missing).map(|(_, at)| at);
+        let since = remembered.or_else(|| marks.appended_at(first_missing)).filter(|_| lag > 0);
         *progress = Progress { matched, missing: since.map(|at| (first_missing, at)) };
         let age = Duration::from_nanos(since.map_or(0, Stamp::elapsed_ns));
         self.publish(true, matched.unwrap_or(0), lag, age);
     }
 
-    /// Sets the same gauges if this node does not lead it.
+    /// Resets the gauges of [`Peer::publish_progress`] when this node is not the peer's leader.
     pub fn publish_no_progress(&self) {
         *self.progress.lock() = Progress::default();
         self.publish(false, 0, 0, Duration::ZERO);
@@ -103,8 +105,8 @@ impl Peer {
         self.metrics.lag_seconds.set(age.as_secs_f64());
     }
 
-    /// Sets the time of its last response, given the time since the Unix epoch. Called before each
-    /// snapshot.
+    /// Sets the time of the peer's last response, given the time since the Unix epoch. Called
+    /// before each snapshot.
     pub fn publish_last_response(&self, now: Duration) {
         let is_led = self.is_led.load(Ordering::Relaxed);
         let at = if is_led { now.saturating_sub(self.silence.duration()) } else { Duration::ZERO };

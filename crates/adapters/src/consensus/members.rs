@@ -25,9 +25,9 @@ impl<Id> Default for Members<Id> {
 impl<Id: Clone + PartialEq + ToString> Members<Id> {
     /// Calls `f` with the member `id`, which is registered if it is new.
     pub fn with<T>(&self, metrics: &RaftMetrics, id: &Id, f: impl FnOnce(&Arc<Member>) -> T) -> T {
-        let has_id = |(known, _): &(Id, _)| known == id;
+        let has_id = |(other, _): &(Id, _)| other == id;
         let members = self.list.read();
-        if let Some((_, member)) = members.iter().find(|one| has_id(one)) {
+        if let Some((_, member)) = members.iter().find(|entry| has_id(entry)) {
             return f(member);
         }
         drop(members);
@@ -60,8 +60,8 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         self.list.read().clone()
     }
 
-    /// Sets the time of each follower's last response. Called before each snapshot, because it also
-    /// advances while the node is idle.
+    /// Sets the time of each follower's last response. Called before each snapshot, because that
+    /// time also advances while the node is idle.
     pub fn publish_last_responses(&self) {
         let (now, members) = (wall_time(), self.list.read());
         let peers = members.iter().filter_map(|(_, member)| member.peer.get());
@@ -72,13 +72,13 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
 
     /// Removes members that have left and have no open connection. A connection can precede the
     /// membership that includes its peer.
-    pub fn retain(&self, stays: impl Fn(&Id) -> bool) {
-        let has_left = |(id, member): &(_, _)| !stays(id) && Arc::strong_count(member) == 1;
+    pub fn retain(&self, is_member: impl Fn(&Id) -> bool) {
+        let has_left = |(id, member): &(_, _)| !is_member(id) && Arc::strong_count(member) == 1;
         // Hooks read the list, so it is only locked for writing if needed.
         let members = self.list.read();
         if members.iter().any(has_left) {
             drop(members);
-            self.list.write().retain(|one| !has_left(one));
+            self.list.write().retain(|entry| !has_left(entry));
             // The cached counter would keep a series of a removed member registered.
             *self.last_sender.lock() = None;
         }
@@ -90,12 +90,12 @@ pub(crate) type Roles<Id> = BTreeMap<Id, bool>;
 
 /// Counts the members that joined or were promoted, and those that left or were demoted.
 pub(crate) fn count_changes<Id: Ord>(metrics: &RaftMetrics, before: &Roles<Id>, after: &Roles<Id>) {
-    // No role is less than a learner's, which is less than a voter's.
-    let raised = |from: &Roles<Id>, to: &Roles<Id>| {
+    // The order is: absent (`None`), learner (`Some(false)`), voter (`Some(true)`).
+    let count_promotions = |from: &Roles<Id>, to: &Roles<Id>| {
         to.iter().filter(|(id, votes)| from.get(id) < Some(votes)).count() as u64
     };
-    metrics.config_changes.at(ConfigChange::AddNode).add(raised(before, after));
-    metrics.config_changes.at(ConfigChange::RemoveNode).add(raised(after, before));
+    metrics.config_changes.at(ConfigChange::AddNode).add(count_promotions(before, after));
+    metrics.config_changes.at(ConfigChange::RemoveNode).add(count_promotions(after, before));
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@ use tachometer_catalogue::raft::{RaftOperationMetrics, WriteStage};
 use tachometer_engine::adapter::{add_collector_of, attached};
 use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Stages, Unregister as _};
 
-/// The number of simultaneous operations of one kind whose age is known. Further ones are only
-/// counted. They are the youngest when they start, so a stall is still seen.
+/// The number of simultaneous operations of one kind whose age is known. Further operations are
+/// only counted. They are younger than the timed ones, so the oldest age still reveals a stall.
 const MAX_TIMED_OPERATIONS: u16 = 32;
 
 pub(crate) const LOG_WRITE: &str = "log_write";
@@ -62,7 +62,7 @@ impl<const N: usize> NodeOperations<N> {
 
     pub fn unregister(&self) {
         self.collector.unregister();
-        // A node that is gone is not stuck, whatever the last snapshot found.
+        // Reset the gauges, so that their final values do not report a removed node as stuck.
         for kind in self.kinds.iter() {
             kind.in_progress.set(0.0);
             kind.oldest_age.set(0.0);

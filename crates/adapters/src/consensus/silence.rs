@@ -1,9 +1,9 @@
 //! Measures how long a leader has waited for a response from one follower.
 //!
-//! That is the time since the last response, less the time in which the leader did not ask: its
-//! group may be idle, or the leader itself may hang. The adapter reports when the leader is still
-//! waiting, and at most [`GRACE`] after the last such report counts. Where requests have no
-//! timeout, the adapter also reports that one is open, and all of its time counts.
+//! That is the time since the last response, less the time in which the leader sent no requests:
+//! its group may be idle, or the leader itself may hang. The adapter reports when the leader is
+//! still waiting, and the time after the last such report counts for at most [`GRACE`]. If requests
+//! have no timeout, the adapter also reports open requests, whose whole duration counts.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tachometer_engine::Stamp;
 const GRACE: Duration = Duration::from_secs(1);
 
 /// Responses closer to each other than this count as one.
-const GRAIN_NS: u64 = 10_000_000;
+const RESOLUTION_NS: u64 = 10_000_000;
 
 const NO_REQUEST: u64 = u64::MAX;
 
@@ -46,6 +46,7 @@ impl Silence {
         self.reset(false);
     }
 
+    /// Called when the follower responds.
     pub fn answered(&self) {
         self.reset(true);
     }
@@ -55,7 +56,7 @@ impl Silence {
     #[inline]
     pub fn answered_call(&self, started: Stamp) {
         let is_current = self.has_answered() && self.waited_ns.load(Relaxed) == 0;
-        if !is_current || started.ns_since(self.counted_at()) > GRAIN_NS {
+        if !is_current || started.ns_since(self.counted_at()) > RESOLUTION_NS {
             self.answered();
         } else {
             self.close_request();
@@ -77,13 +78,17 @@ impl Silence {
 
     /// Called when the leader ticks, which makes it send heartbeats.
     pub fn ticked(&self) {
-        self.wait(GRACE);
+        self.add_waiting_time(GRACE);
     }
 
     /// Called when a call fails. The time between two failures counts in full, however long the
     /// leader backs off.
     pub fn call_failed(&self) {
-        self.wait(if self.waited_ns.load(Relaxed) == 0 { self.allowance() } else { Duration::MAX });
+        self.add_waiting_time(if self.waited_ns.load(Relaxed) == 0 {
+            self.max_uncounted_wait()
+        } else {
+            Duration::MAX
+        });
         self.close_request();
     }
 
@@ -95,11 +100,11 @@ impl Silence {
 
     pub fn duration(&self) -> Duration {
         let recent = Duration::from_nanos(self.counted_at().elapsed_ns());
-        Duration::from_nanos(self.waited_ns.load(Relaxed)) + recent.min(self.allowance())
+        Duration::from_nanos(self.waited_ns.load(Relaxed)) + recent.min(self.max_uncounted_wait())
     }
 
     /// Returns how much of the time since the last report counts as waiting.
-    fn allowance(&self) -> Duration {
+    fn max_uncounted_wait(&self) -> Duration {
         match self.requested_at.load(Relaxed) {
             NO_REQUEST => GRACE,
             bits => GRACE.max(Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns())),
@@ -111,7 +116,7 @@ impl Silence {
         Stamp::from_bits(self.counted_at.load(Relaxed))
     }
 
-    fn wait(&self, at_most: Duration) {
+    fn add_waiting_time(&self, at_most: Duration) {
         let now = Stamp::now();
         let before = Stamp::from_bits(self.counted_at.swap(now.to_bits(), Relaxed));
         let waited = Duration::from_nanos(now.ns_since(before)).min(at_most);

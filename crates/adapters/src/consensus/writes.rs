@@ -36,7 +36,8 @@ impl Batch {
     /// Returns the stages of one of its writes, which lasted from `proposed` until `now`.
     /// `log_ticks` is the value of [`Batches::log_ticks`] at the proposal.
     ///
-    /// A node may not append while it writes earlier entries. That wait counts as the log write.
+    /// A node may delay an append until earlier entries are written. That delay counts as part of
+    /// the log write.
     ///
     /// A log write can overlap replication. The overlap counts as the log write, unless the
     /// entry was applied before it was durable on this node, and so did not wait for that.
@@ -44,9 +45,10 @@ impl Batch {
         // A state machine may respond before it has finished the batch.
         let applied = self.applied.unwrap_or(now);
         let mut timer = StageTimer::start_at(proposed);
-        let behind_log = self.log_ticks.saturating_sub(log_ticks);
-        let waited = Stamp::from_bits(self.appended.to_bits().saturating_sub(behind_log));
-        timer.end_stage_at(WriteStage::Waiting, waited);
+        let earlier_write_ticks = self.log_ticks.saturating_sub(log_ticks);
+        let waiting_ended =
+            Stamp::from_bits(self.appended.to_bits().saturating_sub(earlier_write_ticks));
+        timer.end_stage_at(WriteStage::Waiting, waiting_ended);
         timer.end_stage_at(WriteStage::LogWrite, self.appended);
         if let Some(durable) = self.durable.filter(|durable| *durable <= applied) {
             timer.end_stage_at(WriteStage::LogWrite, durable);
@@ -62,8 +64,8 @@ impl Batch {
 #[derive(Debug, Default)]
 pub(crate) struct Batches {
     list: VecDeque<Batch>,
-    /// The latest append that became durable, and when. This can be reported before `append` is
-    /// called for it.
+    /// The number of the latest append that became durable, and the time. The log can report this
+    /// before [`Batches::append`] is called for that append.
     durable: Option<(u64, Stamp)>,
     /// The time that the log has spent on the batches that are durable, and the end of that time.
     /// Both are in ticks of the clock.
@@ -131,32 +133,37 @@ impl Batches {
         if let Some(from) = written.last().map(|first| first.appended) {
             self.add_log_time(from, now);
         }
-        self.mark(end, |batch| &mut batch.durable, now);
+        self.set_time(end, |batch| &mut batch.durable, now);
     }
 
     /// Called when the entries up to and including `index` are committed.
     pub fn committed(&mut self, index: u64, now: Stamp) {
         let mut end = self.list.partition_point(|batch| batch.indexes.end <= index + 1);
-        let has_room = self.list.len() < MAX_BATCHES;
-        let is_split = |batch: &&mut Batch| batch.indexes.start <= index && has_room;
+        let has_capacity = self.list.len() < MAX_BATCHES;
+        let is_split = |batch: &&mut Batch| batch.indexes.start <= index && has_capacity;
         if let Some(batch) = self.list.get_mut(end).filter(is_split) {
             let rest = Batch { indexes: index + 1..batch.indexes.end, ..batch.clone() };
             batch.indexes.end = index + 1;
             end += 1;
             self.list.insert(end, rest);
         }
-        self.mark(end, |batch| &mut batch.committed, now);
+        self.set_time(end, |batch| &mut batch.committed, now);
     }
 
     /// Called when the entries up to and including `index` are applied.
     pub fn applied(&mut self, index: u64, now: Stamp) {
         let end = self.list.partition_point(|batch| batch.indexes.end <= index + 1);
-        self.mark(end, |batch| &mut batch.applied, now);
+        self.set_time(end, |batch| &mut batch.applied, now);
     }
 
     /// Sets the timestamp that `time` selects in the first `end` batches, unless it is already set.
     #[inline]
-    fn mark(&mut self, end: usize, time: impl Fn(&mut Batch) -> &mut Option<Stamp>, now: Stamp) {
+    fn set_time(
+        &mut self,
+        end: usize,
+        time: impl Fn(&mut Batch) -> &mut Option<Stamp>,
+        now: Stamp,
+    ) {
         let unset = self.list.range_mut(..end).rev().map(time).take_while(|time| time.is_none());
         for time in unset {
             *time = Some(now);

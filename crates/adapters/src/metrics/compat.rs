@@ -63,7 +63,7 @@ impl PrometheusCompat {
     /// Exports all histograms with these bounds instead of as summaries, like the exporter's
     /// `set_buckets`.
     pub fn buckets(mut self, bounds: &[f64]) -> Self {
-        self.buckets = Some(finite(bounds));
+        self.buckets = Some(without_infinity(bounds));
         self
     }
 
@@ -75,7 +75,7 @@ impl PrometheusCompat {
         if !text.is_empty() {
             *text = exporter_name(text);
         }
-        self.by_name.insert(matcher, finite(bounds));
+        self.by_name.insert(matcher, without_infinity(bounds));
         self
     }
 
@@ -117,6 +117,6 @@ impl PrometheusCompat {
 }
 
 /// `bounds` without a final `+Inf`, which is always exported.
-fn finite(bounds: &[f64]) -> Arc<[f64]> {
+fn without_infinity(bounds: &[f64]) -> Arc<[f64]> {
     bounds.strip_suffix(&[f64::INFINITY]).unwrap_or(bounds).into()
 }

@@ -1,8 +1,8 @@
-//! The handle behind a macro: a slot in the engine that is released while the series is idle, and
-//! acquired again by the next update.
+//! The handle that a `metrics` macro returns: a slot in the engine that is released while the
+//! series is idle, and acquired again by the next update.
 //!
-//! With an [idle timeout](super::Recorder::idle_timeout) a series expires in the engine's steps
-//! ([`Idle`]): first the [`Lease`] of its slot is revoked, then the series is unregistered. An
+//! With an [idle timeout](super::Recorder::idle_timeout) a series expires in two steps (see
+//! [`Idle`]): first the [`Lease`] of its slot is revoked, then the series is unregistered. An
 //! update that finds its lease revoked first restores the series, either with the same slot or with
 //! a new one that starts at zero, so no update is lost. Gauges do not expire.
 
@@ -19,11 +19,11 @@ use tachometer_support::sync::Mutex;
 
 /// The handle of one series of the type `M`.
 // Aligned, so that the fields that an update reads do not share a cache line with the reference
-// count, which every macro changes.
+// count, which every macro call changes.
 #[repr(align(64))]
 pub(super) struct Handle<M> {
     lease: Lease,
-    /// Only a float histogram has these.
+    /// The buckets of a float histogram. `None` for other types.
     buckets: Option<Box<LeasedBuckets>>,
     measure: Measure,
     /// The largest value that was passed to a counter's `absolute`.
@@ -81,12 +81,13 @@ impl<M: NativeMetric> Handle<M> {
             else {
                 return false;
             };
-            let counted = registration.idle.counted();
+            let total = registration.idle.counted();
             *registration = Registration::new(resolved.metric);
             self.renew(&registration);
-            // Relaxed: only whether `absolute` was ever used. The total that it set is restored.
+            // Relaxed: this only tests whether `absolute` was ever called. If so, restore the
+            // total.
             if M::KIND == Kind::Counter && self.absolute.load(Ordering::Relaxed) > 0 {
-                self.lease.add(counted);
+                self.lease.add(total);
             }
         }
         registration.idle.keep();
@@ -109,21 +110,22 @@ impl<M: NativeMetric> Handle<M> {
         self.registration.lock().slot.is_none()
     }
 
-    /// Updates the state after a snapshot. Returns `true` when the series has expired.
-    pub(super) fn step(&self, idle: Duration, generation: &Generation<'_>) -> bool {
+    /// Advances the series' expiry after a snapshot. Returns `true` when the series has expired.
+    pub(super) fn advance_expiry(&self, idle: Duration, generation: &Generation<'_>) -> bool {
         // The owner of the lock may be waiting for the snapshot that calls this.
         let Some(mut registration) = self.registration.try_lock() else { return false };
         let Some(count) = registration.slot.as_ref().map(|slot| generation.count_of(slot)) else {
             return true;
         };
-        let used = registration.idle.count(count);
-        match registration.idle.step(generation, used, |time| time >= idle) {
+        let was_updated = registration.idle.count(count);
+        match registration.idle.step(generation, was_updated, |time| time >= idle) {
             Step::Stays => {}
             Step::Leaves => self.lease.revoke(),
             Step::Returns => self.renew(&registration),
             Step::Goes => {
-                let slot = registration.slot.take().expect("looked at above");
-                if self.lease.end() && self.names.forget(self.key.name(), self.key.labels(), &slot)
+                let slot = registration.slot.take().expect("the slot was checked above");
+                if self.lease.end()
+                    && self.names.try_unregister(self.key.name(), self.key.labels(), &slot)
                 {
                     return true;
                 }
@@ -171,7 +173,7 @@ impl Handle<Gauge> {
     }
 
     #[inline(always)]
-    pub(super) fn store(&self, value: f64) {
+    pub(super) fn set_value(&self, value: f64) {
         self.lease.gauge().set(value);
     }
 }

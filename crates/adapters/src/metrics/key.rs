@@ -85,8 +85,8 @@ macro_rules! key {
     };
 }
 key!(metrics V24, have_same_addresses);
-// In this version, getting the address of the labels can allocate, and `==` compares it first
-// anyway.
+// In this version, getting the address of the labels can allocate, and `==` compares that address
+// first anyway.
 key!(metrics_0_25 V25, std::ptr::eq);
 
 #[inline(always)]

@@ -4,10 +4,11 @@ use super::PrometheusCompat;
 use super::key::{AnyKey, Key};
 use crate::cache::Cache;
 use crate::names::Names;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::adapter::{Summaries, has_expired};
 use tachometer_engine::{Counter, Kind, Summary};
+use tachometer_support::sync::Mutex;
 
 /// How many cached keys each series may have on average. Labels in another order, or with empty
 /// values, make another key.
@@ -17,7 +18,7 @@ const CACHE_ENTRIES_PER_SERIES: usize = 8;
 pub(super) struct CompatSummaries {
     settings: PrometheusCompat,
     cache: Cache<AnyKey, Arc<Handle>>,
-    /// The entries of `cache`, and whether each created its series. Locked to add one.
+    /// The entries of `cache`, and whether each created its series. Locked while an entry is added.
     cached: Mutex<Vec<(AnyKey, Arc<Handle>, bool)>>,
 }
 
@@ -38,22 +39,22 @@ impl CompatSummaries {
     }
 
     /// The summary of `key`, if it is in the cache.
-    pub(super) fn known(&self, key: &impl Key) -> Option<Arc<Handle>> {
+    pub(super) fn find(&self, key: &impl Key) -> Option<Arc<Handle>> {
         self.cache.with(key.hash(), |other| key.matches(other), Arc::clone)
     }
 
     /// Finds or creates the summary of `key`. Returns `None` if the metric has buckets, or cannot
     /// be registered.
     #[cold]
-    pub(super) fn make(
+    pub(super) fn find_or_create(
         &self,
         names: &Names,
         key: &impl Key,
         idle: Option<Duration>,
     ) -> Option<Arc<Handle>> {
-        let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = self.known(key) {
-            return Some(known);
+        let mut cached = self.cached.lock();
+        if let Some(handle) = self.find(key) {
+            return Some(handle);
         }
         let (registry, name) = (names.registry.upgrade()?, names.key(key.name()));
         if self.settings.bounds(&registry, &name).is_some() {
@@ -74,8 +75,8 @@ impl CompatSummaries {
             return family.series(overflow, usize::MAX).ok()?.map(|(series, _)| handle(series));
         };
         let handle = handle(series);
-        let series = || cached.iter().filter(|(.., is_new)| *is_new).count();
-        if is_new || cached.len() < (series() + 1) * CACHE_ENTRIES_PER_SERIES {
+        let series_count = || cached.iter().filter(|(.., is_new)| *is_new).count();
+        if is_new || cached.len() < (series_count() + 1) * CACHE_ENTRIES_PER_SERIES {
             let key = key.retained().into_any();
             self.cache.insert(key.hash(), key.clone(), handle.clone());
             cached.push((key, handle.clone(), is_new));
@@ -86,7 +87,7 @@ impl CompatSummaries {
     /// Drops the cached handles of expired series, so that the engine can free them.
     pub(super) fn sweep(&self) {
         // The owner of the lock may be waiting for the snapshot that calls this.
-        let Ok(mut cached) = self.cached.try_lock() else { return };
+        let Some(mut cached) = self.cached.try_lock() else { return };
         for (key, ..) in cached.extract_if(.., |(_, handle, _)| has_expired(&handle.series)) {
             self.cache.remove(key.hash(), &key);
         }

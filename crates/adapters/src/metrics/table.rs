@@ -58,7 +58,7 @@ thread_cached! { metrics_0_25::Key: Counter Gauge Histogram FloatHistogram }
 /// The handle of `key`, if the calling thread's table has it.
 #[inline(always)]
 pub(super) fn find<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K) -> Option<Arc<Handle<M>>> {
-    // Both only fail in destructors while the thread exits.
+    // `try_with` and `try_borrow` only fail in destructors while the thread exits.
     M::table().try_with(|table| table.try_borrow().ok()?.find(recorder, key)).ok().flatten()
 }
 
@@ -66,9 +66,9 @@ pub(super) fn find<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K) -> Option
 pub(super) fn insert<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K, handle: &Arc<Handle<M>>) {
     let _ = M::table().try_with(|table| {
         let Ok(mut table) = table.try_borrow_mut() else { return };
-        // The handle may have been created through another spelling of the same series.
-        let own = K::from_any(&handle.key).filter(|own| *own == key);
-        let key = own.map_or_else(|| key.retained(), K::clone);
+        // The handle may have been created through a different key for the same series.
+        let handle_key = K::from_any(&handle.key).filter(|handle_key| *handle_key == key);
+        let key = handle_key.map_or_else(|| key.retained(), K::clone);
         let handle = Arc::downgrade(handle);
         table.insert(CachedHandle { recorder, key, handle });
     });
@@ -78,12 +78,12 @@ impl<M, K: Key> Table<M, K> {
     #[inline(always)]
     fn find(&self, recorder: u64, key: &K) -> Option<Arc<Handle<M>>> {
         let at = first_slot(key, self.entries.len());
-        let is =
-            |entry: &&CachedHandle<M, K>| entry.recorder == recorder && is_key(&entry.key, key);
-        if let Some(entry) = self.entries.get(at)?.as_ref().filter(is) {
+        let matches =
+            |entry: &&CachedHandle<M, K>| entry.recorder == recorder && keys_equal(&entry.key, key);
+        if let Some(entry) = self.entries.get(at)?.as_ref().filter(matches) {
             return entry.handle.upgrade();
         }
-        self.entries.get(at ^ 1)?.as_ref().filter(is)?.handle.upgrade()
+        self.entries.get(at ^ 1)?.as_ref().filter(matches)?.handle.upgrade()
     }
 
     fn insert(&mut self, entry: CachedHandle<M, K>) {
@@ -94,16 +94,16 @@ impl<M, K: Key> Table<M, K> {
             let at = first_slot(&entry.key, self.entries.len());
             let is_free = |at: &usize| match &self.entries[*at] {
                 Some(occupant) => {
-                    let same =
-                        occupant.recorder == entry.recorder && is_key(&occupant.key, &entry.key);
+                    let same = occupant.recorder == entry.recorder
+                        && keys_equal(&occupant.key, &entry.key);
                     same || occupant.handle.strong_count() == 0
                 }
                 None => true,
             };
-            let full = self.entries.len() >= METRICS_THREAD_HANDLES;
+            let is_full = self.entries.len() >= METRICS_THREAD_HANDLES;
             match [at, at ^ 1].into_iter().find(is_free) {
                 Some(free) => return self.entries[free] = Some(entry),
-                None if full => return self.entries[at] = Some(entry),
+                None if is_full => return self.entries[at] = Some(entry),
                 None => self.grow(),
             }
         }
@@ -132,6 +132,6 @@ fn first_slot(key: &impl Key, len: usize) -> usize {
 
 /// Whether two keys are equal: by their addresses if possible, else by their text.
 #[inline(always)]
-fn is_key<K: Key>(known: &K, requested: &K) -> bool {
-    known.hash() == requested.hash() && (known.is_identical(requested) || known == requested)
+fn keys_equal<K: Key>(cached: &K, requested: &K) -> bool {
+    cached.hash() == requested.hash() && (cached.is_identical(requested) || cached == requested)
 }

@@ -8,9 +8,9 @@ use super::table;
 use crate::names::Measure;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 
-/// The methods of a recorder for one type of metric. Only histograms make use of a unit.
-macro_rules! methods {
-    ($describe:ident $register:ident $metric:ident $shelf:ident $($otherwise:ident)?) => {
+/// Implements the methods of a recorder for one type of metric. Only histograms use the unit.
+macro_rules! recorder_methods {
+    ($describe:ident $register:ident $metric:ident $store_field:ident $($fallback:ident)?) => {
         fn $describe(&self, name: api::KeyName, unit: Option<api::Unit>, help: api::SharedString) {
             let names = &self.series.names;
             names.describe(Kind::$metric, name.as_str(), &help, unit.map(measure));
@@ -18,10 +18,10 @@ macro_rules! methods {
 
         #[inline]
         fn $register(&self, key: &api::Key, _: &api::Metadata<'_>) -> api::$metric {
-            match self.handle(&self.series.$shelf, key) {
+            match self.handle(&self.series.$store_field, key) {
                 Some(handle) => api::$metric::from_arc(handle),
                 None => {
-                    $(if let Some(other) = $otherwise(self, key) {
+                    $(if let Some(other) = $fallback(self, key) {
                         return other;
                     })?
                     match self.refused(Kind::$metric, key.name()) {
@@ -35,7 +35,7 @@ macro_rules! methods {
 }
 
 /// Implements `HistogramFn` for handles that have the method `record_n`.
-macro_rules! histograms {
+macro_rules! impl_histogram_fn {
     ($($handle:ty),*) => { $(
         impl api::HistogramFn for $handle {
             #[inline]
@@ -51,7 +51,7 @@ macro_rules! histograms {
     )* };
 }
 
-macro_rules! refuse {
+macro_rules! impl_refused {
     ($($trait:ident: $($method:ident($number:ty))*;)*) => { $(
         impl api::$trait for Refused {
             $(fn $method(&self, _: $number) {
@@ -62,15 +62,15 @@ macro_rules! refuse {
 }
 
 /// Implements everything for the crate that is imported as `api`.
-macro_rules! version {
+macro_rules! impl_version {
     () => {
         impl api::Recorder for Recorder {
-            methods! { describe_counter register_counter Counter counters }
-            methods! { describe_gauge register_gauge Gauge gauges }
-            methods! { describe_histogram register_histogram Histogram histograms compat_histogram }
+            recorder_methods! { describe_counter register_counter Counter counters }
+            recorder_methods! { describe_gauge register_gauge Gauge gauges }
+            recorder_methods! { describe_histogram register_histogram Histogram histograms compat_histogram }
         }
 
-        /// The histogram of `key` if the recorder follows the exporter.
+        /// Returns the histogram of `key` if the recorder is in `prometheus_compat` mode.
         #[inline(never)]
         fn compat_histogram(recorder: &Recorder, key: &api::Key) -> Option<api::Histogram> {
             let series = &recorder.series;
@@ -78,13 +78,13 @@ macro_rules! version {
             if let Some(handle) = table::find::<FloatHistogram, _>(recorder.id, key) {
                 return Some(api::Histogram::from_arc(handle));
             }
-            if let Some(summary) = compat.known(key) {
+            if let Some(summary) = compat.find(key) {
                 return Some(api::Histogram::from_arc(summary));
             }
             if let Some(handle) = recorder.find_or_create(&series.float_histograms, key) {
                 return Some(api::Histogram::from_arc(handle));
             }
-            let summary = compat.make(&series.names, key, series.idle.get().copied())?;
+            let summary = compat.find_or_create(&series.names, key, series.idle.get().copied())?;
             Some(api::Histogram::from_arc(summary))
         }
 
@@ -128,13 +128,13 @@ macro_rules! version {
             }
 
             fn set(&self, value: f64) {
-                self.store(value);
+                self.set_value(value);
             }
         }
 
-        histograms!(Handle<Histogram>, Handle<FloatHistogram>, summaries::Handle);
+        impl_histogram_fn!(Handle<Histogram>, Handle<FloatHistogram>, summaries::Handle);
 
-        refuse! {
+        impl_refused! {
             CounterFn: increment(u64) absolute(u64);
             GaugeFn: increment(f64) decrement(f64) set(f64);
             HistogramFn: record(f64);
@@ -145,11 +145,11 @@ macro_rules! version {
 mod v24 {
     use super::*;
     use metrics as api;
-    version!();
+    impl_version!();
 }
 
 mod v25 {
     use super::*;
     use metrics_0_25 as api;
-    version!();
+    impl_version!();
 }

@@ -27,14 +27,14 @@ impl Measure {
         Measure { unit: Unit::Bytes, scale: bytes }
     }
 
-    /// Infers the measure from the suffix of `name`, and falls back to `otherwise`.
-    pub(crate) fn of(name: &str, otherwise: Measure) -> Measure {
+    /// Infers the measure from the suffix of `name`, and falls back to `fallback`.
+    pub(crate) fn from_name(name: &str, fallback: Measure) -> Measure {
         match clean_name(name, true) {
             name if name.ends_with("_seconds") => Measure::time(1e9),
             name if name.ends_with("_bytes") => Measure::size(1.0),
             // These values are large and have no meaningful fractions.
             name if name.ends_with("_ns") || name.ends_with("_nanoseconds") => Measure::PLAIN,
-            _ => otherwise,
+            _ => fallback,
         }
     }
 
@@ -42,11 +42,11 @@ impl Measure {
     /// too large for its unit; whole numbers are at most 2⁶⁴ - 1.
     #[inline]
     pub(crate) fn recorded(self, value: f64) -> Option<u64> {
-        const END: f64 = 18_446_744_073_709_551_616.0;
+        const TWO_POW_64: f64 = 18_446_744_073_709_551_616.0;
         self.recorded_fast(value).or_else(|| {
             let scaled = value * self.scale;
-            // The cast saturates, which is only right for the caller's own unit.
-            let fits = scaled < END || scaled == value;
+            // The cast saturates, which is only acceptable if the value is not scaled.
+            let fits = scaled < TWO_POW_64 || scaled == value;
             ((0.0..f64::INFINITY).contains(&value) && fits).then_some(scaled as u64)
         })
     }
@@ -54,14 +54,14 @@ impl Measure {
     /// Like `recorded`, for results below 2⁵².
     #[inline(always)]
     pub(crate) fn recorded_fast(self, value: f64) -> Option<u64> {
-        /// Floats of this size are whole numbers, so adding it rounds to the nearest integer, with
-        /// ties to even.
-        const WHOLE: f64 = (1_u64 << 52) as f64;
+        /// Floats of this size are whole numbers, so adding this constant rounds to the nearest
+        /// integer, with ties to even.
+        const TWO_POW_52: f64 = (1_u64 << 52) as f64;
         let scaled = value * self.scale;
         // Positive floats are ordered like their bits. The bits of negative, infinite and NaN
         // values are larger than those.
-        let is_in_range = scaled.to_bits() < WHOLE.to_bits();
-        is_in_range.then(|| (scaled + WHOLE).to_bits() - WHOLE.to_bits())
+        let is_in_range = scaled.to_bits() < TWO_POW_52.to_bits();
+        is_in_range.then(|| (scaled + TWO_POW_52).to_bits() - TWO_POW_52.to_bits())
     }
 }
 
@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn values_round_to_nearest_with_ties_to_even() {
         let whole = (1_u64 << 52) as f64;
-        let near = [
+        let boundaries = [
             -0.0,
             0.0,
             0.4,
@@ -86,8 +86,8 @@ mod tests {
             whole,
             whole + 1.0,
         ];
-        let far = (0..64).map(|bits| 1.371_828 * 2_f64.powi(bits));
-        for value in near.into_iter().chain(far) {
+        let magnitudes = (0..64).map(|bits| 1.371_828 * 2_f64.powi(bits));
+        for value in boundaries.into_iter().chain(magnitudes) {
             let expected = value.round_ties_even() as u64;
             assert_eq!(Measure::PLAIN.recorded(value), Some(expected), "{value}");
         }

@@ -39,7 +39,7 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
         size_of_val(entry) as u64
     }
 
-    /// Reports to the commit when the commands of an entry were proposed.
+    /// Reports when the commands of an entry were proposed, by calling [`Commit::proposed_at`].
     ///
     /// If [`Contents::STAMPED`] is `true`, this is called for each entry that the leader applies.
     fn proposed_at(&self, _entry: &C::Entry, _commit: &Commit<'_>) {}

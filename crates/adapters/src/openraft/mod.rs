@@ -30,10 +30,10 @@
 //! it leaves (see [`Family::member`](tachometer_engine::Family::member)). If it rejoins, they start
 //! from zero.
 //!
-//! Log writes, applies and snapshot installations are shown as in progress in
-//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if
-//! one hangs. A log that makes entries durable after `append` has returned needs an [`AppendTimer`]
-//! for that.
+//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks the log
+//! writes, applies and snapshot installations in progress, and its alert fires if one hangs. If the
+//! log makes entries durable after `append` has returned, use an [`AppendTimer`] to track its
+//! writes.
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
 //! [stage](tachometer_catalogue::raft::WriteStage), and snapshots keep the slowest. That takes five
@@ -132,10 +132,10 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
 
     /// Unregisters the probe's series, for example when its group moves to another node.
     ///
-    /// The gauges are updated a last time, and the series end as described for
+    /// The gauges are updated one last time, and the series end as described for
     /// [`Registry::unregister`]. That includes the series of other probes in the same scope. The
-    /// probe's wrappers keep working, but what they record is no longer shown. Register a new probe
-    /// if the group returns.
+    /// probe's wrappers keep working, but their updates are no longer exported. Register a new
+    /// probe if the group returns.
     pub fn unregister(&self) {
         if let Some(shared) = &self.shared {
             shared.unregister();

@@ -71,7 +71,9 @@ where
         request: AppendEntriesRequest<C>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<C::NodeId>, CallError<C, Infallible>> {
-        let Some(connection) = self.connection.as_ref().filter(|it| !it.state.is_paused()) else {
+        let Some(connection) =
+            self.connection.as_ref().filter(|connection| !connection.state.is_paused())
+        else {
             return self.link.append_entries(request, option).await;
         };
         let weight = self.sampler.draw().map_or(0, NonZeroU32::get);
@@ -127,8 +129,8 @@ where
             return self.link.full_snapshot(vote, snapshot, cancel, option).await;
         };
         let transfer = connection.snapshot_transfer();
-        let sent = self.link.full_snapshot(vote, snapshot, cancel, option).await;
-        transfer.finish_snapshot(sent.as_ref().map(drop).map_err(|error| match error {
+        let result = self.link.full_snapshot(vote, snapshot, cancel, option).await;
+        transfer.finish_snapshot(result.as_ref().map(drop).map_err(|error| match error {
             StreamingError::Closed(_) | StreamingError::StorageError(_) => None,
             StreamingError::Timeout(_) => Some(RpcError::Timeout),
             StreamingError::Unreachable(error) => {
@@ -137,7 +139,7 @@ where
             StreamingError::Network(_) => Some(RpcError::Network),
             StreamingError::RemoteError(_) => Some(RpcError::Other),
         }));
-        sent
+        result
     }
 
     fn backoff(&self) -> Backoff {

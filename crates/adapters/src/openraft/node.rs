@@ -57,8 +57,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
     /// Calls [`Raft::client_write`], counts the proposed commands by outcome, and times the stages
     /// of a successful write.
     ///
-    /// If the future is dropped before it completes, as after a timeout, they count as errors, even
-    /// if the entry is committed later.
+    /// If the future is dropped before it completes, as after a timeout, the commands count as
+    /// errors, even if the entry is committed later.
     ///
     /// # Errors
     /// Returns the error of the wrapped call.
@@ -99,11 +99,11 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
     /// # Errors
     /// Returns the error of the wrapped call.
     pub async fn shutdown(&self) -> Result<(), JoinError<C>> {
-        let ended = self.raft.shutdown().await;
+        let result = self.raft.shutdown().await;
         if let Some(shared) = &self.shared {
             shared.stopped();
         }
-        ended
+        result
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::contents::Contents;
 use super::snapshot::ProbedSnapshotBuilder;
-use super::translate::{self, Applied};
+use super::translate::{self, AppliedState};
 use crate::openraft_common::{MachineHooks, debug_as};
 use openraft::storage::RaftStateMachine;
 use openraft::{OptionalSend, RaftTypeConfig, Snapshot, SnapshotMeta, StorageError};
@@ -25,7 +25,7 @@ where
 {
     type SnapshotBuilder = ProbedSnapshotBuilder<C, M::SnapshotBuilder, K>;
 
-    async fn applied_state(&mut self) -> Result<Applied<C>, StorageError<C::NodeId>> {
+    async fn applied_state(&mut self) -> Result<AppliedState<C>, StorageError<C::NodeId>> {
         self.machine
             .applied_state()
             .await

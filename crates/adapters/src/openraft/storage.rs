@@ -4,7 +4,7 @@
 
 use super::contents::Contents;
 use super::snapshot::ProbedSnapshotBuilder;
-use super::translate::{self, Applied, index_of};
+use super::translate::{self, AppliedState, index_of};
 use crate::openraft_common::{LogHooks, MachineHooks, debug_as};
 use openraft::storage::{LogState, RaftStorage};
 use openraft::{
@@ -120,7 +120,7 @@ where
         self.storage.purge_logs_upto(upto).await.inspect(|()| self.log.purged(index))
     }
 
-    async fn last_applied_state(&mut self) -> Result<Applied<C>, StorageError<C::NodeId>> {
+    async fn last_applied_state(&mut self) -> Result<AppliedState<C>, StorageError<C::NodeId>> {
         self.storage
             .last_applied_state()
             .await

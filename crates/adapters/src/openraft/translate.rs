@@ -5,7 +5,7 @@ use crate::consensus::members::Roles;
 #[allow(unused_imports, reason = "only used with openraft's `singlethreaded` feature")]
 use crate::openraft_common::ThreadBound as _;
 use crate::openraft_common::{
-    Append, Apply, Candidate, LogHooks, MachineHooks, ProbeState, Report, Status, Vote,
+    Append, Apply, LogHooks, MachineHooks, MaybeSend, ProbeState, Report, Status, Vote,
 };
 use openraft::entry::RaftPayload;
 use openraft::error::Fatal;
@@ -20,7 +20,7 @@ use tachometer_catalogue::raft::NodeState;
 use tachometer_engine::Operation;
 
 /// The last applied entry and the membership of a state machine.
-pub(super) type Applied<C> = (
+pub(super) type AppliedState<C> = (
     Option<LogId<<C as RaftTypeConfig>::NodeId>>,
     StoredMembership<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>,
 );
@@ -50,7 +50,7 @@ pub(super) fn log_state<C: RaftTypeConfig, K>(
 
 pub(super) fn applied_state<C: RaftTypeConfig, K>(
     hooks: &MachineHooks<C::NodeId, K>,
-    (applied, membership): &Applied<C>,
+    (applied, membership): &AppliedState<C>,
 ) {
     hooks.state_read(index_of(applied.as_ref()), roles(membership.membership()));
 }
@@ -70,8 +70,8 @@ pub(super) fn applied<C: RaftTypeConfig, K: Contents<C>>(
 ) {
     apply.entry(
         entry.get_log_id().index,
-        |it| it.commands(entry),
-        |it, commit| it.proposed_at(entry, commit),
+        |contents| contents.commands(entry),
+        |contents, commit| contents.proposed_at(entry, commit),
     );
     if let Some(membership) = entry.get_membership() {
         apply.membership(entry.get_log_id().index, roles(membership));
@@ -109,8 +109,11 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
         purged_index: index_of(metrics.purged.as_ref()),
         roles: roles(membership),
         configs: membership.get_joint_config().clone(),
-        replication: metrics.replication.as_ref().map(|all| {
-            all.iter().map(|(id, last)| (id.clone(), last.as_ref().map(|it| it.index))).collect()
+        replication: metrics.replication.as_ref().map(|followers| {
+            followers
+                .iter()
+                .map(|(id, last)| (id.clone(), last.as_ref().map(|log_id| log_id.index)))
+                .collect()
         }),
     })
 }
@@ -138,7 +141,7 @@ pub(super) fn follow<C: RaftTypeConfig, K: Contents<C>>(
     let [heartbeat, election] =
         [config.heartbeat_interval, config.election_timeout_max].map(Duration::from_millis);
     let updater: Arc<dyn Updater> = Arc::new(state.updater(heartbeat, election, identity, read));
-    match Candidate(&updater).for_any_thread() {
+    match MaybeSend(&updater).for_any_thread() {
         Some(update) => state.followed.start(update),
         None => {
             let task = state.followed.start_on_this_thread(updater, C::AsyncRuntime::sleep);

@@ -83,7 +83,8 @@ where
         let Some(mut append) = self.hooks.append() else {
             return self.log.append(entries, callback).await;
         };
-        let record = |entry: &C::Entry| append.entry(entry.index(), |it| it.bytes(entry));
+        let record =
+            |entry: &C::Entry| append.entry(entry.index(), |contents| contents.bytes(entry));
         self.log.append(entries.into_iter().inspect(record), callback).await?;
         append.done();
         Ok(())

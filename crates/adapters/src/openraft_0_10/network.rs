@@ -3,7 +3,7 @@
 use super::contents::Contents;
 use super::releases::{Response, StreamResponse};
 use super::stream::{AppendStream, Link};
-use super::translate::{self, index_of, reason};
+use super::translate::{self, classify_error, index_of};
 use crate::openraft_common::{Connection, ProbeState, SAMPLE_EVERY, debug_as};
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft_0_10::base::{BoxFuture, BoxStream};
@@ -93,7 +93,7 @@ where
     type SnapshotData = N::SnapshotData;
 
     /// Sends a stream of one request. openraft itself only calls `stream_append`.
-    #[allow(clippy::useless_conversion, reason = "the types differ before 0.10.2")]
+    #[allow(clippy::useless_conversion, classify_error = "the types differ before 0.10.2")]
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<C>,
@@ -115,9 +115,11 @@ where
         let Some(link) = &self.link else { return self.transport.stream_append(input, option) };
         let stream = Arc::new(AppendStream::new(link.clone(), option.hard_ttl()));
         // A task of the transport may keep the input after openraft has dropped the stream.
-        let sender = Arc::downgrade(&stream);
+        let weak_stream = Arc::downgrade(&stream);
         let input = input.map(move |request| {
-            if let Some(stream) = sender.upgrade().filter(|it| !it.connection().state.is_paused()) {
+            if let Some(stream) =
+                weak_stream.upgrade().filter(|stream| !stream.connection().state.is_paused())
+            {
                 let contents = &stream.connection().state.contents;
                 let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
                 let last = request.entries.last().map(|entry| entry.index());
@@ -127,13 +129,13 @@ where
         });
         let opening = self.transport.stream_append(input, option);
         Box::pin(async move {
-            let responses = opening.await.inspect_err(|error| failed(&stream, error))?;
+            let responses = opening.await.inspect_err(|error| record_failure(&stream, error))?;
             stream.opened();
             let responses: Responses<'s, C> = Box::pin(responses.map(move |response| {
                 match &response {
                     Ok(Ok(last)) => stream.acknowledged(index_of::<C>(last)),
                     Ok(Err(_)) => stream.ended(Ok(())),
-                    Err(error) => failed(&stream, error),
+                    Err(error) => record_failure(&stream, error),
                 }
                 response
             }));
@@ -199,11 +201,11 @@ where
     }
 }
 
-fn failed<C: RaftTypeConfig, K: Contents<C>>(
+fn record_failure<C: RaftTypeConfig, K: Contents<C>>(
     stream: &AppendStream<C::NodeId, K>,
     error: &RPCError<C>,
 ) {
-    stream.ended(Err(reason(&stream.connection().state.contents, error)));
+    stream.ended(Err(classify_error(&stream.connection().state.contents, error)));
 }
 
 async fn record_vote<C: RaftTypeConfig, K: Contents<C>>(
@@ -215,7 +217,7 @@ async fn record_vote<C: RaftTypeConfig, K: Contents<C>>(
     let response = rpc.await;
     if let Some(call) = call {
         let contents = call.contents();
-        call.finish(response.as_ref().map(drop).map_err(|error| reason(contents, error)));
+        call.finish(response.as_ref().map(drop).map_err(|error| classify_error(contents, error)));
     }
     response
 }

@@ -52,8 +52,8 @@ where
         let record = |(entry, responder): EntryResponder<C>| {
             apply.entry(
                 entry.index(),
-                |it| it.commands(&entry),
-                |it, commit| it.proposed_at(&entry, commit),
+                |contents| contents.commands(&entry),
+                |contents, commit| contents.proposed_at(&entry, commit),
             );
             if let Some(membership) = entry.get_membership() {
                 let stored = StoredMembershipOf::<C>::new(None, membership);

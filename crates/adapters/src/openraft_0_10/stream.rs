@@ -24,11 +24,11 @@ pub(super) struct Link<Id, K> {
 pub(super) struct AppendStream<Id, K> {
     link: Arc<Link<Id, K>>,
     timeout: Duration,
-    open: Mutex<Open>,
+    pending: Mutex<PendingRequests>,
 }
 
 #[derive(Default)]
-struct Open {
+struct PendingRequests {
     /// The attempt to open the stream, which counts as a request if it fails before the transport
     /// has read one.
     opening: Option<Request>,
@@ -40,7 +40,11 @@ struct Open {
 impl<Id, K> AppendStream<Id, K> {
     pub fn new(link: Arc<Link<Id, K>>, timeout: Duration) -> Self {
         let opening = Some(Request::start(Rpc::AppendEntries, timeout, 0));
-        AppendStream { link, timeout, open: Mutex::new(Open { opening, ..Open::default() }) }
+        AppendStream {
+            link,
+            timeout,
+            pending: Mutex::new(PendingRequests { opening, ..PendingRequests::default() }),
+        }
     }
 
     pub fn connection(&self) -> &Connection<Id, K> {
@@ -48,7 +52,7 @@ impl<Id, K> AppendStream<Id, K> {
     }
 
     pub fn opened(&self) {
-        self.open.lock().opening = None;
+        self.pending.lock().opening = None;
     }
 
     /// Called when the transport reads a request that ends with the entry `last`, and has `bytes`
@@ -58,28 +62,28 @@ impl<Id, K> AppendStream<Id, K> {
         let request = Request::start(Rpc::AppendEntries, self.timeout, weight);
         self.connection().append_sent(bytes);
         self.connection().peer().silence.requested(request.started);
-        let mut open = self.open.lock();
-        open.opening = None;
-        open.requests.push_back((last, Some(request)));
+        let mut pending = self.pending.lock();
+        pending.opening = None;
+        pending.requests.push_back((last, Some(request)));
     }
 
     /// Called with the last entry that a response acknowledges.
     pub fn acknowledged(&self, index: Option<u64>) {
-        let mut open = self.open.lock();
-        while let Some((last, request)) = open.requests.front_mut() {
+        let mut pending = self.pending.lock();
+        while let Some((last, request)) = pending.requests.front_mut() {
             let last = *last;
             if let Some(request) = request.take() {
                 self.connection().finish(request, Ok(()));
             }
             if last <= index {
-                open.requests.pop_front();
+                pending.requests.pop_front();
             }
             if last >= index {
                 break;
             }
         }
         // The follower still owes responses to the requests that were sent after this one.
-        if let Some(request) = open.requests.iter().find_map(|(_, request)| request.as_ref()) {
+        if let Some(request) = pending.requests.iter().find_map(|(_, request)| request.as_ref()) {
             self.connection().peer().silence.requested(request.started);
         }
     }
@@ -87,19 +91,20 @@ impl<Id, K> AppendStream<Id, K> {
     /// Called when a rejection (`Ok`) or a transport error (`Err`) ends the stream. A rejection
     /// counts as a successful RPC.
     pub fn ended(&self, result: Result<(), RpcError>) {
-        let oldest = self.open.lock().requests.iter_mut().find_map(|(_, it)| it.take());
+        let oldest =
+            self.pending.lock().requests.iter_mut().find_map(|(_, request)| request.take());
         let failure =
             || result.is_err().then(|| Request::start(Rpc::AppendEntries, self.timeout, 0));
         if let Some(request) = oldest.or_else(failure) {
             self.connection().finish(request, result);
         }
-        *self.open.lock() = Open::default();
+        *self.pending.lock() = PendingRequests::default();
     }
 }
 
 impl<Id, K> Drop for AppendStream<Id, K> {
     fn drop(&mut self) {
-        let Open { opening, requests } = std::mem::take(&mut *self.open.lock());
+        let PendingRequests { opening, requests } = std::mem::take(&mut *self.pending.lock());
         for request in requests.into_iter().filter_map(|(_, request)| request).chain(opening) {
             self.connection().abandon(request);
             self.connection().peer().silence.close_request();
@@ -148,7 +153,11 @@ mod tests {
         AppendStream::new(link.clone(), Duration::ZERO).ended(Err(RpcError::Network));
         assert_eq!(results(&link), [0, 1]);
         drop(AppendStream::new(link.clone(), Duration::ZERO));
-        assert_eq!(results(&link), [0, 2], "it was dropped at its deadline");
+        assert_eq!(
+            results(&link),
+            [0, 2],
+            "a stream that is dropped at its deadline has timed out"
+        );
         AppendStream::new(link.clone(), Duration::ZERO).opened();
         assert_eq!(results(&link), [0, 2]);
     }

@@ -4,7 +4,7 @@ use super::contents::Contents;
 use crate::consensus::members::Roles;
 #[allow(unused_imports, reason = "only used with openraft's `single-threaded` feature")]
 use crate::openraft_common::ThreadBound as _;
-use crate::openraft_common::{Candidate, ProbeState, Report, Status, Vote};
+use crate::openraft_common::{MaybeSend, ProbeState, Report, Status, Vote};
 use futures_util::FutureExt as _;
 use openraft_0_10::async_runtime::WatchReceiver as _;
 use openraft_0_10::errors::Fatal;
@@ -37,19 +37,19 @@ pub(super) fn vote<C: RaftTypeConfig>(vote: &C::Vote) -> Vote<C::NodeId> {
 
 /// Downcasts to openraft's `Membership`. Returns `None` if the application defines its own
 /// membership type.
-fn standard<C: RaftTypeConfig>(
+fn standard_membership<C: RaftTypeConfig>(
     stored: &StoredMembershipOf<C>,
 ) -> Option<&Membership<C::NodeId, C::Node>> {
     (stored.membership() as &dyn Any).downcast_ref()
 }
 
 pub(super) fn roles<C: RaftTypeConfig>(stored: &StoredMembershipOf<C>) -> Roles<C::NodeId> {
-    let members = standard::<C>(stored).into_iter().flat_map(Membership::nodes);
+    let members = standard_membership::<C>(stored).into_iter().flat_map(Membership::nodes);
     let members = members.map(|(id, _)| (id.clone(), false));
     members.chain(stored.voter_ids().map(|id| (id, true))).collect()
 }
 
-pub(super) fn reason<C: RaftTypeConfig>(
+pub(super) fn classify_error<C: RaftTypeConfig>(
     contents: &impl Contents<C>,
     error: &RPCError<C>,
 ) -> RpcError {
@@ -67,7 +67,11 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
     let index = |id| index_of::<C>(id).unwrap_or(0);
     let mut roles = roles::<C>(stored);
     // With a custom membership type, the replication state is the only source of learners.
-    for id in metrics.replication.iter().flat_map(|all| all.keys()).filter(|id| **id != metrics.id)
+    for id in metrics
+        .replication
+        .iter()
+        .flat_map(|followers| followers.keys())
+        .filter(|id| **id != metrics.id)
     {
         roles.entry(id.clone()).or_insert(false);
     }
@@ -87,12 +91,13 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
         snapshot_index: index(&metrics.snapshot),
         purged_index: index(&metrics.purged),
         roles,
-        configs: match standard::<C>(stored) {
+        configs: match standard_membership::<C>(stored) {
             Some(membership) => membership.get_joint_config().clone(),
             None => vec![stored.voter_ids().collect()],
         },
-        replication: (metrics.replication.as_ref())
-            .map(|all| all.iter().map(|(id, last)| (id.clone(), index_of::<C>(last))).collect()),
+        replication: (metrics.replication.as_ref()).map(|followers| {
+            followers.iter().map(|(id, last)| (id.clone(), index_of::<C>(last))).collect()
+        }),
     })
 }
 
@@ -121,7 +126,7 @@ pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
     let [heartbeat, election] =
         [config.heartbeat_interval, config.election_timeout_max].map(Duration::from_millis);
     let updater: Arc<dyn Updater> = Arc::new(state.updater(heartbeat, election, identity, read));
-    match Candidate(&updater).for_any_thread() {
+    match MaybeSend(&updater).for_any_thread() {
         Some(update) => state.followed.start(update),
         None => {
             let task = state.followed.start_on_this_thread(updater, C::AsyncRuntime::sleep);

@@ -2,7 +2,7 @@
 
 use super::NodeId;
 use super::state::ProbeState;
-use super::writes::{Proposed, Writes};
+use super::writes::{WriteStart, Writes};
 use crate::consensus::member::{Member, Peer};
 use crate::consensus::silence::Silence;
 use std::sync::Arc;
@@ -76,8 +76,8 @@ impl<Id, K> Connection<Id, K> {
         Call { connection: self, request: Some(Request::start(rpc, timeout, weight)) }
     }
 
-    /// Starts the transfer of a whole snapshot. It has no timeout here, because the transport
-    /// enforces its own.
+    /// Starts the transfer of a whole snapshot. The request has no timeout here, because the
+    /// transport enforces its own.
     pub fn snapshot_transfer(&self) -> Call<'_, Id, K> {
         self.call(Rpc::InstallSnapshot, Duration::MAX, 1)
     }
@@ -168,7 +168,7 @@ pub(crate) struct Write<'a> {
     metrics: &'a RaftMetrics,
     writes: &'a Writes,
     commands: u64,
-    proposed: Proposed,
+    proposed: WriteStart,
     /// The index of its entry, once it has succeeded.
     index: Option<u64>,
 }

@@ -5,7 +5,7 @@
 //! starts a campaign, its own committed vote wins it, and any other vote loses it.
 
 use super::NodeId;
-use super::state::{ProbeState, number};
+use super::state::{ProbeState, gauge_value};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_catalogue::raft::ElectionResult;
@@ -59,7 +59,7 @@ impl<Id> Elections<Id> {
     /// Returns `true` if this node believes that it is the leader.
     #[inline]
     pub fn is_leader(&self) -> bool {
-        // Relaxed: it only decides what is recorded, and publishes nothing.
+        // Relaxed: the flag only decides what is recorded, and publishes nothing.
         self.is_leader.load(Ordering::Relaxed)
     }
 
@@ -103,7 +103,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let mut progress = self.elections.progress.lock();
         progress.campaign = None;
         if vote.is_committed {
-            self.leader_known(&mut progress, vote);
+            self.set_leader(&mut progress, vote);
         }
     }
 
@@ -111,24 +111,24 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     pub fn vote_saved(&self, vote: Vote<Id>) {
         self.elections.end_pre_vote();
         let mut progress = self.elections.progress.lock();
-        let (is_mine, term) = (self.is_mine(&vote), vote.term);
+        let (is_for_this_node, term) = (self.is_for_this_node(&vote), vote.term);
         if let Some(campaign) = progress.campaign.take() {
-            let is_won = is_mine && vote.is_committed && campaign.term == term;
+            let is_won = is_for_this_node && vote.is_committed && campaign.term == term;
             let result = if is_won { ElectionResult::Won } else { ElectionResult::Lost };
-            let took = campaign.started.elapsed_ns();
+            let duration = campaign.started.elapsed_ns();
             let group = tachometer_engine::group();
             group.add(self.metrics.elections.at(result), 1);
-            group.record(&self.metrics.election_duration, took);
+            group.record(&self.metrics.election_duration, duration);
         }
         if vote.is_committed {
             if progress.leader.as_ref() != Some(&vote) {
                 self.metrics.leader_changes.inc();
             }
-            return self.leader_known(&mut progress, vote);
+            return self.set_leader(&mut progress, vote);
         }
         // Relaxed: see `Elections::is_leader`.
         self.elections.is_leader.store(false, Ordering::Relaxed);
-        if is_mine {
+        if is_for_this_node {
             progress.campaign = Some(Campaign { term, votes: 1, started: Stamp::now() });
             self.metrics.votes_received.set(1.0);
         }
@@ -144,22 +144,22 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
-    fn is_mine(&self, vote: &Vote<Id>) -> bool {
+    fn is_for_this_node(&self, vote: &Vote<Id>) -> bool {
         vote.candidate.as_ref() == Some(&self.node)
     }
 
-    fn leader_known(&self, progress: &mut Progress<Id>, vote: Vote<Id>) {
+    fn set_leader(&self, progress: &mut Progress<Id>, vote: Vote<Id>) {
         // Relaxed: see `Elections::is_leader`.
-        self.elections.is_leader.store(self.is_mine(&vote), Ordering::Relaxed);
-        if self.is_mine(&vote) {
+        self.elections.is_leader.store(self.is_for_this_node(&vote), Ordering::Relaxed);
+        if self.is_for_this_node(&vote) {
             for peer in self.members.all().iter().filter_map(|(_, member)| member.peer.get()) {
-                peer.lead();
+                peer.reset_for_new_leader();
             }
         }
         if progress.leader.as_ref() != Some(&vote) {
             self.metrics.current_term.set(vote.term as f64);
             if let Some(id) = &vote.candidate {
-                self.metrics.current_leader.set(number(id));
+                self.metrics.current_leader.set(gauge_value(id));
             }
             progress.leader = Some(vote);
         }

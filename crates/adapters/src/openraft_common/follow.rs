@@ -2,7 +2,7 @@
 //! would cost more, because the channel changes with every entry.
 
 use super::NodeId;
-use super::state::{ProbeState, number};
+use super::state::{ProbeState, gauge_value};
 use crate::consensus::NO_LEADER;
 use crate::consensus::leader::{Follower, Leader, publish_no_followers};
 use crate::consensus::member::Peer;
@@ -15,7 +15,7 @@ use tachometer_catalogue::raft::NodeState;
 
 /// A peer is considered down once it has not responded to its leader for this duration or for
 /// [`SILENT_HEARTBEATS`] heartbeats, whichever is longer.
-const SILENCE: Duration = Duration::from_secs(1);
+const MIN_SILENCE_LIMIT: Duration = Duration::from_secs(1);
 const SILENT_HEARTBEATS: u32 = 5;
 
 /// A node without a leader repeats its pre-vote within this many election timeouts.
@@ -60,8 +60,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         identity: usize,
         read: R,
     ) -> impl Fn() -> bool + use<Id, K, R> {
-        let silence = SILENCE.max(heartbeat.saturating_mul(SILENT_HEARTBEATS));
-        let (state, counted) = (Arc::downgrade(self), self.counted_by_all(identity));
+        let silence = MIN_SILENCE_LIMIT.max(heartbeat.saturating_mul(SILENT_HEARTBEATS));
+        let (state, counted_index) = (Arc::downgrade(self), self.shared_counted_index(identity));
         let pre_vote_limit = election_timeout.saturating_mul(PRE_VOTE_TIMEOUTS);
         move || {
             let Some(state) = state.upgrade() else { return false };
@@ -76,7 +76,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
                     status
                 }
             });
-            state.update(status, silence, &counted)
+            state.update(status, silence, &counted_index)
         }
     }
 
@@ -86,10 +86,15 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Returns `false` if the node has stopped.
-    fn update(&self, running: Option<Status<Id>>, silence: Duration, counted: &AtomicU64) -> bool {
+    fn update(
+        &self,
+        running: Option<Status<Id>>,
+        silence: Duration,
+        counted_index: &AtomicU64,
+    ) -> bool {
         match &running {
             Some(_) if self.is_paused() => {}
-            Some(status) => self.publish(status, silence, counted),
+            Some(status) => self.publish(status, silence, counted_index),
             None => self.publish_stopped(),
         }
         running.is_some()
@@ -104,22 +109,22 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
         publish_no_followers(
             &self.metrics,
-            self.members.all().iter().filter_map(|(_, it)| it.peer.get()),
+            self.members.all().iter().filter_map(|(_, member)| member.peer.get()),
         );
         self.members.publish_last_responses();
     }
 
-    fn publish(&self, status: &Status<Id>, silence: Duration, counted: &AtomicU64) {
-        let (log_entries, log_bytes) = self.marks.lock().weight();
+    fn publish(&self, status: &Status<Id>, silence: Duration, counted_index: &AtomicU64) {
+        let (log_entries, log_bytes) = self.marks.lock().size();
         let metrics = &self.metrics;
         metrics.current_term.set(status.term as f64);
-        metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, number));
+        metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, gauge_value));
         metrics.last_log_index.set(status.last_log_index as f64);
         // openraft 0.9 reports a commit only by saving it, so after a restart the applied index is
         // the best known lower bound.
         let committed = self.commit_index().max(status.committed).max(status.last_applied);
         metrics.commit_index.set(committed as f64);
-        self.count_committed(committed, counted);
+        self.count_committed(committed, counted_index);
         metrics.last_applied.set(status.last_applied as f64);
         metrics.snapshot_index.set(status.snapshot_index as f64);
         metrics.purged_index.set(status.purged_index as f64);
@@ -131,8 +136,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.members.publish_last_responses();
     }
 
-    /// Sets the state of each member. This node reports its own state and the current leader, and
-    /// the other states come from the membership. On a leader, a peer that does not respond has no
+    /// Sets the state of each member. `status` gives the state of this node and names the leader.
+    /// The other states come from the membership. On a leader, a peer that does not respond has no
     /// state.
     fn publish_members(&self, status: &Status<Id>, silence: Duration) {
         let roles = &status.roles;
@@ -165,9 +170,10 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         };
         let last_index = status.last_log_index;
         let matched = |id: &Id| replication.get(id).copied().flatten();
-        let held = |id: &Id| if *id == self.node { last_index } else { matched(id).unwrap_or(0) };
+        let replicated =
+            |id: &Id| if *id == self.node { last_index } else { matched(id).unwrap_or(0) };
         let votes = |id: &Id| roles.get(id) == Some(&true);
-        let (led, former): (Vec<_>, Vec<_>) =
+        let (current, former): (Vec<_>, Vec<_>) =
             peers.partition(|(id, _)| **id != self.node && replication.contains_key(id));
         for (_, peer) in former {
             peer.publish_no_progress();
@@ -176,12 +182,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let leader = Leader {
             marks: &self.marks.lock(),
             last_index,
-            inherited: leadership.from,
+            last_index_at_election: leadership.initial_last_index,
             is_new: Duration::from_nanos(leadership.began.elapsed_ns()) < silence,
             votes: votes(&self.node),
-            quorum_acked_index: quorum_index(&status.configs, held),
+            quorum_acked_index: quorum_index(&status.configs, replicated),
         };
-        let followers = led.into_iter().map(|(id, peer)| Follower {
+        let followers = current.into_iter().map(|(id, peer)| Follower {
             peer,
             matched: matched(id),
             votes: votes(id),
@@ -197,12 +203,12 @@ fn responds(peer: &Peer, silence: Duration) -> bool {
 
 /// Returns the highest index that is replicated to a majority of every set in `configs`.
 fn quorum_index<N>(configs: &[BTreeSet<N>], matched: impl Fn(&N) -> u64) -> u64 {
-    let held_by_majority = |voters: &BTreeSet<N>| {
+    let majority_index = |voters: &BTreeSet<N>| {
         let mut indexes: Vec<u64> = voters.iter().map(&matched).collect();
         indexes.sort_unstable_by(|a, b| b.cmp(a));
         indexes.get(indexes.len() / 2).copied().unwrap_or(0)
     };
-    configs.iter().map(held_by_majority).min().unwrap_or(0)
+    configs.iter().map(majority_index).min().unwrap_or(0)
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn state_read(&mut self, purged: Option<u64>, last: Option<u64>, entry_bytes: usize) {
         let is_first = !std::mem::replace(&mut self.is_restored, true);
         let Some(shared) = self.shared.as_ref().filter(|_| is_first) else { return };
-        shared.found(last.unwrap_or(0));
+        shared.exclude_existing_entries(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
         shared.marks.lock().open(start..end, entry_bytes as u64, Stamp::now());
     }
@@ -74,7 +74,9 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let mut marks = shared.marks.lock();
         if shared.elections.is_leader() {
             let latency = &shared.metrics.commit_latency;
-            marks.committed(index, Stamp::now(), |took, weight| latency.record_n(took, weight));
+            marks.committed(index, Stamp::now(), |duration, weight| {
+                latency.record_n(duration, weight)
+            });
         } else {
             marks.skip(index);
         }
@@ -90,12 +92,12 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     #[inline]
     pub fn append(&mut self) -> Option<Append<'_, Id, K>> {
         let shared = recording(&self.shared)?;
-        let timed = self.sampler.as_mut().and_then(Sampler::draw);
+        let weight_if_timed = self.sampler.as_mut().and_then(Sampler::draw);
         let (write, started) = (shared.log_writes.start(), Stamp::now());
         let (number, is_durable) = (shared.writes.next_append(), self.sampler.is_some());
         Some(Append {
             shared,
-            timed,
+            weight_if_timed,
             write,
             started,
             number,
@@ -123,7 +125,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
 /// An append in progress.
 pub(crate) struct Append<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
-    timed: Option<NonZeroU32>,
+    weight_if_timed: Option<NonZeroU32>,
     write: Operation<'a>,
     started: Stamp,
     /// The append's sequence number, if it may contain a client's write.
@@ -145,10 +147,19 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
 
     #[inline]
     pub fn done(self) {
-        let Append { shared, timed, write, started, number, is_durable, first, count, bytes } =
-            self;
+        let Append {
+            shared,
+            weight_if_timed,
+            write,
+            started,
+            number,
+            is_durable,
+            first,
+            count,
+            bytes,
+        } = self;
         drop(write);
-        if let Some(weight) = timed {
+        if let Some(weight) = weight_if_timed {
             shared.metrics.log_append_duration.record_n(started.elapsed_ns(), weight.get().into());
         }
         if let Some(first) = first {
@@ -170,8 +181,12 @@ pub struct AppendTimer {
 
 impl AppendTimer {
     pub(crate) fn new<Id, K>(state: Option<&ProbeState<Id, K>>) -> AppendTimer {
-        let metrics = state.map(|it| {
-            (it.metrics.log_append_duration.clone(), it.log_writes.clone(), it.writes.clone())
+        let metrics = state.map(|state| {
+            (
+                state.metrics.log_append_duration.clone(),
+                state.log_writes.clone(),
+                state.writes.clone(),
+            )
         });
         AppendTimer { metrics, sampler: Sampler::one_in(SAMPLE_EVERY) }
     }
@@ -181,8 +196,8 @@ impl AppendTimer {
     #[inline]
     pub fn start(&mut self) -> Appending {
         Appending(self.metrics.as_ref().map(|(histogram, log_writes, writes)| BackgroundAppend {
-            timed: self.sampler.draw().map(|weight| (histogram.clone(), weight)),
-            watched: writes.current_append().map(|number| (writes.clone(), number)),
+            weight_if_timed: self.sampler.draw().map(|weight| (histogram.clone(), weight)),
+            tracked_append: writes.current_append().map(|number| (writes.clone(), number)),
             write: log_writes.start().into_owned(),
         }))
     }
@@ -195,9 +210,9 @@ pub struct Appending(Option<BackgroundAppend>);
 #[derive(Debug)]
 struct BackgroundAppend {
     write: Operation<'static>,
-    timed: Option<(Histogram, NonZeroU32)>,
+    weight_if_timed: Option<(Histogram, NonZeroU32)>,
     /// The number of the append, if it may contain a client's write.
-    watched: Option<(Arc<Writes>, u64)>,
+    tracked_append: Option<(Arc<Writes>, u64)>,
 }
 
 impl Appending {
@@ -205,11 +220,13 @@ impl Appending {
     /// duration if this append was sampled.
     #[inline]
     pub fn durable(self) {
-        let Some(BackgroundAppend { write, timed, watched }) = self.0 else { return };
-        if let Some((writes, number)) = watched {
+        let Some(BackgroundAppend { write, weight_if_timed, tracked_append }) = self.0 else {
+            return;
+        };
+        if let Some((writes, number)) = tracked_append {
             writes.durable(number);
         }
-        if let Some((histogram, weight)) = timed {
+        if let Some((histogram, weight)) = weight_if_timed {
             histogram.record_n(write.stop().as_nanos() as u64, weight.get().into());
         }
     }
@@ -229,7 +246,7 @@ impl<Id, K> MachineHooks<Id, K> {
 impl<Id: NodeId, K> MachineHooks<Id, K> {
     pub fn state_read(&self, applied: u64, roles: Roles<Id>) {
         if let Some(shared) = &self.shared {
-            shared.membership_found(roles);
+            shared.set_initial_membership(roles);
             shared.marks.lock().skip(applied);
         }
     }
@@ -238,14 +255,14 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
     #[inline]
     pub fn apply(&mut self) -> Option<Apply<'_, Id, K>> {
         let shared = recording(&self.shared)?;
-        let (timed, leads) = (self.sampler.draw(), shared.elections.is_leader());
-        let at = (leads && shared.is_stamped).then(Stamp::now);
+        let (weight_if_timed, is_leader) = (self.sampler.draw(), shared.elections.is_leader());
+        let committed_at = (is_leader && shared.is_stamped).then(Stamp::now);
         Some(Apply {
             shared,
-            timed,
+            weight_if_timed,
             apply: shared.applies.start(),
-            leads,
-            at,
+            is_leader,
+            committed_at,
             commands: 0,
             last: None,
         })
@@ -288,12 +305,12 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
 /// A batch of entries that is being applied.
 pub(crate) struct Apply<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
-    timed: Option<NonZeroU32>,
+    weight_if_timed: Option<NonZeroU32>,
     apply: Operation<'a>,
     /// Only the leader records commits, so that each is counted once.
-    leads: bool,
+    is_leader: bool,
     /// The time of the commit. Set only on a leader whose entries have proposal timestamps.
-    at: Option<Stamp>,
+    committed_at: Option<Stamp>,
     commands: u64,
     /// The index of the last entry.
     last: Option<u64>,
@@ -309,10 +326,10 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
     ) {
         let shared = self.shared;
         self.last = Some(index);
-        if self.leads {
+        if self.is_leader {
             self.commands += commands(&shared.contents);
         }
-        if let Some(at) = self.at {
+        if let Some(at) = self.committed_at {
             proposed_at(&shared.contents, &Commit::new(&shared.metrics.commit_latency, at));
         }
     }
@@ -324,14 +341,14 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
 
     #[inline]
     pub fn done(self) {
-        let Apply { shared, timed, apply, commands, last, .. } = self;
+        let Apply { shared, weight_if_timed, apply, commands, last, .. } = self;
         if let Some(last) = last {
             shared.writes.applied(last);
         }
         if commands > 0 {
             shared.metrics.commit_batch.record(commands);
         }
-        if let Some(weight) = timed {
+        if let Some(weight) = weight_if_timed {
             shared
                 .metrics
                 .apply_duration

@@ -23,7 +23,7 @@ pub(crate) use elections::Vote;
 pub(crate) use follow::{Report, Status};
 pub(crate) use hooks::{Append, Apply, LogHooks, MachineHooks, SnapshotBuild};
 pub(crate) use state::{ProbeState, recording};
-pub(crate) use watch::{Candidate, ThreadBound};
+pub(crate) use watch::{MaybeSend, ThreadBound};
 
 use std::fmt::Display;
 use std::num::NonZeroU32;

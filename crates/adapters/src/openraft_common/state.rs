@@ -3,7 +3,7 @@
 
 use super::NodeId;
 use super::elections::Elections;
-use super::watch::Followed;
+use super::watch::FollowedNode;
 use super::writes::Writes;
 use crate::consensus::NO_LEADER;
 use crate::consensus::marks::Marks;
@@ -51,7 +51,7 @@ pub(crate) struct ProbeState<Id, K> {
     trigger: AtomicU8,
     /// The last term in which the node was the leader.
     leadership: Mutex<Option<Leadership>>,
-    pub followed: Arc<Followed>,
+    pub followed: Arc<FollowedNode>,
     /// Updates `followed` before each snapshot.
     pub collector: Collector,
 }
@@ -70,7 +70,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         metrics.current_leader.set(NO_LEADER);
         let members = Members::default();
         members.with(&metrics, &node, |_| ());
-        let followed = Arc::<Followed>::default();
+        let followed = Arc::<FollowedNode>::default();
         Ok(Self {
             metrics,
             operations,
@@ -91,7 +91,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             trigger: AtomicU8::new(SnapshotTrigger::Size as u8),
             is_paused: AtomicBool::new(false),
             leadership: Mutex::default(),
-            collector: add_collector_of(registry, &followed, Followed::update),
+            collector: add_collector_of(registry, &followed, FollowedNode::update),
             followed,
         })
     }
@@ -106,7 +106,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     #[inline]
     pub fn is_paused(&self) -> bool {
-        // Relaxed: it only decides what is recorded, and publishes nothing.
+        // Relaxed: the flag only decides what is recorded, and publishes nothing.
         self.is_paused.load(Ordering::Relaxed)
     }
 
@@ -146,14 +146,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Called when a node starts with entries up to `index` in its log. On the probe's first start,
     /// these entries are excluded from the committed count: openraft reports them again, although
     /// most were committed earlier.
-    pub fn found(&self, index: u64) {
+    pub fn exclude_existing_entries(&self, index: u64) {
         // Relaxed: see `count_committed`.
         let _ = self.counted_upto.compare_exchange(0, index, Ordering::Relaxed, Ordering::Relaxed);
     }
 
     /// Returns the index of the last entry counted as committed, shared by all probes that follow
     /// the node `identity`.
-    pub fn counted_by_all(&self, identity: usize) -> Arc<AtomicU64> {
+    pub fn shared_counted_index(&self, identity: usize) -> Arc<AtomicU64> {
         let mut nodes = self.followed_nodes.0.lock();
         nodes.retain(|_, counted| counted.strong_count() > 0);
         let counted = nodes.get(&identity).and_then(Weak::upgrade).unwrap_or_default();
@@ -165,10 +165,10 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     /// Counts entries up to `index` as committed, skipping those that any probe has already
     /// counted. This matters because a restarted node begins at a lower index.
-    pub fn count_committed(&self, index: u64, by_all: &AtomicU64) {
+    pub fn count_committed(&self, index: u64, shared_index: &AtomicU64) {
         // Relaxed: the increment depends only on these two atomics, which publish no other data.
         let own = self.counted_upto.fetch_max(index, Ordering::Relaxed);
-        let before = own.max(by_all.fetch_max(index, Ordering::Relaxed));
+        let before = own.max(shared_index.fetch_max(index, Ordering::Relaxed));
         self.metrics.entries_committed.add(index.saturating_sub(before));
     }
 
@@ -176,17 +176,17 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// and `last`, the last index of the log.
     pub fn leadership(&self, term: u64, last: u64) -> Leadership {
         let mut leadership = self.leadership.lock();
-        let known = leadership.filter(|leadership| leadership.term == term);
-        *leadership.insert(known.unwrap_or_else(|| Leadership {
+        let current = leadership.filter(|leadership| leadership.term == term);
+        *leadership.insert(current.unwrap_or_else(|| Leadership {
             term,
-            from: last,
+            initial_last_index: last,
             began: Stamp::now(),
         }))
     }
 
-    /// Sets the trigger of the next snapshot. The default is the log size.
+    /// Sets the trigger of the next Raft snapshot. The default is the log size.
     pub fn expect_snapshot(&self, trigger: SnapshotTrigger) {
-        // Relaxed: it only selects a label. The request itself goes through a channel.
+        // Relaxed: the value only selects a label. The request itself goes through a channel.
         self.trigger.store(trigger as u8, Ordering::Relaxed);
     }
 
@@ -197,7 +197,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Sets the membership with which the state machine started.
-    pub fn membership_found(&self, roles: Roles<Id>) {
+    pub fn set_initial_membership(&self, roles: Roles<Id>) {
         self.applied_members.lock().0 = roles;
     }
 
@@ -231,11 +231,11 @@ pub(crate) fn recording<Id: NodeId, K>(
 pub(crate) struct Leadership {
     term: u64,
     /// The last index of the node's log when it was first observed as the leader.
-    pub from: u64,
+    pub initial_last_index: u64,
     pub began: Stamp,
 }
 
 /// Converts a node's ID to the value of a gauge. An ID that is not a number becomes 0.
-pub(crate) fn number(id: &impl ToString) -> f64 {
+pub(crate) fn gauge_value(id: &impl ToString) -> f64 {
     id.to_string().parse().unwrap_or(0.0)
 }

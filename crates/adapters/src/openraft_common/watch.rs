@@ -23,9 +23,9 @@ type Update = Box<dyn Fn() -> bool + Send + Sync>;
 
 /// The node that a probe follows. Locked while gauges are set.
 #[derive(Default)]
-pub(crate) struct Followed(Mutex<Option<Update>>);
+pub(crate) struct FollowedNode(Mutex<Option<Update>>);
 
-impl Followed {
+impl FollowedNode {
     /// Called before each snapshot.
     pub fn update(&self) {
         let mut update = self.0.lock();
@@ -39,14 +39,14 @@ impl Followed {
         *self.0.lock() = Some(update);
     }
 
-    /// Stops following, and calls `last` while no update can run.
-    pub fn stop(&self, last: impl FnOnce()) {
+    /// Stops following, and calls `finish` while no update can run.
+    pub fn stop(&self, finish: impl FnOnce()) {
         let mut update = self.0.lock();
         *update = None;
-        last();
+        finish();
     }
 
-    /// Like [`Followed::start`] for an updater that must stay on this thread. Returns a task that
+    /// Like [`FollowedNode::start`] for an updater that must stay on this thread. Returns a task that
     /// the caller must spawn there.
     pub fn start_on_this_thread<W: Fn() -> bool + ?Sized + 'static, S: Future>(
         self: &Arc<Self>,
@@ -89,9 +89,9 @@ fn find_local(token: &Arc<()>) -> Option<LocalUpdate> {
 /// Detects at compile time whether an updater is `Send + Sync`. If it is, `for_any_thread` resolves
 /// to the inherent method, and otherwise to the method of [`ThreadBound`].
 #[allow(dead_code, reason = "unused in a single-threaded build of openraft")]
-pub(crate) struct Candidate<'a, W: ?Sized>(pub &'a Arc<W>);
+pub(crate) struct MaybeSend<'a, W: ?Sized>(pub &'a Arc<W>);
 
-impl<W: Fn() -> bool + Send + Sync + ?Sized + 'static> Candidate<'_, W> {
+impl<W: Fn() -> bool + Send + Sync + ?Sized + 'static> MaybeSend<'_, W> {
     #[allow(dead_code, reason = "unused in a single-threaded build of openraft")]
     pub fn for_any_thread(&self) -> Option<Update> {
         let update = self.0.clone();
@@ -106,27 +106,28 @@ pub(crate) trait ThreadBound {
     }
 }
 
-impl<W: ?Sized> ThreadBound for Candidate<'_, W> {}
+impl<W: ?Sized> ThreadBound for MaybeSend<'_, W> {}
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::thread;
 
-    /// The path that a single-threaded build takes.
+    /// Tests the path that a single-threaded build takes.
     #[tokio::test]
-    async fn a_local_watch_runs_only_on_its_thread_and_ends_when_stopped() {
-        let (followed, threads) = (Arc::new(Followed::default()), Arc::new(Mutex::new(Vec::new())));
-        let seen = threads.clone();
+    async fn a_local_updater_runs_only_on_its_thread_and_ends_when_stopped() {
+        let (followed, threads) =
+            (Arc::new(FollowedNode::default()), Arc::new(Mutex::new(Vec::new())));
+        let recorded = threads.clone();
         let updater = Arc::new(move || {
-            seen.lock().push(thread::current().id());
+            recorded.lock().push(thread::current().id());
             true
         });
         tokio::spawn(followed.start_on_this_thread(updater, tokio::time::sleep));
         thread::scope(|scope| drop(scope.spawn(|| followed.update())));
         followed.update();
         assert_eq!(*threads.lock(), [thread::current().id()]);
-        // The task updates it too.
+        // The task also calls the updater.
         while threads.lock().len() < 2 {
             tokio::task::yield_now().await;
         }

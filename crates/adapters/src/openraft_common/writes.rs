@@ -29,7 +29,7 @@ pub(crate) struct Writes {
 
 /// The start of a write.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Proposed {
+pub(crate) struct WriteStart {
     at: Stamp,
     log_ticks: u64,
 }
@@ -41,19 +41,19 @@ impl Writes {
     }
 
     #[inline]
-    fn is_watched(&self) -> bool {
+    fn has_open_writes(&self) -> bool {
         self.open.load(Ordering::Relaxed) > 0
     }
 
     /// Starts a write, for which [`Writes::end`] must be called.
     #[inline]
-    pub fn begin(&self) -> Proposed {
+    pub fn begin(&self) -> WriteStart {
         self.open.fetch_add(1, Ordering::Relaxed);
-        Proposed { at: Stamp::now(), log_ticks: self.log_ticks.load(Ordering::Relaxed) }
+        WriteStart { at: Stamp::now(), log_ticks: self.log_ticks.load(Ordering::Relaxed) }
     }
 
     /// Ends a write, and records it if it succeeded as the entry `index`.
-    pub fn end(&self, proposed: Proposed, index: Option<u64>) {
+    pub fn end(&self, proposed: WriteStart, index: Option<u64>) {
         let mut batches = self.batches.lock();
         let claimed = index.and_then(|index| Some((index, batches.claim(index)?)));
         // Under the lock, so that this does not remove the batch of a write that begins now.
@@ -77,7 +77,7 @@ impl Writes {
     /// Returns the number of the append that the log is handling.
     #[inline]
     pub fn current_append(&self) -> Option<u64> {
-        self.is_watched().then(|| self.appends.load(Ordering::Relaxed))
+        self.has_open_writes().then(|| self.appends.load(Ordering::Relaxed))
     }
 
     /// Called when the log's `append` has returned.
@@ -98,14 +98,14 @@ impl Writes {
 
     #[inline]
     pub fn committed(&self, index: u64) {
-        if self.is_watched() {
+        if self.has_open_writes() {
             self.batches.lock().committed(index, Stamp::now());
         }
     }
 
     #[inline]
     pub fn applied(&self, index: u64) {
-        if self.is_watched() {
+        if self.has_open_writes() {
             self.batches.lock().applied(index, Stamp::now());
         }
     }

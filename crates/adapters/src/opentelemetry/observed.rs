@@ -26,10 +26,10 @@ const MAX_CALLBACKS: usize = 16_384;
 
 /// A callback for any number type. The second argument is its position among the instrument's
 /// callbacks.
-type AnyCallback = Box<dyn Fn(&Observed, usize) + Send + Sync>;
+type AnyCallback = Box<dyn Fn(&ObservableInstrument, usize) + Send + Sync>;
 
 /// One observable instrument, shared by all providers of a registry's scope.
-pub(super) struct Observed {
+pub(super) struct ObservableInstrument {
     names: Arc<Names>,
     kind: Kind,
     name: Cow<'static, str>,
@@ -42,10 +42,10 @@ pub(super) struct Observed {
 
 #[derive(Default)]
 struct Callbacks {
-    /// Those that have run before, oldest first. Taken out while they run, because a callback may
-    /// build instruments.
+    /// The callbacks that have run before, oldest first. The list is moved out while they run,
+    /// because a callback may build instruments.
     active: Vec<AnyCallback>,
-    /// Those added since the last snapshot, oldest first.
+    /// The callbacks added since the last snapshot, oldest first.
     added: VecDeque<AnyCallback>,
 }
 
@@ -54,21 +54,21 @@ struct Callbacks {
 struct Observations {
     /// Each value, with the position of the callback that observed it.
     values: HashMap<Labels, (f64, usize)>,
-    /// By callback: how many of its values are in `values`; `None` if it observed nothing.
-    current: Vec<Option<usize>>,
+    /// For each callback, the number of its values in `values`, or `None` if it observed nothing.
+    live_counts: Vec<Option<usize>>,
 }
 
-impl Observed {
+impl ObservableInstrument {
     /// Adds `callbacks` to the instrument `name`, which is created if it is new.
     pub(super) fn register<T: 'static>(
         names: &Arc<Names>,
         (kind, name): (Kind, Cow<'static, str>),
         callbacks: Vec<Callback<T>>,
-        float: fn(T) -> f64,
+        to_f64: fn(T) -> f64,
     ) {
         let Some(registry) = names.registry.upgrade() else { return };
         let key = format!("{} {}", kind.name(), names.key(&name));
-        let observed = attached(&registry, &key, || Observed {
+        let observed = attached(&registry, &key, || ObservableInstrument {
             names: names.clone(),
             kind,
             name,
@@ -80,7 +80,7 @@ impl Observed {
         });
         for callback in callbacks {
             observed.add(Box::new(move |observed, position| {
-                callback(&Observer { observed, position, float });
+                callback(&Observer { observed, position, to_f64 });
             }));
         }
         observed.registered.call_once(|| _ = add_collector_of(&registry, &observed, Self::collect));
@@ -102,15 +102,15 @@ impl Observed {
         let Callbacks { active: mut callbacks, added } =
             std::mem::take(&mut *self.callbacks.lock());
         callbacks.extend(added);
-        self.observations.lock().current = vec![None; callbacks.len()];
+        self.observations.lock().live_counts = vec![None; callbacks.len()];
         let mut panic = None;
         for (position, callback) in callbacks.iter().enumerate() {
-            // A panic must not affect the other callbacks. It is passed on below, for the engine to
-            // count.
+            // A panic must not affect the other callbacks. It is resumed below, so that the engine
+            // counts it.
             panic = catch_unwind(AssertUnwindSafe(|| callback(self, position))).err().or(panic);
         }
-        let Observations { values, current } = std::mem::take(&mut *self.observations.lock());
-        self.drop_replaced(&mut callbacks, &current);
+        let Observations { values, live_counts } = std::mem::take(&mut *self.observations.lock());
+        self.drop_replaced(&mut callbacks, &live_counts);
         self.callbacks.lock().active = callbacks;
         self.publish(&values);
         if let Some(panic) = panic {
@@ -119,11 +119,12 @@ impl Observed {
     }
 
     /// Bounds the memory and time that an instrument takes if it is built again and again.
-    fn drop_replaced(&self, callbacks: &mut Vec<AnyCallback>, current: &[Option<usize>]) {
+    fn drop_replaced(&self, callbacks: &mut Vec<AnyCallback>, live_counts: &[Option<usize>]) {
         let before = callbacks.len();
-        let (mut excess, mut current) = (before.saturating_sub(RETAINED_CALLBACKS), current.iter());
+        let (mut excess, mut live_counts) =
+            (before.saturating_sub(RETAINED_CALLBACKS), live_counts.iter());
         callbacks.retain(|_| {
-            let is_dropped = current.next() == Some(&Some(0)) && excess > 0;
+            let is_dropped = live_counts.next() == Some(&Some(0)) && excess > 0;
             excess -= usize::from(is_dropped);
             !is_dropped
         });
@@ -140,7 +141,7 @@ impl Observed {
     }
 
     fn publish(&self, observations: &HashMap<Labels, (f64, usize)>) {
-        // An instrument takes its name with its first series.
+        // An instrument reserves its name only when it has a series.
         let definition =
             (!observations.is_empty()).then(|| self.names.definition(self.kind, &self.name));
         let definition = definition.flatten();
@@ -158,24 +159,24 @@ impl Observed {
 
 /// The observer that is passed to one callback.
 struct Observer<'a, T> {
-    observed: &'a Observed,
+    observed: &'a ObservableInstrument,
     position: usize,
-    float: fn(T) -> f64,
+    to_f64: fn(T) -> f64,
 }
 
 impl<T> AsyncInstrument<T> for Observer<'_, T> {
     fn observe(&self, value: T, attributes: &[KeyValue]) {
-        let Observed { names, kind, observations, .. } = self.observed;
+        let ObservableInstrument { names, kind, observations, .. } = self.observed;
         let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
         let keys = attributes.iter().map(|pair| pair.key.as_str());
         let labels = names.labels(*kind, keys.zip(values.iter().map(|value| &**value)));
-        let Observations { values, current } = &mut *observations.lock();
+        let Observations { values, live_counts } = &mut *observations.lock();
         if values.len() >= names.limit() && !values.contains_key(&labels) {
             return names.refused.limit.inc();
         }
-        *current[self.position].get_or_insert(0) += 1;
-        if let Some((_, earlier)) = values.insert(labels, ((self.float)(value), self.position)) {
-            current[earlier] = current[earlier].map(|count| count - 1);
+        *live_counts[self.position].get_or_insert(0) += 1;
+        if let Some((_, earlier)) = values.insert(labels, ((self.to_f64)(value), self.position)) {
+            live_counts[earlier] = live_counts[earlier].map(|count| count - 1);
         }
     }
 }

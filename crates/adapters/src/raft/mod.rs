@@ -34,7 +34,7 @@
 //!
 //! # Outcomes
 //!
-//! `raft` sends one-way messages and does not report what became of a proposal, so the adapter
+//! `raft` sends one-way messages and does not report the outcome of a proposal, so the adapter
 //! derives both outcomes:
 //!
 //! - A request succeeds when its response is stepped. It fails when the application reports the
@@ -48,11 +48,11 @@
 //! done. If the loop reports both with one call of `advance`, each includes the other.
 //!
 //! The leader also times the proposals of each `Ready` by [stage](WriteStage), from the first
-//! proposal until the entries are applied. It cannot see the response to a client.
+//! proposal until the entries are applied. The adapter cannot see the response to a client.
 //!
 //! # Stalls and idle groups
 //!
-//! Until it is reported as done, that work is shown as in progress in
+//! Until the application reports an append or an apply as done, it counts as in progress in
 //! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if
 //! the loop hangs. Call `advance_apply` or `advance_apply_to` after applying the entries of a
 //! `LightReady`, or they count as a stalled apply. A method of the wrapper that hangs, for example
@@ -92,7 +92,7 @@ pub struct Probe {
 
 /// The state of a probe that outlives a restart of its node.
 struct Shared {
-    kept: Mutex<RetainedState>,
+    retained: Mutex<RetainedState>,
     members: Arc<Members<u64>>,
     collector: Collector,
     operations: NodeOperations<4>,
@@ -118,11 +118,11 @@ impl Probe {
         metrics.current_leader.set(crate::consensus::NO_LEADER);
         let (operations, [readies, log_writes, applies, snapshot_installs]) =
             NodeOperations::register(registry, [READY, LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
-        let (kept, members) = (Mutex::default(), Arc::<Members<u64>>::default());
+        let (retained, members) = (Mutex::default(), Arc::<Members<u64>>::default());
         let collector = add_collector_of(registry, &members, Members::publish_last_responses);
         let shared = Shared {
             write_stages: operations.write_stages()?,
-            kept,
+            retained,
             members,
             collector,
             operations,

@@ -31,7 +31,7 @@ impl<T: Storage> ProbedNode<T> {
     /// Starts an election.
     pub fn campaign(&mut self) -> Result<()> {
         let result = self.observer.track(|| self.node.campaign());
-        self.observer.changed(&mut self.node.raft);
+        self.observer.record_changes(&mut self.node.raft);
         result
     }
 
@@ -39,17 +39,17 @@ impl<T: Storage> ProbedNode<T> {
     pub fn step(&mut self, message: Message) -> Result<()> {
         if message.get_msg_type() == MessageType::MsgPropose {
             let entries = message.get_entries().len() as u64;
-            return self.proposing(entries, |node| node.step(message));
+            return self.track_proposal(entries, |node| node.step(message));
         }
         self.observer.received(&self.node.raft, &message);
         let result = self.observer.track(|| self.node.step(message));
-        self.observer.changed(&mut self.node.raft);
+        self.observer.record_changes(&mut self.node.raft);
         result
     }
 
     /// Proposes an entry.
     pub fn propose(&mut self, context: Vec<u8>, data: Vec<u8>) -> Result<()> {
-        self.proposing(1, |node| node.propose(context, data))
+        self.track_proposal(1, |node| node.propose(context, data))
     }
 
     /// Like [`propose`](Self::propose), for everything that `RawNode::propose` accepts on `raft`'s
@@ -74,10 +74,10 @@ impl<T: Storage> ProbedNode<T> {
         context: Vec<u8>,
         change: impl ConfChangeI,
     ) -> Result<()> {
-        self.proposing(1, |node| node.propose_conf_change(context, change))
+        self.track_proposal(1, |node| node.propose_conf_change(context, change))
     }
 
-    fn proposing(
+    fn track_proposal(
         &mut self,
         entries: u64,
         propose: impl FnOnce(&mut RawNode<T>) -> Result<()>,
@@ -86,7 +86,7 @@ impl<T: Storage> ProbedNode<T> {
         let result = self.observer.track(|| propose(&mut self.node));
         match result {
             Ok(()) => self.observer.proposed(&self.node.raft, before),
-            Err(_) => self.observer.refused(entries),
+            Err(_) => self.observer.proposal_refused(entries),
         }
         result
     }
@@ -134,7 +134,7 @@ impl<T: Storage> ProbedNode<T> {
     pub fn on_persist_ready(&mut self, number: u64) {
         self.observer.persisted(number);
         self.observer.track(|| self.node.on_persist_ready(number));
-        self.observer.changed(&mut self.node.raft);
+        self.observer.record_changes(&mut self.node.raft);
     }
 
     /// Reports that all committed entries that were handed out are applied.

@@ -32,20 +32,20 @@ const MAX_UNAPPLIED_BATCHES: usize = 1_024;
 pub(super) struct RetainedState {
     /// The number of nodes that the probe has followed. The newest may start before its predecessor
     /// is dropped.
-    starts: u64,
+    nodes_started: u64,
     /// The last entry that was counted as committed.
-    counted: u64,
+    last_counted_commit: u64,
     /// The last term whose leader was counted as a change.
-    led_term: u64,
+    last_leader_term: u64,
     marks: Marks,
 }
 
-/// This node or another one.
+/// The state of one member of the group, which can be this node.
 struct Contact {
     member: Arc<Member>,
     requests: Requests,
-    /// The tick of its last response.
-    heard: Option<u64>,
+    /// The tick of the member's last response.
+    last_response_tick: Option<u64>,
 }
 
 impl Contact {
@@ -64,13 +64,13 @@ struct Campaign {
 struct Unpersisted {
     number: u64,
     write: Operation<'static>,
-    /// Its last entry, or `None` if it has a snapshot.
+    /// The last entry of the `Ready`, or `None` if it has a snapshot.
     last_entry: Option<u64>,
 }
 
 pub(super) struct Observer {
     probe: Probe,
-    /// The value of `RetainedState::starts` for this node.
+    /// The value of `RetainedState::nodes_started` for this node.
     start: u64,
     id: u64,
     tick: u64,
@@ -79,7 +79,7 @@ pub(super) struct Observer {
     /// The term, role and leader that were last seen.
     state: (u64, StateRole, u64),
     campaign: Option<Campaign>,
-    /// While this node leads: the tick at which it began to, and its last entry before that.
+    /// While this node leads: the tick of its election, and its last index before the election.
     leadership: Option<(u64, u64)>,
     proposals: Proposals,
     /// The entries that this node appended as the leader and that are not committed yet, with the
@@ -117,7 +117,7 @@ fn is_response(kind: MessageType) -> bool {
     )
 }
 
-/// The contact `id`, whose series are registered if it is new.
+/// Returns the contact `id`, whose series are registered if it is new.
 fn contact<'a>(
     contacts: &'a mut BTreeMap<u64, Contact>,
     probe: &Probe,
@@ -126,7 +126,7 @@ fn contact<'a>(
     contacts.entry(id).or_insert_with(|| Contact {
         member: probe.shared.members.with(&probe.metrics, &id, Arc::clone),
         requests: Requests::default(),
-        heard: None,
+        last_response_tick: None,
     })
 }
 
@@ -134,14 +134,14 @@ impl Observer {
     pub(super) fn new<T: Storage>(probe: Probe, raft: &mut Raft<T>) -> Observer {
         let (first, last) = (raft.raft_log.first_index(), raft.raft_log.last_index());
         let start = {
-            let mut kept = probe.shared.kept.lock();
-            if kept.starts == 0 {
-                // What happened before the process started is not counted.
-                (kept.counted, kept.led_term) = (last, raft.term);
+            let mut retained = probe.shared.retained.lock();
+            if retained.nodes_started == 0 {
+                // Commits and leader changes from before the process started are not counted.
+                (retained.last_counted_commit, retained.last_leader_term) = (last, raft.term);
             }
-            kept.marks.open(first..last + 1, size_of::<Entry>() as u64, Stamp::now());
-            kept.starts += 1;
-            kept.starts
+            retained.marks.open(first..last + 1, size_of::<Entry>() as u64, Stamp::now());
+            retained.nodes_started += 1;
+            retained.nodes_started
         };
         let mut observer = Observer {
             probe,
@@ -163,7 +163,7 @@ impl Observer {
             unpersisted: VecDeque::new(),
             unapplied: VecDeque::new(),
         };
-        observer.changed(raft);
+        observer.record_changes(raft);
         observer.publish(raft);
         observer
     }
@@ -181,7 +181,7 @@ impl Observer {
 
     pub(super) fn ticked<T: Storage>(&mut self, raft: &mut Raft<T>) {
         self.tick += 1;
-        self.changed(raft);
+        self.record_changes(raft);
         let (metrics, timeout) = (&self.probe.metrics, raft.election_timeout() as u64);
         let proposal_timeout = self.probe.proposal_timeout.unwrap_or(PROPOSAL_TIMEOUTS * timeout);
         self.proposals.expire(metrics, self.tick.saturating_sub(proposal_timeout));
@@ -193,13 +193,13 @@ impl Observer {
                 }
             }
         }
-        self.forget_bypassed(raft);
+        self.end_bypassed_operations(raft);
         self.publish(raft);
     }
 
     /// Ends the operations that the application reported to the `RawNode` directly, so that they do
     /// not look stalled.
-    fn forget_bypassed<T: Storage>(&mut self, raft: &Raft<T>) {
+    fn end_bypassed_operations<T: Storage>(&mut self, raft: &Raft<T>) {
         let log = &raft.raft_log;
         self.ready = None;
         let is_done = |ready: &Unpersisted| match ready.last_entry {
@@ -212,9 +212,9 @@ impl Observer {
         self.batches.drain_applied(log.applied, |_, _| ());
     }
 
-    /// Records elections, leader changes and commits. Called after everything that can cause one,
-    /// because a leader can commit entries and be deposed between two `Ready`s.
-    pub(super) fn changed<T: Storage>(&mut self, raft: &mut Raft<T>) {
+    /// Records elections, leader changes and commits. Called after every method that can cause such
+    /// an event, because a leader can commit entries and be deposed between two `Ready`s.
+    pub(super) fn record_changes<T: Storage>(&mut self, raft: &mut Raft<T>) {
         self.count_elections(raft);
         if raft.raft_log.committed > self.committed {
             self.count_commits(raft);
@@ -236,7 +236,8 @@ impl Observer {
             self.end_campaign(term, role);
         }
         if leader != INVALID_ID
-            && std::mem::replace(&mut self.probe.shared.kept.lock().led_term, term) != term
+            && std::mem::replace(&mut self.probe.shared.retained.lock().last_leader_term, term)
+                != term
         {
             self.metrics().leader_changes.inc();
         }
@@ -244,7 +245,7 @@ impl Observer {
         self.leadership = (role == StateRole::Leader).then_some((self.tick, before));
         if self.leadership.is_some() {
             for peer in self.contacts.values().filter_map(|contact| contact.member.peer.get()) {
-                peer.lead();
+                peer.reset_for_new_leader();
             }
         }
         self.uncommitted.clear();
@@ -254,7 +255,8 @@ impl Observer {
 
     /// Ends the campaign, unless the node is still its candidate.
     fn end_campaign(&mut self, term: u64, role: StateRole) {
-        let is_over = |it: &mut Campaign| (it.term, StateRole::Candidate) != (term, role);
+        let is_over =
+            |campaign: &mut Campaign| (campaign.term, StateRole::Candidate) != (term, role);
         let Some(campaign) = self.campaign.take_if(is_over) else { return };
         let is_won = (campaign.term, StateRole::Leader) == (term, role);
         let result = if is_won { ElectionResult::Won } else { ElectionResult::Lost };
@@ -278,7 +280,7 @@ impl Observer {
         let contact = contact(&mut self.contacts, &self.probe, from);
         // A peer that cannot receive anything still sends requests of its own, such as for votes.
         if is_response(kind) {
-            contact.heard = Some(self.tick);
+            contact.last_response_tick = Some(self.tick);
             contact.peer(metrics, from).0.silence.answered();
         }
         let (peer, requests) = contact.peer(metrics, from);
@@ -305,24 +307,24 @@ impl Observer {
         }
     }
 
-    pub(super) fn refused(&self, entries: u64) {
+    pub(super) fn proposal_refused(&self, entries: u64) {
         self.metrics().proposals.at(Outcome::Error).add(entries);
     }
 
     pub(super) fn reconfigured<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let before = std::mem::replace(&mut self.members, members_of(raft));
         count_changes(&self.probe.metrics, &before, &self.members);
-        self.changed(raft);
+        self.record_changes(raft);
         self.publish(raft);
     }
 
     pub(super) fn ready<T: Storage>(&mut self, raft: &mut Raft<T>, ready: &Ready) {
-        self.changed(raft);
+        self.record_changes(raft);
         let (now, entries) = (Stamp::now(), ready.entries());
         let has_snapshot = !ready.snapshot().is_empty();
         if has_snapshot {
             let index = ready.snapshot().get_metadata().index;
-            self.probe.shared.kept.lock().marks.open(0..0, 0, now);
+            self.probe.shared.retained.lock().marks.open(0..0, 0, now);
             self.purged = index;
             self.metrics().snapshot_index.set(index as f64);
             self.reconfigured(raft);
@@ -330,7 +332,7 @@ impl Observer {
         let has_proposals = self.proposed_at.is_some();
         let proposed_at = self.proposed_at.take().unwrap_or(now);
         if let Some(first) = entries.first() {
-            let marks = &mut self.probe.shared.kept.lock().marks;
+            let marks = &mut self.probe.shared.retained.lock().marks;
             marks.truncate(first.index);
             marks.append(first.index, entries.len() as u64, bytes_of(entries), proposed_at);
             if raft.state == StateRole::Leader {
@@ -348,17 +350,18 @@ impl Observer {
             let (number, write) = (ready.number(), writes.start().into_owned());
             self.unpersisted.push_back(Unpersisted { number, write, last_entry });
         }
-        // A snapshot may take much longer than a turn of the loop otherwise may.
+        // A `Ready` with a snapshot may take much longer than others, so it must not count as
+        // stalled.
         self.ready = (!has_snapshot).then(|| shared.readies.start().into_owned());
         self.sent(ready.messages(), now);
         self.sent(ready.persisted_messages(), now);
-        self.handed_out(raft, ready.committed_entries());
+        self.record_entries_to_apply(raft, ready.committed_entries());
     }
 
     pub(super) fn light_ready<T: Storage>(&mut self, raft: &Raft<T>, light: &LightReady) {
         let now = Stamp::now();
         self.sent(light.messages(), now);
-        self.handed_out(raft, light.committed_entries());
+        self.record_entries_to_apply(raft, light.committed_entries());
     }
 
     fn sent(&mut self, messages: &[Message], now: Stamp) {
@@ -381,11 +384,11 @@ impl Observer {
     }
 
     /// Records committed entries that the application is given to apply.
-    fn handed_out<T: Storage>(&mut self, raft: &Raft<T>, entries: &[Entry]) {
+    fn record_entries_to_apply<T: Storage>(&mut self, raft: &Raft<T>, entries: &[Entry]) {
         self.count_commits(raft);
         self.publish_indexes(raft);
         let (Some(last), metrics) = (entries.last(), &self.probe.metrics) else { return };
-        // An application that never reports what it has applied must not make this grow.
+        // The queue must stay bounded even if the application never reports what it has applied.
         if self.unapplied.len() < MAX_UNAPPLIED_BATCHES {
             self.unapplied.push_back((last.index, self.probe.shared.applies.start().into_owned()));
         }
@@ -398,9 +401,9 @@ impl Observer {
     fn count_commits<T: Storage>(&mut self, raft: &Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         if std::mem::replace(&mut self.committed, log.committed) < log.committed {
-            let counted = &mut self.probe.shared.kept.lock().counted;
-            metrics.entries_committed.add(log.committed.saturating_sub(*counted));
-            *counted = log.committed.max(*counted);
+            let last_counted_commit = &mut self.probe.shared.retained.lock().last_counted_commit;
+            metrics.entries_committed.add(log.committed.saturating_sub(*last_counted_commit));
+            *last_counted_commit = log.committed.max(*last_counted_commit);
             if !self.batches.is_empty() {
                 self.batches.committed(log.committed, Stamp::now());
             }
@@ -431,12 +434,12 @@ impl Observer {
         let metrics = &self.probe.metrics;
         let done = self.unpersisted.partition_point(|ready| ready.number <= number);
         for ready in self.unpersisted.drain(..done) {
-            let took = ready.write.stop();
+            let duration = ready.write.stop();
             if ready.last_entry.is_none() {
                 metrics.snapshot_transfers.at((Direction::Receive, Outcome::Ok)).inc();
-                metrics.snapshot_apply_duration.record_duration(took);
+                metrics.snapshot_apply_duration.record_duration(duration);
             } else {
-                metrics.log_append_duration.record_duration(took);
+                metrics.log_append_duration.record_duration(duration);
             }
         }
     }
@@ -473,7 +476,7 @@ impl Observer {
 impl Drop for Observer {
     fn drop(&mut self) {
         self.proposals.expire(&self.probe.metrics, u64::MAX);
-        if self.probe.shared.kept.lock().starts == self.start {
+        if self.probe.shared.retained.lock().nodes_started == self.start {
             self.publish_stopped();
         }
     }

@@ -1,4 +1,4 @@
-//! Finds out what became of the proposals that this node appended as the leader.
+//! Determines the outcome of the proposals that this node appended as the leader.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -27,8 +27,8 @@ impl Proposals {
         }
     }
 
-    /// Settles the proposals up to the commit index. `term_of` returns the term of an entry that is
-    /// still in the log.
+    /// Counts the outcomes of the proposals up to the commit index. `term_of` returns the term of
+    /// an entry that is still in the log.
     pub(super) fn committed(
         &mut self,
         metrics: &RaftMetrics,
@@ -36,13 +36,13 @@ impl Proposals {
         term_of: impl Fn(u64) -> Option<u64>,
     ) {
         self.0.retain_mut(|Batch { indexes, term, .. }| {
-            let settled = indexes.start..indexes.end.min(commit + 1).max(indexes.start);
-            // An entry that was replaced takes all later ones with it.
-            let last_kept = settled.clone().rev().find(|index| term_of(*index) == Some(*term));
-            let kept_end = last_kept.map_or(settled.start, |index| index + 1);
-            metrics.proposals.at(Outcome::Ok).add(kept_end - settled.start);
-            metrics.proposals.at(Outcome::Error).add(settled.end - kept_end);
-            indexes.start = settled.end;
+            let decided = indexes.start..indexes.end.min(commit + 1).max(indexes.start);
+            // If an entry was replaced, so were all later entries.
+            let last_kept = decided.clone().rev().find(|index| term_of(*index) == Some(*term));
+            let kept_end = last_kept.map_or(decided.start, |index| index + 1);
+            metrics.proposals.at(Outcome::Ok).add(kept_end - decided.start);
+            metrics.proposals.at(Outcome::Error).add(decided.end - kept_end);
+            indexes.start = decided.end;
             !indexes.is_empty()
         });
     }

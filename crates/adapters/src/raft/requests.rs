@@ -9,12 +9,12 @@ use std::hash::BuildHasher as _;
 use tachometer_catalogue::raft::{PeerMetrics, RaftMetrics, Rpc, RpcError};
 use tachometer_engine::Stamp;
 
-/// The number of requests that wait for a response, which matters if the node does not tick. Beyond
-/// it, the oldest times out.
+/// The maximum number of pending requests, which bounds memory if the node does not tick. Beyond
+/// it, the oldest request times out.
 const MAX_PENDING: usize = 1 << 17;
 
 /// How many appends are searched for the one that a follower rejected.
-const REJECTION_SEARCH: usize = 256;
+const MAX_REJECTION_CANDIDATES: usize = 256;
 
 /// The requests to one peer that have no response yet. Each expires after an election timeout.
 #[derive(Default)]
@@ -38,7 +38,7 @@ struct Request {
 /// The part of a request that its response repeats.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
-    /// The last entry.
+    /// The index of the last entry.
     Append(u64),
     /// A hash of the context, which identifies the read that the heartbeat confirms.
     Heartbeat(u64),
@@ -60,7 +60,7 @@ impl Key {
 }
 
 impl Requests {
-    /// Waits for a response to `message`, if it is a request.
+    /// Adds `message` to the pending requests, if it is a request.
     pub(super) fn sent(&mut self, message: &Message, peer: &PeerMetrics, tick: u64, now: Stamp) {
         let key = match message.get_msg_type() {
             MessageType::MsgAppend => {
@@ -80,41 +80,48 @@ impl Requests {
     }
 
     /// Counts the request that `message` responds to, if any.
-    pub(super) fn received(&mut self, message: &Message, all: &RaftMetrics, peer: &PeerMetrics) {
+    pub(super) fn received(
+        &mut self,
+        message: &Message,
+        metrics: &RaftMetrics,
+        peer: &PeerMetrics,
+    ) {
         let (number, is_timed) = match message.get_msg_type() {
-            MessageType::MsgAppendResponse => match self.exact_append(message) {
+            MessageType::MsgAppendResponse => match self.find_append_by_index(message) {
                 Some(number) => (Some(number), true),
-                None => (self.other_append(message), false),
+                None => (self.find_append_without_index(message), false),
             },
-            // Without reads, heartbeats look alike. Taking the newest lets a lost one expire, but
-            // gives no round-trip time.
+            // Heartbeats without a read context are indistinguishable. Matching the newest lets a
+            // lost heartbeat expire, but gives no round-trip time.
             MessageType::MsgHeartbeatResponse => (self.newest(Key::heartbeat(message)), false),
             MessageType::MsgRequestVoteResponse => (self.newest(Key::Vote), true),
             MessageType::MsgRequestPreVoteResponse => (self.newest(Key::PreVote), true),
             _ => return,
         };
-        let Some((number, request)) = number.and_then(|it| Some((it, self.remove(it)?))) else {
+        let Some((number, request)) =
+            number.and_then(|number| Some((number, self.remove(number)?)))
+        else {
             return;
         };
         peer.requests(request.key.rpc()).ok.inc();
         if is_timed {
             self.answered = self.answered.max(number);
-            all.rpc_duration.at(request.key.rpc()).record(request.sent.elapsed_ns());
+            metrics.rpc_duration.at(request.key.rpc()).record(request.sent.elapsed_ns());
         }
     }
 
-    /// Finds the append whose index `response` repeats. One that a later request has overtaken was
-    /// probably lost and sent again.
-    fn exact_append(&self, response: &Message) -> Option<u64> {
+    /// Finds the append whose index `response` repeats. An append that is older than an answered
+    /// request was probably lost and sent again, so newer appends are preferred.
+    fn find_append_by_index(&self, response: &Message) -> Option<u64> {
         let key = Key::Append(response.index);
         if response.request_snapshot != raft::INVALID_INDEX {
             None
         } else if response.reject {
-            // It repeats the entry before the first. Appends are ordered by their last entry, so
-            // that one follows closely.
+            // A rejection repeats the index before the append's first entry. Appends are ordered by
+            // their last entry, so the rejected append is shortly after that index.
             let later = self.by_key.range((key, 0)..=(Key::Append(u64::MAX), u64::MAX));
             let numbers = later.map(|(_, number)| *number);
-            let candidates = numbers.take(REJECTION_SEARCH);
+            let candidates = numbers.take(MAX_REJECTION_CANDIDATES);
             candidates
                 .filter(|number| self.pending[number].previous == response.index)
                 .min_by_key(|number| (*number < self.answered, *number))
@@ -127,11 +134,11 @@ impl Requests {
     /// Finds the request for a response that repeats nothing. A follower responds with its commit
     /// index to entries that it has already committed, with a request for a snapshot to everything
     /// while it waits for one, and with its term to a deposed leader.
-    fn other_append(&self, response: &Message) -> Option<u64> {
+    fn find_append_without_index(&self, response: &Message) -> Option<u64> {
         if response.request_snapshot != raft::INVALID_INDEX || response.index == 0 {
             let mut newest = self.pending.iter().rev();
             return newest
-                .find(|(_, it)| it.key.rpc() == Rpc::AppendEntries)
+                .find(|(_, request)| request.key.rpc() == Rpc::AppendEntries)
                 .map(|(number, _)| *number);
         }
         let key = (Key::Append(response.index), 0);
@@ -165,7 +172,7 @@ impl Requests {
     /// Counts the requests that were sent before `tick` as timed out.
     pub(super) fn expire(&mut self, peer: &PeerMetrics, tick: u64) {
         while let Some((&number, _)) =
-            self.pending.first_key_value().filter(|(_, it)| it.tick < tick)
+            self.pending.first_key_value().filter(|(_, request)| request.tick < tick)
         {
             self.fail(Some(number), peer, RpcError::Timeout);
         }
@@ -187,15 +194,15 @@ mod tests {
     #[test]
     fn lost_heartbeats_are_bounded_and_expire_although_later_ones_are_answered() {
         let registry = Registry::new();
-        let all = RaftMetrics::register(&registry).unwrap();
-        let (peer, mut requests, now) = (all.peer("2"), Requests::default(), Stamp::now());
+        let metrics = RaftMetrics::register(&registry).unwrap();
+        let (peer, mut requests, now) = (metrics.peer("2"), Requests::default(), Stamp::now());
         let counters = peer.requests(Rpc::AppendEntries);
         for read in 0..MAX_PENDING + 3 {
             requests.sent(&message(MessageType::MsgHeartbeat, read), &peer, 0, now);
         }
         assert_eq!((requests.pending.len(), counters.error.value()), (MAX_PENDING, 3));
         requests.sent(&message(MessageType::MsgHeartbeat, 0), &peer, 1, now);
-        requests.received(&message(MessageType::MsgHeartbeatResponse, 0), &all, &peer);
+        requests.received(&message(MessageType::MsgHeartbeatResponse, 0), &metrics, &peer);
         requests.expire(&peer, 1);
         assert_eq!((counters.ok.value(), counters.error.value()), (1, MAX_PENDING as u64 + 3));
         assert!(requests.pending.is_empty() && requests.by_key.is_empty());

@@ -20,7 +20,7 @@ pub(super) fn follow<R>(
     if let Some(response) = cast(&mut response)
         && let Some(open) = open.take()
     {
-        of_axum::follow(response, open, context);
+        axum_body::follow(response, open, context);
     }
     #[cfg(feature = "tonic")]
     if let Some(response) = cast::<R, tonic::body::Body>(&mut response)
@@ -50,7 +50,7 @@ fn cast<R, B: WithoutLifetimes>(response: &mut Response<R>) -> Option<&mut Respo
 }
 
 #[cfg(feature = "axum")]
-mod of_axum {
+mod axum_body {
     use super::{Context, FollowedBody, Open, Response};
     use axum::BoxError;
     use axum::body::{Body, Bytes};
@@ -97,7 +97,7 @@ mod of_axum {
 
     impl http_body::Body for ReadAhead {
         type Data = Bytes;
-        // `Body::new` wraps it again, so readers get the error that they would without the layer.
+        // `Body::new` wraps the error again, so readers get the same error as without the layer.
         type Error = BoxError;
 
         fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Polled<BoxError> {

@@ -33,7 +33,7 @@ impl Code {
     pub(super) const UNIMPLEMENTED: Code = Code(12);
 
     /// The `grpc-status` of headers or trailers. A value that is not a known code means `UNKNOWN`.
-    pub(super) fn of(headers: &HeaderMap) -> Option<Code> {
+    pub(super) fn from_headers(headers: &HeaderMap) -> Option<Code> {
         let number = headers.get("grpc-status")?.to_str().ok().and_then(|text| text.parse().ok());
         Some(number.filter(|number| *number < CODES.len()).map_or(Code::UNKNOWN, Code))
     }
@@ -47,9 +47,11 @@ impl Code {
     }
 }
 
-/// Whether the content type is gRPC. gRPC-Web is not: it has its trailers inside the body.
+/// Whether the content type is gRPC. gRPC-Web does not count, because its trailers are inside the
+/// body.
 pub(super) fn is_grpc(headers: &HeaderMap) -> bool {
-    let rest =
-        headers.get(CONTENT_TYPE).and_then(|it| it.as_bytes().strip_prefix(b"application/grpc"));
+    let rest = headers
+        .get(CONTENT_TYPE)
+        .and_then(|value| value.as_bytes().strip_prefix(b"application/grpc"));
     matches!(rest, Some([] | [b'+' | b';', ..]))
 }

@@ -81,8 +81,8 @@ pub type TraceOf = fn(&HeaderMap, &Extensions) -> Option<TraceContext>;
 /// Returns `None` if the header is missing, repeated or invalid. See
 /// [`TraceContext::from_traceparent`].
 pub fn traceparent(headers: &HeaderMap, _: &Extensions) -> Option<TraceContext> {
-    let mut all = headers.get_all("traceparent").iter();
-    let header = all.next().filter(|_| all.next().is_none())?;
+    let mut values = headers.get_all("traceparent").iter();
+    let header = values.next().filter(|_| values.next().is_none())?;
     TraceContext::from_traceparent(header)
 }
 
@@ -129,7 +129,7 @@ impl HttpLayer {
         let dropped = "Requests whose future was dropped before it produced a response.";
         let dropped = registry.metric("http_requests_dropped_total", dropped);
         let grpc = registry.metric("http_grpc_responses_total", "gRPC calls by status code.");
-        Ok(Self::of(HttpMetrics {
+        Ok(Self::with_metrics(HttpMetrics {
             requests: registry.metric("http_requests_total", "Completed requests.").family(keys)?,
             durations: Durations::ByStatus(durations.unit(Unit::Nanoseconds).family(keys)?),
             in_flight: Some(in_flight),
@@ -149,15 +149,16 @@ impl HttpLayer {
     /// ```
     /// use tachometer::{Registry, Unit, facade::tower::HttpLayer};
     /// let registry = Registry::new();
-    /// let requests = registry.metric("shop_requests_total", "Answered.").family(["verb", "page", "code"])?;
-    /// let durations = registry.metric("shop_request_seconds", "To the answer.").unit(Unit::Nanoseconds);
-    /// let in_flight = registry.up_down_counter("shop_requests", "Begun and not ended.")?;
-    /// let layer = HttpLayer::recording(&requests, &durations.family(["verb", "page"])?).in_flight(&in_flight);
+    /// let requests = registry.metric("shop_requests_total", "Completed requests.").family(["verb",
+    /// "page", "code"])?; let durations = registry.metric("shop_request_seconds", "Time to
+    /// respond.").unit(Unit::Nanoseconds); let in_flight =
+    /// registry.up_down_counter("shop_requests", "Requests in progress.")?; let layer =
+    /// HttpLayer::recording(&requests, &durations.family(["verb", "page"])?).in_flight(&in_flight);
     /// # let _ = layer;
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn recording(requests: &Family<Counter, 3>, durations: &Family<Histogram, 2>) -> HttpLayer {
-        Self::of(HttpMetrics {
+        Self::with_metrics(HttpMetrics {
             requests: requests.clone(),
             durations: Durations::ByRoute(durations.clone()),
             in_flight: None,
@@ -185,7 +186,7 @@ impl HttpLayer {
         Self::recording(&control.http_requests, &control.http_request_duration)
     }
 
-    fn of(metrics: HttpMetrics) -> HttpLayer {
+    fn with_metrics(metrics: HttpMetrics) -> HttpLayer {
         HttpLayer {
             metrics: Arc::new(metrics),
             route: default_route,

@@ -49,7 +49,7 @@ impl Open {
 
     /// Ends the request with the status in the head of its response.
     pub(super) fn end_at_head<R>(&mut self, response: &Response<R>) {
-        match Code::of(response.headers()) {
+        match Code::from_headers(response.headers()) {
             Some(code) if response.status().is_success() => self.end_call(code),
             _ => self.end(response.status().as_str()),
         }
@@ -66,7 +66,7 @@ impl Open {
         let has_no_body = self.method == "HEAD"
             || status.is_informational()
             || matches!(status, StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED);
-        if has_no_body || Code::of(headers).is_some() {
+        if has_no_body || Code::from_headers(headers).is_some() {
             self.end_at_head(response);
             return None;
         }
@@ -145,7 +145,7 @@ impl Streaming {
 
     /// Ends the request at the end of its body.
     pub(super) fn end(&mut self, trailers: Option<&HeaderMap>) {
-        match trailers.and_then(Code::of) {
+        match trailers.and_then(Code::from_headers) {
             Some(code) if self.status.is_success() => self.open.end_call(code),
             // Clients report a call without a status as failed.
             _ if self.is_grpc => self.open.end_call(Code::UNKNOWN),

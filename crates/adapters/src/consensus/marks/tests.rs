@@ -1,15 +1,16 @@
 use super::*;
 
-/// Returns a log whose entries of 10 bytes were appended one by one, `GRAIN_NS` apart.
-fn filled(entries: u64) -> Marks {
+/// Returns a log whose entries of 10 bytes were appended one by one, `RESOLUTION_NS` apart.
+fn marks_with_entries(entries: u64) -> Marks {
     let mut marks = Marks::default();
     for index in 1..=entries {
-        marks.append(index, 1, 10, at(index * GRAIN_NS));
+        marks.append(index, 1, 10, at(index * RESOLUTION_NS));
     }
     marks
 }
 
-/// Stamps count ticks, which are nanoseconds or shorter.
+/// Returns a stamp that is at least `ns` after zero, because a tick is at least an eighth of a
+/// nanosecond.
 fn at(ns: u64) -> Stamp {
     // The first stamp calibrates the length of a tick.
     let _ = Stamp::now();
@@ -18,26 +19,26 @@ fn at(ns: u64) -> Stamp {
 
 #[test]
 fn the_size_follows_appends_truncation_and_purges() {
-    let mut marks = filled(10);
-    marks.append(11, 4, 100, at(11 * GRAIN_NS));
-    assert_eq!(marks.weight(), (14, 200));
+    let mut marks = marks_with_entries(10);
+    marks.append(11, 4, 100, at(11 * RESOLUTION_NS));
+    assert_eq!(marks.size(), (14, 200));
     marks.truncate(13);
-    assert_eq!(marks.weight(), (12, 150));
+    assert_eq!(marks.size(), (12, 150));
     marks.purge(11);
-    assert_eq!(marks.weight(), (1, 25));
+    assert_eq!(marks.size(), (1, 25));
     marks.purge(20);
-    assert_eq!(marks.weight(), (0, 0));
+    assert_eq!(marks.size(), (0, 0));
     assert_eq!(marks.appended_at(1), None);
 }
 
 #[test]
 fn marks_are_bounded_and_cover_every_entry() {
     let entries = 20 * MAX_OPENRAFT_MARKS as u64;
-    let mut marks = filled(entries);
+    let mut marks = marks_with_entries(entries);
     assert!(marks.list.capacity() <= MAX_OPENRAFT_MARKS, "{}", marks.list.capacity());
-    assert_eq!(marks.weight(), (entries, 10 * entries));
+    assert_eq!(marks.size(), (entries, 10 * entries));
     marks.purge(entries / 2);
-    assert_eq!(marks.weight(), (entries / 2, 5 * entries));
+    assert_eq!(marks.size(), (entries / 2, 5 * entries));
 }
 
 #[test]
@@ -45,40 +46,40 @@ fn timed_entries_represent_all_commits() {
     let mut marks = Marks::default();
     let (mut count, mut timed) = (0, 0);
     for batch in 0..100 {
-        marks.append(1 + batch * 7, 7, 70, at(batch * GRAIN_NS / 100));
-        marks.committed(5 + batch * 7, at((batch + 1) * GRAIN_NS / 100), |_, weight| {
+        marks.append(1 + batch * 7, 7, 70, at(batch * RESOLUTION_NS / 100));
+        marks.committed(5 + batch * 7, at((batch + 1) * RESOLUTION_NS / 100), |_, weight| {
             count += weight;
             timed += 1;
         });
     }
     assert!(timed < 100, "{timed}");
-    assert_eq!(count + marks.untimed, 5 + 99 * 7);
+    assert_eq!(count + marks.untimed_commits, 5 + 99 * 7);
     // A follower records nothing and carries no weight over.
     marks.skip(700);
-    marks.committed(700, at(1), |_, _| panic!("it was told of"));
-    assert_eq!(marks.untimed, 0);
+    marks.committed(700, at(1), |_, _| panic!("skipped entries must not be recorded"));
+    assert_eq!(marks.untimed_commits, 0);
 }
 
 #[test]
 fn entries_from_startup_have_the_mean_size_of_later_ones() {
     let mut marks = Marks::default();
     marks.open(10..110, 8, at(0));
-    assert_eq!((marks.weight(), marks.appended_at(5)), ((100, 800), Some(at(0))));
+    assert_eq!((marks.size(), marks.appended_at(5)), ((100, 800), Some(at(0))));
     marks.append(110, 2, 60, at(1));
-    assert_eq!(marks.weight(), (102, 3_060));
+    assert_eq!(marks.size(), (102, 3_060));
     marks.committed(110, at(2), |_, weight| assert_eq!(weight, 1));
     marks.purge(59);
     marks.truncate(111);
-    assert_eq!((marks.weight(), marks.appended_at(110)), ((51, 1_530), Some(at(1))));
+    assert_eq!((marks.size(), marks.appended_at(110)), ((51, 1_530), Some(at(1))));
     marks.purge(110);
-    assert_eq!((marks.weight(), marks.appended_at(5)), ((0, 0), None));
+    assert_eq!((marks.size(), marks.appended_at(5)), ((0, 0), None));
 }
 
 #[test]
 fn an_entry_is_as_old_as_its_append() {
     let mut marks = Marks::default();
     marks.append(5, 2, 0, Stamp::now());
-    let appended = marks.appended_at(6).expect("it is there");
+    let appended = marks.appended_at(6).expect("entry 6 was appended");
     assert_eq!(marks.appended_at(7), None);
     // A follower that is missing purged entries is also missing the oldest remaining one.
     assert_eq!(marks.appended_at(1), Some(appended));
@@ -96,23 +97,23 @@ fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
             times.push(at(now));
             let entry = index - random.magnitude(15).min(index);
             // In ticks, because their rate can be refined between two conversions.
-            let [age, shown] = [times[entry as usize], marks.appended_at(entry).unwrap()]
+            let [age, reported] = [times[entry as usize], marks.appended_at(entry).unwrap()]
                 .map(|time| at(now).to_bits() - time.to_bits());
             assert!(
-                shown <= age && age - shown <= age / 8 + at(GRAIN_NS).to_bits(),
-                "{shown} for {age}"
+                reported <= age && age - reported <= age / 8 + at(RESOLUTION_NS).to_bits(),
+                "{reported} for {age}"
             );
         }
-        assert_eq!(marks.weight(), (20_000, 200_000));
+        assert_eq!(marks.size(), (20_000, 200_000));
     }
 }
 
 #[test]
 fn a_restart_keeps_the_marks() {
-    let mut marks = filled(10);
-    marks.open(3..9, 1, at(20 * GRAIN_NS));
-    assert_eq!((marks.weight(), marks.appended_at(3)), ((6, 60), Some(at(3 * GRAIN_NS))));
-    // Another log has entries of the known mean size.
-    marks.open(1..21, 1, at(30 * GRAIN_NS));
-    assert_eq!((marks.weight(), marks.appended_at(3)), ((20, 200), Some(at(30 * GRAIN_NS))));
+    let mut marks = marks_with_entries(10);
+    marks.open(3..9, 1, at(20 * RESOLUTION_NS));
+    assert_eq!((marks.size(), marks.appended_at(3)), ((6, 60), Some(at(3 * RESOLUTION_NS))));
+    // If the log differs from the marks, its entries get the mean size of the earlier appends.
+    marks.open(1..21, 1, at(30 * RESOLUTION_NS));
+    assert_eq!((marks.size(), marks.appended_at(3)), ((20, 200), Some(at(30 * RESOLUTION_NS))));
 }

@@ -19,9 +19,9 @@ impl Observer {
     pub(super) fn publish<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         let (purged, last) = (log.first_index() - 1, log.last_index());
-        let mut kept = self.probe.shared.kept.lock();
+        let mut retained = self.probe.shared.retained.lock();
         if purged > self.purged {
-            kept.marks.purge(purged);
+            retained.marks.purge(purged);
             metrics.log_compactions.inc();
         }
         self.purged = purged;
@@ -34,8 +34,8 @@ impl Observer {
         // Entries are only purged behind a snapshot, even if the application has not reported it.
         metrics.snapshot_index.set(metrics.snapshot_index.value().max(purged as f64));
         metrics.log_entries.set(last.saturating_sub(purged) as f64);
-        metrics.log_bytes.set(kept.marks.weight().1 as f64);
-        drop(kept);
+        metrics.log_bytes.set(retained.marks.size().1 as f64);
+        drop(retained);
         metrics.cluster_size.set(raft.prs().conf().voters().ids().len() as f64);
         self.publish_members(raft);
         self.publish_followers(raft);
@@ -55,13 +55,16 @@ impl Observer {
             contact(&mut self.contacts, &self.probe, id);
         }
         for (&id, contact) in &self.contacts {
-            let is_own = id == raft.id;
-            let is_silent =
-                self.leadership.is_some() && !is_own && !self.is_recent(raft, contact.heard);
+            let is_this_node = id == raft.id;
+            let is_silent = self.leadership.is_some()
+                && !is_this_node
+                && !self.is_recent(raft, contact.last_response_tick);
             contact.member.publish(match raft.state {
                 _ if progress.get(id).is_none() || is_silent => NodeState::None,
                 _ if id == raft.leader_id => NodeState::Leader,
-                StateRole::Candidate | StateRole::PreCandidate if is_own => NodeState::Candidate,
+                StateRole::Candidate | StateRole::PreCandidate if is_this_node => {
+                    NodeState::Candidate
+                }
                 _ if progress.conf().voters().contains(id) => NodeState::Follower,
                 _ => NodeState::Learner,
             });
@@ -71,25 +74,27 @@ impl Observer {
     fn publish_followers<T: Storage>(&self, raft: &mut Raft<T>) {
         let metrics = &self.probe.metrics;
         let others = self.contacts.iter().filter(|(id, _)| **id != self.id);
-        let others = others.map(|(id, it)| (*id, it.heard, it.member.peer(metrics, id)));
-        let Some((began, inherited)) = self.leadership else {
+        let others = others.map(|(id, contact)| {
+            (*id, contact.last_response_tick, contact.member.peer(metrics, id))
+        });
+        let Some((elected_tick, last_index_at_election)) = self.leadership else {
             return publish_no_followers(metrics, others.map(|(.., peer)| peer));
         };
         let (acked, raft) = (raft.mut_prs().maximal_committed_index().0, &*raft);
         let (last_index, voters) = (raft.raft_log.last_index(), raft.prs().conf().voters());
         let leader = Leader {
-            marks: &self.probe.shared.kept.lock().marks,
+            marks: &self.probe.shared.retained.lock().marks,
             last_index,
-            inherited,
-            is_new: self.is_recent(raft, Some(began)),
+            last_index_at_election,
+            is_new: self.is_recent(raft, Some(elected_tick)),
             votes: voters.contains(self.id),
             quorum_acked_index: acked.min(last_index),
         };
-        let followers = others.map(|(id, heard, peer)| Follower {
+        let followers = others.map(|(id, last_response_tick, peer)| Follower {
             peer,
-            matched: raft.prs().get(id).map(|known| known.matched).filter(|index| *index > 0),
+            matched: raft.prs().get(id).map(|progress| progress.matched).filter(|index| *index > 0),
             votes: voters.contains(id),
-            responds: self.is_recent(raft, heard),
+            responds: self.is_recent(raft, last_response_tick),
         });
         leader.publish(metrics, followers);
     }
@@ -101,8 +106,12 @@ impl Observer {
         for contact in self.contacts.values() {
             contact.member.publish(NodeState::None);
         }
-        publish_no_followers(metrics, self.contacts.values().filter_map(|it| it.member.peer.get()));
-        // This may be the last owner of the probe, after which no snapshot does it.
+        publish_no_followers(
+            metrics,
+            self.contacts.values().filter_map(|contact| contact.member.peer.get()),
+        );
+        // The observer may be the last owner of the probe, in which case the collector will not run
+        // again.
         members.publish_last_responses();
     }
 }
