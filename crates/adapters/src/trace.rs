@@ -37,28 +37,29 @@ impl TraceContext {
     /// The span ID is that of the sender. This function does not allocate.
     pub fn from_traceparent(header: impl AsRef<[u8]>) -> Option<TraceContext> {
         let mut fields = header.as_ref().split(|&byte| byte == b'-');
-        let [version] = hex_small(fields.next()?)?;
-        let (trace_id, span_id) = (hex_small(fields.next()?)?, hex_small(fields.next()?)?);
-        let [flags] = hex_small(fields.next()?)?;
-        let is_known = version != 0xff && (version != 0 || fields.next().is_none());
+        let [version] = parse_lowercase_hex(fields.next()?)?;
+        let (trace_id, span_id) =
+            (parse_lowercase_hex(fields.next()?)?, parse_lowercase_hex(fields.next()?)?);
+        let [flags] = parse_lowercase_hex(fields.next()?)?;
+        let is_valid_version = version != 0xff && (version != 0 || fields.next().is_none());
         let context = TraceContext::new(trace_id, span_id)?;
-        is_known.then_some(TraceContext { sampled: flags & 1 == 1, ..context })
+        is_valid_version.then_some(TraceContext { sampled: flags & 1 == 1, ..context })
     }
 
     /// Parses a trace ID of 32 hexadecimal digits and a span ID of 16, in either case, as found in
     /// logs and span fields. Returns `None` if either ID is invalid.
     pub fn from_hex(trace_id: impl AsRef<[u8]>, span_id: impl AsRef<[u8]>) -> Option<TraceContext> {
-        TraceContext::new(hex(trace_id.as_ref())?, hex(span_id.as_ref())?)
+        TraceContext::new(parse_hex(trace_id.as_ref())?, parse_hex(span_id.as_ref())?)
     }
 
-    /// The identifiers, if the trace is kept.
+    /// Returns the IDs for an exemplar, if the trace is sampled.
     pub(crate) fn exemplar(self) -> Option<([u8; 16], [u8; 8])> {
         self.sampled.then_some((self.trace_id, self.span_id))
     }
 }
 
-/// `N` bytes from exactly as many pairs of hexadecimal digits.
-pub(crate) fn hex<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
+/// Parses `N` bytes from exactly `N` pairs of hexadecimal digits.
+pub(crate) fn parse_hex<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
     let digit = |byte: u8| char::from(byte).to_digit(16);
     let mut bytes = [0; N];
     if text.len() != 2 * N {
@@ -70,7 +71,7 @@ pub(crate) fn hex<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
     Some(bytes)
 }
 
-/// As [`hex`], for lower-case digits only.
-fn hex_small<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
-    hex(text).filter(|_| !text.iter().any(u8::is_ascii_uppercase))
+/// Like [`parse_hex`], for lower-case digits only.
+fn parse_lowercase_hex<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
+    parse_hex(text).filter(|_| !text.iter().any(u8::is_ascii_uppercase))
 }

@@ -49,7 +49,7 @@
 use super::TraceContext;
 use super::cache::{Cache, HASHER};
 use super::names::{Measure, Names};
-use super::trace::hex;
+use super::trace::parse_hex;
 use std::fmt;
 use std::hash::BuildHasher as _;
 use std::sync::{Arc, OnceLock};
@@ -215,7 +215,7 @@ struct SpanKey {
 
 #[derive(Clone, Debug)]
 struct Durations {
-    whole: Histogram,
+    total: Histogram,
     busy: Option<Histogram>,
 }
 
@@ -224,10 +224,10 @@ struct Timing {
     key: SpanKey,
     began: TimerInstant,
     entered: Option<TimerInstant>,
-    /// Open entries: several threads may be in a span at once.
+    /// How many times the span is currently entered. Several threads may be in a span at once.
     depth: u32,
     busy: Duration,
-    /// The trace as the function found it, and as fields have it.
+    /// The trace that the application's function returned.
     trace: Option<TraceContext>,
     fields: TraceFields,
 }
@@ -245,7 +245,7 @@ impl TraceFields {
     }
 }
 
-/// Reads the chosen fields, and those of the trace if wanted.
+/// Reads the chosen fields, and the trace's IDs if exemplars are enabled.
 struct FieldVisitor<'a> {
     fields: &'a [String],
     values: &'a mut [String],
@@ -253,14 +253,14 @@ struct FieldVisitor<'a> {
 }
 
 impl FieldVisitor<'_> {
-    fn put(&mut self, field: &Field, value: impl fmt::Display) {
+    fn record_field(&mut self, field: &Field, value: impl fmt::Display) {
         if let Some(at) = self.fields.iter().position(|name| name == field.name()) {
             self.values[at] = value.to_string();
         }
         if let Some(trace) = &mut self.trace {
             match field.name() {
-                "trace_id" => trace.trace_id = hex(value.to_string().as_bytes()),
-                "span_id" => trace.span_id = hex(value.to_string().as_bytes()),
+                "trace_id" => trace.trace_id = parse_hex(value.to_string().as_bytes()),
+                "span_id" => trace.span_id = parse_hex(value.to_string().as_bytes()),
                 _ => {}
             }
         }
@@ -269,11 +269,11 @@ impl FieldVisitor<'_> {
 
 impl Visit for FieldVisitor<'_> {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        self.put(field, format_args!("{value:?}"));
+        self.record_field(field, format_args!("{value:?}"));
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.put(field, value);
+        self.record_field(field, value);
     }
 }
 
@@ -291,10 +291,10 @@ impl MetricsLayer {
         Self::builder().build(registry)
     }
 
-    fn closed(&self, timing: &Timing, trace: Option<TraceContext>) {
-        let whole = timing.began.elapsed();
+    fn record_closed_span(&self, timing: &Timing, trace: Option<TraceContext>) {
+        let total = timing.began.elapsed();
         let exemplar = trace.and_then(TraceContext::exemplar);
-        let put = |histogram: &Histogram, duration: Duration| match exemplar {
+        let record_duration = |histogram: &Histogram, duration: Duration| match exemplar {
             Some((trace, span)) => {
                 let nanoseconds = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
                 histogram.record_with_exemplar(nanoseconds, trace, span);
@@ -302,43 +302,43 @@ impl MetricsLayer {
             None => histogram.record_duration(duration),
         };
         let record = |durations: &Durations| {
-            put(&durations.whole, whole);
+            record_duration(&durations.total, total);
             if let Some(busy) = &durations.busy {
-                put(busy, timing.busy);
+                record_duration(busy, timing.busy);
             }
         };
-        let make = || {
+        let create = || {
             let fields = self.settings.fields.iter().zip(&timing.key.values);
             let fields = fields.map(|(name, value)| (name.as_str(), value.as_str()));
             let labels = [("span", timing.key.name)].into_iter().chain(fields);
-            let whole = self.names.series(DURATION, labels.clone())?;
+            let total = self.names.series(DURATION, labels.clone())?;
             let busy = self.settings.busy.then(|| self.names.series(BUSY, labels)).flatten();
-            let key = self.names.may_cache(&whole, self.spans.len()).then(|| timing.key.clone());
+            let key = self.names.may_cache(&total, self.spans.len()).then(|| timing.key.clone());
             let durations =
-                Durations { whole: whole.metric, busy: busy.map(|resolved| resolved.metric) };
+                Durations { total: total.metric, busy: busy.map(|resolved| resolved.metric) };
             Some((durations, key.map(Arc::new)))
         };
-        let is = |key: &Arc<SpanKey>| **key == timing.key;
+        let is_key = |key: &Arc<SpanKey>| **key == timing.key;
         let hash = HASHER.hash_one(&timing.key);
-        if self.spans.with_or_insert(hash, is, record, make).is_none() {
+        if self.spans.with_or_insert(hash, is_key, record, create).is_none() {
             self.names.refused.conflict.inc();
         }
     }
 
-    /// Calls the application's function to get a span's trace, unless it is known. No extensions
-    /// are locked meanwhile, since the function may read them.
+    /// Calls the application's function to get a span's trace, unless the trace is already known.
+    /// No extensions are locked during the call, because the function may read them.
     fn trace_from_callback<'a, R: LookupSpan<'a>>(
         &self,
         span: &SpanRef<'a, R>,
     ) -> Option<TraceContext> {
-        let of = self.settings.trace?;
+        let trace_callback = self.settings.trace?;
         let known_trace = span.extensions().get::<Timing>()?.trace;
         let dispatch = self.dispatch.get()?;
-        if known_trace.is_some() { None } else { of(&span.id(), &dispatch.upgrade()?) }
+        if known_trace.is_some() { None } else { trace_callback(&span.id(), &dispatch.upgrade()?) }
     }
 
-    /// The trace of a closing span: as the function found it, or else from the fields of the
-    /// nearest span that has them.
+    /// Returns the trace of a closing span: the result of the application's function, or else the
+    /// IDs in the fields of the nearest span that has them.
     fn trace_of<'a, R: LookupSpan<'a>>(&self, span: &SpanRef<'a, R>) -> Option<TraceContext> {
         let known_trace = span.extensions().get::<Timing>().and_then(|timing| timing.trace);
         if known_trace.is_some() || !self.settings.exemplars {
@@ -349,21 +349,22 @@ impl MetricsLayer {
 
     fn count_by_target(&self, level: Level, target: &'static str) {
         let key = (level, target);
-        let make = || {
-            let labels = [("level", LEVELS[index(level)]), ("target", target)];
+        let create = || {
+            let labels = [("level", LEVELS[level_index(level)]), ("target", target)];
             let resolved = self.names.series::<Counter>(EVENTS, labels.into_iter())?;
             let key = self.names.may_cache(&resolved, self.events.len()).then_some(key);
             Some((resolved.metric, key))
         };
-        let is = |other: &(Level, &str)| *other == key;
-        if self.events.with_or_insert(HASHER.hash_one(key), is, Counter::inc, make).is_none() {
+        let is_key = |other: &(Level, &str)| *other == key;
+        if self.events.with_or_insert(HASHER.hash_one(key), is_key, Counter::inc, create).is_none()
+        {
             self.names.refused.conflict.inc();
         }
     }
 }
 
 /// The index of a level in [`LEVELS`].
-fn index(level: Level) -> usize {
+fn level_index(level: Level) -> usize {
     match level {
         Level::ERROR => 0,
         Level::WARN => 1,
@@ -396,8 +397,8 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     }
 
     fn on_record(&self, id: &Id, record: &Record<'_>, context: Context<'_, S>) {
-        let wanted = !self.settings.fields.is_empty() || self.settings.exemplars;
-        let Some(span) = context.span(id).filter(|_| wanted) else { return };
+        let is_needed = !self.settings.fields.is_empty() || self.settings.exemplars;
+        let Some(span) = context.span(id).filter(|_| is_needed) else { return };
         if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
             let trace = self.settings.exemplars.then_some(&mut timing.fields);
             let values = &mut timing.key.values;
@@ -414,8 +415,8 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     }
 
     fn on_exit(&self, id: &Id, context: Context<'_, S>) {
-        let wanted = self.settings.busy || self.settings.trace.is_some();
-        let Some(span) = context.span(id).filter(|_| wanted) else { return };
+        let is_needed = self.settings.busy || self.settings.trace.is_some();
+        let Some(span) = context.span(id).filter(|_| is_needed) else { return };
         let known_trace = self.trace_from_callback(&span);
         if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
             timing.trace = timing.trace.or(known_trace);
@@ -432,13 +433,13 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         let trace = self.trace_from_callback(&span).or_else(|| self.trace_of(&span));
         let timing = span.extensions_mut().remove::<Timing>();
         if let Some(timing) = &timing {
-            self.closed(timing, trace);
+            self.record_closed_span(timing, trace);
         }
     }
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let (level, target) = (*event.metadata().level(), event.metadata().target());
-        match self.levels.get(index(level)) {
+        match self.levels.get(level_index(level)) {
             Some(counter) => counter.inc(),
             None => self.count_by_target(level, target),
         }

@@ -12,12 +12,12 @@ pub(crate) struct Usage {
 
 pub(crate) fn usage() -> Option<Usage> {
     let mut raw = MaybeUninit::<libc::rusage>::zeroed();
-    // SAFETY: the pointer is to a local `rusage`, which the call fills or leaves alone.
-    let done = unsafe { libc::getrusage(libc::RUSAGE_SELF, raw.as_mut_ptr()) } == 0;
+    // SAFETY: the pointer is to a local `rusage`, which the call fills or leaves unchanged.
+    let succeeded = unsafe { libc::getrusage(libc::RUSAGE_SELF, raw.as_mut_ptr()) } == 0;
     // SAFETY: a `rusage` consists of integers, and all bytes were zeroed.
     let raw = unsafe { raw.assume_init() };
     let ns = |time: libc::timeval| time.tv_sec as u64 * 1_000_000_000 + time.tv_usec as u64 * 1_000;
-    done.then(|| Usage {
+    succeeded.then(|| Usage {
         cpu_ns: (ns(raw.ru_utime) + ns(raw.ru_stime)) as f64,
         voluntary_switches: raw.ru_nvcsw as f64,
         involuntary_switches: raw.ru_nivcsw as f64,

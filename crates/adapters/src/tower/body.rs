@@ -1,7 +1,7 @@
 //! Follows a response body of any type to its end.
 
 use super::HttpLayer;
-use super::request::{Open, Phase, Streaming};
+use super::request::{InFlightRequest, Phase, Streaming};
 use super::service::HttpFuture;
 use bytes::Buf as _;
 use http::{Request, Response};
@@ -46,7 +46,7 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let open = Open::begin(&self.layer, &request);
+        let open = InFlightRequest::begin(&self.layer, &request);
         BodyFuture { head: HttpFuture::new(self.inner.call(request), open) }
     }
 }
@@ -117,7 +117,7 @@ impl<B: Body> Body for FollowedBody<B> {
     ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
         let mut this = self.project();
         let Some(streaming) = this.streaming else { return this.inner.poll_frame(context) };
-        streaming.open.phase = Phase::Inside;
+        streaming.open.phase = Phase::InService;
         let polled = this.inner.as_mut().poll_frame(context);
         streaming.open.phase = Phase::Waiting;
         match &polled {

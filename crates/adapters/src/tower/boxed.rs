@@ -4,7 +4,7 @@
 //! wrap bodies in general. It can wrap these two, and box the wrapper again.
 
 use super::body::FollowedBody;
-use super::request::Open;
+use super::request::InFlightRequest;
 use http::Response;
 use std::any::TypeId;
 use std::task::Context;
@@ -13,9 +13,9 @@ use std::task::Context;
 #[cfg_attr(not(feature = "axum"), allow(unused_variables))]
 pub(super) fn follow<R>(
     mut response: Response<R>,
-    mut open: Option<Open>,
+    mut open: Option<InFlightRequest>,
     context: &mut Context<'_>,
-) -> (Response<R>, Option<Open>) {
+) -> (Response<R>, Option<InFlightRequest>) {
     #[cfg(feature = "axum")]
     if let Some(response) = cast(&mut response)
         && let Some(open) = open.take()
@@ -51,7 +51,7 @@ fn cast<R, B: WithoutLifetimes>(response: &mut Response<R>) -> Option<&mut Respo
 
 #[cfg(feature = "axum")]
 mod axum_body {
-    use super::{Context, FollowedBody, Open, Response};
+    use super::{Context, FollowedBody, InFlightRequest, Response};
     use axum::BoxError;
     use axum::body::{Body, Bytes};
     use http_body::{Body as _, Frame, SizeHint};
@@ -60,7 +60,11 @@ mod axum_body {
 
     /// A body that is already in memory cannot fail, so its request ends at once. To recognize one,
     /// the first frame of a body of known size is read ahead.
-    pub(super) fn follow(response: &mut Response<Body>, open: Open, context: &mut Context<'_>) {
+    pub(super) fn follow(
+        response: &mut Response<Body>,
+        open: InFlightRequest,
+        context: &mut Context<'_>,
+    ) {
         let Some(mut streaming) = open.follow(response) else { return };
         let rest = std::mem::take(response.body_mut());
         let mut body = ReadAhead { first: None, size: rest.size_hint(), rest };

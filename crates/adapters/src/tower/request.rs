@@ -7,7 +7,7 @@ use http::{HeaderMap, Method, Request, Response, StatusCode};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::adapter::{TimerInstant, record_duration_with_exemplar};
-use tachometer_engine::{Histogram, Lookup, UpDownCounter};
+use tachometer_engine::{Histogram, Lookup};
 
 /// The route of a request without a template.
 const UNMATCHED: &str = "unmatched";
@@ -15,7 +15,8 @@ const UNMATCHED: &str = "unmatched";
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Phase {
     /// The service's own code is running, so a drop means a panic.
-    Inside,
+    InService,
+    /// The request is pending, so a drop means that it was cancelled.
     Waiting,
     /// The body has not been polled. Servers drop it unread if the response must be empty, as for
     /// `HEAD`.
@@ -24,33 +25,45 @@ pub(super) enum Phase {
 }
 
 /// A request in flight.
-pub(super) struct Open {
+pub(super) struct InFlightRequest {
     metrics: Arc<HttpMetrics>,
     method: &'static str,
     route: Box<str>,
     /// Whether `route` is the path of a gRPC call.
-    is_path: bool,
+    is_grpc_path: bool,
     trace: Option<TraceContext>,
     began: TimerInstant,
     pub(super) phase: Phase,
 }
 
-impl Open {
-    pub(super) fn begin<B>(layer: &HttpLayer, request: &Request<B>) -> Open {
+impl InFlightRequest {
+    pub(super) fn begin<B>(layer: &HttpLayer, request: &Request<B>) -> InFlightRequest {
         let template = (layer.route)(request.extensions());
-        let is_path = template.is_none() && layer.grpc_routes && grpc::is_grpc(request.headers());
-        let route = if is_path { request.uri().path() } else { template.unwrap_or(UNMATCHED) };
-        let trace = layer.trace.and_then(|of| of(request.headers(), request.extensions()));
+        let is_grpc_path =
+            template.is_none() && layer.grpc_routes && grpc::is_grpc(request.headers());
+        let route = if is_grpc_path { request.uri().path() } else { template.unwrap_or(UNMATCHED) };
+        let trace =
+            layer.trace.and_then(|trace_of| trace_of(request.headers(), request.extensions()));
         let metrics = layer.metrics.clone();
-        metrics.in_flight.iter().for_each(UpDownCounter::inc);
+        if let Some(in_flight) = &metrics.in_flight {
+            in_flight.inc();
+        }
         let (method, began) = (method_of(request.method()), TimerInstant::now());
-        Open { metrics, method, route: route.into(), is_path, trace, began, phase: Phase::Inside }
+        InFlightRequest {
+            metrics,
+            method,
+            route: route.into(),
+            is_grpc_path,
+            trace,
+            began,
+            phase: Phase::InService,
+        }
     }
 
     /// Ends the request with the status in the head of its response.
     pub(super) fn end_at_head<R>(&mut self, response: &Response<R>) {
         match Code::from_headers(response.headers()) {
-            Some(code) if response.status().is_success() => self.end_call(code),
+            Some(code) if response.status().is_success() => self.end_grpc_call(code),
             _ => self.end(response.status().as_str()),
         }
     }
@@ -71,8 +84,9 @@ impl Open {
             return None;
         }
         self.phase = if is_grpc { Phase::Waiting } else { Phase::Unread(status) };
-        let missing = headers.get(CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());
-        let mut streaming = Streaming { open: self, status, is_grpc, missing };
+        let remaining_bytes =
+            headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
+        let mut streaming = Streaming { open: self, status, is_grpc, remaining_bytes };
         if response.body().is_end_stream() {
             streaming.end(None);
             return None;
@@ -82,11 +96,11 @@ impl Open {
 
     pub(super) fn end(&mut self, status: &str) {
         self.metrics.requests.at([self.method, &self.route, status]).inc();
-        self.leave(status);
+        self.record_duration_and_finish(status);
     }
 
-    fn end_call(&mut self, code: Code) {
-        if self.is_path && code == Code::UNIMPLEMENTED {
+    fn end_grpc_call(&mut self, code: Code) {
+        if self.is_grpc_path && code == Code::UNIMPLEMENTED {
             self.route = UNMATCHED.into();
         }
         if let Some(calls) = &self.metrics.grpc {
@@ -95,61 +109,69 @@ impl Open {
         self.end(code.http_status());
     }
 
-    fn leave(&mut self, status: &str) {
-        let (method, route, took) = (self.method, &*self.route, self.began.elapsed());
+    fn record_duration_and_finish(&mut self, status: &str) {
+        let (method, route, duration) = (self.method, &*self.route, self.began.elapsed());
         match &self.metrics.durations {
-            Durations::ByStatus(all) => self.record(all.at([method, route, status]), took),
-            Durations::ByRoute(all) => self.record(all.at([method, route]), took),
+            Durations::ByStatus(family) => {
+                self.record(family.at([method, route, status]), duration)
+            }
+            Durations::ByRoute(family) => self.record(family.at([method, route]), duration),
         }
         self.phase = Phase::Ended;
-        self.metrics.in_flight.iter().for_each(UpDownCounter::dec);
+        if let Some(in_flight) = &self.metrics.in_flight {
+            in_flight.dec();
+        }
     }
 
-    fn record<const N: usize>(&self, durations: Lookup<'_, Histogram, N>, took: Duration) {
+    fn record<const N: usize>(&self, durations: Lookup<'_, Histogram, N>, duration: Duration) {
         match self.trace.and_then(TraceContext::exemplar) {
-            Some(ids) => record_duration_with_exemplar(durations, took, ids),
-            None => durations.record_duration(took),
+            Some(ids) => record_duration_with_exemplar(durations, duration, ids),
+            None => durations.record_duration(duration),
         }
     }
 }
 
-impl Drop for Open {
+impl Drop for InFlightRequest {
     fn drop(&mut self) {
         let reason = match self.phase {
             Phase::Ended => return,
             Phase::Unread(status) => return self.end(status.as_str()),
-            Phase::Inside => "panicked",
+            Phase::InService => "panicked",
             Phase::Waiting => "cancelled",
         };
         self.metrics.dropped.at([self.method, &self.route, reason]).inc();
-        self.leave(reason);
+        self.record_duration_and_finish(reason);
     }
 }
 
 /// A request whose response body is being read.
 pub(super) struct Streaming {
-    pub(super) open: Open,
+    pub(super) open: InFlightRequest,
     status: StatusCode,
     is_grpc: bool,
     /// How many bytes of the `Content-Length` are still to come.
-    missing: Option<u64>,
+    remaining_bytes: Option<u64>,
 }
 
 impl Streaming {
-    /// Counts `bytes` of the body. Returns `true` if they complete it: a server then drops it
-    /// without reading on.
+    /// Counts `bytes` of the body. Returns `true` if the body is now complete, in which case a
+    /// server drops it without polling again.
     pub(super) fn read(&mut self, bytes: usize) -> bool {
-        self.missing = self.missing.map(|missing| missing.saturating_sub(bytes as u64));
-        self.missing == Some(0) && !self.is_grpc
+        self.remaining_bytes = self
+            .remaining_bytes
+            .map(|remaining_bytes| remaining_bytes.saturating_sub(bytes as u64));
+        self.remaining_bytes == Some(0) && !self.is_grpc
     }
 
     /// Ends the request at the end of its body.
     pub(super) fn end(&mut self, trailers: Option<&HeaderMap>) {
         match trailers.and_then(Code::from_headers) {
-            Some(code) if self.status.is_success() => self.open.end_call(code),
+            Some(code) if self.status.is_success() => self.open.end_grpc_call(code),
             // Clients report a call without a status as failed.
-            _ if self.is_grpc => self.open.end_call(Code::UNKNOWN),
-            _ if self.missing.is_some_and(|missing| missing > 0) => self.open.end("error"),
+            _ if self.is_grpc => self.open.end_grpc_call(Code::UNKNOWN),
+            _ if self.remaining_bytes.is_some_and(|remaining_bytes| remaining_bytes > 0) => {
+                self.open.end("error")
+            }
             _ => self.open.end(self.status.as_str()),
         }
     }

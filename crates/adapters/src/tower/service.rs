@@ -1,7 +1,7 @@
-//! The service that keeps the response type of the one it wraps.
+//! The service that returns the same response type as the service it wraps.
 
 use super::HttpLayer;
-use super::request::{Open, Phase};
+use super::request::{InFlightRequest, Phase};
 use http::{Request, Response};
 use pin_project_lite::pin_project;
 use std::fmt;
@@ -37,7 +37,7 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let open = Open::begin(&self.layer, &request);
+        let open = InFlightRequest::begin(&self.layer, &request);
         HttpFuture::new(self.inner.call(request), open)
     }
 }
@@ -47,12 +47,12 @@ pin_project! {
     pub struct HttpFuture<F> {
         #[pin]
         inner: F,
-        open: Option<Open>,
+        open: Option<InFlightRequest>,
     }
 }
 
 impl<F> HttpFuture<F> {
-    pub(super) fn new(inner: F, mut open: Open) -> Self {
+    pub(super) fn new(inner: F, mut open: InFlightRequest) -> Self {
         open.phase = Phase::Waiting;
         HttpFuture { inner, open: Some(open) }
     }
@@ -61,13 +61,13 @@ impl<F> HttpFuture<F> {
     pub(super) fn poll_head<T, E>(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Result<(T, Option<Open>), E>>
+    ) -> Poll<Result<(T, Option<InFlightRequest>), E>>
     where
         F: Future<Output = Result<T, E>>,
     {
         let this = self.project();
         if let Some(open) = this.open.as_mut() {
-            open.phase = Phase::Inside;
+            open.phase = Phase::InService;
         }
         let polled = this.inner.poll(context);
         if let Some(open) = this.open.as_mut() {

@@ -6,37 +6,37 @@ use test_support::by_hand;
 use test_support::counting::allocations;
 
 #[test]
-fn macros_and_handles_of_the_metrics_crate() {
+fn macros_and_handles_of_the_metrics_crate_do_not_allocate() {
     use metrics::{NoopRecorder, counter, gauge, histogram, with_local_recorder};
     use tachometer::facade::metrics::Recorder;
     let registry = Registry::new();
     let recorder = Recorder::new(&registry).unwrap();
-    let kept = with_local_recorder(&recorder, || counter!("kept_total"));
-    let plain = || {
+    let stored = with_local_recorder(&recorder, || counter!("kept_total"));
+    let with_static_keys = || {
         counter!("c_total").increment(1);
         counter!("c_total", "a" => "b", "c" => "d").increment(1);
         gauge!("g").set(1.0);
         histogram!("h_seconds").record(0.5);
-        kept.increment(1);
+        stored.increment(1);
     };
     // The macro allocates its key itself.
     let name = String::from("/users/{id}");
-    let owned = || counter!("c_total", "route" => name.clone()).increment(1);
-    let made_by_the_macro = with_local_recorder(&NoopRecorder, || allocations(owned));
-    assert!(made_by_the_macro > 0);
+    let with_owned_label = || counter!("c_total", "route" => name.clone()).increment(1);
+    let macro_allocations = with_local_recorder(&NoopRecorder, || allocations(with_owned_label));
+    assert!(macro_allocations > 0);
     with_local_recorder(&recorder, || {
-        plain();
-        owned();
+        with_static_keys();
+        with_owned_label();
         for _ in 0..100 {
-            assert_eq!(allocations(plain), 0);
-            assert_eq!(allocations(owned), made_by_the_macro);
+            assert_eq!(allocations(with_static_keys), 0);
+            assert_eq!(allocations(with_owned_label), macro_allocations);
         }
     });
     assert_eq!(by_hand(&registry).refresh().counter("kept_total").unwrap(), 101);
 }
 
 #[test]
-fn more_series_than_a_thread_caches() {
+fn misses_in_the_thread_cache_do_not_allocate() {
     use metrics::{Key, Label, Level, Metadata, Recorder as _};
     use tachometer::facade::metrics::Recorder;
     let registry = Registry::new();
@@ -50,14 +50,14 @@ fn more_series_than_a_thread_caches() {
     // The table grows as long as keys collide.
     (0..3).for_each(|_| round());
     assert_eq!(allocations(|| (0..3).for_each(|_| round())), 0);
-    let now = by_hand(&registry).refresh();
-    assert_eq!(now.select("c_total", &[]).count() as u64, series);
-    assert_eq!(now.counter("c_total").unwrap(), 6 * series);
-    assert_eq!(now.counter_with("c_total", &[("i", "7")]).unwrap(), 6);
+    let snapshot = by_hand(&registry).refresh();
+    assert_eq!(snapshot.select("c_total", &[]).count() as u64, series);
+    assert_eq!(snapshot.counter("c_total").unwrap(), 6 * series);
+    assert_eq!(snapshot.counter_with("c_total", &[("i", "7")]).unwrap(), 6);
 }
 
 #[test]
-fn instruments_of_opentelemetry() {
+fn opentelemetry_instruments_do_not_allocate() {
     use opentelemetry::{KeyValue, metrics::MeterProvider as _};
     use tachometer::facade::opentelemetry::MeterProvider;
     let registry = Registry::new();

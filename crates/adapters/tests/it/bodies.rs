@@ -22,7 +22,7 @@ enum Step {
 }
 use Step::{Data, Fail, Hang, Status};
 
-/// A body that follows a script, and may claim an exact size.
+/// A body that follows a script. The second field is the exact size that it reports, if any.
 struct Scripted(VecDeque<Step>, Option<u64>);
 
 impl http_body::Body for Scripted {
@@ -61,19 +61,20 @@ fn in_flight(engine: &Engine) -> i64 {
 
 /// The status or reason of the only request, which must have ended and have a duration.
 fn outcome(engine: &Engine) -> String {
-    let now = engine.refresh();
-    let counted = now.series().filter(|series| matches!(series.value, Value::Counter(1..)));
-    let outcome = |it: tachometer::SeriesView<'_>| {
-        Some(it.label("status").or(it.label("reason"))?.to_owned())
+    let snapshot = engine.refresh();
+    let counted = snapshot.series().filter(|series| matches!(series.value, Value::Counter(1..)));
+    let outcome = |series: tachometer::SeriesView<'_>| {
+        Some(series.label("status").or(series.label("reason"))?.to_owned())
     };
     let [outcome] =
         <[String; 1]>::try_from(counted.filter_map(outcome).collect::<Vec<_>>()).unwrap();
-    let durations = now.histogram_with("http_request_duration_seconds", &[("status", &outcome)]);
+    let durations =
+        snapshot.histogram_with("http_request_duration_seconds", &[("status", &outcome)]);
     assert_eq!((durations.unwrap().count(), in_flight(engine)), (1, 0));
     outcome
 }
 
-/// Polls `body` once for each step and once for its end, and drops it.
+/// Polls `body` up to `polls` times, while it returns frames, and then drops it.
 fn read(mut body: impl http_body::Body + Unpin, polls: usize) {
     for _ in 0..polls {
         let polled = Pin::new(&mut body).poll_frame(&mut Context::from_waker(Waker::noop()));

@@ -53,7 +53,7 @@ impl Decoder for Byte {
 }
 
 /// Fails with the code in the request, unless that is zero.
-fn result(request: &Request<u8>) -> Result<u8, Status> {
+fn echo_status(request: &Request<u8>) -> Result<u8, Status> {
     match *request.get_ref() {
         0 => Ok(0),
         code => Err(Status::new(Code::from_i32(code.into()), "on purpose")),
@@ -62,9 +62,9 @@ fn result(request: &Request<u8>) -> Result<u8, Status> {
 
 async fn serve(call: http::Request<Body>) -> Result<http::Response<Body>, Infallible> {
     let mut grpc = tonic::server::Grpc::new(Byte);
-    let unary = service_fn(async |request| result(&request).map(Response::new));
+    let unary = service_fn(async |request| echo_status(&request).map(Response::new));
     let stream = service_fn(async |request| {
-        Ok(Response::new(tokio_stream::iter([Ok(1), result(&request)])))
+        Ok(Response::new(tokio_stream::iter([Ok(1), echo_status(&request)])))
     });
     Ok(match call.uri().path() {
         "/test.Echo/Unary" => grpc.unary(unary, call).await,
@@ -82,12 +82,11 @@ async fn calls_are_counted_by_the_status_in_headers_and_trailers() {
         let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();
         let address = format!("http://{}", incoming.local_addr().unwrap());
         let (server, service) = (Server::builder(), service_fn(serve));
-        let server = match wraps_bodies {
-            false => tokio::spawn(server.layer(layer).serve_with_incoming(service, incoming)),
-            true => {
-                let server = server.layer(layer.follow_bodies());
-                tokio::spawn(server.serve_with_incoming(service, incoming))
-            }
+        let server = if wraps_bodies {
+            let server = server.layer(layer.follow_bodies());
+            tokio::spawn(server.serve_with_incoming(service, incoming))
+        } else {
+            tokio::spawn(server.layer(layer).serve_with_incoming(service, incoming))
         };
         let channel = Endpoint::new(address).unwrap().connect().await.unwrap();
         let mut client = tonic::client::Grpc::new(channel);
@@ -102,7 +101,7 @@ async fn calls_are_counted_by_the_status_in_headers_and_trailers() {
         assert_eq!(call("/test.Echo/Stream", 0).await.unwrap(), [1, 0]);
         assert_eq!(call("/test.Echo/Stream", 15).await.unwrap_err().code(), Code::DataLoss);
         assert_eq!(call("/secret", 0).await.unwrap_err().code(), Code::Unimplemented);
-        let now = engine.refresh();
+        let snapshot = engine.refresh();
         for (route, status, code) in [
             ("/test.Echo/Unary", "200", "OK"),
             ("/test.Echo/Unary", "503", "UNAVAILABLE"),
@@ -110,12 +109,12 @@ async fn calls_are_counted_by_the_status_in_headers_and_trailers() {
             ("/test.Echo/Stream", "500", "DATA_LOSS"),
             ("unmatched", "501", "UNIMPLEMENTED"),
         ] {
-            let count = |name, label| now.counter_with(name, &[("route", route), label]);
+            let count = |name, label| snapshot.counter_with(name, &[("route", route), label]);
             assert_eq!(count("http_requests_total", ("status", status)), Ok(1), "{route} {code}");
             assert_eq!(count("http_grpc_responses_total", ("code", code)), Ok(1));
         }
-        assert_eq!(now.counter("http_requests_total"), Ok(5));
-        assert_eq!(now.up_down_counter("http_requests_in_flight"), Ok(0));
+        assert_eq!(snapshot.counter("http_requests_total"), Ok(5));
+        assert_eq!(snapshot.up_down_counter("http_requests_in_flight"), Ok(0));
         server.abort();
     }
 }

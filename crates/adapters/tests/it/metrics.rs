@@ -33,9 +33,9 @@ fn updates_from_several_crates_are_exported() {
         histogram!("http.latency_ms").record(1.5);
         histogram!("http.latency_ms").record_many(250.0, 3);
         // A store that keeps its handles, and counts in absolute numbers.
-        let kept = counter!("store_writes_total");
-        kept.increment(5);
-        kept.clone().increment(1);
+        let stored = counter!("store_writes_total");
+        stored.increment(5);
+        stored.clone().increment(1);
         let absolute = counter!("store_reads_total");
         [10, 7, 12].iter().for_each(|&n| absolute.absolute(n));
         let size = gauge!("store_size", "shard" => String::from("a\"b\\c\n"));
@@ -48,19 +48,19 @@ fn updates_from_several_crates_are_exported() {
     });
     let page = page_of(&by_hand(&registry));
     let samples = parse(&page);
-    let at =
+    let sample =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
-    assert_eq!(at("http_requests", &[("status", "200"), ("http_method", "get")]), "7");
-    assert_eq!(at("http_requests", &[("status", "500")]), "2");
+    assert_eq!(sample("http_requests", &[("status", "200"), ("http_method", "get")]), "7");
+    assert_eq!(sample("http_requests", &[("status", "500")]), "2");
     assert!(page.contains("# HELP http_requests Requests\\nserved.\n"), "{page}");
-    assert_eq!(at("http_latency_seconds_count", &[]), "4");
-    assert_eq!(at("http_latency_seconds_sum", &[]).parse::<f64>().unwrap(), 0.7515);
-    assert_eq!(at("store_writes_total", &[]), "6");
-    assert_eq!(at("store_reads_total", &[]), "12");
-    assert_eq!(at("store_size", &[("shard", "a\"b\\c\n")]), "12");
-    assert_eq!(at("store_write_seconds_sum", &[]).parse::<f64>().unwrap(), 1e-6);
-    assert_eq!(at("store_value_bytes_sum", &[]), "4096");
-    assert_eq!(at("batch_sum", &[]), "12.4");
+    assert_eq!(sample("http_latency_seconds_count", &[]), "4");
+    assert_eq!(sample("http_latency_seconds_sum", &[]).parse::<f64>().unwrap(), 0.7515);
+    assert_eq!(sample("store_writes_total", &[]), "6");
+    assert_eq!(sample("store_reads_total", &[]), "12");
+    assert_eq!(sample("store_size", &[("shard", "a\"b\\c\n")]), "12");
+    assert_eq!(sample("store_write_seconds_sum", &[]).parse::<f64>().unwrap(), 1e-6);
+    assert_eq!(sample("store_value_bytes_sum", &[]), "4096");
+    assert_eq!(sample("batch_sum", &[]), "12.4");
     ["conflict", "limit", "value"]
         .iter()
         .for_each(|reason| assert_eq!(refused(&samples, reason), 0));
@@ -80,17 +80,17 @@ fn fractions_are_kept_whatever_the_unit() {
         histogram!("disk").record(12.5);
     });
     let engine = by_hand(&registry);
-    let now = engine.refresh();
-    let sum = |name: &str| now.histogram(name).unwrap().sum_exported();
+    let snapshot = engine.refresh();
+    let sum = |name: &str| snapshot.histogram(name).unwrap().sum_exported();
     assert_eq!(["http_request_duration", "cache_hit", "disk"].map(sum), [0.25, 1.4, 12.5]);
     assert_eq!((sum("lock_wait"), sum("spin_ns")), (1.23e-6, 30e9));
     // Whole values do not change the unit.
-    let batch = now.histogram("batch").unwrap();
+    let batch = snapshot.histogram("batch").unwrap();
     assert_eq!((batch.unit(), batch.sum_exported()), (tachometer::Unit::Billionths, 307.0));
     assert_eq!((batch.min(), batch.max()), (Some(7_000_000_000), Some(300_000_000_000)));
     let samples = parse(&page_of(&engine));
-    let below = |le| value(&samples, "cache_hit_bucket", &[("le", le)]);
-    assert_eq!((below("0.2"), below("0.5"), below("1.0")), (Some("0"), Some("1"), Some("2")));
+    let bucket = |le| value(&samples, "cache_hit_bucket", &[("le", le)]);
+    assert_eq!((bucket("0.2"), bucket("0.5"), bucket("1.0")), (Some("0"), Some("1"), Some("2")));
 }
 
 #[test]
@@ -112,8 +112,8 @@ fn colliding_names_stay_distinct_and_invalid_ones_are_sanitized() {
     });
     let page = page_of(&by_hand(&registry));
     let samples = parse(&page);
-    let of = |name: &str| value(&samples, name, &[]).map(str::to_owned);
-    assert_eq!(of("a_b").as_deref(), Some("2"), "the first keeps the name");
+    let unlabelled = |name: &str| value(&samples, name, &[]).map(str::to_owned);
+    assert_eq!(unlabelled("a_b").as_deref(), Some("2"), "the first keeps the name");
     let values: Vec<u64> = samples
         .iter()
         .filter(|((name, _), _)| name.starts_with("a_b_") || name.starts_with("xx"))
@@ -122,11 +122,14 @@ fn colliding_names_stay_distinct_and_invalid_ones_are_sanitized() {
     let mut sorted = values.clone();
     sorted.sort();
     assert_eq!(sorted, [4, 8, 32, 64], "{page}");
-    assert_eq!((of("_").as_deref(), of("_9_").as_deref()), (Some("16"), Some("32")));
+    assert_eq!(
+        (unlabelled("_").as_deref(), unlabelled("_9_").as_deref()),
+        (Some("16"), Some("32"))
+    );
     assert_eq!(value(&samples, "labels", &[("_name__", "n"), ("le", "1")]), Some("1"));
     assert_eq!(value(&samples, "h_count_values_count", &[("exported_le", "1")]), Some("1"));
     assert_eq!(value(&samples, "twice", &[("a_b", "2")]), Some("1"), "the later wins");
-    assert!(of("many").is_some());
+    assert!(unlabelled("many").is_some());
     assert_eq!(refused(&samples, "conflict"), 0);
 }
 
@@ -137,9 +140,9 @@ fn a_type_conflict_is_counted_and_does_not_panic() {
     metrics::with_local_recorder(&recorder, || {
         counter!("x").increment(1);
         gauge!("x").set(5.0);
-        let wrong = histogram!("x", "a" => "b");
-        wrong.record(1.0);
-        wrong.record(1.0);
+        let conflicting = histogram!("x", "a" => "b");
+        conflicting.record(1.0);
+        conflicting.record(1.0);
         gauge!("native").increment(1.0);
         for value in [-1.0, f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
             histogram!("values").record(value);
@@ -197,15 +200,15 @@ fn threads_that_race_to_create_series_lose_nothing() {
             });
         }
     });
-    let now = by_hand(&registry).refresh();
-    assert_eq!(now.counter("c").unwrap(), THREADS * ROUNDS);
-    assert_eq!(now.select("c", &[]).count(), ROUNDS as usize);
-    assert!(now.counter_with("c", &[("i", "77")]).unwrap() == THREADS);
-    let histogram = now.histogram("h").unwrap();
+    let snapshot = by_hand(&registry).refresh();
+    assert_eq!(snapshot.counter("c").unwrap(), THREADS * ROUNDS);
+    assert_eq!(snapshot.select("c", &[]).count(), ROUNDS as usize);
+    assert!(snapshot.counter_with("c", &[("i", "77")]).unwrap() == THREADS);
+    let histogram = snapshot.histogram("h").unwrap();
     assert_eq!(histogram.count(), THREADS * ROUNDS);
     assert_eq!(histogram.sum_exported(), (THREADS * (ROUNDS * (ROUNDS - 1) / 2)) as f64);
-    assert_eq!(now.gauge("g").unwrap(), (THREADS * ROUNDS) as f64);
-    assert_eq!(now.counter("up").unwrap(), ROUNDS - 1);
+    assert_eq!(snapshot.gauge("g").unwrap(), (THREADS * ROUNDS) as f64);
+    assert_eq!(snapshot.counter("up").unwrap(), ROUNDS - 1);
 }
 
 #[test]
@@ -226,21 +229,21 @@ fn histograms_use_the_precision_of_the_registry() {
         let registry = Registry::new();
         registry.configure(RegistrySettings::new().precision(precision)).unwrap();
         let recorder = Recorder::new(&registry).unwrap();
-        let beside = registry.histogram("beside", "Whose buckets are next to them.").unwrap();
+        let neighbour = registry.histogram("beside", "A histogram in the adjacent slot.").unwrap();
         metrics::with_local_recorder(&recorder, || {
             for value in 0..5_000 {
                 histogram!("values").record(f64::from(value));
-                beside.record(7);
+                neighbour.record(7);
             }
         });
-        let now = by_hand(&registry).refresh();
-        let values = now.histogram("values").unwrap();
+        let snapshot = by_hand(&registry).refresh();
+        let values = snapshot.histogram("values").unwrap();
         assert_eq!(values.precision(), precision);
         assert_eq!((values.count(), values.sum_exported()), (5_000, 12_497_500.0));
         assert_eq!(values.buckets().map(|(_, _, count)| count).sum::<u64>(), 5_000);
         assert!((values.quantile(0.5).unwrap() / 1_000_000_000).abs_diff(2_500) < 200);
-        let beside = now.histogram("beside").unwrap();
-        assert_eq!((beside.count(), beside.sum()), (5_000, 35_000));
+        let neighbour = snapshot.histogram("beside").unwrap();
+        assert_eq!((neighbour.count(), neighbour.sum()), (5_000, 35_000));
     }
 }
 
@@ -253,11 +256,12 @@ fn refused_updates_degrade_monitoring() {
     ];
     for (refused, expected) in cases {
         let (registry, recorder) = recorder();
-        let (recorder, clock) = (recorder.limit(1), ManualClock::at(std::time::Duration::ZERO));
+        let (recorder, clock) = (recorder.limit(1), ManualClock::sample(std::time::Duration::ZERO));
         let engine = test_support::by_hand_with(&registry, &clock);
         let problems = || {
             engine.refresh();
-            let all = engine.handle().degradations().into_iter().map(|one| one.what);
+            let all =
+                engine.handle().degradations().into_iter().map(|degradation| degradation.what);
             all.filter(|what| what.starts_with("the `metrics` adapter")).collect::<Vec<_>>()
         };
         metrics::with_local_recorder(&recorder, || {

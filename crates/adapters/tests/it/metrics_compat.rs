@@ -1,7 +1,7 @@
 //! `PrometheusCompat`, compared with the real `metrics-exporter-prometheus`.
 
 use metrics::{Unit, counter, describe_histogram, gauge, histogram, with_local_recorder};
-use metrics_exporter_prometheus::{Matcher as Theirs, PrometheusBuilder};
+use metrics_exporter_prometheus::{Matcher as ExporterMatcher, PrometheusBuilder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
@@ -28,7 +28,7 @@ fn parse(page: &str) -> (BTreeSet<&str>, BTreeMap<String, f64>) {
 }
 
 /// Applies 2,000 operations that `seed` determines.
-fn operate(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
+fn apply_random_operations(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
     const HISTOGRAMS: [&str; 9] = [
         "append.duration",
         "wait_ms",
@@ -76,21 +76,29 @@ fn operate(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
 #[test]
 fn the_output_has_the_series_of_the_exporter() {
     let (fine, coarse, signed) = ([30e-6, 1e-3, 0.25, 1.0], [1.0, 1e6, 25e9], [-1e3, 0.0, 0.75]);
-    for (seed, for_all) in [(1, false), (2, false), (3, true)] {
+    for (seed, has_default_buckets) in [(1, false), (2, false), (3, true)] {
         // The window is long enough for any machine.
         let mut builder =
             PrometheusBuilder::new().set_bucket_duration(Duration::from_secs(3_600)).unwrap();
         let mut settings = PrometheusCompat::new();
         for (theirs, ours, bounds) in [
-            (Theirs::Suffix(".gas".into()), Matcher::Suffix(".gas".into()), &coarse[..]),
-            (Theirs::Prefix("db.".into()), Matcher::Prefix("db.".into()), &fine),
-            (Theirs::Full("db.write".into()), Matcher::Full("db.write".into()), &fine[1..]),
-            (Theirs::Full("peer_score".into()), Matcher::Full("peer_score".into()), &signed),
+            (ExporterMatcher::Suffix(".gas".into()), Matcher::Suffix(".gas".into()), &coarse[..]),
+            (ExporterMatcher::Prefix("db.".into()), Matcher::Prefix("db.".into()), &fine),
+            (
+                ExporterMatcher::Full("db.write".into()),
+                Matcher::Full("db.write".into()),
+                &fine[1..],
+            ),
+            (
+                ExporterMatcher::Full("peer_score".into()),
+                Matcher::Full("peer_score".into()),
+                &signed,
+            ),
         ] {
             builder = builder.set_buckets_for_metric(theirs, bounds).unwrap();
             settings = settings.buckets_for(ours, bounds);
         }
-        if for_all {
+        if has_default_buckets {
             (builder, settings) = (builder.set_buckets(&fine).unwrap(), settings.buckets(&fine));
         }
         let (registry, exporter) = (Registry::new(), builder.build_recorder());
@@ -98,8 +106,12 @@ fn the_output_has_the_series_of_the_exporter() {
         let engine = by_hand(&registry);
         for round in 0..3 {
             let upkeep = || exporter.handle().run_upkeep();
-            with_local_recorder(&exporter, || operate(seed * 10 + round, !for_all, upkeep));
-            with_local_recorder(&recorder, || operate(seed * 10 + round, !for_all, || ()));
+            with_local_recorder(&exporter, || {
+                apply_random_operations(seed * 10 + round, !has_default_buckets, upkeep)
+            });
+            with_local_recorder(&recorder, || {
+                apply_random_operations(seed * 10 + round, !has_default_buckets, || ())
+            });
             let (their_page, our_page) = (exporter.handle().render(), page_of(&engine));
             let ((their_types, theirs), (our_types, ours)) = (parse(&their_page), parse(&our_page));
             assert_eq!(Vec::from_iter(ours.keys()), Vec::from_iter(theirs.keys()));
@@ -116,11 +128,13 @@ fn the_output_has_the_series_of_the_exporter() {
     }
 }
 
-fn compat(registry: &Registry) -> Recorder {
+fn compat_recorder(registry: &Registry) -> Recorder {
     Recorder::new(registry).unwrap().prometheus_compat(PrometheusCompat::new()).unwrap()
 }
 
-fn clocked(registry: &Registry) -> (Engine, impl Fn(&Engine, u32) + use<>) {
+/// Returns an engine, and a function that advances it by a number of seconds, with one snapshot per
+/// second.
+fn engine_with_manual_clock(registry: &Registry) -> (Engine, impl Fn(&Engine, u32) + use<>) {
     let clock = ManualClock::at(Duration::ZERO);
     (by_hand_with(registry, &clock), move |engine: &Engine, seconds| {
         for _ in 0..seconds {
@@ -133,16 +147,17 @@ fn clocked(registry: &Registry) -> (Engine, impl Fn(&Engine, u32) + use<>) {
 #[test]
 fn quantiles_are_those_of_the_last_minute() {
     let registry = Registry::new();
-    let (recorder, (engine, pass)) = (compat(&registry), clocked(&registry));
+    let (recorder, (engine, run_seconds)) =
+        (compat_recorder(&registry), engine_with_manual_clock(&registry));
     let step = with_local_recorder(&recorder, || histogram!("step_duration"));
     let p99 = || engine.refresh().gauge_with("step_duration", &[("quantile", "0.99")]).unwrap();
     step.record_many(1.0, 100);
-    pass(&engine, 30);
+    run_seconds(&engine, 30);
     step.record_many(40e-6, 100);
     assert_eq!(p99(), 1.0);
-    pass(&engine, 35);
+    run_seconds(&engine, 35);
     assert_eq!(p99(), 40e-6);
-    pass(&engine, 30);
+    run_seconds(&engine, 30);
     assert_eq!(p99(), 0.0);
     step.record(f64::NAN);
     let now = engine.refresh();
@@ -153,37 +168,37 @@ fn quantiles_are_those_of_the_last_minute() {
 #[test]
 fn limits_and_idle_timeouts_apply_to_summaries() {
     let registry = Registry::new();
-    let recorder = compat(&registry).limit(2).idle_timeout(Duration::from_secs(10));
-    let (engine, pass) = clocked(&registry);
-    let of =
+    let recorder = compat_recorder(&registry).limit(2).idle_timeout(Duration::from_secs(10));
+    let (engine, run_seconds) = engine_with_manual_clock(&registry);
+    let handle_for =
         |peer: &'static str| with_local_recorder(&recorder, || histogram!("wait", "peer" => peer));
     let count = |label| engine.refresh().counter_with("wait_count", &[label]).ok();
-    let kept = of("a");
-    ["a", "b", "c", "d"].into_iter().for_each(|peer| of(peer).record(1.0));
+    let stored = handle_for("a");
+    ["a", "b", "c", "d"].into_iter().for_each(|peer| handle_for(peer).record(1.0));
     assert_eq!(
         [("peer", "b"), ("peer", "c"), ("overflow", "true")].map(count),
         [Some(1), None, Some(2)]
     );
-    pass(&engine, 15);
+    run_seconds(&engine, 15);
     assert_eq!(engine.refresh().select("wait_count", &[]).count(), 0);
-    kept.record(1.0);
-    of("c").record(1.0);
+    stored.record(1.0);
+    handle_for("c").record(1.0);
     assert_eq!([("peer", "a"), ("peer", "c")].map(count), [Some(1), Some(1)]);
 }
 
 #[test]
 fn bad_settings_and_conflicts_are_reported() {
     let registry = Registry::new();
-    let with = |settings| Recorder::new(&registry).unwrap().prometheus_compat(settings);
+    let with_settings = |settings| Recorder::new(&registry).unwrap().prometheus_compat(settings);
     let too_many: Vec<_> =
         (0..=tachometer::limits::MAX_ADAPTER_BUCKETS).map(|n| n as f64).collect();
     for bounds in [&[][..], &[2.0, 1.0], &[1.0, 1.0], &[f64::NAN], &too_many] {
-        assert!(with(PrometheusCompat::new().buckets(bounds)).is_err(), "{bounds:?}");
+        assert!(with_settings(PrometheusCompat::new().buckets(bounds)).is_err(), "{bounds:?}");
     }
     let summaries = SummarySettings::new().quantiles(&[99.0]);
-    assert!(with(PrometheusCompat::new().summaries(summaries)).is_err());
-    assert!(compat(&registry).prometheus_compat(PrometheusCompat::new()).is_err());
-    with_local_recorder(&compat(&registry), || {
+    assert!(with_settings(PrometheusCompat::new().summaries(summaries)).is_err());
+    assert!(compat_recorder(&registry).prometheus_compat(PrometheusCompat::new()).is_err());
+    with_local_recorder(&compat_recorder(&registry), || {
         counter!("taken").increment(1);
         histogram!("taken").record(1.0);
     });
@@ -200,7 +215,7 @@ fn both_modes_obey_the_settings_of_the_registry() {
     for is_compat in [false, true] {
         let registry = Registry::new();
         let recorder =
-            if is_compat { compat(&registry) } else { Recorder::new(&registry).unwrap() };
+            if is_compat { compat_recorder(&registry) } else { Recorder::new(&registry).unwrap() };
         let settings =
             RegistrySettings::new().family_limit(1_100).buckets_of("step_*", &[5e-5, 5e-4]);
         registry.configure(settings).unwrap();
@@ -227,7 +242,7 @@ fn recorder(registry: &Registry, mode: Option<PrometheusCompat>) -> Recorder {
 }
 
 /// The values of `query` at the latest snapshot.
-fn ask(engine: &Engine, history: &History, query: &str) -> Vec<f64> {
+fn evaluate(engine: &Engine, history: &History, query: &str) -> Vec<f64> {
     let now_ms = engine.snapshot().unix_time().as_millis() as i64;
     let answer = Query::parse(query).unwrap().instant(history, now_ms, &Settings::default());
     let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };
@@ -241,7 +256,9 @@ fn a_histogram_with_buckets_has_precise_quantiles() {
     let engine = by_hand(&registry);
     with_local_recorder(&recorder, || {
         describe_histogram!("job_seconds", "Jobs.");
-        [0.25, 0.3, 0.49, f64::NAN].into_iter().for_each(|it| histogram!("job_seconds").record(it));
+        [0.25, 0.3, 0.49, f64::NAN]
+            .into_iter()
+            .for_each(|value| histogram!("job_seconds").record(value));
     });
     let now = engine.refresh();
     let jobs = now.histogram("job_seconds").unwrap();
@@ -256,20 +273,20 @@ fn an_expired_distribution_returns_from_zero_through_an_old_handle() {
     for mode in all_modes() {
         let registry = Registry::new();
         let recorder = recorder(&registry, mode.clone()).idle_timeout(Duration::from_secs(10));
-        let (engine, pass) = clocked(&registry);
+        let (engine, run_seconds) = engine_with_manual_clock(&registry);
         let history = History::builder().start(&engine).unwrap();
-        let ask = |query| ask(&engine, &history, query);
-        pass(&engine, 1);
-        let kept = with_local_recorder(&recorder, || histogram!("job_seconds"));
-        kept.record_many(9.0, 100);
-        pass(&engine, 30);
-        assert!(ask("job_seconds_count").is_empty(), "{mode:?}");
-        kept.record(1.0);
-        pass(&engine, 3);
+        let evaluate = |query| evaluate(&engine, &history, query);
+        run_seconds(&engine, 1);
+        let stored = with_local_recorder(&recorder, || histogram!("job_seconds"));
+        stored.record_many(9.0, 100);
+        run_seconds(&engine, 30);
+        assert!(evaluate("job_seconds_count").is_empty(), "{mode:?}");
+        stored.record(1.0);
+        run_seconds(&engine, 3);
         let totals =
             ["job_seconds_count", "job_seconds_sum", "round(increase(job_seconds_count[10s]))"];
-        assert_eq!(totals.map(ask), [[1.0]; 3], "{mode:?}");
-        assert!(ask("job_seconds{quantile='1'}").iter().all(|max| *max == 1.0), "{mode:?}");
+        assert_eq!(totals.map(evaluate), [[1.0]; 3], "{mode:?}");
+        assert!(evaluate("job_seconds{quantile='1'}").iter().all(|max| *max == 1.0), "{mode:?}");
     }
 }
 
@@ -277,13 +294,14 @@ fn an_expired_distribution_returns_from_zero_through_an_old_handle() {
 fn the_mean_is_right_from_the_first_value() {
     for mode in all_modes() {
         let registry = Registry::new();
-        let (recorder, (engine, pass)) = (recorder(&registry, mode.clone()), clocked(&registry));
+        let (recorder, (engine, run_seconds)) =
+            (recorder(&registry, mode.clone()), engine_with_manual_clock(&registry));
         let history = History::builder().start(&engine).unwrap();
-        pass(&engine, 10);
+        run_seconds(&engine, 10);
         with_local_recorder(&recorder, || histogram!("request_seconds").record(30.0));
-        pass(&engine, 20);
+        run_seconds(&engine, 20);
         let mean = "round(rate(request_seconds_sum[5m]) / rate(request_seconds_count[5m]), 0.5)";
-        assert_eq!(ask(&engine, &history, mean), [30.0], "{mode:?}");
+        assert_eq!(evaluate(&engine, &history, mean), [30.0], "{mode:?}");
     }
 }
 
@@ -293,7 +311,7 @@ fn a_metrics_own_label_wins_over_a_global_one() {
         let registry = Registry::new();
         let scope = registry.scope([("service", "shop"), ("zone", "a")]).unwrap();
         let recorder = recorder(&scope, mode).idle_timeout(Duration::from_secs(10));
-        let (engine, pass) = clocked(&registry);
+        let (engine, run_seconds) = engine_with_manual_clock(&registry);
         with_local_recorder(&recorder, || {
             for labels in [&[("service", "billing")][..], &[("service", "shop")], &[]] {
                 counter!("calls_total", labels).increment(1);
@@ -309,7 +327,7 @@ fn a_metrics_own_label_wins_over_a_global_one() {
             }
         }
         assert_eq!(engine.snapshot().counter("tachometer_facade_refused_total"), Ok(0));
-        pass(&engine, 20);
+        run_seconds(&engine, 20);
         let page = page_of(&engine);
         assert!(!page.contains("calls_total") && !page.contains("wait"), "{page}");
     }
@@ -328,7 +346,7 @@ fn a_second_copy_of_a_process_metric_is_not_a_conflict() {
             assert_eq!((refused(), engine.snapshot().gauge("process_open_fds")), (0, Ok(7.0)));
             gauge!("open_orders").set(1.0);
             assert_eq!(refused(), 1);
-            // The application's own two metrics have one name.
+            // Two of the application's own metrics with the same name do conflict.
             counter!("process_jobs").increment(1);
             gauge!("process_jobs").set(1.0);
             assert_eq!(refused(), 2);

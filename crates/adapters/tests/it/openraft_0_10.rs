@@ -70,7 +70,7 @@ async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -
     assert_eq!(engine.refresh().gauge("raft_failed"), Ok(0.0));
     let _ = raft.initialize(BTreeMap::from([(1, ())])).await;
     if !fails {
-        // Not through the wrapper, so that the probe reads why the node stopped.
+        // Bypass the wrapper, so that the probe reads why the node stopped.
         Raft::shutdown(&raft).await.unwrap();
     }
     let stopped = async {

@@ -9,7 +9,7 @@ use test_support::page::{parse, value};
 use test_support::{by_hand, page_of};
 
 #[test]
-fn every_kind_of_instrument() {
+fn every_kind_of_instrument_is_exported() {
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().meter("orders");
     let (a, b) = (KeyValue::new("a.b", "x"), KeyValue::new("n", 7));
@@ -56,8 +56,10 @@ fn counters_of_floats_are_float_counters() {
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().meter("m");
     meter.f64_counter("euros").build().add(0.5, &[]);
-    let _joules =
-        meter.f64_observable_counter("joules").with_callback(|it| it.observe(1.5, &[])).build();
+    let _joules = meter
+        .f64_observable_counter("joules")
+        .with_callback(|observer| observer.observe(1.5, &[]))
+        .build();
     let now = by_hand(&registry).refresh();
     for (name, value) in [("euros", 0.5), ("joules", 1.5)] {
         let kind = now.select(name, &[]).next().unwrap().definition.kind;
@@ -91,8 +93,12 @@ fn observables_run_once_per_snapshot() {
     for round in 1..=3 {
         let now = engine.refresh();
         assert_eq!(calls.load(Ordering::Relaxed), round);
-        let of = |cpu| now.counter_with("polls", &[("cpu", cpu)]).unwrap();
-        assert_eq!((of("0"), of("1")), (round * 10, round * 100), "in that very snapshot");
+        let polls_of = |cpu| now.counter_with("polls", &[("cpu", cpu)]).unwrap();
+        assert_eq!(
+            (polls_of("0"), polls_of("1")),
+            (round * 10, round * 100),
+            "observed in the same snapshot"
+        );
         assert_eq!(now.gauge("load").unwrap(), 0.5);
         assert_eq!(now.gauge("open").unwrap(), -4.0);
     }
@@ -104,23 +110,23 @@ fn a_snapshot_has_only_the_current_observations() {
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().meter("m");
     let round = Arc::new(AtomicU64::new(0));
-    let now = |round: &Arc<AtomicU64>| {
+    let reader_of = |round: &Arc<AtomicU64>| {
         let round = round.clone();
         move || round.load(Ordering::Relaxed)
     };
     let (a, b) = (KeyValue::new("a", "1"), KeyValue::new("b", "2"));
-    let n = now(&round);
-    let turned = meter.u64_observable_counter("turned").with_callback(move |observer| {
+    let n = reader_of(&round);
+    let reordered = meter.u64_observable_counter("reordered").with_callback(move |observer| {
         let (a, b) = (a.clone(), b.clone());
         observer.observe(100 + n(), &if n() % 2 == 0 { [a, b] } else { [b, a] });
     });
-    turned.build();
-    let n = now(&round);
+    reordered.build();
+    let n = reader_of(&round);
     let queue = meter.u64_observable_gauge("queue").with_callback(move |observer| {
         (n()..2).for_each(|at| observer.observe(9, &[KeyValue::new("at", at as i64)]));
     });
     queue.build();
-    let n = now(&round);
+    let n = reader_of(&round);
     let reset = meter.u64_observable_counter("reset");
     reset
         .with_callback(move |observer| observer.observe([1_000, 10, 20][n() as usize], &[]))
@@ -137,7 +143,7 @@ fn a_snapshot_has_only_the_current_observations() {
     for (at, queued, since_reset) in [(0, 2, 1_000), (1, 1, 10), (2, 0, 20)] {
         round.store(at, Ordering::Relaxed);
         let now = engine.refresh();
-        assert_eq!(now.counter("turned"), Ok(100 + at));
+        assert_eq!(now.counter("reordered"), Ok(100 + at));
         assert_eq!(now.select("queue", &[]).count(), queued);
         assert_eq!((now.counter("reset"), now.counter("twice")), (Ok(since_reset), Ok(50)));
         assert_eq!(now.counter("Http_Requests"), Ok(2));
@@ -146,7 +152,7 @@ fn a_snapshot_has_only_the_current_observations() {
 }
 
 #[test]
-fn conflicts_floods_and_threads() {
+fn conflicts_and_concurrent_label_floods_are_counted() {
     let registry = Registry::new();
     let provider = MeterProvider::new(&registry).unwrap().limit(10);
     let (one, two) = (provider.meter("one"), provider.meter("two"));
@@ -183,8 +189,8 @@ fn metrics_whose_every_series_is_beyond_the_limit_stay_apart() {
         }
     }
     let samples = parse(&page_of(&by_hand(&registry)));
-    let of_both = samples.iter().filter(|((name, _), _)| name.starts_with("a_b"));
-    let mut totals: Vec<_> = of_both.map(|(_, value)| value.as_str()).collect();
+    let both_metrics = samples.iter().filter(|((name, _), _)| name.starts_with("a_b"));
+    let mut totals: Vec<_> = both_metrics.map(|(_, value)| value.as_str()).collect();
     totals.sort_unstable();
     assert_eq!(totals, ["2", "4"]);
     let refused = [("facade", "opentelemetry"), ("reason", "conflict")];
@@ -218,7 +224,7 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
     let latency = meter.f64_histogram("duration").with_unit("s").build().bind(&[]);
     [0.1, 0.2, -1.0].iter().for_each(|&value| latency.record(value));
     meter.u64_histogram("wait").with_unit("ms").build().bind(std::slice::from_ref(&b)).record(250);
-    // The name of a counter.
+    // This name belongs to a counter, so the update is a conflict.
     meter.u64_gauge("placed").build().bind(&[]).record(9);
 
     let engine = by_hand(&registry);
@@ -260,27 +266,27 @@ fn histograms_use_the_precision_of_the_registry() {
 #[test]
 fn a_dropped_registry_is_freed() {
     let alive = Arc::new(());
-    let kept = |alive: &Arc<()>| {
+    let holder_of = |alive: &Arc<()>| {
         let alive = alive.clone();
         move || drop(alive.clone())
     };
     for _ in 0..10 {
         let registry = Registry::new();
         let meter = MeterProvider::new(&registry).unwrap().meter("m");
-        let seen = kept(&alive);
+        let holder = holder_of(&alive);
         let gauge = meter.f64_observable_gauge("level").with_callback(move |level| {
-            seen();
+            holder();
             level.observe(1.0, &[KeyValue::new("a", "b")]);
         });
         gauge.build();
         // Both a family and a closure that captures the registry own series.
         let family = registry.metric("by_key", "By key.").family::<Gauge, 1>(["key"]).unwrap();
-        let (seen, weak) = (kept(&alive), registry.downgrade());
+        let (holder, weak) = (holder_of(&alive), registry.downgrade());
         registry.before_snapshots(move || {
-            seen();
+            holder();
             family.at(["a"]).set(1.0);
-            let registry = weak.upgrade().expect("its snapshot is made");
-            registry.gauge("late", "It comes late.").unwrap().set(2.0);
+            let registry = weak.upgrade().expect("the registry is alive during its snapshot");
+            registry.gauge("late", "Registered during a snapshot.").unwrap().set(2.0);
         });
         let now = by_hand(&registry).refresh();
         let values = ["level", "by_key", "late"].map(|name| now.gauge(name).unwrap());

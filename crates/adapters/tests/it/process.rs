@@ -26,7 +26,7 @@ fn a_requested_snapshot_has_current_values() {
         let engine = tachometer::Engine::builder().registry(&registry).interval(interval).start();
         let engine = engine.unwrap();
         let open = |snapshot: &tachometer::Snapshot| snapshot.gauge("process_open_fds").unwrap();
-        let spent = |snapshot: &tachometer::Snapshot| {
+        let cpu_ns = |snapshot: &tachometer::Snapshot| {
             snapshot.counter("process_cpu_seconds_total").unwrap()
         };
         let threads = |snapshot: &tachometer::Snapshot| snapshot.gauge("process_threads").unwrap();
@@ -44,14 +44,14 @@ fn a_requested_snapshot_has_current_values() {
                 (0..20).for_each(|_| _ = scope.spawn(|| barrier.wait()));
                 let now = threads(&engine.refresh());
                 barrier.wait();
-                assert!(now >= 21.0, "they and this one: {now}");
+                assert!(now >= 21.0, "20 spawned threads and this thread, but found {now}");
             });
             // Values that need no file are current in every snapshot.
-            let rose = |now: &tachometer::Snapshot| {
+            let has_used_more_cpu = |now: &tachometer::Snapshot| {
                 black_box((0..100_000).sum::<u64>());
-                spent(now) > spent(&before)
+                cpu_ns(now) > cpu_ns(&before)
             };
-            engine.wait_for(Duration::from_secs(60), rose).unwrap();
+            engine.wait_for(Duration::from_secs(60), has_used_more_cpu).unwrap();
         }
     });
 }
@@ -62,12 +62,12 @@ fn values_match_the_kernel() {
         let registry = Registry::new();
         process::register(&registry).unwrap();
         let engine = by_hand(&registry);
-        let outer = cpu_time();
+        let before_snapshot = cpu_time();
         let first = engine.refresh();
-        let inner = cpu_time();
+        let after_snapshot = cpu_time();
         let files: Vec<_> = (0..20).map(|_| fs::File::open("/dev/null").unwrap()).collect();
         let memory = black_box(vec![1_u8; 64 << 20]);
-        while cpu_time() - inner < Duration::from_millis(200) {
+        while cpu_time() - after_snapshot < Duration::from_millis(200) {
             black_box(memory[..1 << 16].iter().map(|&byte| u64::from(byte)).sum::<u64>());
         }
         std::thread::sleep(Duration::from_millis(1));
@@ -75,7 +75,8 @@ fn values_match_the_kernel() {
 
         let cpu = now.since(&first).counter("process_cpu_seconds_total").unwrap();
         // The kernel may count in ticks of 10 ms, for user and for system time.
-        let allowed = Duration::from_millis(160)..cpu_time() - outer + Duration::from_millis(40);
+        let allowed =
+            Duration::from_millis(160)..cpu_time() - before_snapshot + Duration::from_millis(40);
         assert!(allowed.contains(&Duration::from_nanos(cpu)), "{cpu} ns is not in {allowed:?}");
         let resident = now.gauge("process_resident_memory_bytes").unwrap();
         let difference = resident - status("VmRSS:") * 1024.0;
@@ -105,12 +106,12 @@ fn values_match_the_kernel() {
         let switches = |snapshot: &tachometer::Snapshot| {
             snapshot.counter_with("process_context_switches_total", &voluntary).unwrap()
         };
-        assert!(switches(&now) > switches(&first), "it slept");
+        assert!(switches(&now) > switches(&first), "sleeping is a voluntary switch");
         drop(files);
 
         let samples = page::parse(&page_of(&engine));
-        let shown = page::value(&samples, "process_cpu_seconds_total", &[]).unwrap();
-        assert!(shown.parse::<f64>().unwrap() < 3600.0, "seconds, not nanoseconds: {shown}");
+        let exported = page::value(&samples, "process_cpu_seconds_total", &[]).unwrap();
+        assert!(exported.parse::<f64>().unwrap() < 3600.0, "seconds, not nanoseconds: {exported}");
     });
 }
 
@@ -143,34 +144,35 @@ fn files_may_be_malformed_or_disappear() {
     own_process(|| {
         let directory =
             Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("proc-{}", std::process::id()));
-        let own = directory.join("1");
-        fs::create_dir_all(own.join("net")).unwrap();
+        let process_directory = directory.join("1");
+        fs::create_dir_all(process_directory.join("net")).unwrap();
         let stat = "1 (a) b\u{fffd}) S 1 1 1 0 -1 4194560 11 0 22 0 100 50 0 0 20 0 7 0 300 4096 2";
-        fs::write(own.join("stat"), stat).unwrap();
+        fs::write(process_directory.join("stat"), stat).unwrap();
         fs::write(directory.join("stat"), "cpu 1 2\nbtime 1000\n").unwrap();
-        fs::write(own.join("limits"), "Max open files unlimited unlimited files\n").unwrap();
-        fs::write(own.join("io"), "read_bytes: x\nwrite_bytes: 77\n").unwrap();
+        fs::write(process_directory.join("limits"), "Max open files unlimited unlimited files\n")
+            .unwrap();
+        fs::write(process_directory.join("io"), "read_bytes: x\nwrite_bytes: 77\n").unwrap();
         let netstat = "TcpExt: A\nTcpExt: 1\nIpExt: X InOctets OutOctets\nIpExt: 1 5\n";
-        fs::write(own.join("net/netstat"), netstat).unwrap();
+        fs::write(process_directory.join("net/netstat"), netstat).unwrap();
         let registry = Registry::new();
-        process::register_at(&registry, &own).unwrap();
+        process::register_at(&registry, &process_directory).unwrap();
         let engine = by_hand_with_own_metrics(&registry);
         let now = engine.refresh();
         let samples = page::parse(&page_of(&engine));
-        let shown = |name: &str| page::value(&samples, name, &[]).map(str::to_owned);
-        assert_eq!(shown("process_threads").as_deref(), Some("7"));
-        assert_eq!(shown("process_max_fds").as_deref(), Some("+Inf"));
-        assert_eq!(shown("process_major_page_faults_total").as_deref(), Some("22"));
-        assert_eq!(shown("process_disk_written_bytes_total").as_deref(), Some("77"));
-        assert_eq!(shown("process_network_receive_bytes_total").as_deref(), Some("5"));
-        assert_eq!(shown("process_virtual_memory_bytes").as_deref(), Some("4096"));
+        let exported = |name: &str| page::value(&samples, name, &[]).map(str::to_owned);
+        assert_eq!(exported("process_threads").as_deref(), Some("7"));
+        assert_eq!(exported("process_max_fds").as_deref(), Some("+Inf"));
+        assert_eq!(exported("process_major_page_faults_total").as_deref(), Some("22"));
+        assert_eq!(exported("process_disk_written_bytes_total").as_deref(), Some("77"));
+        assert_eq!(exported("process_network_receive_bytes_total").as_deref(), Some("5"));
+        assert_eq!(exported("process_virtual_memory_bytes").as_deref(), Some("4096"));
         let absent = [
             "process_disk_read_bytes_total",
             "process_network_transmit_bytes_total",
             "process_open_fds",
             "process_resident_memory_bytes",
         ];
-        absent.iter().for_each(|name| assert_eq!(shown(name), None, "{name}"));
+        absent.iter().for_each(|name| assert_eq!(exported(name), None, "{name}"));
         assert!(now.counter("process_cpu_seconds_total").unwrap() > 1_000_000_000);
 
         fs::remove_dir_all(&directory).unwrap();
@@ -189,7 +191,11 @@ fn a_panic_before_a_snapshot_is_counted_and_stops_nothing() {
         let late = registry.counter("late_total", "Late.").unwrap();
         registry.before_snapshots(move || late.inc());
         let engine = by_hand_with_own_metrics(&registry);
-        assert_eq!(engine.refresh().counter("late_total").unwrap(), 1, "in that very snapshot");
+        assert_eq!(
+            engine.refresh().counter("late_total").unwrap(),
+            1,
+            "counted in the same snapshot"
+        );
         let now = engine.refresh();
         assert_eq!(now.counter("late_total").unwrap(), 2);
         assert_eq!(now.counter("tachometer_callback_panics_total").unwrap(), 1);

@@ -77,8 +77,8 @@ impl Group {
         }
         rules.read(|rules| {
             let firing = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
-            let shown = firing.map(|(_, name, alert)| (name, alert.labels.get("replica")));
-            shown.map(|(name, replica)| format!("{name}@{}", replica.unwrap_or_default())).collect()
+            let named = firing.map(|(_, name, alert)| (name, alert.labels.get("replica")));
+            named.map(|(name, replica)| format!("{name}@{}", replica.unwrap_or_default())).collect()
         })
     }
 }
@@ -106,7 +106,11 @@ fn a_healthy_cluster_fills_the_bundle() {
     assert_eq!(group.proposals("1"), [10, 0]);
     assert_eq!(group.counter("1", "elections", &[("result", "won")]), 1);
     assert_eq!(group.counter("1", "elections", &[("result", "lost")]), 0);
-    assert_eq!(group.gauge("1", "votes_received", &[]), 2.0, "it won with the first response");
+    assert_eq!(
+        group.gauge("1", "votes_received", &[]),
+        2.0,
+        "the first response wins the election"
+    );
     assert_eq!(group.gauge("1", "isr_size", &[]), 3.0);
     assert_eq!(group.gauge("1", "last_quorum_acked_index", &[]), 11.0);
     assert_eq!(group.samples("1", "commit_latency_seconds"), 11);
@@ -254,8 +258,9 @@ fn work_that_bypasses_the_wrapper_does_not_look_stalled() {
     let engine = by_hand(&registry);
     let in_progress = || {
         let now = engine.refresh();
-        ["ready", "log_write"]
-            .map(|it| now.gauge_with("raft_operations_in_progress", &[("operation", it)]).unwrap())
+        ["ready", "log_write"].map(|name| {
+            now.gauge_with("raft_operations_in_progress", &[("operation", name)]).unwrap()
+        })
     };
     node.campaign().unwrap();
     let ready = node.ready();
@@ -292,15 +297,16 @@ fn proposals_can_be_bytes_or_inferred_vectors() {
     assert_eq!(group.proposals("1"), [13, 0]);
     let context = raft::GetEntriesContext::empty(false);
     let entries = group.node(3).raft.raft_log.entries(12, None, context).unwrap();
-    let contents: Vec<_> = entries.iter().map(|it| [it.get_context(), it.get_data()]).collect();
+    let contents: Vec<_> =
+        entries.iter().map(|entry| [entry.get_context(), entry.get_data()]).collect();
     let expected = [["", "inferred"], ["context", "leader"], ["", "forwarded"]];
     assert_eq!(contents, expected.map(|entry| entry.map(str::as_bytes)));
 }
 
 /// A storage that calls a function whenever entries are read.
-struct Observed<F>(raft::storage::MemStorage, F);
+struct NotifyingStorage<F>(raft::storage::MemStorage, F);
 
-impl<F: Fn()> raft::Storage for Observed<F> {
+impl<F: Fn()> raft::Storage for NotifyingStorage<F> {
     fn initial_state(&self) -> raft::Result<raft::RaftState> {
         self.0.initial_state()
     }
@@ -336,13 +342,13 @@ impl<F: Fn()> raft::Storage for Observed<F> {
 #[test]
 fn a_read_of_the_storage_is_shown_in_progress() {
     let registry = Registry::new();
-    let (engine, seen) = (by_hand(&registry), std::cell::RefCell::new(Vec::new()));
+    let (engine, during_reads) = (by_hand(&registry), std::cell::RefCell::new(Vec::new()));
     let in_progress = || {
         let now = engine.refresh();
         now.gauge_with("raft_operations_in_progress", &[("operation", "ready")]).unwrap()
     };
     let log = raft::storage::MemStorage::new_with_conf_state(([1], [2]));
-    let storage = Observed(log.clone(), || seen.borrow_mut().push(in_progress()));
+    let storage = NotifyingStorage(log.clone(), || during_reads.borrow_mut().push(in_progress()));
     let logger = slog::Logger::root(slog::Discard, slog::o!());
     let node = raft::RawNode::new(&raft::Config::new(1), storage, &logger).unwrap();
     let mut node = Probe::register(&registry).unwrap().follow(node);
@@ -351,8 +357,8 @@ fn a_read_of_the_storage_is_shown_in_progress() {
     let ready = node.ready();
     log.wl().append(ready.entries()).unwrap();
     let _ = node.advance(ready);
-    let reads = seen.take();
-    assert!(!reads.is_empty() && reads.iter().all(|it| *it == 1.0), "in advance: {reads:?}");
+    let reads = during_reads.take();
+    assert!(!reads.is_empty() && reads.iter().all(|count| *count == 1.0), "in advance: {reads:?}");
 
     node.propose(Vec::new(), vec![1]).unwrap();
     let ready = node.ready();
@@ -360,15 +366,15 @@ fn a_read_of_the_storage_is_shown_in_progress() {
     let number = ready.number();
     node.advance_append_async(ready);
     node.on_persist_ready(number);
-    seen.take();
+    during_reads.take();
     let ready = node.ready();
-    assert_eq!(seen.take(), [1.0], "in ready");
+    assert_eq!(during_reads.take(), [1.0], "in ready");
     let _ = node.advance(ready);
 
-    // The learner responds, so the leader reads the entries that it lacks.
+    // The learner responds, so the leader reads the entries that the learner lacks.
     let mut response = raft::eraftpb::Message { from: 2, to: 1, term: 1, ..Default::default() };
     response.set_msg_type(raft::eraftpb::MessageType::MsgHeartbeatResponse);
     node.step(response).unwrap();
-    assert_eq!(seen.take(), [1.0], "in step");
+    assert_eq!(during_reads.take(), [1.0], "in step");
     assert_eq!(in_progress(), 0.0);
 }

@@ -1,4 +1,4 @@
-//! The stages of writes in the adapter for tikv's `raft`, and the alert that names one.
+//! The stages of writes in the adapter for tikv's `raft`, and the alert that names the slow stage.
 
 use raft::storage::MemStorage;
 use std::time::Duration;
@@ -90,7 +90,9 @@ fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
         });
         let descriptions: Vec<String> = rules.read(|rules| {
             let alerts = rules.alerts().filter(|(_, name, _)| *name == "RaftCommitLatencyHigh");
-            alerts.map(|(.., it)| it.annotations.get("description").unwrap().to_owned()).collect()
+            alerts
+                .map(|(.., alert)| alert.annotations.get("description").unwrap().to_owned())
+                .collect()
         });
         let named = descriptions.iter().map(|text| text.split_once("ms.").expect(text).1);
         let expected = [

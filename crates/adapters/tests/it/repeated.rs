@@ -112,18 +112,18 @@ fn observables_built_at_the_call_site_show_the_newest_value_in_bounded_memory() 
         });
         polls.build();
     };
-    let kept = meter(&registry, 2);
-    build(&kept, "first", 7);
+    let first_meter = meter(&registry, 2);
+    build(&first_meter, "first", 7);
     for round in 1..=3 {
-        (1..=1_500).for_each(|call| build(&kept, "again", round * 10_000 + call));
+        (1..=1_500).for_each(|call| build(&first_meter, "again", round * 10_000 + call));
         build(&meter(&registry, 2), "again", round * 10_000 + 2_000);
         let now = engine.refresh();
         let polls = |pool| now.counter_with("polls", &[("pool", pool)]).unwrap();
         assert_eq!((polls("first"), polls("again"), refused(&now)), (7, round * 10_000 + 2_000, 0));
         assert_eq!(Arc::strong_count(&alive) - 1, 64);
     }
-    // Without snapshots.
-    (0..20_000).for_each(|call| build(&kept, "again", 100_000 + call));
+    // Without snapshots, callbacks accumulate up to their limit.
+    (0..20_000).for_each(|call| build(&first_meter, "again", 100_000 + call));
     assert_eq!(Arc::strong_count(&alive) - 1, 16_384);
     let now = engine.refresh();
     assert_eq!((now.counter("polls"), refused(&now)), (Ok(7 + 119_999), 20_064 - 16_384));
@@ -176,11 +176,14 @@ fn recorders_and_layers_created_repeatedly_share_one_limit() {
         tracing::subscriber::with_default(subscriber, || drop(tracing::info_span!("call", user)));
     }
     let now = by_hand(&registry).refresh();
-    let named: [&[_]; 3] =
+    let label_sets: [&[_]; 3] =
         [&[("user", ""), ("overflow", "")], &[("user", "a")], &[("overflow", "true")]];
-    assert_eq!(named.map(|labels| now.counter_with("calls_total", labels).unwrap()), [2, 2, 1]);
+    assert_eq!(
+        label_sets.map(|labels| now.counter_with("calls_total", labels).unwrap()),
+        [2, 2, 1]
+    );
     let spans = |labels| now.histogram_with("tracing_span_duration_seconds", labels).unwrap();
-    assert_eq!(named.map(|labels| spans(labels).count()), [2, 2, 1]);
+    assert_eq!(label_sets.map(|labels| spans(labels).count()), [2, 2, 1]);
 }
 
 #[test]

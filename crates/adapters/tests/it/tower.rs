@@ -42,9 +42,9 @@ async fn responses_are_counted_by_method_template_and_status() {
     service.clone().oneshot(request("BREW", "/secret/path")).await.unwrap();
     let now = engine.refresh();
     let users = [("method", "GET"), ("route", "/users/{id}")];
-    let of = |status| [&users[..], &[("status", status)]].concat();
-    assert_eq!(now.counter_with("http_requests_total", &of("200")).unwrap(), 9);
-    assert_eq!(now.counter_with("http_requests_total", &of("404")).unwrap(), 1);
+    let labels_for = |status| [&users[..], &[("status", status)]].concat();
+    assert_eq!(now.counter_with("http_requests_total", &labels_for("200")).unwrap(), 9);
+    assert_eq!(now.counter_with("http_requests_total", &labels_for("404")).unwrap(), 1);
     assert_eq!(now.histogram_with("http_request_duration_seconds", &users).unwrap().count(), 10);
     let other = [("method", "other"), ("route", "unmatched"), ("status", "200")];
     assert_eq!(now.counter_with("http_requests_total", &other).unwrap(), 1);
@@ -80,13 +80,13 @@ async fn requests_without_a_response_are_counted_and_leave_none_in_flight() {
     assert_eq!(dropped("cancelled").unwrap(), 3);
     assert_eq!(dropped("panicked").unwrap(), 1);
     assert_eq!(now.counter_with("http_requests_total", &[("status", "error")]).unwrap(), 1);
-    assert_eq!(now.counter("http_requests_total").unwrap(), 1, "what did not answer is not there");
+    assert_eq!(now.counter("http_requests_total").unwrap(), 1, "dropped requests are not counted");
 }
 
 #[tokio::test]
 async fn durations_have_exemplars_of_the_request_trace() {
     const SAMPLED: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
-    let answer = service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(())) });
+    let respond = service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(())) });
     let exemplar = "{trace_id=\"4bf92f3577b34da6a3ce929d0e0e4736\",span_id=\"00f067aa0ba902b7\"} ";
     for (headers, expected) in [
         (&[SAMPLED][..], true),
@@ -96,7 +96,7 @@ async fn durations_have_exemplars_of_the_request_trace() {
         (&[], false),
     ] {
         let (engine, layer) = set_up();
-        let service = layer.clone().exemplars(traceparent).layer(answer);
+        let service = layer.clone().exemplars(traceparent).layer(respond);
         let mut traced = request("GET", "/");
         for header in headers {
             traced.headers_mut().append("traceparent", header.parse().unwrap());
@@ -112,7 +112,7 @@ async fn durations_have_exemplars_of_the_request_trace() {
         assert_eq!(now.histogram("http_request_duration_seconds").unwrap().count(), 1);
         // Exemplars are off by default.
         let (engine, layer) = set_up();
-        layer.layer(answer).oneshot(traced).await.unwrap();
+        layer.layer(respond).oneshot(traced).await.unwrap();
         assert!(!page(&engine).contains("trace_id"));
     }
     // The application's own function reads the trace from the request's extensions.
@@ -120,7 +120,7 @@ async fn durations_have_exemplars_of_the_request_trace() {
     let layer = layer.exemplars(|_, extensions| extensions.get::<TraceContext>().copied());
     let mut traced = request("GET", "/");
     traced.extensions_mut().insert(TraceContext::from_traceparent(SAMPLED).unwrap());
-    layer.layer(answer).oneshot(traced).await.unwrap();
+    layer.layer(respond).oneshot(traced).await.unwrap();
     let now = engine.refresh();
     let series = now.select("http_request_duration_seconds", &[]).next().unwrap();
     assert_eq!(series.exemplars().len(), 1);
@@ -169,7 +169,7 @@ async fn the_layer_records_into_a_bundle() {
     let engine = by_hand(&registry);
     let route: tachometer::facade::tower::RouteOf =
         |extensions| Some(&extensions.get::<Template>()?.0);
-    let to_users = |method: &str| {
+    let users_request = |method: &str| {
         let mut request = request(method, "/users/7");
         request.extensions_mut().insert(Template("/users/{id}".to_owned()));
         request
@@ -181,22 +181,22 @@ async fn the_layer_records_into_a_bundle() {
             }
             Ok::<_, Infallible>(Response::builder().status(204).body(()).unwrap())
         }));
-        service.clone().oneshot(to_users("GET")).await.unwrap();
-        service.clone().oneshot(to_users("GET")).await.unwrap();
+        service.clone().oneshot(users_request("GET")).await.unwrap();
+        service.clone().oneshot(users_request("GET")).await.unwrap();
         service.clone().oneshot(request("BREW", "/secret/path")).await.unwrap();
         // A request that is cancelled before its response is counted too.
-        let unanswered = service.clone().oneshot(to_users("PUT"));
+        let unanswered = service.clone().oneshot(users_request("PUT"));
         assert!(tokio::time::timeout(Duration::from_millis(1), unanswered).await.is_err());
     }
     let now = engine.refresh();
     for prefix in ["allsource_", "allsource_control_plane_"] {
-        let of = |method, endpoint, status| {
+        let requests = |method, endpoint, status| {
             let labels = [("method", method), ("endpoint", endpoint), ("status", status)];
             now.counter_with(&format!("{prefix}http_requests_total"), &labels).unwrap()
         };
-        assert_eq!(of("GET", "/users/{id}", "204"), 2);
-        assert_eq!(of("other", "unmatched", "204"), 1);
-        assert_eq!(of("PUT", "/users/{id}", "cancelled"), 1);
+        assert_eq!(requests("GET", "/users/{id}", "204"), 2);
+        assert_eq!(requests("other", "unmatched", "204"), 1);
+        assert_eq!(requests("PUT", "/users/{id}", "cancelled"), 1);
         let labels = [("method", "GET"), ("endpoint", "/users/{id}")];
         let durations = format!("{prefix}http_request_duration_seconds");
         assert_eq!(now.histogram_with(&durations, &labels).unwrap().count(), 2);

@@ -7,17 +7,17 @@ const SPAN: &str = "00f067aa0ba902b7";
 
 #[test]
 fn headers_are_parsed_strictly() {
-    let read = |text: &str| TraceContext::from_traceparent(text);
-    let context = read(&format!("00-{TRACE}-{SPAN}-01")).unwrap();
+    let parse = |text: &str| TraceContext::from_traceparent(text);
+    let context = parse(&format!("00-{TRACE}-{SPAN}-01")).unwrap();
     assert_eq!(context.trace_id, 0x4bf92f3577b34da6a3ce929d0e0e4736_u128.to_be_bytes());
     assert!(context.sampled);
-    let unsampled = read(&format!("00-{TRACE}-{SPAN}-fe")).unwrap();
+    let unsampled = parse(&format!("00-{TRACE}-{SPAN}-fe")).unwrap();
     assert!(!unsampled.sampled);
-    let later = read(&format!("cc-{TRACE}-{SPAN}-01-what-will-be"));
-    assert_eq!(later, Some(context));
-    assert_eq!(read(&format!("cc-{TRACE}-{SPAN}-01")), Some(context));
+    let later_version = parse(&format!("cc-{TRACE}-{SPAN}-01-what-will-be"));
+    assert_eq!(later_version, Some(context));
+    assert_eq!(parse(&format!("cc-{TRACE}-{SPAN}-01")), Some(context));
     let zeros = "0".repeat(32);
-    for wrong in [
+    for invalid in [
         String::new(),
         format!("00-{TRACE}-{SPAN}-01-"),
         format!("00-{TRACE}-{SPAN}-01-more"),
@@ -37,6 +37,6 @@ fn headers_are_parsed_strictly() {
         format!("00-{SPAN}-{TRACE}-01"),
         format!("00-é{}-{SPAN}-01", &TRACE[2..]),
     ] {
-        assert_eq!(read(&wrong), None, "{wrong:?}");
+        assert_eq!(parse(&invalid), None, "{invalid:?}");
     }
 }

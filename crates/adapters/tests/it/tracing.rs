@@ -11,15 +11,15 @@ use tracing_subscriber::registry::LookupSpan as _;
 
 const DURATION: &str = "tracing_span_duration_seconds";
 
-fn under(builder: Builder, registry: &Registry, work: impl FnOnce()) {
+fn with_layer(builder: Builder, registry: &Registry, work: impl FnOnce()) {
     let layer = builder.build(registry).unwrap();
     tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), work);
 }
 
 #[test]
-fn spans_by_name_and_chosen_fields() {
+fn spans_are_timed_by_name_and_chosen_fields() {
     let registry = Registry::new();
-    under(MetricsLayer::builder().field("table").field("rows"), &registry, || {
+    with_layer(MetricsLayer::builder().field("table").field("rows"), &registry, || {
         for i in 0..6 {
             let span = tracing::info_span!("query", table = %["a", "b"][i % 2], user = i, rows = tracing::field::Empty);
             span.in_scope(|| std::thread::sleep(Duration::from_millis(2)));
@@ -42,18 +42,18 @@ fn spans_by_name_and_chosen_fields() {
 }
 
 #[test]
-fn events_by_level_and_by_target() {
+fn events_are_counted_by_level_and_by_target() {
     let registry = Registry::new();
-    under(MetricsLayer::builder(), &registry, || {
+    with_layer(MetricsLayer::builder(), &registry, || {
         tracing::error!("one");
         (0..3).for_each(|i| tracing::info!(i, "three"));
     });
     let now = by_hand(&registry).refresh();
-    let of = |level| now.counter_with("tracing_events_total", &[("level", level)]).unwrap();
-    assert_eq!(["error", "warn", "info", "debug", "trace"].map(of), [1, 0, 3, 0, 0]);
+    let events = |level| now.counter_with("tracing_events_total", &[("level", level)]).unwrap();
+    assert_eq!(["error", "warn", "info", "debug", "trace"].map(events), [1, 0, 3, 0, 0]);
 
     let registry = Registry::new();
-    under(MetricsLayer::builder().targets(true), &registry, || {
+    with_layer(MetricsLayer::builder().targets(true), &registry, || {
         (0..2).for_each(|_| tracing::warn!(target: "store::log", "two"));
         tracing::warn!("one");
     });
@@ -66,21 +66,21 @@ fn events_by_level_and_by_target() {
 #[test]
 fn busy_time_counts_while_the_span_is_entered() {
     let registry = Registry::new();
-    under(MetricsLayer::builder().busy(true), &registry, || {
+    with_layer(MetricsLayer::builder().busy(true), &registry, || {
         let span = tracing::info_span!("task");
         span.in_scope(|| span.in_scope(|| std::thread::sleep(Duration::from_millis(5))));
         std::thread::sleep(Duration::from_millis(30));
     });
     let now = by_hand(&registry).refresh();
-    let whole = now.histogram(DURATION).unwrap().sum();
+    let total = now.histogram(DURATION).unwrap().sum();
     let busy = now.histogram("tracing_span_busy_seconds").unwrap().sum();
-    assert!(busy >= 5_000_000 && whole >= busy + 30_000_000, "{busy} of {whole}");
+    assert!(busy >= 5_000_000 && total >= busy + 30_000_000, "{busy} of {total}");
 }
 
 #[test]
 fn a_flood_of_values_ends_in_the_overflow_series() {
     let registry = Registry::new();
-    under(MetricsLayer::builder().field("user").limit(5), &registry, || {
+    with_layer(MetricsLayer::builder().field("user").limit(5), &registry, || {
         (0..50).for_each(|user| tracing::info_span!("login", user).in_scope(|| {}));
     });
     let engine = by_hand(&registry);
@@ -93,7 +93,7 @@ fn a_flood_of_values_ends_in_the_overflow_series() {
 }
 
 #[test]
-fn spans_of_many_threads() {
+fn spans_of_many_threads_are_all_recorded() {
     let registry = Registry::new();
     let layer = MetricsLayer::builder().field("i").build(&registry).unwrap();
     let dispatch = tracing::Dispatch::new(tracing_subscriber::registry().with(layer));
@@ -132,7 +132,7 @@ fn exemplar(trace: &str, span: &str) -> Vec<String> {
 fn exemplars_come_from_span_fields() {
     let registry = Registry::new();
     let other = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
-    under(MetricsLayer::builder().exemplars(true).field("table"), &registry, || {
+    with_layer(MetricsLayer::builder().exemplars(true).field("table"), &registry, || {
         let request =
             tracing::info_span!("request", trace_id = %TRACE, span_id = tracing::field::Empty);
         request.in_scope(|| {
@@ -154,13 +154,17 @@ fn exemplars_come_from_span_fields() {
         assert!(exemplars_of(&registry, without).is_empty(), "{without}");
     }
     let now = by_hand(&registry).refresh();
-    assert_eq!(now.histogram(DURATION).unwrap().count(), 10, "each is recorded all the same");
+    assert_eq!(
+        now.histogram(DURATION).unwrap().count(),
+        10,
+        "spans without exemplars are recorded too"
+    );
 
     let registry = Registry::new();
-    under(MetricsLayer::builder(), &registry, || {
+    with_layer(MetricsLayer::builder(), &registry, || {
         tracing::info_span!("request", trace_id = TRACE, span_id = SPAN).in_scope(|| {});
     });
-    assert!(exemplars_of(&registry, "request").is_empty(), "only if it is asked for");
+    assert!(exemplars_of(&registry, "request").is_empty(), "exemplars are off by default");
 }
 
 /// A stand-in for an OpenTelemetry layer: it attaches its data to a span, and removes it when the span closes.
@@ -190,7 +194,7 @@ where
 
 #[test]
 fn exemplars_come_from_another_layer() {
-    for inside in [true, false] {
+    for is_telemetry_first in [true, false] {
         let registry = Registry::new();
         let builder = MetricsLayer::builder().busy(true);
         let builder = builder.exemplars_from(|id, dispatch| {
@@ -206,11 +210,16 @@ fn exemplars_come_from_another_layer() {
             tracing::info_span!("unsampled").in_scope(|| {});
         };
         let base = tracing_subscriber::registry();
-        match inside {
-            true => tracing::subscriber::with_default(base.with(Telemetry).with(layer), work),
-            false => tracing::subscriber::with_default(base.with(layer).with(Telemetry), work),
+        if is_telemetry_first {
+            tracing::subscriber::with_default(base.with(Telemetry).with(layer), work);
+        } else {
+            tracing::subscriber::with_default(base.with(layer).with(Telemetry), work);
         }
-        assert_eq!(exemplars_of(&registry, "request"), exemplar(TRACE, SPAN), "{inside}");
+        assert_eq!(
+            exemplars_of(&registry, "request"),
+            exemplar(TRACE, SPAN),
+            "{is_telemetry_first}"
+        );
         assert!(exemplars_of(&registry, "unsampled").is_empty());
         let now = by_hand(&registry).refresh();
         assert_eq!(now.histogram(DURATION).unwrap().count(), 2);
@@ -223,7 +232,9 @@ fn exemplars_come_from_another_layer() {
 fn exemplars_match_the_traces_that_opentelemetry_exports() {
     use opentelemetry::trace::{TraceContextExt as _, TracerProvider as _};
     use opentelemetry_sdk::trace::{InMemorySpanExporter, Sampler, SdkTracerProvider};
-    for (inside, sampled) in [(true, true), (false, true), (true, false), (false, false)] {
+    for (is_telemetry_first, sampled) in
+        [(true, true), (false, true), (true, false), (false, false)]
+    {
         let exporter = InMemorySpanExporter::default();
         let sampler = if sampled { Sampler::AlwaysOn } else { Sampler::AlwaysOff };
         let provider = SdkTracerProvider::builder().with_simple_exporter(exporter.clone());
@@ -243,15 +254,12 @@ fn exemplars_match_the_traces_that_opentelemetry_exports() {
         };
         let base = tracing_subscriber::registry();
         let tracer = provider.tracer("test");
-        match inside {
-            true => {
-                let telemetry = tracing_opentelemetry::layer().with_tracer(tracer);
-                tracing::subscriber::with_default(base.with(telemetry).with(layer), work);
-            }
-            false => {
-                let telemetry = tracing_opentelemetry::layer().with_tracer(tracer);
-                tracing::subscriber::with_default(base.with(layer).with(telemetry), work);
-            }
+        if is_telemetry_first {
+            let telemetry = tracing_opentelemetry::layer().with_tracer(tracer);
+            tracing::subscriber::with_default(base.with(telemetry).with(layer), work);
+        } else {
+            let telemetry = tracing_opentelemetry::layer().with_tracer(tracer);
+            tracing::subscriber::with_default(base.with(layer).with(telemetry), work);
         }
         let exported = exporter.get_finished_spans().unwrap();
         assert_eq!(exported.len(), if sampled { 2 } else { 0 });
@@ -260,7 +268,11 @@ fn exemplars_match_the_traces_that_opentelemetry_exports() {
                 let ids = &span.span_context;
                 exemplar(&ids.trace_id().to_string(), &ids.span_id().to_string())
             });
-            assert_eq!(exemplars_of(&registry, name), ids.unwrap_or_default(), "{name} {inside}");
+            assert_eq!(
+                exemplars_of(&registry, name),
+                ids.unwrap_or_default(),
+                "{name} {is_telemetry_first}"
+            );
         }
     }
 }

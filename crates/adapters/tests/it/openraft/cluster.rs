@@ -3,7 +3,7 @@
 use super::LIMIT;
 use super::network::{Node, Switchboard};
 use super::store::{Log, Machine, Types};
-use openraft::{Config, Raft, RaftMetrics as Seen, SnapshotPolicy};
+use openraft::{Config, Raft, RaftMetrics as NodeMetrics, SnapshotPolicy};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ use test_support::page::{Samples, parse, value};
 use test_support::{by_hand, page_of};
 
 /// The state of a node that outlives a restart.
-pub struct Place {
+pub struct DurableState {
     pub probe: Probe<Types>,
     pub log: Log,
     machine: Machine,
@@ -24,16 +24,16 @@ pub struct Cluster {
     engine: Engine,
     pub registry: Registry,
     pub switchboard: Switchboard,
-    pub places: BTreeMap<u64, Place>,
+    pub durable_states: BTreeMap<u64, DurableState>,
     pub nodes: BTreeMap<u64, Node>,
 }
 
 impl Cluster {
-    pub async fn of_three() -> Cluster {
+    pub async fn with_three_nodes() -> Cluster {
         let registry = Registry::new();
         let (engine, switchboard) = (by_hand(&registry), Switchboard::default());
-        let (places, nodes) = (BTreeMap::new(), BTreeMap::new());
-        let mut cluster = Cluster { engine, registry, switchboard, places, nodes };
+        let (durable_states, nodes) = (BTreeMap::new(), BTreeMap::new());
+        let mut cluster = Cluster { engine, registry, switchboard, durable_states, nodes };
         for id in 1..=3 {
             cluster.start(id).await;
         }
@@ -46,7 +46,7 @@ impl Cluster {
         let replica = id.to_string();
         let labels = [("group", "sums/0"), ("replica", replica.as_str())];
         let registry = self.registry.scope(labels).expect("labels");
-        let place = self.places.entry(id).or_insert_with(|| Place {
+        let durable = self.durable_states.entry(id).or_insert_with(|| DurableState {
             probe: Probe::register(&registry, id).expect("a new node"),
             log: Log::default(),
             machine: Machine::default(),
@@ -61,10 +61,10 @@ impl Cluster {
             ..Config::default()
         };
         let config = Arc::new(config.validate().expect("a configuration"));
-        let probe = &place.probe;
+        let probe = &durable.probe;
         let network = probe.network(self.switchboard.of(id));
         let (log, machine) =
-            (probe.log(place.log.clone()), probe.state_machine(place.machine.clone()));
+            (probe.log(durable.log.clone()), probe.state_machine(durable.machine.clone()));
         let raft = Raft::new(id, config, network, log, machine).await.expect("a node");
         let node = probe.follow(raft);
         self.switchboard.ports().nodes.insert(id, node.clone());
@@ -73,8 +73,8 @@ impl Cluster {
 
     pub async fn stop(&mut self, id: u64) {
         self.switchboard.ports().nodes.remove(&id);
-        let node = self.nodes.remove(&id).expect("it runs");
-        node.shutdown().await.expect("it stops");
+        let node = self.nodes.remove(&id).expect("the node is running");
+        node.shutdown().await.expect("the node shuts down");
     }
 
     pub fn isolate(&self, id: u64, is_isolated: bool) {
@@ -86,43 +86,43 @@ impl Cluster {
         };
     }
 
-    pub fn seen(&self, id: u64) -> Seen<u64, ()> {
+    pub fn node_metrics(&self, id: u64) -> NodeMetrics<u64, ()> {
         self.nodes[&id].metrics().borrow().clone()
     }
 
     /// Returns the node that considers itself the leader and is not isolated.
     pub async fn leader(&self) -> u64 {
         let isolated = self.switchboard.ports().isolated.clone();
-        self.until("a node leads", || {
+        self.wait_until("a node leads", || {
             let leads = |id: &&u64| {
-                let seen = self.seen(**id);
+                let node_metrics = self.node_metrics(**id);
                 !isolated.contains(*id)
-                    && seen.state.is_leader()
-                    && seen.current_leader == Some(**id)
+                    && node_metrics.state.is_leader()
+                    && node_metrics.current_leader == Some(**id)
             };
             self.nodes.keys().find(leads).copied()
         })
         .await
     }
 
-    pub async fn until<T>(&self, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+    pub async fn wait_until<T>(&self, what: &str, mut check: impl FnMut() -> Option<T>) -> T {
         let began = Instant::now();
         loop {
-            if let Some(found) = look() {
+            if let Some(found) = check() {
                 return found;
             }
             if began.elapsed() > LIMIT {
-                panic!("waited in vain: {what}\n{}", page_of(&self.engine));
+                panic!("timed out waiting until {what}\n{}", page_of(&self.engine));
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
 
     /// Retries an action on the current leader until it succeeds.
-    pub async fn has_done(&self, what: &str, act: impl AsyncFn(&Node) -> bool) {
+    pub async fn retry_on_leader(&self, what: &str, action: impl AsyncFn(&Node) -> bool) {
         let began = Instant::now();
-        while !act(&self.nodes[&self.leader().await]).await {
-            assert!(began.elapsed() < LIMIT, "tried in vain: {what}");
+        while !action(&self.nodes[&self.leader().await]).await {
+            assert!(began.elapsed() < LIMIT, "timed out retrying {what}");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -130,7 +130,8 @@ impl Cluster {
     /// Writes each of `numbers` through the current leader, and retries until it succeeds.
     pub async fn write(&self, numbers: std::ops::Range<u64>) {
         for number in numbers {
-            self.has_done("a write", async |node| node.client_write(number).await.is_ok()).await;
+            self.retry_on_leader("a write", async |node| node.client_write(number).await.is_ok())
+                .await;
         }
     }
 
@@ -140,27 +141,29 @@ impl Cluster {
     }
 
     /// Waits until a sample of node `id` has the expected value.
-    pub async fn shows(
+    pub async fn wait_for_sample(
         &self,
         id: u64,
         name: &str,
         labels: &[(&str, &str)],
-        is_right: impl Fn(f64) -> bool,
+        is_expected: impl Fn(f64) -> bool,
     ) {
         let what = format!("{name} {labels:?} of {id}");
-        self.until(&what, || of(&self.page(), id, name, labels).filter(|value| is_right(*value)))
-            .await;
+        self.wait_until(&what, || {
+            sample_value(&self.page(), id, name, labels).filter(|value| is_expected(*value))
+        })
+        .await;
     }
 }
 
 /// Returns the value of a series of node `id`, if it is exported.
-pub fn of(page: &Samples, id: u64, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
+pub fn sample_value(page: &Samples, id: u64, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
     let replica = id.to_string();
     let labels = [&[("group", "sums/0"), ("replica", replica.as_str())], labels].concat();
     value(page, &format!("raft_{name}"), &labels)?.parse().ok()
 }
 
-pub fn is(wanted: u64) -> impl Fn(f64) -> bool {
+pub fn equals(wanted: u64) -> impl Fn(f64) -> bool {
     move |value| value == wanted as f64
 }
 
@@ -173,34 +176,39 @@ pub fn state(state: NodeState) -> impl Fn(f64) -> bool {
 }
 
 /// Waits until the gauges of `id` match the node's own metrics.
-pub async fn fits(cluster: &Cluster, id: u64) {
+pub async fn wait_for_matching_gauges(cluster: &Cluster, id: u64) {
     let index = |id: Option<openraft::LogId<u64>>| id.map_or(0, |id| id.index);
     // Without `Contents`, an entry has the size of its type.
-    let entry = size_of::<openraft::Entry<Types>>() as f64;
+    let entry_bytes = size_of::<openraft::Entry<Types>>() as f64;
     cluster
-        .until(&format!("the gauges of {id} fit"), || {
-            let (page, seen) = (cluster.page(), cluster.seen(id));
-            let last = seen.last_log_index.unwrap_or(0);
-            let entries = last + u64::from(seen.purged.is_none()) - index(seen.purged);
-            let fit = [
+        .wait_until(&format!("the gauges of {id} match"), || {
+            let (page, node_metrics) = (cluster.page(), cluster.node_metrics(id));
+            let last = node_metrics.last_log_index.unwrap_or(0);
+            let entries =
+                last + u64::from(node_metrics.purged.is_none()) - index(node_metrics.purged);
+            let expected = [
                 ("running", 1),
-                ("current_term", seen.current_term),
-                ("current_leader", seen.current_leader?),
+                ("current_term", node_metrics.current_term),
+                ("current_leader", node_metrics.current_leader?),
                 ("last_log_index", last),
                 ("commit_index", last),
                 // Each entry is counted once, even after restarts.
                 ("entries_committed_total", last),
-                ("last_applied", index(seen.last_applied)),
-                ("snapshot_index", index(seen.snapshot)),
-                ("purged_index", index(seen.purged)),
+                ("last_applied", index(node_metrics.last_applied)),
+                ("snapshot_index", index(node_metrics.snapshot)),
+                ("purged_index", index(node_metrics.purged)),
                 ("log_entries", entries),
-                ("cluster_size", seen.membership_config.membership().voter_ids().count() as u64),
+                (
+                    "cluster_size",
+                    node_metrics.membership_config.membership().voter_ids().count() as u64,
+                ),
             ];
-            let is_so =
-                |(name, wanted): (&str, u64)| of(&page, id, name, &[]) == Some(wanted as f64);
-            let bytes = of(&page, id, "log_bytes", &[])?;
-            let weighs = (bytes - entries as f64 * entry).abs() <= entry;
-            (fit.into_iter().all(is_so) && weighs).then_some(())
+            let is_exported = |(name, wanted): (&str, u64)| {
+                sample_value(&page, id, name, &[]) == Some(wanted as f64)
+            };
+            let bytes = sample_value(&page, id, "log_bytes", &[])?;
+            let has_expected_bytes = (bytes - entries as f64 * entry_bytes).abs() <= entry_bytes;
+            (expected.into_iter().all(is_exported) && has_expected_bytes).then_some(())
         })
         .await;
 }

@@ -1,7 +1,7 @@
 //! Probes that are paused or off.
 
 use super::LIMIT;
-use super::cluster::{Cluster, of, state};
+use super::cluster::{Cluster, sample_value, state};
 use super::network::Switchboard;
 use super::store::{Log, Machine, Types};
 use openraft::{Config, Raft};
@@ -15,20 +15,21 @@ use test_support::page::Samples;
 use test_support::{by_hand, page_of};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pause_records_nothing_and_leaves_no_trace() {
-    let cluster = Cluster::of_three().await;
-    let pause = |is_paused| cluster.places.values().for_each(|at| at.probe.pause(is_paused));
+async fn a_paused_probe_records_nothing_and_resumes_cleanly() {
+    let cluster = Cluster::with_three_nodes().await;
+    let pause =
+        |is_paused| cluster.durable_states.values().for_each(|node| node.probe.pause(is_paused));
     let sum = |page: &Samples, name: &str, labels: &[(&str, &str)]| -> f64 {
-        (1..=3).filter_map(|id| of(page, id, name, labels)).sum()
+        (1..=3).filter_map(|id| sample_value(page, id, name, labels)).sum()
     };
     let proposals = |page: &Samples| sum(page, "proposals_total", &[("result", "ok")]);
     let commits = |page: &Samples| sum(page, "commit_latency_seconds_count", &[]);
     cluster.write(0..5).await;
     pause(true);
-    assert!(cluster.places.values().all(|at| !at.probe.is_on()));
+    assert!(cluster.durable_states.values().all(|node| !node.probe.is_on()));
     let before = cluster.page();
     cluster.write(5..15).await;
-    // Longer than a peer may be silent.
+    // Pause for longer than a peer may be silent before it counts as down.
     tokio::time::sleep(Duration::from_millis(1_500)).await;
     let after = cluster.page();
     assert_eq!((proposals(&before), proposals(&after)), (5.0, 5.0));
@@ -44,8 +45,8 @@ async fn a_pause_records_nothing_and_leaves_no_trace() {
         tokio::time::sleep(Duration::from_millis(20)).await;
         for follower in (1..=3).filter(|id| *id != leader) {
             let name = follower.to_string();
-            let seen = of(&cluster.page(), leader, "node_state", &[("node", &name)]);
-            assert!(seen.is_some_and(state(NodeState::Follower)), "{follower}: {seen:?}");
+            let exported = sample_value(&cluster.page(), leader, "node_state", &[("node", &name)]);
+            assert!(exported.is_some_and(state(NodeState::Follower)), "{follower}: {exported:?}");
         }
     }
 }
@@ -63,11 +64,11 @@ async fn a_probe_that_is_off_records_nothing() {
     node.initialize(BTreeMap::from([(1, ())])).await.expect("a new cluster");
     let limit = Some(LIMIT);
     node.wait(limit)
-        .metrics(|seen| seen.current_leader == Some(1), "it leads")
+        .metrics(|status| status.current_leader == Some(1), "the node is elected")
         .await
-        .expect("alone");
-    assert_eq!(node.client_write(7).await.expect("it leads").data, 7);
-    node.shutdown().await.expect("it stops");
+        .expect("a sole voter elects itself");
+    assert_eq!(node.client_write(7).await.expect("the leader accepts the write").data, 7);
+    node.shutdown().await.expect("the node shuts down");
     assert!(!probe.is_on() && probe.metrics().is_none());
     assert!(!page_of(&engine).contains("raft_"));
 }

@@ -15,7 +15,7 @@ use tachometer::facade::openraft::Probe;
 use tachometer::{Engine, Registry};
 use test_support::by_hand;
 
-type Stored<T> = Result<T, StorageError<u64>>;
+type StorageResult<T> = Result<T, StorageError<u64>>;
 
 /// A log that cannot append if `fails` is set.
 struct FailingLog {
@@ -27,7 +27,7 @@ impl RaftLogReader<Types> for FailingLog {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
-    ) -> Stored<Vec<Entry<Types>>> {
+    ) -> StorageResult<Vec<Entry<Types>>> {
         self.log.try_get_log_entries(range).await
     }
 }
@@ -35,7 +35,7 @@ impl RaftLogReader<Types> for FailingLog {
 impl RaftLogStorage<Types> for FailingLog {
     type LogReader = Log;
 
-    async fn get_log_state(&mut self) -> Stored<LogState<Types>> {
+    async fn get_log_state(&mut self) -> StorageResult<LogState<Types>> {
         self.log.get_log_state().await
     }
 
@@ -43,15 +43,15 @@ impl RaftLogStorage<Types> for FailingLog {
         self.log.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<u64>) -> Stored<()> {
+    async fn save_vote(&mut self, vote: &Vote<u64>) -> StorageResult<()> {
         self.log.save_vote(vote).await
     }
 
-    async fn read_vote(&mut self) -> Stored<Option<Vote<u64>>> {
+    async fn read_vote(&mut self) -> StorageResult<Option<Vote<u64>>> {
         self.log.read_vote().await
     }
 
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> Stored<()>
+    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> StorageResult<()>
     where
         I: IntoIterator<Item = Entry<Types>> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -62,11 +62,11 @@ impl RaftLogStorage<Types> for FailingLog {
         self.log.append(entries, callback).await
     }
 
-    async fn truncate(&mut self, from: LogId<u64>) -> Stored<()> {
+    async fn truncate(&mut self, from: LogId<u64>) -> StorageResult<()> {
         self.log.truncate(from).await
     }
 
-    async fn purge(&mut self, upto: LogId<u64>) -> Stored<()> {
+    async fn purge(&mut self, upto: LogId<u64>) -> StorageResult<()> {
         self.log.purge(upto).await
     }
 }
@@ -80,7 +80,7 @@ async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -
     assert_eq!(engine.refresh().gauge("raft_failed"), Ok(0.0));
     let _ = raft.initialize(BTreeMap::from([(1, ())])).await;
     if !fails {
-        // Not through the wrapper, so that the probe reads why the node stopped.
+        // Bypass the wrapper, so that the probe reads why the node stopped.
         Raft::shutdown(&raft).await.unwrap();
     }
     let stopped = async {

@@ -10,7 +10,7 @@ use tachometer::Registry;
 use tachometer::facade::openraft::{Contents, Probe, ProbedRaft};
 use test_support::by_hand;
 
-/// A caller with only the bounds of the first release.
+/// Checks that `follow` needs no more trait bounds than in the first release.
 fn follow<C: RaftTypeConfig, K: Contents<C>>(
     probe: &Probe<C, K>,
     raft: Raft<C>,

@@ -1,6 +1,6 @@
 //! The series of a member exist only while it belongs to the cluster.
 
-use super::cluster::{Cluster, at_least, fits, is, state};
+use super::cluster::{Cluster, at_least, equals, state, wait_for_matching_gauges};
 use super::network::Node;
 use std::collections::BTreeSet;
 use tachometer::catalogue::raft::NodeState;
@@ -9,66 +9,81 @@ use test_support::page::Samples;
 /// A fourth node joins as a learner, becomes a voter, and leaves again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_joins_and_leaves() {
-    let mut cluster = Cluster::of_three().await;
+    let mut cluster = Cluster::with_three_nodes().await;
     cluster.write(0..10).await;
     cluster.start(4).await;
-    cluster.has_done("a learner", async |node| node.add_learner(4, (), true).await.is_ok()).await;
+    cluster
+        .retry_on_leader("a learner", async |node| node.add_learner(4, (), true).await.is_ok())
+        .await;
     let leader = cluster.leader().await;
-    cluster.shows(leader, "node_state", &[("node", "4")], state(NodeState::Learner)).await;
-    cluster.shows(leader, "cluster_size", &[], is(3)).await;
-    // A late member learns of all four.
-    cluster.shows(4, "config_changes_total", &[("change", "add_node")], is(4)).await;
+    cluster
+        .wait_for_sample(leader, "node_state", &[("node", "4")], state(NodeState::Learner))
+        .await;
+    cluster.wait_for_sample(leader, "cluster_size", &[], equals(3)).await;
+    // A member that joins late counts the addition of all four.
+    cluster.wait_for_sample(4, "config_changes_total", &[("change", "add_node")], equals(4)).await;
 
-    let members = |of: &[u64]| -> BTreeSet<u64> { of.iter().copied().collect() };
-    let to = |of: &'static [u64]| {
-        async move |node: &Node| node.change_membership(members(of), false).await.is_ok()
+    let members = |ids: &[u64]| -> BTreeSet<u64> { ids.iter().copied().collect() };
+    let change_voters_to = |ids: &'static [u64]| {
+        async move |node: &Node| node.change_membership(members(ids), false).await.is_ok()
     };
-    cluster.has_done("a voter", to(&[1, 2, 3, 4])).await;
+    cluster.retry_on_leader("a voter", change_voters_to(&[1, 2, 3, 4])).await;
     cluster.write(0..10).await;
     let leader = cluster.leader().await;
-    cluster.shows(leader, "cluster_size", &[], is(4)).await;
-    cluster.shows(leader, "isr_size", &[], is(4)).await;
-    let last = cluster.seen(leader).last_log_index.expect("a log");
+    cluster.wait_for_sample(leader, "cluster_size", &[], equals(4)).await;
+    cluster.wait_for_sample(leader, "isr_size", &[], equals(4)).await;
+    let last = cluster.node_metrics(leader).last_log_index.expect("a log");
     if leader != 4 {
-        cluster.shows(leader, "node_state", &[("node", "4")], state(NodeState::Follower)).await;
-        cluster.shows(leader, "follower_matched_index", &[("follower", "4")], is(last)).await;
+        cluster
+            .wait_for_sample(leader, "node_state", &[("node", "4")], state(NodeState::Follower))
+            .await;
+        cluster
+            .wait_for_sample(leader, "follower_matched_index", &[("follower", "4")], equals(last))
+            .await;
     }
-    cluster.shows(leader, "last_quorum_acked_index", &[], is(last)).await;
+    cluster.wait_for_sample(leader, "last_quorum_acked_index", &[], equals(last)).await;
 
-    cluster.has_done("it leaves", to(&[1, 2, 3])).await;
+    cluster.retry_on_leader("the removal of node 4", change_voters_to(&[1, 2, 3])).await;
     cluster.write(0..10).await;
     let leader = cluster.leader().await;
-    cluster.shows(leader, "cluster_size", &[], is(3)).await;
-    cluster.shows(leader, "config_changes_total", &[("change", "remove_node")], at_least(1)).await;
+    cluster.wait_for_sample(leader, "cluster_size", &[], equals(3)).await;
+    cluster
+        .wait_for_sample(leader, "config_changes_total", &[("change", "remove_node")], at_least(1))
+        .await;
     for id in 1..=3 {
-        fits(&cluster, id).await;
-        // Its series are removed on every node.
+        wait_for_matching_gauges(&cluster, id).await;
+        // The series about node 4 are removed on every node.
         cluster
-            .until("what belongs to node 4 is gone", || {
-                tells_of(&cluster.page(), id, "4").is_empty().then_some(())
+            .wait_until("the series about node 4 are removed", || {
+                series_about_member(&cluster.page(), id, "4").is_empty().then_some(())
             })
             .await;
         let other = if id == 1 { "2" } else { "1" };
-        assert!(!tells_of(&cluster.page(), id, other).is_empty(), "the others stay");
+        assert!(!series_about_member(&cluster.page(), id, other).is_empty(), "the others stay");
     }
 
-    // They return when it rejoins.
-    cluster.has_done("a learner", async |node| node.add_learner(4, (), true).await.is_ok()).await;
+    // The series return when node 4 rejoins.
+    cluster
+        .retry_on_leader("a learner", async |node| node.add_learner(4, (), true).await.is_ok())
+        .await;
     let leader = cluster.leader().await;
-    cluster.shows(leader, "node_state", &[("node", "4")], state(NodeState::Learner)).await;
+    cluster
+        .wait_for_sample(leader, "node_state", &[("node", "4")], state(NodeState::Learner))
+        .await;
     let sent = [("peer", "4")];
-    cluster.shows(leader, "append_entries_sent_total", &sent, at_least(1)).await;
+    cluster.wait_for_sample(leader, "append_entries_sent_total", &sent, at_least(1)).await;
 }
 
 /// The series of `id` that belong to the member `other`.
-fn tells_of(page: &Samples, id: u64, other: &str) -> Vec<String> {
-    let (replica, mine) =
+fn series_about_member(page: &Samples, id: u64, other: &str) -> Vec<String> {
+    let (replica, has_label) =
         (id.to_string(), |labels: &[(String, String)], key: &str, value: &str| {
             labels.iter().any(|(k, v)| k == key && v == value)
         });
     let keys = ["node", "peer", "follower"];
-    let of = page.keys().filter(|(_, labels)| {
-        mine(labels, "replica", &replica) && keys.iter().any(|key| mine(labels, key, other))
+    let matching = page.keys().filter(|(_, labels)| {
+        has_label(labels, "replica", &replica)
+            && keys.iter().any(|key| has_label(labels, key, other))
     });
-    of.map(|(name, _)| name.clone()).collect()
+    matching.map(|(name, _)| name.clone()).collect()
 }

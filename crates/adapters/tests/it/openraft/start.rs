@@ -22,41 +22,41 @@ use test_support::{by_hand, page_of};
 
 /// A log that counts the entries that are read.
 #[derive(Clone)]
-struct Counted(Log, Arc<AtomicUsize>);
+struct CountingLog(Log, Arc<AtomicUsize>);
 
-type Stored<T> = Result<T, StorageError<u64>>;
+type StorageResult<T> = Result<T, StorageError<u64>>;
 
-impl RaftLogReader<Types> for Counted {
+impl RaftLogReader<Types> for CountingLog {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
-    ) -> Stored<Vec<Entry<Types>>> {
+    ) -> StorageResult<Vec<Entry<Types>>> {
         let entries = self.0.try_get_log_entries(range).await?;
         self.1.fetch_add(entries.len(), Ordering::SeqCst);
         Ok(entries)
     }
 }
 
-impl RaftLogStorage<Types> for Counted {
-    type LogReader = Counted;
+impl RaftLogStorage<Types> for CountingLog {
+    type LogReader = CountingLog;
 
-    async fn get_log_state(&mut self) -> Stored<LogState<Types>> {
+    async fn get_log_state(&mut self) -> StorageResult<LogState<Types>> {
         self.0.get_log_state().await
     }
 
-    async fn get_log_reader(&mut self) -> Counted {
+    async fn get_log_reader(&mut self) -> CountingLog {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<u64>) -> Stored<()> {
+    async fn save_vote(&mut self, vote: &Vote<u64>) -> StorageResult<()> {
         self.0.save_vote(vote).await
     }
 
-    async fn read_vote(&mut self) -> Stored<Option<Vote<u64>>> {
+    async fn read_vote(&mut self) -> StorageResult<Option<Vote<u64>>> {
         self.0.read_vote().await
     }
 
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> Stored<()>
+    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> StorageResult<()>
     where
         I: IntoIterator<Item = Entry<Types>> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -64,11 +64,11 @@ impl RaftLogStorage<Types> for Counted {
         self.0.append(entries, callback).await
     }
 
-    async fn truncate(&mut self, from: LogId<u64>) -> Stored<()> {
+    async fn truncate(&mut self, from: LogId<u64>) -> StorageResult<()> {
         self.0.truncate(from).await
     }
 
-    async fn purge(&mut self, upto: LogId<u64>) -> Stored<()> {
+    async fn purge(&mut self, upto: LogId<u64>) -> StorageResult<()> {
         self.0.purge(upto).await
     }
 }
@@ -79,7 +79,7 @@ async fn a_start_does_not_read_the_log() {
     const ENTRIES: u64 = 20_000;
     let registry = Registry::new();
     let engine = by_hand(&registry);
-    let mut read = Vec::new();
+    let mut entries_read = Vec::new();
     for probe in [Probe::off(), Probe::<Types>::register(&registry, 1).expect("a node")] {
         let (mut log, mut machine) = (Log::default(), Machine::default());
         let entry = |index| {
@@ -92,31 +92,31 @@ async fn a_start_does_not_read_the_log() {
         let all: Vec<Entry<Types>> = (0..ENTRIES).map(entry).collect();
         log.blocking_append(all.clone()).await.expect("a log in memory");
         log.save_vote(&Vote::new_committed(1, 1)).await.expect("a log in memory");
-        machine.apply(all).await.expect("a sum");
+        machine.apply(all).await.expect("the entries are applied");
         let count = Arc::new(AtomicUsize::new(0));
-        let (network, log) = (Switchboard::default().of(1), Counted(log, count.clone()));
+        let (network, log) = (Switchboard::default().of(1), CountingLog(log, count.clone()));
         let (network, log) = (probe.network(network), probe.log(log));
         let config = Arc::new(Config::default());
         let raft = Raft::new(1, config, network, log, probe.state_machine(machine)).await;
-        read.push(count.load(Ordering::SeqCst));
+        entries_read.push(count.load(Ordering::SeqCst));
         let node = probe.follow(raft.expect("a node"));
         if probe.is_on() {
             let began = Instant::now();
-            let weight =
+            let sample =
                 |name: &str| value(&parse(&page_of(&engine)), name, &[]).map(str::to_owned);
             let wanted = (ENTRIES * size_of::<Entry<Types>>() as u64).to_string();
-            while weight("raft_log_bytes") != Some(wanted.clone()) {
-                assert!(began.elapsed() < LIMIT, "{:?}", weight("raft_log_bytes"));
+            while sample("raft_log_bytes") != Some(wanted.clone()) {
+                assert!(began.elapsed() < LIMIT, "{:?}", sample("raft_log_bytes"));
                 tokio::time::sleep(Duration::from_millis(20)).await;
                 engine.refresh();
             }
-            assert_eq!(weight("raft_log_entries"), Some(ENTRIES.to_string()));
+            assert_eq!(sample("raft_log_entries"), Some(ENTRIES.to_string()));
         }
-        node.shutdown().await.expect("it stops");
+        node.shutdown().await.expect("the node shuts down");
     }
     // The node itself may read entries for replication at any time.
     assert!(
-        read.iter().all(|read| *read < ENTRIES as usize / 10),
-        "without and with the probe: {read:?}"
+        entries_read.iter().all(|entries_read| *entries_read < ENTRIES as usize / 10),
+        "without and with the probe: {entries_read:?}"
     );
 }

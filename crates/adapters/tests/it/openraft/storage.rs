@@ -1,4 +1,5 @@
-//! `Probe::storage`. This workspace enables `storage-v2`, which removes openraft's `Adaptor`, so the test makes its calls.
+//! `Probe::storage`. This workspace enables `storage-v2`, which removes openraft's `Adaptor`, so
+//! the test makes the calls that `Adaptor` would make.
 
 #![allow(deprecated)]
 
@@ -21,9 +22,9 @@ type Result<T> = std::result::Result<T, StorageError<u64>>;
 type Data = Box<Cursor<Vec<u8>>>;
 
 #[derive(Default)]
-struct Both(Log, Machine);
+struct CombinedStorage(Log, Machine);
 
-impl RaftLogReader<Types> for Both {
+impl RaftLogReader<Types> for CombinedStorage {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
@@ -41,7 +42,7 @@ macro_rules! forward {
     )* };
 }
 
-impl RaftStorage<Types> for Both {
+impl RaftStorage<Types> for CombinedStorage {
     type LogReader = Log;
     type SnapshotBuilder = Machine;
 
@@ -75,7 +76,8 @@ impl RaftStorage<Types> for Both {
 #[tokio::test]
 async fn the_combined_storage_records_what_the_separate_ones_do() {
     let registry = Registry::new();
-    let mut storage = Probe::<Types>::register(&registry, 1).unwrap().storage(Both::default());
+    let mut storage =
+        Probe::<Types>::register(&registry, 1).unwrap().storage(CombinedStorage::default());
     let id = |index| LogId::new(CommittedLeaderId::new(1, 1), index);
     let entries = [1, 2, 3].map(|n| Entry { log_id: id(n), payload: EntryPayload::Normal(n) });
     storage.get_log_state().await.unwrap();

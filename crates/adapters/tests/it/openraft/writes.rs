@@ -1,4 +1,4 @@
-//! Writes that their client gives up on.
+//! Writes that the client cancels.
 
 use super::LIMIT;
 use super::network::Switchboard;
