@@ -344,7 +344,7 @@ impl Instruments {
     ) -> Arc<Instrument<M, F>> {
         let measure = unit.as_deref().and_then(measure);
         let key = InstrumentKey {
-            instrument_type: TypeId::instrument_type::<Instrument<M, F>>(),
+            instrument_type: TypeId::of::<Instrument<M, F>>(),
             name,
             measure: measure.map(|measure| (measure.unit, measure.scale.to_bits())),
             has_help: help.is_some(),

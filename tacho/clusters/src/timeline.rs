@@ -26,7 +26,7 @@ pub enum Event {
     NodeRestarted {
         node: u64,
     },
-    /// It cannot exchange messages with its peers.
+    /// The follower cannot exchange messages with its peers.
     FollowerIsolated {
         node: u64,
     },
@@ -51,7 +51,7 @@ pub enum Event {
     ReplicaRestarted {
         replica: u64,
     },
-    /// It cannot exchange messages with its peers.
+    /// The replica cannot exchange messages with its peers.
     ReplicaIsolated {
         replica: u64,
     },
@@ -59,7 +59,7 @@ pub enum Event {
     ReplicaReconnected {
         replica: u64,
     },
-    /// Its outgoing messages are dropped.
+    /// The replica's outgoing messages are dropped.
     #[serde(rename = "replica_unheard")]
     ReplicaMuted {
         replica: u64,
@@ -68,7 +68,7 @@ pub enum Event {
     ReplicaUnmuted {
         replica: u64,
     },
-    /// It votes for blocks that were never proposed.
+    /// The replica votes for blocks that were never proposed.
     #[serde(rename = "replica_lies")]
     ReplicaByzantine {
         replica: u64,
@@ -76,7 +76,7 @@ pub enum Event {
     ReplicaHonest {
         replica: u64,
     },
-    /// Its storage is nearly full.
+    /// The replica's storage is nearly full.
     #[serde(rename = "storage_crowded")]
     StorageFull {
         replica: u64,
@@ -104,7 +104,7 @@ pub struct AlertChange {
     pub name: String,
     /// Empty if the rule has no severity.
     pub severity: String,
-    /// The labels that distinguish it from the rule's other alerts, such as `node="2"`.
+    /// The labels that distinguish this alert from the rule's other alerts, such as `node="2"`.
     pub labels: String,
     pub summary: String,
 }
@@ -237,7 +237,7 @@ pub struct Timeline {
 
 #[derive(Debug, Default)]
 struct Events {
-    kept: Vec<TimedEvent>,
+    recorded: Vec<TimedEvent>,
     dropped: u64,
 }
 
@@ -254,8 +254,8 @@ impl Timeline {
     pub fn add(&self, event: Event) {
         let entry = TimedEvent { at: self.elapsed(), event };
         let mut events = self.events.lock();
-        if events.kept.len() < MAX_EVENTS {
-            events.kept.push(entry);
+        if events.recorded.len() < MAX_EVENTS {
+            events.recorded.push(entry);
         } else {
             events.dropped += 1;
         }
@@ -263,7 +263,7 @@ impl Timeline {
 
     /// Returns the events from index `first` on.
     pub fn since(&self, first: usize) -> Vec<TimedEvent> {
-        self.events.lock().kept.get(first..).unwrap_or_default().to_vec()
+        self.events.lock().recorded.get(first..).unwrap_or_default().to_vec()
     }
 
     /// Returns the number of events that were dropped at the limit.

@@ -111,7 +111,7 @@ mod tests {
         let received = |peer| {
             // A series takes several snapshots to expire.
             let snapshot = [(); 4].map(|()| engine.refresh())[3].clone();
-            snapshot.counter_with("raft_append_entries_received_total", &[("peer", peer)])
+            snapshot.counter_with("raft_append_entries_received_total", &[("peer", peer)]).ok()
         };
         for sender in [2, 2, 3, 2] {
             members.count_append_from(&metrics, &sender);

@@ -93,7 +93,7 @@ where
     type SnapshotData = N::SnapshotData;
 
     /// Sends a stream of one request. openraft itself only calls `stream_append`.
-    #[allow(clippy::useless_conversion, classify_error = "the types differ before 0.10.2")]
+    #[allow(clippy::useless_conversion, reason = "the types differ before 0.10.2")]
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<C>,

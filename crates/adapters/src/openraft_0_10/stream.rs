@@ -135,7 +135,9 @@ mod tests {
         let registry = Registry::new();
         let link = link(&registry);
         let stream = AppendStream::new(link.clone(), Duration::MAX);
-        [10, 20, 20, 30, 40, 50].into_iter().for_each(|last| stream.sent(Some(last), 1));
+        for last in [10, 20, 20, 30, 40, 50] {
+            stream.sent(Some(last), 1);
+        }
         // The first request is split, the third has no entries, and the next two are merged.
         for (index, succeeded) in [(5, 1), (10, 1), (20, 2), (20, 3), (40, 5)] {
             stream.acknowledged(Some(index));

@@ -48,7 +48,9 @@ fn misses_in_the_thread_cache_do_not_allocate() {
     let round =
         || keys.iter().for_each(|key| recorder.register_counter(key, &metadata).increment(1));
     // The table grows as long as keys collide.
-    (0..3).for_each(|_| round());
+    for _ in 0..3 {
+        round();
+    }
     assert_eq!(allocations(|| (0..3).for_each(|_| round())), 0);
     let snapshot = by_hand(&registry).refresh();
     assert_eq!(snapshot.select("c_total", &[]).count() as u64, series);

@@ -37,7 +37,9 @@ fn updates_from_several_crates_are_exported() {
         stored.increment(5);
         stored.clone().increment(1);
         let absolute = counter!("store_reads_total");
-        [10, 7, 12].iter().for_each(|&n| absolute.absolute(n));
+        for n in [10, 7, 12] {
+            absolute.absolute(n);
+        }
         let size = gauge!("store_size", "shard" => String::from("a\"b\\c\n"));
         size.set(10.0);
         size.increment(2.5);
@@ -73,8 +75,12 @@ fn fractions_are_kept_whatever_the_unit() {
     metrics::with_local_recorder(&recorder, || {
         histogram!("http_request_duration").record(std::time::Duration::from_millis(250));
         histogram!("lock_wait").record(std::time::Duration::from_nanos(1_230));
-        [1.0, 0.4].iter().for_each(|&ratio| histogram!("cache_hit").record(ratio));
-        [7.0, 300.0].iter().for_each(|&size| histogram!("batch").record(size));
+        for ratio in [1.0, 0.4] {
+            histogram!("cache_hit").record(ratio);
+        }
+        for size in [7.0, 300.0] {
+            histogram!("batch").record(size);
+        }
         histogram!("spin_ns").record(30e9);
         describe_histogram!("disk", Unit::Percent, "Use.");
         histogram!("disk").record(12.5);
@@ -256,7 +262,7 @@ fn refused_updates_degrade_monitoring() {
     ];
     for (refused, expected) in cases {
         let (registry, recorder) = recorder();
-        let (recorder, clock) = (recorder.limit(1), ManualClock::sample(std::time::Duration::ZERO));
+        let (recorder, clock) = (recorder.limit(1), ManualClock::at(std::time::Duration::ZERO));
         let engine = test_support::by_hand_with(&registry, &clock);
         let problems = || {
             engine.refresh();

@@ -174,7 +174,9 @@ fn limits_and_idle_timeouts_apply_to_summaries() {
         |peer: &'static str| with_local_recorder(&recorder, || histogram!("wait", "peer" => peer));
     let count = |label| engine.refresh().counter_with("wait_count", &[label]).ok();
     let stored = handle_for("a");
-    ["a", "b", "c", "d"].into_iter().for_each(|peer| handle_for(peer).record(1.0));
+    for peer in ["a", "b", "c", "d"] {
+        handle_for(peer).record(1.0);
+    }
     assert_eq!(
         [("peer", "b"), ("peer", "c"), ("overflow", "true")].map(count),
         [Some(1), None, Some(2)]
@@ -220,8 +222,12 @@ fn both_modes_obey_the_settings_of_the_registry() {
             RegistrySettings::new().family_limit(1_100).buckets_of("step_*", &[5e-5, 5e-4]);
         registry.configure(settings).unwrap();
         with_local_recorder(&recorder, || {
-            (0..1_200).for_each(|n| gauge!("lag", "partition" => n.to_string()).set(10.0));
-            [30e-6, 300e-6].into_iter().for_each(|value| histogram!("step_duration").record(value));
+            for n in 0..1_200 {
+                gauge!("lag", "partition" => n.to_string()).set(10.0);
+            }
+            for value in [30e-6, 300e-6] {
+                histogram!("step_duration").record(value);
+            }
         });
         let page = page_of(&by_hand(&registry));
         assert_eq!(page.matches("lag{partition").count(), 1_100);

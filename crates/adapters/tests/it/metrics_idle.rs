@@ -107,7 +107,9 @@ fn gauges_do_not_expire() {
         gauge!("worker_limit").set(16.0);
         gauge!("connections_active").increment(3);
     });
-    (0..3).for_each(|_| drop(test.expire_idle_series()));
+    for _ in 0..3 {
+        test.expire_idle_series();
+    }
     test.with_recorder(|| gauge!("connections_active").decrement(1));
     let snapshot = test.snapshot_after(SECOND);
     assert_eq!(
@@ -281,7 +283,9 @@ fn slots_of_recorders_that_were_dropped_are_used_again() {
             let registry = Registry::new();
             let recorder = Recorder::new(&registry).unwrap();
             with_local_recorder(&recorder, || {
-                (0..SERIES).for_each(|i| counter!("c", "i" => i.to_string()).increment(1));
+                for i in 0..SERIES {
+                    counter!("c", "i" => i.to_string()).increment(1);
+                }
             });
             let snapshot = test_support::by_hand(&registry).refresh();
             assert_eq!(snapshot.counter("c").unwrap(), SERIES as u64, "round {round}");

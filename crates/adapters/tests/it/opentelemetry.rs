@@ -18,15 +18,21 @@ fn every_kind_of_instrument_is_exported() {
     counter.add(2, &[b.clone(), a.clone()]);
     counter.add(4, &[]);
     let euros = meter.f64_counter("euros").build();
-    [0.5, 0.25, -1.0].iter().for_each(|&value| euros.add(value, &[]));
+    for value in [0.5, 0.25, -1.0] {
+        euros.add(value, &[]);
+    }
     let queue = meter.i64_up_down_counter("queue").build();
-    [5, -2].iter().for_each(|&n| queue.add(n, &[]));
+    for n in [5, -2] {
+        queue.add(n, &[]);
+    }
     meter.f64_up_down_counter("balance").build().add(-1.5, &[]);
     meter.f64_gauge("temperature").build().record(21.5, &[]);
     meter.u64_gauge("level").build().record(3, &[]);
     meter.i64_gauge("depth").build().record(-3, &[]);
     let latency = meter.f64_histogram("http.server.duration").with_unit("s").build();
-    [0.1, 0.2, -1.0, f64::NAN].iter().for_each(|&value| latency.record(value, &[]));
+    for value in [0.1, 0.2, -1.0, f64::NAN] {
+        latency.record(value, &[]);
+    }
     let millis = meter.u64_histogram("wait").with_unit("ms").build();
     millis.record(250, std::slice::from_ref(&b));
     meter.u64_histogram("body.size").with_unit("By").build().record(4096, &[]);
@@ -123,7 +129,9 @@ fn a_snapshot_has_only_the_current_observations() {
     reordered.build();
     let n = reader_of(&round);
     let queue = meter.u64_observable_gauge("queue").with_callback(move |observer| {
-        (n()..2).for_each(|at| observer.observe(9, &[KeyValue::new("at", at as i64)]));
+        for at in n()..2 {
+            observer.observe(9, &[KeyValue::new("at", at as i64)]);
+        }
     });
     queue.build();
     let n = reader_of(&round);
@@ -138,7 +146,9 @@ fn a_snapshot_has_only_the_current_observations() {
         .iter()
         .for_each(|name| meter.u64_counter(*name).build().add(1, &[]));
     let ratio = meter.f64_histogram("hit.ratio").with_unit("1").build();
-    [0.25, 0.4].iter().for_each(|&value| ratio.record(value, &[]));
+    for value in [0.25, 0.4] {
+        ratio.record(value, &[]);
+    }
     let engine = by_hand(&registry);
     for (at, queued, since_reset) in [(0, 2, 1_000), (1, 1, 10), (2, 0, 20)] {
         round.store(at, Ordering::Relaxed);
@@ -163,7 +173,9 @@ fn conflicts_and_concurrent_label_floods_are_counted() {
     std::thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {
-                (0..500).for_each(|i| flooded.add(1, &[KeyValue::new("i", i % 50)]));
+                for i in 0..500 {
+                    flooded.add(1, &[KeyValue::new("i", i % 50)]);
+                }
             });
         }
     });
@@ -211,7 +223,9 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
     // The third distinct series is beyond the limit: it goes to the overflow series, as an unbound update would.
     counter.bind(std::slice::from_ref(&a)).add(16);
     let queue = meter.i64_up_down_counter("queue").build().bind(std::slice::from_ref(&a));
-    [5, -2].iter().for_each(|&n| queue.add(n));
+    for n in [5, -2] {
+        queue.add(n);
+    }
     let balance = meter.f64_up_down_counter("balance").build().bind(&[]);
     let euros = meter.f64_counter("euros").build().bind(&[]);
     [1.5, -0.25, f64::NAN].iter().for_each(|&value| {
@@ -222,7 +236,9 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
     meter.u64_gauge("level").build().bind(&[]).record(3);
     meter.i64_gauge("depth").build().bind(&[]).record(-3);
     let latency = meter.f64_histogram("duration").with_unit("s").build().bind(&[]);
-    [0.1, 0.2, -1.0].iter().for_each(|&value| latency.record(value));
+    for value in [0.1, 0.2, -1.0] {
+        latency.record(value);
+    }
     meter.u64_histogram("wait").with_unit("ms").build().bind(std::slice::from_ref(&b)).record(250);
     // This name belongs to a counter, so the update is a conflict.
     meter.u64_gauge("placed").build().bind(&[]).record(9);
@@ -255,7 +271,9 @@ fn histograms_use_the_precision_of_the_registry() {
         registry.configure(RegistrySettings::new().precision(precision)).unwrap();
         let meter = MeterProvider::new(&registry).unwrap().meter("orders");
         let sizes = meter.u64_histogram("size").build();
-        (0..5_000).for_each(|value| sizes.record(value, &[]));
+        for value in 0..5_000 {
+            sizes.record(value, &[]);
+        }
         let sizes = by_hand(&registry).refresh().histogram("size").unwrap();
         assert_eq!((sizes.precision(), sizes.count(), sizes.sum()), (precision, 5_000, 12_497_500));
         assert_eq!(sizes.buckets().map(|(_, _, count)| count).sum::<u64>(), 5_000);
@@ -318,7 +336,9 @@ fn boundaries_are_exported_in_the_exported_unit() {
     assert_eq!(bounds_of("unsorted", "s", &[2.0, 1.0]), tachometer::Buckets::LATENCY);
     assert_eq!(bounds_of("forced", "", &[1.0]), [7.0]);
     let rows = meter.u64_histogram("rows").with_boundaries(vec![1e6]).build();
-    (0..3).for_each(|n| rows.record(5, &[opentelemetry::KeyValue::new("table", n)]));
+    for n in 0..3 {
+        rows.record(5, &[opentelemetry::KeyValue::new("table", n)]);
+    }
     let page = test_support::page_of(&test_support::by_hand(&registry));
     assert!(page.contains("rows_bucket{table=\"1\",le=\"1e+06\"} 1\n"), "{page}");
     assert!(page.contains("rows_count{overflow=\"true\"} 1\n"), "{page}");

@@ -41,7 +41,9 @@ fn a_requested_snapshot_has_current_values() {
             drop(files);
             let barrier = Barrier::new(21);
             std::thread::scope(|scope| {
-                (0..20).for_each(|_| _ = scope.spawn(|| barrier.wait()));
+                for _ in 0..20 {
+                    scope.spawn(|| barrier.wait());
+                }
                 let now = threads(&engine.refresh());
                 barrier.wait();
                 assert!(now >= 21.0, "20 spawned threads and this thread, but found {now}");
@@ -121,7 +123,9 @@ fn counters_match_the_kernel_over_many_snapshots() {
         let registry = Registry::new();
         process::register(&registry).unwrap();
         let engine = by_hand(&registry);
-        (0..50).for_each(|_| _ = engine.refresh());
+        for _ in 0..50 {
+            engine.refresh();
+        }
         let now = engine.refresh().counter("process_minor_page_faults_total").unwrap();
         let text = fs::read_to_string("/proc/self/stat").unwrap();
         let (_, fields) = text.rsplit_once(')').unwrap();
@@ -172,7 +176,9 @@ fn files_may_be_malformed_or_disappear() {
             "process_open_fds",
             "process_resident_memory_bytes",
         ];
-        absent.iter().for_each(|name| assert_eq!(exported(name), None, "{name}"));
+        for name in absent {
+            assert_eq!(exported(name), None, "{name}");
+        }
         assert!(now.counter("process_cpu_seconds_total").unwrap() > 1_000_000_000);
 
         fs::remove_dir_all(&directory).unwrap();

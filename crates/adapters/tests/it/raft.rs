@@ -46,7 +46,9 @@ impl Group {
     }
 
     fn propose(&mut self, id: u64, entries: usize) {
-        (0..entries).for_each(|_| self.node(id).propose(Vec::new(), vec![0; 88]).unwrap());
+        for _ in 0..entries {
+            self.node(id).propose(Vec::new(), vec![0; 88]).unwrap();
+        }
     }
 
     fn gauge(&self, id: &str, name: &str, labels: Labels<'_>) -> f64 {
@@ -220,7 +222,9 @@ fn snapshots_and_membership_changes_are_counted() {
     group.run(2);
     assert_eq!(group.counter("1", "config_changes", &[("change", "remove_node")]), 1);
     assert_eq!(group.gauge("1", "cluster_size", &[]), 2.0);
-    (0..4).for_each(|_| drop(group.engine.refresh()));
+    for _ in 0..4 {
+        group.engine.refresh();
+    }
     let (now, removed) = (group.engine.refresh(), [("replica", "1"), ("follower", "3")]);
     assert_eq!(now.select("raft_follower_lag_entries", &removed).count(), 0);
 }
@@ -241,7 +245,9 @@ fn a_sole_voter_wins_its_election_and_a_dropped_node_fails_its_proposals() {
     assert_eq!(now.counter_with("raft_elections_total", &[("result", "won")]), Ok(1));
     assert_eq!(now.counter_with("raft_proposals_total", &[("result", "error")]), Ok(1));
     probe.unregister();
-    (0..3).for_each(|_| drop(engine.refresh()));
+    for _ in 0..3 {
+        engine.refresh();
+    }
     assert!(engine.refresh().gauge("raft_running").is_err());
 }
 

@@ -83,7 +83,9 @@ fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
             let slow = [[1, 300, 400], [300, 1, 1], [1, 300, 1]];
             for (rounds, times) in [(200, healthy), (30, slow)] {
                 for _ in 0..rounds {
-                    groups.iter_mut().zip(times).for_each(|(group, millis)| group.write(millis));
+                    for (group, millis) in groups.iter_mut().zip(times) {
+                        group.write(millis);
+                    }
                     engine.refresh();
                 }
             }

@@ -115,7 +115,9 @@ fn observables_built_at_the_call_site_show_the_newest_value_in_bounded_memory() 
     let first_meter = meter(&registry, 2);
     build(&first_meter, "first", 7);
     for round in 1..=3 {
-        (1..=1_500).for_each(|call| build(&first_meter, "again", round * 10_000 + call));
+        for call in 1..=1_500 {
+            build(&first_meter, "again", round * 10_000 + call);
+        }
         build(&meter(&registry, 2), "again", round * 10_000 + 2_000);
         let now = engine.refresh();
         let polls = |pool| now.counter_with("polls", &[("pool", pool)]).unwrap();
@@ -123,7 +125,9 @@ fn observables_built_at_the_call_site_show_the_newest_value_in_bounded_memory() 
         assert_eq!(Arc::strong_count(&alive) - 1, 64);
     }
     // Without snapshots, callbacks accumulate up to their limit.
-    (0..20_000).for_each(|call| build(&first_meter, "again", 100_000 + call));
+    for call in 0..20_000 {
+        build(&first_meter, "again", 100_000 + call);
+    }
     assert_eq!(Arc::strong_count(&alive) - 1, 16_384);
     let now = engine.refresh();
     assert_eq!((now.counter("polls"), refused(&now)), (Ok(7 + 119_999), 20_064 - 16_384));
@@ -198,7 +202,9 @@ fn a_process_that_is_registered_again_is_counted_once() {
     let registry = Registry::new();
     let scopes = ["a", "a", "b"].map(|process| registry.scope([("process", process)]).unwrap());
     for scope in &scopes {
-        directories.iter().for_each(|at| facade::process::register_at(scope, at).unwrap());
+        for directory in &directories {
+            facade::process::register_at(scope, directory).unwrap();
+        }
     }
     let now = by_hand(&registry).refresh();
     let faults = |name| now.counter_with("process_minor_page_faults_total", &[("process", name)]);
@@ -210,7 +216,9 @@ fn a_process_that_is_registered_again_is_counted_once() {
 fn a_runtime_that_is_registered_again_is_counted_once() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
     let (registry, metrics) = (Registry::new(), runtime.metrics());
-    (0..3).for_each(|_| facade::tokio::register(&registry, &runtime.handle().clone()).unwrap());
+    for _ in 0..3 {
+        facade::tokio::register(&registry, &runtime.handle().clone()).unwrap();
+    }
     while metrics.worker_park_count(0) == 0 {
         std::thread::yield_now();
     }

@@ -46,7 +46,9 @@ fn events_are_counted_by_level_and_by_target() {
     let registry = Registry::new();
     with_layer(MetricsLayer::builder(), &registry, || {
         tracing::error!("one");
-        (0..3).for_each(|i| tracing::info!(i, "three"));
+        for i in 0..3 {
+            tracing::info!(i, "three");
+        }
     });
     let now = by_hand(&registry).refresh();
     let events = |level| now.counter_with("tracing_events_total", &[("level", level)]).unwrap();
@@ -54,7 +56,9 @@ fn events_are_counted_by_level_and_by_target() {
 
     let registry = Registry::new();
     with_layer(MetricsLayer::builder().targets(true), &registry, || {
-        (0..2).for_each(|_| tracing::warn!(target: "store::log", "two"));
+        for _ in 0..2 {
+            tracing::warn!(target: "store::log", "two");
+        }
         tracing::warn!("one");
     });
     let now = by_hand(&registry).refresh();
@@ -81,7 +85,9 @@ fn busy_time_counts_while_the_span_is_entered() {
 fn a_flood_of_values_ends_in_the_overflow_series() {
     let registry = Registry::new();
     with_layer(MetricsLayer::builder().field("user").limit(5), &registry, || {
-        (0..50).for_each(|user| tracing::info_span!("login", user).in_scope(|| {}));
+        for user in 0..50 {
+            tracing::info_span!("login", user).in_scope(|| {});
+        }
     });
     let engine = by_hand(&registry);
     let now = engine.refresh();
@@ -101,7 +107,9 @@ fn spans_of_many_threads_are_all_recorded() {
         for _ in 0..4 {
             scope.spawn(|| {
                 tracing::dispatcher::with_default(&dispatch, || {
-                    (0..500).for_each(|i| tracing::info_span!("work", i = i % 50).in_scope(|| {}));
+                    for i in 0..500 {
+                        tracing::info_span!("work", i = i % 50).in_scope(|| {});
+                    }
                 });
             });
         }
@@ -205,7 +213,9 @@ fn exemplars_come_from_another_layer() {
         let layer = builder.build(&registry).unwrap();
         let work = || {
             let span = tracing::info_span!("request");
-            (0..3).for_each(|_| span.in_scope(|| {}));
+            for _ in 0..3 {
+                span.in_scope(|| {});
+            }
             drop(span);
             tracing::info_span!("unsampled").in_scope(|| {});
         };

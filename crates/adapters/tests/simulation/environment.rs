@@ -23,7 +23,8 @@ pub struct Setup {
     pub compacts: bool,
     /// Whether a node continues while its log is written.
     pub writes_in_background: bool,
-    /// Whether a leader without a quorum steps down. Only tikv's `raft` can. openraft 0.10 uses pre-votes instead.
+    /// Whether a leader without a quorum steps down. Only tikv's `raft` supports this. openraft
+    /// 0.10 uses pre-votes instead.
     pub checks_quorum: bool,
 }
 
@@ -56,14 +57,14 @@ impl Load {
 
 /// A problem of one node.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Trouble {
-    /// All messages to and from it are lost.
+pub enum NodeFault {
+    /// All messages to and from the node are lost.
     Isolated,
-    /// All messages to it are lost, but its own arrive.
+    /// All messages to the node are lost, but its outgoing messages arrive.
     CannotReceive,
-    /// This many in a thousand of its messages are lost.
+    /// This many in a thousand of the node's outgoing messages are lost.
     Lossy(u64),
-    /// Messages to it take 40 ms longer.
+    /// Messages to the node take 40 ms longer.
     SlowLink,
     /// Each write takes 260 ms.
     SlowDisk,
@@ -75,7 +76,7 @@ pub struct Environment {
     pub clock: ManualClock,
     pub random: Random,
     pub load: Load,
-    pub troubles: BTreeMap<Id, Trouble>,
+    pub faults: BTreeMap<Id, NodeFault>,
     /// The last time at which a request could go unanswered.
     disturbed_at: Option<Duration>,
 }
@@ -86,57 +87,55 @@ impl Environment {
 
     pub fn new(setup: Setup, clock: &ManualClock) -> Environment {
         let (clock, random) = (clock.clone(), Random::new(setup.seed));
-        Environment {
-            clock,
-            random,
-            load: setup.load,
-            troubles: BTreeMap::new(),
-            disturbed_at: None,
-        }
+        Environment { clock, random, load: setup.load, faults: BTreeMap::new(), disturbed_at: None }
     }
 
     pub fn now(&self) -> Duration {
         self.clock.elapsed()
     }
 
-    pub fn has(&self, id: Id, trouble: Trouble) -> bool {
-        self.troubles.get(&id) == Some(&trouble)
+    pub fn has(&self, id: Id, fault: NodeFault) -> bool {
+        self.faults.get(&id) == Some(&fault)
     }
 
     pub fn disturb(&mut self) {
         self.disturbed_at = Some(self.now());
     }
 
-    /// Returns `true` if every request of the last `span` had to be answered.
-    pub fn is_calm_for(&self, span: Duration) -> bool {
+    /// Returns `true` if no request could be lost during the last `span`.
+    pub fn is_undisturbed_for(&self, span: Duration) -> bool {
         self.disturbed_at.is_none_or(|at| self.now() - at > span)
     }
 
     /// Returns how long a message takes, or `None` if it is lost.
     pub fn transit(&mut self, from: Id, to: Id) -> Option<Duration> {
-        let is_lost = match self.troubles.get(&from) {
-            Some(Trouble::Lossy(per_thousand)) => self.random.below(1_000) < *per_thousand,
-            trouble => trouble == Some(&Trouble::Isolated),
+        let is_lost = match self.faults.get(&from) {
+            Some(NodeFault::Lossy(per_thousand)) => self.random.below(1_000) < *per_thousand,
+            fault => fault == Some(&NodeFault::Isolated),
         };
-        if is_lost || self.has(to, Trouble::Isolated) || self.has(to, Trouble::CannotReceive) {
+        if is_lost || self.has(to, NodeFault::Isolated) || self.has(to, NodeFault::CannotReceive) {
             self.disturb();
             return None;
         }
-        let extra = if self.has(to, Trouble::SlowLink) { ms(40) } else { Duration::ZERO };
-        Some(Self::MIN_DELAY + self.up_to(ms(2)) + extra)
+        let extra = if self.has(to, NodeFault::SlowLink) { ms(40) } else { Duration::ZERO };
+        Some(Self::MIN_DELAY + self.random_duration_below(ms(2)) + extra)
     }
 
     /// Returns how long a write takes, unless the disk hangs.
     pub fn write_time(&mut self, id: Id) -> Duration {
-        if self.has(id, Trouble::SlowDisk) { ms(260) } else { ms(1) + self.up_to(ms(3)) }
+        if self.has(id, NodeFault::SlowDisk) {
+            ms(260)
+        } else {
+            ms(1) + self.random_duration_below(ms(3))
+        }
     }
 
     /// Returns how long it takes to apply a batch, unless the state machine hangs.
     pub fn apply_time(&mut self) -> Duration {
-        Duration::from_micros(100) + self.up_to(ms(1))
+        Duration::from_micros(100) + self.random_duration_below(ms(1))
     }
 
-    fn up_to(&mut self, limit: Duration) -> Duration {
+    fn random_duration_below(&mut self, limit: Duration) -> Duration {
         Duration::from_micros(self.random.below(limit.as_micros() as u64))
     }
 }

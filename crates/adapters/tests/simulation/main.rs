@@ -25,7 +25,7 @@ use std::ops::Range;
 use std::sync::Mutex;
 use std::thread;
 
-/// Fails with everything that a run found.
+/// Runs one simulation, and fails with all of its findings.
 fn check<C: Cluster>(setup: Setup, episodes: &[Episode]) {
     let findings = simulate::<C>(setup, episodes);
     assert!(findings.is_empty(), "{setup:?}\n{episodes:?}\n{findings}");
@@ -37,7 +37,8 @@ fn seeds() -> Range<u64> {
     range.filter(|range| !range.is_empty()).expect("SIMULATION_SEEDS is a range, such as 0..1000")
 }
 
-/// Five minutes, or `SIMULATION_HOURS`, after each of which a follower is slow.
+/// Returns five minutes of load followed by a slow follower. With `SIMULATION_HOURS`, a follower is
+/// slow after each hour.
 fn long_run() -> Vec<Episode> {
     let Ok(hours) = std::env::var("SIMULATION_HOURS") else {
         return vec![Unobserved(300), SlowFollower];
@@ -89,7 +90,7 @@ macro_rules! for_each_library {
     };
 }
 
-const USUAL: Setup = Setup {
+const DEFAULT_SETUP: Setup = Setup {
     seed: 1,
     voters: 3,
     load: Load::Light,
@@ -99,27 +100,27 @@ const USUAL: Setup = Setup {
 };
 
 for_each_library! {
-    lag_does_not_grow_with_the_log: Setup { compacts: false, ..USUAL }, long_run();
-    a_dead_follower_is_not_in_sync: USUAL, [FollowerDown];
-    a_member_that_never_responds_is_silent: USUAL, [MemberNeverStarts];
-    learners_and_joint_changes: USUAL, [ReplaceMember];
-    an_idle_group_is_healthy: USUAL, [Idle, Steady];
-    a_restart_changes_no_count: USUAL, [RestartFollower, Steady, RestartLeader];
-    a_requested_snapshot_is_no_error: USUAL, [RequestSnapshot];
-    lost_heartbeats_are_counted_under_reads: Setup { load: Load::Reads, ..USUAL }, [ShortOutage];
-    a_hung_node_names_the_operation: Setup { voters: 1, ..USUAL }, [HungDisk, HungApply];
-    an_isolated_leader_names_itself: Setup { load: Load::None, checks_quorum: false, ..USUAL }, [LeaderIsolated];
-    slow_disks_delay_commits: Setup { writes_in_background: true, ..USUAL }, [SlowDisks];
-    a_removed_peer_is_not_failing: Setup { seed: 5, voters: 5, ..USUAL }, [ShortOutage, ReplaceMember, Steady];
-    occasional_losses_do_not_revive_an_outage: Setup { seed: 825, load: Load::Heavy, checks_quorum: false, ..USUAL }, [ReplaceMember, OccasionalLoss, QuorumLost, OccasionalLoss];
-    one_delay_is_not_a_high_latency: USUAL, [DiskPause, Steady, Steady, Steady, Steady];
-    a_deposed_leader_times_its_last_commits: Setup { seed: 12, voters: 5, checks_quorum: false, ..USUAL }, [RequestSnapshot, ReplaceMember, HungDisk];
+    lag_does_not_grow_with_the_log: Setup { compacts: false, ..DEFAULT_SETUP }, long_run();
+    a_dead_follower_is_not_in_sync: DEFAULT_SETUP, [FollowerDown];
+    a_member_that_never_responds_is_silent: DEFAULT_SETUP, [MemberNeverStarts];
+    learners_and_joint_changes: DEFAULT_SETUP, [ReplaceMember];
+    an_idle_group_is_healthy: DEFAULT_SETUP, [Idle, Steady];
+    a_restart_changes_no_count: DEFAULT_SETUP, [RestartFollower, Steady, RestartLeader];
+    a_requested_snapshot_is_no_error: DEFAULT_SETUP, [RequestSnapshot];
+    lost_heartbeats_are_counted_under_reads: Setup { load: Load::Reads, ..DEFAULT_SETUP }, [ShortOutage];
+    a_hung_node_names_the_operation: Setup { voters: 1, ..DEFAULT_SETUP }, [HungDisk, HungApply];
+    an_isolated_leader_names_itself: Setup { load: Load::None, checks_quorum: false, ..DEFAULT_SETUP }, [LeaderIsolated];
+    slow_disks_delay_commits: Setup { writes_in_background: true, ..DEFAULT_SETUP }, [SlowDisks];
+    a_removed_peer_is_not_failing: Setup { seed: 5, voters: 5, ..DEFAULT_SETUP }, [ShortOutage, ReplaceMember, Steady];
+    occasional_losses_do_not_revive_an_outage: Setup { seed: 825, load: Load::Heavy, checks_quorum: false, ..DEFAULT_SETUP }, [ReplaceMember, OccasionalLoss, QuorumLost, OccasionalLoss];
+    one_delay_is_not_a_high_latency: DEFAULT_SETUP, [DiskPause, Steady, Steady, Steady, Steady];
+    a_deposed_leader_times_its_last_commits: Setup { seed: 12, voters: 5, checks_quorum: false, ..DEFAULT_SETUP }, [RequestSnapshot, ReplaceMember, HungDisk];
 }
 
 /// openraft 0.9 is left out: it has no pre-votes, which keep such a follower from disrupting the leader.
 #[test]
 fn a_follower_that_only_sends_is_silent() {
-    let setup = Setup { load: Load::None, ..USUAL };
+    let setup = Setup { load: Load::None, ..DEFAULT_SETUP };
     check::<tikv::Nodes>(setup, &[FollowerCannotReceive]);
     check::<open::Nodes<open::V0_10>>(setup, &[FollowerCannotReceive]);
 }

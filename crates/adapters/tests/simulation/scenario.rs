@@ -1,6 +1,6 @@
 //! The episodes of a run, and the alerts that each must and must not fire.
 
-use crate::environment::{Environment, Id, Load, Setup, Trouble};
+use crate::environment::{Environment, Id, Load, NodeFault, Setup};
 use crate::monitor::{Monitor, bundles};
 use crate::truth::{Check, Findings, Membership, Tally};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -26,7 +26,7 @@ pub trait Cluster {
     fn check(&self, check: &mut Check<'_>);
     /// Returns the running leader with the highest term, that term, and the membership that it has applied.
     fn leader(&self) -> Option<(Id, u64, Membership)>;
-    /// Starts a new node, or restarts one whether it runs or not.
+    /// Starts a new node, or restarts an existing node whether it is running or not.
     fn start(&mut self, id: Id);
     fn stop(&mut self, id: Id);
     /// Stops a node and unregisters its series.
@@ -71,11 +71,11 @@ pub enum Episode {
     Flapping,
 }
 
-/// Draws a run.
+/// Generates the setup and the episodes of a random run.
 pub fn random(seed: u64) -> (Setup, Vec<Episode>) {
     use Episode::*;
-    fn pick<T: Copy>(random: &mut Random, of: &[T]) -> T {
-        of[random.below(of.len() as u64) as usize]
+    fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
+        choices[random.below(choices.len() as u64) as usize]
     }
     let random = &mut Random::new(!seed);
     let setup = Setup {
@@ -114,10 +114,10 @@ pub fn random(seed: u64) -> (Setup, Vec<Episode>) {
     // The first three of each list need no second voter.
     let (healthy, faults) =
         if setup.voters == 1 { (&healthy[..3], &faults[..3]) } else { (&healthy[..], &faults[..]) };
-    (setup, [healthy, healthy, faults, healthy].map(|of| pick(random, of)).into())
+    (setup, [healthy, healthy, faults, healthy].map(|choices| pick(random, choices)).into())
 }
 
-/// Runs `episodes` one after another, and returns what was wrong.
+/// Runs `episodes` one after another, and returns the findings.
 pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode]) -> Findings {
     let (registry, clock) = (Registry::new(), ManualClock::at(EPOCH));
     clock.drive_timers(|| {
@@ -133,7 +133,7 @@ pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode]) -> Findings {
             compared: BTreeSet::new(),
             findings: Findings::default(),
         };
-        run.seconds(4);
+        run.run_seconds(4);
         for episode in episodes {
             run.play(*episode);
             run.cluster.environment(|environment| environment.load = setup.load);
@@ -177,31 +177,35 @@ impl<C: Cluster> Run<C> {
     fn play(&mut self, episode: Episode) {
         use Episode::*;
         self.episode = episode;
-        self.until("a leader", |run| run.cluster.leader().is_some());
+        self.wait_until("a leader", |run| run.cluster.leader().is_some());
         let Some((leader, _, members)) = self.cluster.leader() else { return };
         let followers: Vec<Id> = members.keys().copied().filter(|id| *id != leader).collect();
         let draw = self.cluster.environment(|environment| environment.random.next() >> 8) as usize;
         let follower = followers.get(draw % followers.len().max(1)).copied().unwrap_or(leader);
-        let any = if draw & 1 << 20 == 0 { leader } else { follower };
+        let any_node = if draw & 1 << 20 == 0 { leader } else { follower };
         let silent = |id, seconds| expect(&["RaftFollowerSilent"], "follower", id, seconds);
         match episode {
-            Steady => self.seconds(10),
+            Steady => self.run_seconds(10),
             Unobserved(seconds) => {
-                (0..seconds).for_each(|_| self.cluster.run_second());
+                for _ in 0..seconds {
+                    self.cluster.run_second();
+                }
                 self.previous.clear();
             }
-            SlowFollower => self.endure(follower, Trouble::SlowLink, 20),
-            OccasionalLoss => self.endure(any, Trouble::Lossy(5), 20),
-            ShortOutage => self.endure(follower, Trouble::Isolated, 1),
+            SlowFollower => self.inject_for(follower, NodeFault::SlowLink, 20),
+            OccasionalLoss => self.inject_for(any_node, NodeFault::Lossy(5), 20),
+            ShortOutage => self.inject_for(follower, NodeFault::Isolated, 1),
             DiskPause => {
-                members.keys().for_each(|id| self.afflict(*id, Trouble::HungDisk));
-                self.seconds(1);
+                for id in members.keys() {
+                    self.inject(*id, NodeFault::HungDisk);
+                }
+                self.run_seconds(1);
             }
             Idle => {
                 self.set_load(Load::None);
-                self.seconds(2);
+                self.run_seconds(2);
                 self.cluster.set_idle(true);
-                self.seconds(20);
+                self.run_seconds(20);
                 self.cluster.set_idle(false);
             }
             RestartFollower => self.cluster.start(follower),
@@ -209,15 +213,15 @@ impl<C: Cluster> Run<C> {
             TransferLeadership => self.cluster.transfer_leadership(follower),
             RequestSnapshot => {
                 self.cluster.request_snapshot(follower);
-                self.seconds(6);
+                self.run_seconds(6);
             }
             ReplaceMember => {
                 let (mut members, new) = (members, self.new_id());
                 self.cluster.start(new);
                 self.reconfigure(&mut members, &[(new, Some(false))]);
-                self.seconds(6);
+                self.run_seconds(6);
                 self.reconfigure(&mut members, &[(new, Some(true)), (follower, Some(false))]);
-                self.seconds(3);
+                self.run_seconds(3);
                 self.reconfigure(&mut members, &[(follower, None)]);
                 self.cluster.retire(follower);
             }
@@ -227,69 +231,78 @@ impl<C: Cluster> Run<C> {
                 if self.cluster.environment(|environment| environment.load != Load::None) {
                     expected.push(expect(&["RaftFollowerLag"], "follower", follower, 13));
                 }
-                self.fault(Some(follower), expected);
+                self.await_alerts(Some(follower), expected);
                 self.cluster.start(follower);
             }
             LeaderDown => {
                 self.cluster.stop(leader);
-                self.fault(Some(leader), vec![silent(leader, 15)]);
+                self.await_alerts(Some(leader), vec![silent(leader, 15)]);
                 self.cluster.start(leader);
             }
             FollowerIsolated => {
-                self.afflict(follower, Trouble::Isolated);
+                self.inject(follower, NodeFault::Isolated);
                 // After losing an election to a longer log, openraft waits up to 5.4 s before it campaigns. The alert needs 5 s more.
                 let leaderless = expect(&["RaftNoLeader"], "replica", follower, 11);
-                self.fault(Some(follower), vec![silent(follower, 10), leaderless]);
+                self.await_alerts(Some(follower), vec![silent(follower, 10), leaderless]);
             }
             FollowerCannotReceive => {
-                self.afflict(follower, Trouble::CannotReceive);
-                self.fault(Some(follower), vec![silent(follower, 10)]);
+                self.inject(follower, NodeFault::CannotReceive);
+                self.await_alerts(Some(follower), vec![silent(follower, 10)]);
             }
             LeaderIsolated => {
-                self.afflict(leader, Trouble::Isolated);
+                self.inject(leader, NodeFault::Isolated);
                 let own = expect(&["RaftLeaderIsolated", "RaftNoLeader"], "replica", leader, 10);
-                self.fault(Some(leader), vec![own, silent(leader, 15)]);
+                self.await_alerts(Some(leader), vec![own, silent(leader, 15)]);
             }
             QuorumLost => {
                 self.set_load(Load::Light);
                 let stopped = &followers[..followers.len() / 2 + 1];
-                stopped.iter().for_each(|id| self.cluster.stop(*id));
-                self.fault(
+                for id in stopped {
+                    self.cluster.stop(*id);
+                }
+                self.await_alerts(
                     None,
                     vec![expect(&["RaftCommitsStalled", "RaftNoLeader"], "replica", leader, 30)],
                 );
-                stopped.iter().for_each(|id| self.cluster.start(*id));
+                for id in stopped {
+                    self.cluster.start(*id);
+                }
             }
             MemberNeverStarts => {
                 let (mut members, new) = (members, self.new_id());
                 self.is_faulty = true;
                 self.reconfigure(&mut members, &[(new, Some(false))]);
                 self.reconfigure(&mut members, &[(new, Some(true))]);
-                self.fault(Some(new), vec![silent(new, 10)]);
+                self.await_alerts(Some(new), vec![silent(new, 10)]);
                 self.reconfigure(&mut members, &[(new, None)]);
             }
             HeavyLoss => {
-                self.afflict(follower, Trouble::Lossy(400));
-                self.fault(Some(follower), vec![expect(&["RaftRpcErrors"], "peer", follower, 60)]);
+                self.inject(follower, NodeFault::Lossy(400));
+                self.await_alerts(
+                    Some(follower),
+                    vec![expect(&["RaftRpcErrors"], "peer", follower, 60)],
+                );
             }
             SlowDisks => {
                 self.set_load(Load::Light);
-                members.keys().for_each(|id| self.afflict(*id, Trouble::SlowDisk));
+                for id in members.keys() {
+                    self.inject(*id, NodeFault::SlowDisk);
+                }
                 // Slow disks can also cost the leader its role.
                 let names = &["RaftCommitLatencyHigh"];
-                self.fault(None, vec![Expected { names, labels: Vec::new(), seconds: 50 }]);
+                self.await_alerts(None, vec![Expected { names, labels: Vec::new(), seconds: 50 }]);
             }
             HungDisk | HungApply => {
-                let (trouble, operation) = if episode == HungDisk {
-                    (Trouble::HungDisk, "log_write")
+                let (node_fault, operation) = if episode == HungDisk {
+                    (NodeFault::HungDisk, "log_write")
                 } else {
-                    (Trouble::HungApply, "apply")
+                    (NodeFault::HungApply, "apply")
                 };
                 self.set_load(Load::Light);
-                self.afflict(any, trouble);
-                let mut stalled = expect(&["RaftOperationStalled"], "replica", any, 5);
+                self.inject(any_node, node_fault);
+                let mut stalled = expect(&["RaftOperationStalled"], "replica", any_node, 5);
                 stalled.labels.push(("operation", operation.to_owned()));
-                self.fault(Some(any), vec![stalled]);
+                self.await_alerts(Some(any_node), vec![stalled]);
             }
             Flapping => self.flap(),
         }
@@ -305,13 +318,13 @@ impl<C: Cluster> Run<C> {
         self.cluster.environment(|environment| environment.load = load);
     }
 
-    fn afflict(&mut self, id: Id, trouble: Trouble) {
-        self.cluster.environment(|environment| environment.troubles.insert(id, trouble));
+    fn inject(&mut self, id: Id, node_fault: NodeFault) {
+        self.cluster.environment(|environment| environment.faults.insert(id, node_fault));
     }
 
-    fn endure(&mut self, id: Id, trouble: Trouble, seconds: u64) {
-        self.afflict(id, trouble);
-        self.seconds(seconds);
+    fn inject_for(&mut self, id: Id, node_fault: NodeFault, seconds: u64) {
+        self.inject(id, node_fault);
+        self.run_seconds(seconds);
     }
 
     /// Gives members new roles in one change: voter, learner or none.
@@ -320,7 +333,7 @@ impl<C: Cluster> Run<C> {
             members.remove(id);
             members.extend(role.map(|votes| (*id, votes)));
         }
-        self.until("a membership change", |run| {
+        self.wait_until("a membership change", |run| {
             let is_done = run.cluster.leader().is_some_and(|(.., now)| now == *members);
             if !is_done {
                 run.cluster.propose_membership(members);
@@ -332,30 +345,33 @@ impl<C: Cluster> Run<C> {
     fn flap(&mut self) {
         self.is_faulty = true;
         for _ in 0..5 {
-            self.until("a leader", |run| run.cluster.leader().is_some());
+            self.wait_until("a leader", |run| run.cluster.leader().is_some());
             let Some((leader, _, members)) = self.cluster.leader() else { return };
             self.cluster.transfer_leadership(members.into_keys().find(|id| *id != leader).unwrap());
-            self.seconds(6);
+            self.run_seconds(6);
         }
-        self.fault(
+        self.await_alerts(
             None,
             vec![Expected { names: &["RaftLeaderFlapping"], labels: Vec::new(), seconds: 1 }],
         );
     }
 
-    /// Lets a fault last until all of `expected` have fired or are overdue, and for at least 12 s.
-    fn fault(&mut self, culprit: Option<Id>, mut expected: Vec<Expected<'_>>) {
+    /// Continues the current fault until all of `expected` have fired or are overdue, and for at
+    /// least 12 s.
+    fn await_alerts(&mut self, culprit: Option<Id>, mut expected: Vec<Expected<'_>>) {
         self.is_faulty = true;
         let (episode, mut second) = (self.episode, 0);
         while second < 12 || !expected.is_empty() {
             self.cluster.environment(Environment::disturb);
-            self.seconds(1);
+            self.run_seconds(1);
             second += 1;
             let firing = self.monitor.alerts(Firing);
             expected.retain(|Expected { names, labels, seconds }| {
-                let fires = firing.iter().any(|(name, has)| {
+                let fires = firing.iter().any(|(name, alert_labels)| {
                     names.contains(name)
-                        && labels.iter().all(|(label, value)| has.get(label) == Some(value))
+                        && labels
+                            .iter()
+                            .all(|(label, value)| alert_labels.get(label) == Some(value))
                 });
                 if !fires && second >= *seconds {
                     let example = || {
@@ -378,46 +394,46 @@ impl<C: Cluster> Run<C> {
         }
     }
 
-    /// Ends all troubles, and waits until the cluster is stable and no alert is active.
+    /// Ends all faults, and waits until the cluster is stable and no alert is active.
     fn recover(&mut self) {
-        self.cluster.environment(|environment| environment.troubles.clear());
-        self.seconds(5);
-        self.until("the alerts to resolve", |run| {
+        self.cluster.environment(|environment| environment.faults.clear());
+        self.run_seconds(5);
+        self.wait_until("the alerts to resolve", |run| {
             let active = [Pending, Firing].map(|state| run.monitor.alerts(state)).concat();
             active.iter().all(|(name, _)| *name == "RaftLeaderFlapping")
         });
         self.is_faulty = false;
     }
 
-    fn until(&mut self, what: &str, mut is_done: impl FnMut(&mut Self) -> bool) {
+    fn wait_until(&mut self, what: &str, mut is_done: impl FnMut(&mut Self) -> bool) {
         for _ in 0..RESOLVED_WITHIN {
             if is_done(self) {
                 return;
             }
-            self.seconds(1);
+            self.run_seconds(1);
         }
         let example = || format!("{:?}: {:?}", self.episode, self.monitor.alerts(Firing));
         self.findings.add(&format!("timed out waiting for {what}"), example);
     }
 
-    fn seconds(&mut self, seconds: u64) {
+    fn run_seconds(&mut self, seconds: u64) {
         for _ in 0..seconds {
             self.cluster.run_second();
-            let (shown, now) = (self.monitor.observe(), self.clock.elapsed());
-            for (&id, shown) in &shown {
+            let (exported, now) = (self.monitor.observe(), self.clock.elapsed());
+            for (&id, exported) in &exported {
                 let (findings, compared) = (&mut self.findings, &mut self.compared);
-                let previous = self.previous.get(&id).unwrap_or(shown);
+                let previous = self.previous.get(&id).unwrap_or(exported);
                 self.cluster.check(&mut Check {
                     id,
                     now,
                     epoch: EPOCH,
-                    shown,
+                    exported,
                     previous,
                     findings,
                     compared,
                 });
             }
-            self.previous = shown;
+            self.previous = exported;
             self.check_for_false_alerts(now);
         }
     }
@@ -431,11 +447,11 @@ impl<C: Cluster> Run<C> {
         let changes_within =
             |seconds| self.terms.iter().filter(|(_, at)| (now - *at).as_secs() <= seconds).count();
         for (name, labels) in self.monitor.alerts(Firing) {
-            let is_true = match name {
+            let is_justified = match name {
                 "RaftLeaderFlapping" => changes_within(330) > 3,
                 _ => self.is_faulty,
             };
-            if !is_true {
+            if !is_justified {
                 self.findings.add(&format!("false {name}"), || {
                     format!("at {now:?} in {:?}: {labels:?}", self.episode)
                 });

@@ -9,17 +9,18 @@ use std::time::Duration;
 use tachometer::catalogue::raft::NodeState;
 use tachometer::{Snapshot, Unit, Value};
 
-/// Calls `act` with the key of a series: its name without `raft_`, a space, and the values of its labels other than `replica`, ordered
-/// by label name and joined by commas. The count, sum and maximum of a histogram have `count`, `sum` and `max` as their last value.
+/// Calls `action` with the key of a series: its name without `raft_`, a space, and the values of its labels other than `replica`, ordered
+/// by label name and joined by commas. The count, sum and maximum of a histogram have `count`,
+/// `sum` and `max` as their last label value.
 ///
 /// A run looks up hundreds of thousands of keys, so they share a buffer.
-fn with_key<T>(name: &str, labels: impl Display, act: impl FnOnce(&str) -> T) -> T {
+fn with_key<T>(name: &str, labels: impl Display, action: impl FnOnce(&str) -> T) -> T {
     thread_local!(static KEY: RefCell<String> = const { RefCell::new(String::new()) });
     KEY.with_borrow_mut(|key| {
         key.clear();
         key.extend([name, " "]);
         write!(key, "{labels}").unwrap();
-        act(key)
+        action(key)
     })
 }
 
@@ -96,14 +97,16 @@ pub fn series_of(snapshot: &Snapshot) -> BTreeMap<Id, Tally> {
     let mut labels = String::new();
     for series in snapshot.series() {
         let Some(id) = series.label("replica") else { continue };
-        let shown = replicas.entry(id.parse().unwrap()).or_insert_with(empty);
+        let exported = replicas.entry(id.parse().unwrap()).or_insert_with(empty);
         let name = series.definition.name.strip_prefix("raft_").unwrap();
         let others = series.labels.iter().filter(|(label, _)| label != "replica");
         labels.clear();
-        others.for_each(|(_, value)| labels.extend([value.as_str(), ","]));
+        for (_, value) in others {
+            labels.extend([value.as_str(), ","]);
+        }
         match series.value {
-            Value::Counter(value) => shown.add(name, labels.trim_end_matches(','), value),
-            Value::Gauge(value) => shown.update(name, labels.trim_end_matches(','), |_| value),
+            Value::Counter(value) => exported.add(name, labels.trim_end_matches(','), value),
+            Value::Gauge(value) => exported.update(name, labels.trim_end_matches(','), |_| value),
             Value::Histogram(histogram) => {
                 let scale = if histogram.unit() == Unit::Nanoseconds { 1e-9 } else { 1.0 };
                 let (sum, max) = (histogram.sum() as f64, histogram.max().unwrap_or(0) as f64);
@@ -113,7 +116,7 @@ pub fn series_of(snapshot: &Snapshot) -> BTreeMap<Id, Tally> {
                     ("max", max * scale),
                 ];
                 for (part, value) in parts {
-                    shown.update(name, format_args!("{labels}{part}"), |_| value);
+                    exported.update(name, format_args!("{labels}{part}"), |_| value);
                 }
             }
             _ => unreachable!("the Raft bundles have no other types"),
@@ -128,7 +131,7 @@ pub struct Check<'a> {
     pub now: Duration,
     /// The time of the start of the run since the Unix epoch.
     pub epoch: Duration,
-    pub shown: &'a Tally,
+    pub exported: &'a Tally,
     /// The series of the previous snapshot.
     pub previous: &'a Tally,
     pub findings: &'a mut Findings,
@@ -139,7 +142,7 @@ pub struct Check<'a> {
 impl Check<'_> {
     /// A series that does not exist counts as 0.
     pub fn within(&mut self, name: &'static str, labels: impl Display, low: f64, high: f64) {
-        let value = self.shown.get(name, &labels);
+        let value = self.exported.get(name, &labels);
         self.compared.insert(name);
         if !(low - 1e-6..=high + 1e-6).contains(&value) {
             let (id, now) = (self.id, self.now);
@@ -153,7 +156,7 @@ impl Check<'_> {
         self.within(name, labels, value as f64, value as f64);
     }
 
-    pub fn tallied(&mut self, tally: &Tally, name: &'static str, labels: &[&str]) {
+    pub fn matches_tally(&mut self, tally: &Tally, name: &'static str, labels: &[&str]) {
         for labels in labels {
             self.within(name, labels, tally.get(name, labels), tally.get(name, labels));
         }
@@ -165,25 +168,35 @@ impl Check<'_> {
 
     /// Checks the counters that all libraries let the simulation count exactly.
     pub fn events(&mut self, tally: &Tally) {
-        self.tallied(tally, "leader_changes_total", &[""]);
-        self.tallied(tally, "elections_total", &["won", "lost"]);
-        self.tallied(tally, "election_duration_seconds", &["count", "sum"]);
-        self.tallied(tally, "config_changes_total", &["add_node", "remove_node"]);
-        self.tallied(tally, "append_entries_rejected_total", &["stale_term", "log_inconsistency"]);
-        self.tallied(tally, "snapshots_created_total", &["size", "manual"]);
-        self.tallied(tally, "snapshot_size_bytes", &["count", "sum"]);
-        self.tallied(tally, "snapshot_create_duration_seconds", &["count", "sum"]);
-        self.tallied(tally, "snapshot_apply_duration_seconds", &["count", "sum"]);
-        self.tallied(tally, "snapshot_transfers_total", &["receive,ok", "send,ok", "send,error"]);
+        self.matches_tally(tally, "leader_changes_total", &[""]);
+        self.matches_tally(tally, "elections_total", &["won", "lost"]);
+        self.matches_tally(tally, "election_duration_seconds", &["count", "sum"]);
+        self.matches_tally(tally, "config_changes_total", &["add_node", "remove_node"]);
+        self.matches_tally(
+            tally,
+            "append_entries_rejected_total",
+            &["stale_term", "log_inconsistency"],
+        );
+        self.matches_tally(tally, "snapshots_created_total", &["size", "manual"]);
+        self.matches_tally(tally, "snapshot_size_bytes", &["count", "sum"]);
+        self.matches_tally(tally, "snapshot_create_duration_seconds", &["count", "sum"]);
+        self.matches_tally(tally, "snapshot_apply_duration_seconds", &["count", "sum"]);
+        self.matches_tally(
+            tally,
+            "snapshot_transfers_total",
+            &["receive,ok", "send,ok", "send,error"],
+        );
     }
 
     /// Checks that the stages of writes add up, and that `log_write` and `apply` total at least their minimum time for nearly all writes.
     ///
     /// `unflushed` writes did not wait for the node's log, so they have no `log_write` stage.
     pub fn write_stages(&mut self, unflushed: u64) {
-        let (name, shown) = ("write_stage_seconds_total", self.shown);
-        let [count, sum] = ["count", "sum"].map(|it| shown.get("write_duration_seconds", it));
-        let others = ["waiting", "log_write", "replication", "apply"].map(|it| shown.get(name, it));
+        let (name, exported) = ("write_stage_seconds_total", self.exported);
+        let [count, sum] =
+            ["count", "sum"].map(|part| exported.get("write_duration_seconds", part));
+        let others =
+            ["waiting", "log_write", "replication", "apply"].map(|part| exported.get(name, part));
         let rest = sum * 1e9 - others.iter().sum::<f64>();
         self.within(name, "response", rest - 1e3, rest + 1e3);
         let flushed = count - unflushed as f64;
@@ -194,9 +207,9 @@ impl Check<'_> {
 
     pub fn traffic(&mut self, tally: &Tally, peer: Id) {
         let peer = peer.to_string();
-        self.tallied(tally, "append_entries_sent_total", &[&peer]);
-        self.tallied(tally, "append_entries_sent_bytes_total", &[&peer]);
-        self.tallied(tally, "append_entries_received_total", &[&peer]);
+        self.matches_tally(tally, "append_entries_sent_total", &[&peer]);
+        self.matches_tally(tally, "append_entries_sent_bytes_total", &[&peer]);
+        self.matches_tally(tally, "append_entries_received_total", &[&peer]);
     }
 
     pub fn role(&mut self, member: Id, state: NodeState) {
@@ -212,8 +225,8 @@ impl Check<'_> {
         self.within("operations_oldest_age_seconds", operation, age, age);
     }
 
-    /// Checks the progress of a follower that has confirmed the entries up to `matched`. The first one that it is missing was
-    /// appended at `missing_since`, and may have been purged.
+    /// Checks the progress of a follower that has confirmed the entries up to `matched`. The first
+    /// entry that it is missing was appended at `missing_since`, and may have been purged.
     pub fn progress(
         &mut self,
         follower: Id,
@@ -228,7 +241,7 @@ impl Check<'_> {
         self.within("follower_lag_seconds", follower, low, age);
         let before = self.previous.get("follower_matched_index", follower);
         if before > 0.0
-            && self.previous.get("current_term", "") == self.shown.get("current_term", "")
+            && self.previous.get("current_term", "") == self.exported.get("current_term", "")
         {
             let counted = self.previous.get("follower_entries_replicated_total", follower);
             self.equals(
@@ -245,7 +258,7 @@ impl Check<'_> {
     }
 
     /// Checks the gauges that only a leader sets.
-    pub fn does_not_lead(&mut self, members: &Membership) {
+    pub fn leader_gauges_are_reset(&mut self, members: &Membership) {
         for name in ["isr_size", "max_follower_lag_entries", "last_quorum_acked_index"] {
             self.equals(name, "", 0);
         }

@@ -24,7 +24,7 @@ use super::store::Store;
 use super::transaction::{
     Transaction, account_key, account_state, block_data, data_hash, read_account,
 };
-use crate::profiler::in_hook;
+use crate::profiler::profile_as_hook;
 
 /// One transaction validation in this many is timed.
 pub const ONE_CHECK_IN: NonZeroU32 = NonZeroU32::new(8).unwrap();
@@ -33,8 +33,8 @@ thread_local! {
     static CHECKS: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_CHECK_IN));
 }
 
-/// How many copies of each transaction a Byzantine replica puts in its blocks. It leads one view in
-/// seven, so its copies are more than half of all validated transactions.
+/// How many copies of each transaction a Byzantine replica puts in its blocks. That replica leads
+/// one view in seven, so its copies are more than half of all validated transactions.
 const COPIES: usize = 64;
 
 /// One replica's application.
@@ -120,8 +120,9 @@ impl App<Store> for Accounts {
         let mut nonces: HashMap<u64, u64> = HashMap::new();
         let mut updates = AppStateUpdates::new();
         for datum in block.data.iter() {
-            let started =
-                in_hook(|| CHECKS.with_borrow_mut(|checks| self.probe.stamp_sampled(checks)));
+            let started = profile_as_hook(|| {
+                CHECKS.with_borrow_mut(|checks| self.probe.stamp_sampled(checks))
+            });
             let Some(transaction) = Transaction::decode(datum.bytes()) else {
                 self.probe.transaction_checked(Validity::Invalid, started);
                 return ValidateBlockResponse::Invalid;

@@ -85,7 +85,7 @@ impl Client {
     }
 
     /// Submits `transaction` to all running replicas, and returns whether any accepted it. On a
-    /// retry, some may already have it.
+    /// retry, some replicas may already have the transaction.
     fn offer(&self, transaction: Transaction, is_retry: bool) -> bool {
         let mut is_accepted = false;
         for id in self.switch.running() {

@@ -23,11 +23,12 @@ use super::store::Store;
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The interval at which gauges are updated.
-const OBSERVE_EVERY: Duration = Duration::from_millis(100);
+const GAUGE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The polling interval while waiting for the first commit.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
+/// The threads of a replica, or `None` while it is stopped.
 type Threads = Option<Replica<Store>>;
 
 /// A running cluster.
@@ -71,7 +72,8 @@ impl Cluster {
             |(id, probe)| Slot::new(id, switch.clone(), receipts.clone(), agreement.clone(), probe);
         let slots: Arc<[Slot]> = (1..).zip(probes).map(slot).collect();
         let threads = Mutex::new((0..REPLICAS).map(|_| None).collect());
-        let gauge_task = config.metrics.is_some().then(|| tokio::spawn(observe(slots.clone())));
+        let gauge_task =
+            config.metrics.is_some().then(|| tokio::spawn(update_gauges(slots.clone())));
         let cluster = Self { switch, slots, threads, receipts, gauge_task };
         if let Err(error) = cluster.initialize().await {
             // The first error is the one to report.
@@ -86,8 +88,8 @@ impl Cluster {
             self.restart(id).await?;
         }
         let has_committed = async || {
-            let mut heights = self.slots.iter().map(Slot::progress);
-            heights.all(|progress| progress.is_ok_and(|state| state.committed_height.is_some()))
+            let mut progresses = self.slots.iter().map(Slot::progress);
+            progresses.all(|progress| progress.is_ok_and(|state| state.committed_height.is_some()))
         };
         self.wait_until(START_TIMEOUT, has_committed)
             .await
@@ -208,19 +210,19 @@ impl Cluster {
             task.abort();
         }
         for slot in self.slots.iter() {
-            slot.observe();
+            slot.update_gauges();
         }
         stopped
     }
 }
 
-async fn observe(slots: Arc<[Slot]>) {
-    let mut ticks = tokio::time::interval(OBSERVE_EVERY);
+async fn update_gauges(slots: Arc<[Slot]>) {
+    let mut ticks = tokio::time::interval(GAUGE_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         for slot in slots.iter() {
-            slot.observe();
+            slot.update_gauges();
         }
     }
 }

@@ -106,7 +106,7 @@ impl Members {
 
     /// Returns the replica that owns `key`, or `None` if it is unknown.
     pub fn id(&self, key: &VerifyingKey) -> Option<ReplicaId> {
-        let found = self.keys.iter().position(|known| known.verifying_key() == *key);
+        let found = self.keys.iter().position(|candidate| candidate.verifying_key() == *key);
         found.map(|position| position as ReplicaId + 1)
     }
 

@@ -34,7 +34,7 @@ use super::priority;
 use super::probe::{ByzantineBehavior, MessageKind, Probe, ViewChange, VotePhase};
 use super::store::Store;
 use crate::cpu_time;
-use crate::profiler::in_hook;
+use crate::profiler::profile_as_hook;
 
 /// Turns one replica's events into metrics, commits and client confirmations.
 #[derive(Debug)]
@@ -50,7 +50,8 @@ pub struct Observer {
 struct Views {
     view: u64,
     entered_at: Option<SystemTime>,
-    /// The view of the last certificate that ended one, and whether it was a timeout certificate.
+    /// The view of the last certificate that ended a view, and whether it was a timeout
+    /// certificate.
     ended_by: Option<(u64, bool)>,
     /// When the message that ended the view arrived.
     ended_at: Option<SystemTime>,
@@ -69,7 +70,7 @@ fn since(then: Option<SystemTime>, now: SystemTime) -> Option<Duration> {
     now.duration_since(then?).ok()
 }
 
-fn phase(phase: Phase) -> VotePhase {
+fn vote_phase(phase: Phase) -> VotePhase {
     match phase {
         Phase::Generic => VotePhase::Generic,
         Phase::Prepare => VotePhase::Prepare,
@@ -92,7 +93,7 @@ impl Observer {
         let (at, view) = (event.timestamp, event.view.int());
         let mut views = self.views.lock();
         self.probe.view_entered(view);
-        let left = views.view;
+        let previous_view = views.view;
         let is_first = views.entered_at.is_none();
         let by_timeouts = match views.ended_by {
             Some((ended, by_timeouts)) if ended + 1 == view => by_timeouts,
@@ -100,7 +101,7 @@ impl Observer {
         };
         let change = if is_first {
             None
-        } else if view > left + 1 {
+        } else if view > previous_view + 1 {
             Some(ViewChange::Sync)
         } else if !by_timeouts {
             None
@@ -116,7 +117,7 @@ impl Observer {
                 views.failed_at = views.failed_at.or(failed_at);
             }
         }
-        self.handled(MessageKind::AdvanceView, views.ended_at.take(), at);
+        self.record_processing_time(MessageKind::AdvanceView, views.ended_at.take(), at);
         (views.view, views.entered_at, views.timed_out_at) = (view, Some(at), None);
     }
 
@@ -149,7 +150,7 @@ impl Observer {
         let vote = &event.phase_vote;
         let mut views = self.views.lock();
         views.vote_received_at = Some(event.timestamp);
-        self.probe.vote_received(validator, phase(vote.phase));
+        self.probe.vote_received(validator, vote_phase(vote.phase));
         // A vote can only be checked if this replica saw the view's proposal.
         if let Some((view, block, _)) = views.proposed
             && view == vote.view.int()
@@ -160,14 +161,23 @@ impl Observer {
     }
 
     fn voted(&self, event: &PhaseVoteEvent) {
-        self.probe.vote_sent(phase(event.vote.phase));
+        self.probe.vote_sent(vote_phase(event.vote.phase));
         let proposed = self.views.lock().proposed;
         let received_at = proposed.filter(|(view, ..)| *view == event.vote.view.int());
-        self.handled(MessageKind::Proposal, received_at.map(|(_, _, at)| at), event.timestamp);
+        self.record_processing_time(
+            MessageKind::Proposal,
+            received_at.map(|(_, _, at)| at),
+            event.timestamp,
+        );
     }
 
     /// Records the processing time of a message that arrived at `received_at`.
-    fn handled(&self, kind: MessageKind, received_at: Option<SystemTime>, now: SystemTime) {
+    fn record_processing_time(
+        &self,
+        kind: MessageKind,
+        received_at: Option<SystemTime>,
+        now: SystemTime,
+    ) {
         if let Some(took) = since(received_at, now) {
             self.probe.message_processed(kind, took);
         }
@@ -191,7 +201,7 @@ impl Observer {
         configuration: Configuration,
     ) -> Replica<Store> {
         /// Binds a handler to the observer.
-        fn with<E>(
+        fn bind<E>(
             observer: &Arc<Observer>,
             handle: impl Fn(&Observer, &E) + Send + 'static,
         ) -> impl Fn(&E) + Send + 'static {
@@ -201,54 +211,54 @@ impl Observer {
                 cpu_time::useful_work(|| handle(&observer, event));
             }
         }
-        /// Like `with`, for a handler that exists only for metrics.
-        fn hook<E: 'static>(
+        /// Like `bind`, for a handler that exists only for metrics.
+        fn bind_as_hook<E: 'static>(
             observer: &Arc<Observer>,
             handle: impl Fn(&Observer, &E) + Send + 'static,
         ) -> impl Fn(&E) + Send + 'static {
-            with(observer, move |observer, event: &E| in_hook(|| handle(observer, event)))
+            bind(observer, move |observer, event: &E| profile_as_hook(|| handle(observer, event)))
         }
         let spec = ReplicaSpec::builder()
             .app(app)
             .network(network)
             .kv_store(store)
             .configuration(configuration)
-            .on_insert_block(with(self, |this, event: &InsertBlockEvent| {
+            .on_insert_block(bind(self, |this, event: &InsertBlockEvent| {
                 this.ledger.inserted(&event.block, event.timestamp);
             }))
-            .on_commit_block(with(self, |this, event: &CommitBlockEvent| {
+            .on_commit_block(bind(self, |this, event: &CommitBlockEvent| {
                 this.ledger.committed(event.block, event.timestamp);
             }));
         if !self.probe.is_registered() {
             return spec.build().start();
         }
-        spec.on_start_view(hook(self, Self::view_started))
-            .on_receive_advance_view(hook(self, Self::advance_view_received))
-            .on_propose(hook(self, Self::proposed))
-            .on_receive_proposal(hook(self, Self::proposal_received))
-            .on_receive_phase_vote(hook(self, Self::vote_received))
-            .on_collect_pc(hook(self, Self::certificate_collected))
-            .on_update_highest_pc(hook(self, |this, _: &UpdateHighestPCEvent| {
+        spec.on_start_view(bind_as_hook(self, Self::view_started))
+            .on_receive_advance_view(bind_as_hook(self, Self::advance_view_received))
+            .on_propose(bind_as_hook(self, Self::proposed))
+            .on_receive_proposal(bind_as_hook(self, Self::proposal_received))
+            .on_receive_phase_vote(bind_as_hook(self, Self::vote_received))
+            .on_collect_pc(bind_as_hook(self, Self::certificate_collected))
+            .on_update_highest_pc(bind_as_hook(self, |this, _: &UpdateHighestPCEvent| {
                 this.probe.certified();
             }))
-            .on_phase_vote(hook(self, Self::voted))
-            .on_view_timeout(hook(self, |this, event: &ViewTimeoutEvent| {
+            .on_phase_vote(bind_as_hook(self, Self::voted))
+            .on_view_timeout(bind_as_hook(self, |this, event: &ViewTimeoutEvent| {
                 this.probe.view_timed_out();
                 this.views.lock().timed_out_at.get_or_insert(event.timestamp);
             }))
-            .on_receive_timeout_vote(hook(self, |this, event: &ReceiveTimeoutVoteEvent| {
+            .on_receive_timeout_vote(bind_as_hook(self, |this, event: &ReceiveTimeoutVoteEvent| {
                 this.views.lock().timeout_vote_received_at = Some(event.timestamp);
             }))
-            .on_collect_tc(hook(self, |this, event: &CollectTCEvent| {
+            .on_collect_tc(bind_as_hook(self, |this, event: &CollectTCEvent| {
                 let received_at = this.views.lock().timeout_vote_received_at.take();
-                this.handled(MessageKind::Timeout, received_at, event.timestamp);
+                this.record_processing_time(MessageKind::Timeout, received_at, event.timestamp);
             }))
-            .on_receive_sync_request(hook(self, |this, event: &ReceiveSyncRequestEvent| {
+            .on_receive_sync_request(bind_as_hook(self, |this, event: &ReceiveSyncRequestEvent| {
                 this.views.lock().sync_requested_at = Some(event.timestamp);
             }))
-            .on_send_sync_response(hook(self, |this, event: &SendSyncResponseEvent| {
+            .on_send_sync_response(bind_as_hook(self, |this, event: &SendSyncResponseEvent| {
                 let received_at = this.views.lock().sync_requested_at.take();
-                this.handled(MessageKind::Sync, received_at, event.timestamp);
+                this.record_processing_time(MessageKind::Sync, received_at, event.timestamp);
             }))
             .build()
             .start()

@@ -17,10 +17,10 @@ use super::store::Store;
 use super::transaction::{TRANSACTION_BYTES, Transaction};
 
 /// The capacity of the cache of uncommitted blocks. Evicted blocks are read from the store.
-const RECENT_BLOCKS: usize = 256;
+const MAX_CACHED_BLOCKS: usize = 256;
 
 /// The number of this replica's proposals whose time to commit is tracked.
-const PROPOSALS: usize = 64;
+const MAX_TRACKED_PROPOSALS: usize = 64;
 
 /// The committed block at each height, as reported by the first replica to commit it.
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ pub struct Agreement(Mutex<BTreeMap<u64, CryptoHash>>);
 
 impl Agreement {
     /// Records a commit, and returns whether it matches the other replicas' block at `height`.
-    pub fn agrees(&self, height: u64, block: CryptoHash) -> bool {
+    pub fn record_and_compare(&self, height: u64, block: CryptoHash) -> bool {
         let mut blocks = self.0.lock();
         let agreed = *blocks.entry(height).or_insert(block) == block;
         while blocks.len() as u64 > BLOCKS_KEPT {
@@ -39,15 +39,15 @@ impl Agreement {
 }
 
 #[derive(Debug)]
-struct Recent {
+struct CachedBlock {
     height: u64,
     inserted_at: SystemTime,
     transactions: Arc<[Transaction]>,
 }
 
 #[derive(Debug, Default)]
-struct Blocks {
-    recent: HashMap<[u8; 32], Recent>,
+struct BlockCache {
+    recent: HashMap<[u8; 32], CachedBlock>,
     order: VecDeque<[u8; 32]>,
     proposals: VecDeque<(CryptoHash, SystemTime)>,
     /// The number of transactions in `recent`.
@@ -61,7 +61,7 @@ pub struct Ledger {
     mempool: Mempool,
     receipts: Arc<Receipts>,
     agreement: Arc<Agreement>,
-    blocks: Mutex<Blocks>,
+    blocks: Mutex<BlockCache>,
     store: Store,
     probe: Probe,
 }
@@ -86,13 +86,13 @@ impl Ledger {
     pub fn cache_bytes(&self) -> usize {
         let blocks = self.blocks.lock();
         blocks.transaction_count * TRANSACTION_BYTES
-            + blocks.recent.len() * size_of::<([u8; 32], Recent)>()
+            + blocks.recent.len() * size_of::<([u8; 32], CachedBlock)>()
     }
 
     /// Called when this replica has proposed `block`.
     pub fn proposed(&self, block: CryptoHash, at: SystemTime) {
         let mut blocks = self.blocks.lock();
-        blocks.proposals.truncate(PROPOSALS - 1);
+        blocks.proposals.truncate(MAX_TRACKED_PROPOSALS - 1);
         blocks.proposals.push_front((block, at));
     }
 
@@ -103,11 +103,11 @@ impl Ledger {
         let hash = block.hash.bytes();
         blocks.transaction_count += transactions.len();
         blocks.order.push_back(hash);
-        let recent = Recent { height: block.height.int(), inserted_at: at, transactions };
+        let recent = CachedBlock { height: block.height.int(), inserted_at: at, transactions };
         if let Some(before) = blocks.recent.insert(hash, recent) {
             blocks.transaction_count -= before.transactions.len();
         }
-        while blocks.order.len() > RECENT_BLOCKS {
+        while blocks.order.len() > MAX_CACHED_BLOCKS {
             let oldest = blocks.order.pop_front();
             if let Some(removed) = oldest.and_then(|hash| blocks.recent.remove(&hash)) {
                 blocks.transaction_count -= removed.transactions.len();
@@ -124,13 +124,15 @@ impl Ledger {
         let since = |then: SystemTime| at.duration_since(then).ok();
         let since_proposed = proposed_at.and_then(|(_, then)| since(*then));
         drop(blocks);
-        let hit = if recent.is_some() { CacheResult::Hit } else { CacheResult::Miss };
-        self.probe.cache_lookup(hit);
+        let cache_result = if recent.is_some() { CacheResult::Hit } else { CacheResult::Miss };
+        self.probe.cache_lookup(cache_result);
         let since_inserted = recent.as_ref().and_then(|recent| since(recent.inserted_at));
         let found = recent.map(|recent| (recent.height, recent.transactions));
-        let Some((height, transactions)) = found.or_else(|| self.read(&block)) else { return };
+        let Some((height, transactions)) = found.or_else(|| self.read_from_store(&block)) else {
+            return;
+        };
 
-        if !self.agreement.agrees(height, block) {
+        if !self.agreement.record_and_compare(height, block) {
             self.probe.safety_violated(SafetyViolation::ConflictingCommit);
         }
         let transactions = &transactions[..];
@@ -147,7 +149,7 @@ impl Ledger {
     }
 
     /// Reads a block's height and transactions from the store.
-    fn read(&self, block: &CryptoHash) -> Option<(u64, Arc<[Transaction]>)> {
+    fn read_from_store(&self, block: &CryptoHash) -> Option<(u64, Arc<[Transaction]>)> {
         let block = self.store.block(block).ok()??;
         Some((block.height.int(), transactions(&block)))
     }
@@ -155,7 +157,7 @@ impl Ledger {
     /// Discards the volatile state, as a replica does when it stops.
     pub fn clear(&self) {
         self.mempool.clear();
-        *self.blocks.lock() = Blocks::default();
+        *self.blocks.lock() = BlockCache::default();
     }
 }
 
@@ -223,10 +225,13 @@ mod tests {
     fn recent_blocks_are_bounded() {
         let store = Store::new(Probe::default());
         let ledger = Ledger::new(1, Arc::default(), Arc::default(), store, Probe::default());
-        for height in 0..2 * RECENT_BLOCKS as u64 {
+        for height in 0..2 * MAX_CACHED_BLOCKS as u64 {
             ledger.inserted(&block(height, height), SystemTime::now());
         }
         let blocks = ledger.blocks.lock();
-        assert_eq!((blocks.recent.len(), blocks.transaction_count), (RECENT_BLOCKS, RECENT_BLOCKS));
+        assert_eq!(
+            (blocks.recent.len(), blocks.transaction_count),
+            (MAX_CACHED_BLOCKS, MAX_CACHED_BLOCKS)
+        );
     }
 }

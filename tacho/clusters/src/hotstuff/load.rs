@@ -5,7 +5,8 @@ use super::client::Client;
 use super::cluster::Cluster;
 use crate::load::{Target, Work, Worker};
 
-/// A client reads its account after its first transaction, and then once per this many.
+/// A client reads its account after its first transaction, and then once per this many
+/// transactions.
 const QUERY_EVERY: u64 = 16;
 
 impl Target for Cluster {
@@ -16,14 +17,14 @@ impl Target for Cluster {
 
 async fn put_until_stopped(mut client: Client, mut worker: Worker) {
     let account = worker.number();
-    let mut done = 0;
+    let mut completed = 0;
     while !worker.is_stopped() {
         worker.wait_until_due().await;
-        let value = (u128::from(account) << 64 | u128::from(done)).to_le_bytes();
+        let value = (u128::from(account) << 64 | u128::from(completed)).to_le_bytes();
         let result = client.put(account, value).await;
         worker.count(result.map(|confirmed| confirmed.retries));
-        done += 1;
-        if done % QUERY_EVERY == 1 {
+        completed += 1;
+        if completed % QUERY_EVERY == 1 {
             client.get(account);
         }
     }

@@ -33,10 +33,10 @@ impl Mempool {
 
     /// Like [`Mempool::offer`], but does not add a transaction that is already pending.
     pub fn offer_retry(&self, transaction: Transaction) -> bool {
-        let same = |other: &Transaction| {
+        let is_same = |other: &Transaction| {
             (other.account, other.nonce) == (transaction.account, transaction.nonce)
         };
-        let is_pending = self.waiting.lock().iter().any(same);
+        let is_pending = self.waiting.lock().iter().any(is_same);
         is_pending || self.offer(transaction)
     }
 
@@ -47,15 +47,15 @@ impl Mempool {
         }
     }
 
-    /// Returns up to `limit` transactions that are `wanted`, oldest first. They stay in the pool
+    /// Returns up to `limit` transactions that are `is_wanted`, oldest first. They stay in the pool
     /// until they commit, so that those of an abandoned block are proposed again.
     pub fn choose(
         &self,
         limit: usize,
-        mut wanted: impl FnMut(&Transaction) -> bool,
+        mut is_wanted: impl FnMut(&Transaction) -> bool,
     ) -> Vec<Transaction> {
         let waiting = self.waiting.lock();
-        waiting.iter().filter(|transaction| wanted(transaction)).take(limit).copied().collect()
+        waiting.iter().filter(|transaction| is_wanted(transaction)).take(limit).copied().collect()
     }
 
     /// Removes the `committed` transactions, and earlier ones of the same accounts.

@@ -29,8 +29,7 @@
 //! - `hotstuff_view_changes_total{reason="byzantine"}`: an invalid proposal looks like a missing
 //!   one.
 //! - Nudges, and votes of phases other than `generic`: these occur only while the validator set
-//!   changes, which it never does here. Peers are likewise added and removed only by the network's
-//!   `update_validator_set`.
+//!   changes, which it never does here. For the same reason, peers are never added or removed.
 //! - `hotstuff_message_processing_duration_seconds`: it covers the messages whose start and end
 //!   hotstuff_rs reports. These are proposals (until the vote), votes and timeout votes that
 //!   complete a certificate, view advances and sync requests.

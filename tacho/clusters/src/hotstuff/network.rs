@@ -124,8 +124,8 @@ impl Switch {
     /// Disconnects `id` from its peers, or reconnects it.
     pub fn set_isolated(&self, id: ReplicaId, is_isolated: bool) {
         // Relaxed, here and in readers: message loss need not be ordered with other events.
-        let was = self.port(id).is_isolated.swap(is_isolated, Ordering::Relaxed);
-        if was != is_isolated {
+        let was_isolated = self.port(id).is_isolated.swap(is_isolated, Ordering::Relaxed);
+        if was_isolated != is_isolated {
             if is_isolated {
                 for peer in self.running() {
                     self.port(peer).probe.network_partitioned();
@@ -137,15 +137,15 @@ impl Switch {
 
     /// Starts or stops dropping the messages from `id` and the votes sent to it.
     ///
-    /// The replica still receives blocks. Otherwise it could miss some while being one commit ahead
-    /// of its peers, as a leader can be. hotstuff_rs 0.4 would then never sync it, and the cluster
-    /// would not commit again.
+    /// The replica still receives blocks. Otherwise it could miss some blocks while being one
+    /// commit ahead of its peers, as a leader can be. hotstuff_rs 0.4 would then never sync it, and
+    /// the cluster would not commit again.
     pub fn set_muted(&self, id: ReplicaId, is_muted: bool) {
         // Relaxed: see `set_isolated`.
         self.port(id).is_muted.store(is_muted, Ordering::Relaxed);
     }
 
-    /// Sets whether `id` votes for unproposed blocks and fills its own with duplicates.
+    /// Sets whether `id` votes for unproposed blocks and fills its own blocks with duplicates.
     pub fn set_byzantine(&self, id: ReplicaId, is_byzantine: bool) {
         // Relaxed: see `set_isolated`.
         self.port(id).is_byzantine.store(is_byzantine, Ordering::Relaxed);

@@ -1,8 +1,8 @@
 //! Lowers the priority of the threads of hotstuff_rs that busy-poll.
 //!
-//! Each replica has two: one calls event handlers, and one serves blocks to peers. At normal
-//! priority, eight such threads would occupy two cores almost completely, and a run would only
-//! measure their polling.
+//! Each replica has two such threads: one calls event handlers, and one serves blocks to peers. At
+//! normal priority, eight such threads would occupy two cores almost completely, and a run would
+//! only measure their polling.
 
 use std::cell::Cell;
 

@@ -36,7 +36,7 @@ pub struct Probe {
 pub struct Observation {
     pub size: Size,
     pub cache_bytes: usize,
-    /// The number of messages in its inbox.
+    /// The number of messages in the replica's inbox.
     pub waiting: usize,
 }
 
@@ -45,9 +45,9 @@ pub struct Observation {
 pub struct Commit<'a> {
     pub height: u64,
     pub transactions: &'a [Transaction],
-    /// The time since its insertion, or `None` if that was before the replica's last start.
+    /// The time since the block's insertion, or `None` if that was before the replica's last start.
     pub since_inserted: Option<Duration>,
-    /// The time since this replica proposed it, or `None` if another replica did.
+    /// The time since this replica proposed the block, or `None` if another replica did.
     pub since_proposed: Option<Duration>,
 }
 
@@ -108,7 +108,7 @@ impl Probe {
     }
 
     /// Sets the gauges that are sampled periodically.
-    pub fn observed(&self, observation: &Observation) {
+    pub fn set_sampled_gauges(&self, observation: &Observation) {
         let Some(handles) = self.recording() else { return };
         let metrics = &handles.metrics;
         metrics.storage.storage_size.set(observation.size.bytes as f64);
@@ -258,8 +258,8 @@ impl Probe {
     pub fn peer_connected(&self, by_peer: bool) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
-            let by = if by_peer { Connection::Inbound } else { Connection::Outbound };
-            handles.metrics.network.peer_connections.at(by).inc();
+            let direction = if by_peer { Connection::Inbound } else { Connection::Outbound };
+            handles.metrics.network.peer_connections.at(direction).inc();
         }
     }
 

@@ -136,10 +136,10 @@ impl Slot {
     }
 
     /// Updates the gauges from the replica's current state.
-    pub fn observe(&self) {
+    pub fn update_gauges(&self) {
         let _section = enter_hook();
         if self.probe.is_recording() {
-            self.probe.observed(&Observation {
+            self.probe.set_sampled_gauges(&Observation {
                 size: self.store.size(),
                 cache_bytes: self.ledger.cache_bytes(),
                 waiting: self.switch.waiting(self.id),

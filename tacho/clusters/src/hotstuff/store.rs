@@ -18,7 +18,7 @@ use tachometer::Sampler;
 use super::config::BLOCKS_KEPT;
 use super::probe::{KeyType, Probe};
 use crate::clock::Stamp;
-use crate::profiler::in_hook;
+use crate::profiler::profile_as_hook;
 
 /// One in this many reads is timed.
 pub const ONE_READ_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
@@ -70,10 +70,10 @@ impl Entries {
     }
 
     fn get(&self, probe: &Probe, key: &[u8]) -> Option<Vec<u8>> {
-        let started = in_hook(|| READS.with_borrow_mut(|reads| probe.read_started(reads)));
+        let started = profile_as_hook(|| READS.with_borrow_mut(|reads| probe.read_started(reads)));
         let value = self.map.get(key).cloned();
         if started != Stamp::NONE {
-            in_hook(|| probe.timed_read_finished(key_type(key), started));
+            profile_as_hook(|| probe.timed_read_finished(key_type(key), started));
         }
         value
     }
@@ -149,7 +149,7 @@ impl KVStore for Store {
                 continue;
             };
             let committed_height = committed_height(&key);
-            let timed = in_hook(|| {
+            let timed = profile_as_hook(|| {
                 let started = WRITES.with_borrow_mut(|writes| self.probe.stamp_sampled(writes));
                 (started != Stamp::NONE).then(|| (key_type(&key), started))
             });

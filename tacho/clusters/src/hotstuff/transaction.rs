@@ -9,14 +9,14 @@ use crate::clock::Stamp;
 /// The value of an account.
 pub type Value = [u8; 16];
 
-/// Sets `account` to `value`. An account's transactions are ordered by `nonce`, and a repeated one
-/// has no effect.
+/// Sets `account` to `value`. An account's transactions are ordered by `nonce`, and a repeated
+/// transaction has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transaction {
     pub account: u64,
     pub nonce: u64,
     pub value: Value,
-    /// When the client first submitted it, or [`Stamp::NONE`] if it is not timed.
+    /// When the client first submitted the transaction, or [`Stamp::NONE`] if it is not timed.
     pub submitted_at: Stamp,
 }
 

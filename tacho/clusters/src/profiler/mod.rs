@@ -74,7 +74,7 @@ pub fn enter_hook() -> Section {
 
 /// Runs `hook`, and attributes its time to the hooks.
 #[inline]
-pub fn in_hook<T>(hook: impl FnOnce() -> T) -> T {
+pub fn profile_as_hook<T>(hook: impl FnOnce() -> T) -> T {
     let _section = enter_hook();
     hook()
 }
@@ -198,9 +198,9 @@ pub(crate) mod tests {
 
     #[test]
     fn sections_nest() {
-        in_hook(|| {
+        profile_as_hook(|| {
             let application = Section::enter(false);
-            assert!(in_hook(is_in_hook) && !is_in_hook());
+            assert!(profile_as_hook(is_in_hook) && !is_in_hook());
             drop(application);
             assert!(is_in_hook());
         });
@@ -232,12 +232,12 @@ pub(crate) mod tests {
                 // Vary the period, so that it cannot synchronize with the scheduler's tick.
                 let span = Duration::from_micros(20 + reads * 37 % 101);
                 let entered = thread_time();
-                in_hook(|| spin(span));
+                profile_as_hook(|| spin(span));
                 hook_time += thread_time() - entered;
                 spin(3 * span);
                 // Sleeping inside a hook takes no CPU time, so it must not be sampled.
                 if reads.is_multiple_of(100) {
-                    in_hook(|| std::thread::sleep(Duration::from_millis(20)));
+                    profile_as_hook(|| std::thread::sleep(Duration::from_millis(20)));
                 }
                 Stamp::now();
                 reads += 1;

@@ -212,7 +212,7 @@ mod tests {
     use crate::raft::router::Router;
     use crate::raft::state_machine::StateMachine;
 
-    /// Returns one entry, and asserts who is charged for producing it.
+    /// Returns one entry, and asserts whether producing it is attributed to the hooks.
     fn entries(in_hook: bool) -> impl Iterator<Item = Entry> {
         std::iter::once_with(move || {
             assert_eq!(is_in_hook(), in_hook);

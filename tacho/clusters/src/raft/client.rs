@@ -18,12 +18,12 @@ use super::router::{Endpoint, Router};
 use super::types::{Command, Value};
 use crate::clock::Stamp;
 use crate::load::TimedOut;
-use crate::profiler::{enter_hook, in_hook};
+use crate::profiler::{enter_hook, profile_as_hook};
 
 /// A write fails if it is not acknowledged within this time.
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// An attempt times out after one to two times this duration. See [`Client::attempt`].
+/// An attempt times out after at least this duration and at most twice it. See [`Client::attempt`].
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The delay before a retry.
@@ -102,7 +102,7 @@ impl Client {
 
     /// Stores `value` under `key`, and waits until the write is committed and applied.
     pub async fn put(&mut self, key: u64, value: Value) -> Result<Written, TimedOut> {
-        let is_timed = in_hook(|| self.timing.selects_next());
+        let is_timed = profile_as_hook(|| self.timing.selects_next());
         let mut first_proposed_at = Stamp::NONE;
         let mut deadline = None;
         let mut retries = 0;
@@ -142,7 +142,8 @@ impl Client {
             self.leader = self.router.leader_endpoint();
         }
         let leader = self.leader.as_ref()?;
-        let proposed_at = in_hook(|| if is_timed { leader.probe.stamp() } else { Stamp::NONE });
+        let proposed_at =
+            profile_as_hook(|| if is_timed { leader.probe.stamp() } else { Stamp::NONE });
         if *first_proposed_at == Stamp::NONE {
             *first_proposed_at = proposed_at;
         }

@@ -14,7 +14,7 @@ use super::probe::SnapshotTrigger;
 use super::types::{Raft, RaftMetrics};
 
 /// The number of heartbeat intervals between two checks of a node's log.
-const HEARTBEATS: u32 = 2;
+const HEARTBEATS_PER_CHECK: u32 = 2;
 
 /// Monitors the size of one node's log.
 pub struct Compaction {
@@ -32,7 +32,7 @@ impl fmt::Debug for Compaction {
 impl Compaction {
     /// Runs until the task is aborted.
     pub async fn run(self) {
-        let mut ticks = tokio::time::interval(self.config.heartbeat * HEARTBEATS);
+        let mut ticks = tokio::time::interval(self.config.heartbeat * HEARTBEATS_PER_CHECK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let metrics = self.raft.metrics();
         loop {

@@ -35,7 +35,8 @@ pub const HEARTBEAT: Duration = Duration::from_millis(50);
 /// A run fails if no leader is elected within this time.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
-// The entries that remain after a snapshot must not trigger the next one.
+// The entries that remain after a snapshot must not trigger the next one. A command takes less than
+// 64 bytes.
 const _: () =
     assert!(ENTRIES_KEPT_BEHIND_SNAPSHOT * (COMMANDS_PER_ENTRY as u64) * 64 < SNAPSHOT_AFTER_BYTES);
 
@@ -63,7 +64,7 @@ impl fmt::Display for LogKind {
 pub struct ClusterConfig {
     /// The group's number, which determines its name and its first leader.
     pub group: u64,
-    /// Election timeouts are three to six times as long.
+    /// The heartbeat interval. Election timeouts are three to six times as long.
     pub heartbeat: Duration,
     pub log: LogKind,
     /// The parent of the run's temporary directory, or `None` for the system's default.

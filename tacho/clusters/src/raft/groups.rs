@@ -36,7 +36,7 @@ const MAX_GROUPS_WITH_METRICS: u64 =
 const REPLACE_EVERY: Duration = Duration::from_secs(2);
 
 /// The heartbeat interval grows with the number of groups, so that heartbeats leave CPU time for
-/// writes. It is a single group's interval for every this many groups.
+/// writes. It grows by a single group's interval for each multiple of this many groups.
 const GROUPS_PER_HEARTBEAT: u32 = 20;
 
 /// Keeps healthy followers well within the thresholds of the lag and silence alerts.
@@ -157,7 +157,7 @@ impl Groups {
         timeline.add(Event::GroupCreated { group: created.config().name() });
 
         let oldest = self.members.0.write().remove(1).context("there is no group to remove")?;
-        // A write that is in flight may be waiting for a node to restart.
+        // Release the lock before waiting for the clients, whose writes may need a node to restart.
         drop(state);
         let group = oldest.config().name();
         into_exclusive(oldest).await.remove().await.with_context(|| format!("group {group}"))?;
@@ -263,7 +263,7 @@ where
 }
 
 /// Raises the soft limit on open files to the hard limit, because each replica keeps its log open.
-/// If that is not enough, the group that cannot open its log reports it.
+/// If that is not enough, the group that cannot open its log reports the error.
 fn allow_more_open_files() {
     #[cfg(target_os = "linux")]
     {

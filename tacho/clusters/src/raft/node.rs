@@ -81,8 +81,9 @@ impl Node {
             let (log, snapshots) = open.with_context(|| format!("node {id} cannot start"))?;
             let hooks = &probe.hooks;
             let next_stall = NextStall::default();
-            let log = log.attach(router.clone(), hooks.append_timer()).stalling(next_stall.clone());
-            let machine = StateMachine::restored(snapshots)?.stalling(next_stall.clone());
+            let log =
+                log.attach(router.clone(), hooks.append_timer()).with_stalls(next_stall.clone());
+            let machine = StateMachine::restored(snapshots)?.with_stalls(next_stall.clone());
             let (log_handle, state) = (log.handle(), machine.handle());
             let (network, settings) =
                 (Network { node: id, router: router.clone() }, config.openraft()?);

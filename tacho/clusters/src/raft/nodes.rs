@@ -1,4 +1,4 @@
-//! The operations that faults perform on nodes, whether these run one Raft group or many.
+//! The operations that faults perform on nodes, whether the nodes run one Raft group or many.
 
 use super::cluster::Cluster;
 use super::config::NODES;

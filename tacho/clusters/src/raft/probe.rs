@@ -69,7 +69,7 @@ impl Contents<Types> for Commands {
 /// One node's instrumentation. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct NodeProbe {
-    /// The hooks for its network, log, state machine and `Raft`.
+    /// The hooks for the node's network, log, state machine and `Raft`.
     pub hooks: Probe<Types, Commands>,
     /// The latency of a write from its first proposal to its response, and the weight of each
     /// observation.

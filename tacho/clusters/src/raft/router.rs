@@ -141,7 +141,7 @@ impl Router {
 
     /// Records a leader, unless a later one is already known.
     pub fn leader_elected(&self, term: u64, leader: NodeId) {
-        // Relaxed: this is a hint. A client that uses a stale one is rejected and retries.
+        // Relaxed: this is a hint. A client that uses a stale leader is rejected and retries.
         self.leader.fetch_max(pack(term, leader), Ordering::Relaxed);
     }
 

@@ -60,8 +60,8 @@ impl StateMachine {
         Ok(Self { handle, snapshots, next_stall: NextStall::default() })
     }
 
-    /// Stalls whenever `next_stall` is set for it.
-    pub fn stalling(self, next_stall: NextStall) -> Self {
+    /// Makes an apply stall whenever `next_stall` is set to [`Stall::Apply`].
+    pub fn with_stalls(self, next_stall: NextStall) -> Self {
         Self { next_stall, ..self }
     }
 
@@ -124,12 +124,12 @@ impl RaftStateMachine<Types> for StateMachine {
         snapshot: Box<Cursor<Vec<u8>>>,
     ) -> Result<(), StorageError> {
         let bytes = snapshot.into_inner();
-        let failed =
+        let to_storage_error =
             |error| StorageIOError::write_snapshot(Some(meta.signature()), AnyError::new(&error));
-        let state = decode(meta, &bytes).map_err(failed)?;
+        let state = decode(meta, &bytes).map_err(to_storage_error)?;
         let snapshots = self.snapshots.clone();
         let stored = StoredSnapshot { meta: meta.clone(), state: bytes.into() };
-        blocking(move || snapshots.save(stored)).await.map_err(failed)?;
+        run_blocking(move || snapshots.save(stored)).await.map_err(to_storage_error)?;
         *self.handle.state.lock() = state;
         Ok(())
     }
@@ -150,13 +150,13 @@ impl RaftSnapshotBuilder<Types> for Builder {
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
         let state = std::mem::take(&mut self.state);
         let snapshots = self.snapshots.clone();
-        let built = blocking(move || {
+        let built = run_blocking(move || {
             let stored = StoredSnapshot { meta: meta(&state), state: encode(&state)?.into() };
             snapshots.save(stored.clone())?;
             Ok(stored)
         });
-        let failed = |error| StorageIOError::write_snapshot(None, AnyError::new(&error));
-        let stored = built.await.map_err(failed)?;
+        let to_storage_error = |error| StorageIOError::write_snapshot(None, AnyError::new(&error));
+        let stored = built.await.map_err(to_storage_error)?;
         Ok(stored.to_snapshot())
     }
 }
@@ -180,7 +180,7 @@ fn decode(meta: &SnapshotMeta, bytes: &[u8]) -> io::Result<State> {
 }
 
 /// Runs blocking or CPU-intensive work outside the runtime's worker threads.
-async fn blocking<T: Send + 'static>(
+async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| Err(io::Error::other(error)))

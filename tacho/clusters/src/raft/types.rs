@@ -36,7 +36,7 @@ pub type Value = [u8; 16];
 /// Stores `value` under `key`. This is idempotent, so clients may retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command {
-    /// When the client proposed it, or [`Stamp::NONE`] if it is not timed.
+    /// When the client proposed the command, or [`Stamp::NONE`] if it is not timed.
     pub proposed_at: Stamp,
     pub key: u64,
     #[serde(with = "serde_bytes")]

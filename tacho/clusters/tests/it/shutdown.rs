@@ -1,5 +1,5 @@
 //! A cluster leaves no threads or files after shutdown. The test counts the threads of the process,
-//! so it runs in a separate one.
+//! so it runs in a separate process.
 #![cfg(target_os = "linux")]
 
 use std::fs;

@@ -17,8 +17,11 @@ use test_support::{by_hand, page_of};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_paused_probe_records_nothing_and_resumes_cleanly() {
     let cluster = Cluster::with_three_nodes().await;
-    let pause =
-        |is_paused| cluster.durable_states.values().for_each(|node| node.probe.pause(is_paused));
+    let pause = |is_paused| {
+        for node in cluster.durable_states.values() {
+            node.probe.pause(is_paused);
+        }
+    };
     let sum = |page: &Samples, name: &str, labels: &[(&str, &str)]| -> f64 {
         (1..=3).filter_map(|id| sample_value(page, id, name, labels)).sum()
     };

@@ -15,7 +15,7 @@ pub use v0_10::V0_10;
 use crate::environment::{Environment, Id, Load, SECOND, Setup, ms};
 use crate::scenario::Cluster;
 use crate::truth::{Check, Membership};
-use record::{Record, Status};
+use record::{NodeTruth, Status};
 use runtime::{sleep, spawn_on, timeout};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -62,7 +62,7 @@ pub enum Command {
     RemoveLearners(BTreeSet<Id>),
     /// The new voters, and whether the old ones remain as learners.
     ReplaceVoters(BTreeSet<Id>, bool),
-    /// Makes this node the leader, by a transfer or by its own campaign.
+    /// Makes the given node the leader, by a transfer or by its own campaign.
     Lead(Id),
     TakeSnapshot,
     EnableHeartbeats(bool),
@@ -73,7 +73,7 @@ struct Node<V: Version> {
     probe: V::Probe,
     running: Option<V::Running>,
     disk: Disk<V>,
-    record: Record,
+    record: NodeTruth,
 }
 
 struct World<V: Version> {
@@ -93,11 +93,11 @@ impl<V: Version> Handle<V> {
         self.world.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
-    fn with<T>(&self, act: impl FnOnce(&mut Node<V>) -> T) -> T {
-        act(self.world().nodes.get_mut(&self.id).unwrap())
+    fn with<T>(&self, action: impl FnOnce(&mut Node<V>) -> T) -> T {
+        action(self.world().nodes.get_mut(&self.id).unwrap())
     }
 
-    fn of(&self, id: Id) -> Self {
+    fn for_node(&self, id: Id) -> Self {
         Handle { id, ..self.clone() }
     }
 
@@ -105,10 +105,13 @@ impl<V: Version> Handle<V> {
         self.world().nodes.get(&self.id)?.running.clone()
     }
 
-    /// Runs `act` as a task of the node, if the node is running.
-    fn spawn<F: Future<Output: Send> + Send + 'static>(&self, act: impl FnOnce(V::Running) -> F) {
+    /// Runs `action` as a task of the node, if the node is running.
+    fn spawn<F: Future<Output: Send> + Send + 'static>(
+        &self,
+        action: impl FnOnce(V::Running) -> F,
+    ) {
         if let Some(running) = self.running() {
-            drop(spawn_on(self.id, act(running)));
+            drop(spawn_on(self.id, action(running)));
         }
     }
 
@@ -116,7 +119,7 @@ impl<V: Version> Handle<V> {
         self.spawn(|node| V::execute(node, command));
     }
 
-    /// A client's write, which it abandons after five seconds.
+    /// Starts a client's write, which is abandoned after five seconds.
     fn write(&self) {
         let handle = self.clone();
         self.spawn(|node| async move {
@@ -144,20 +147,22 @@ pub struct Nodes<V: Version> {
     setup: Setup,
     registry: Registry,
     /// A handle to the world that belongs to no node.
-    outside: Handle<V>,
+    world_handle: Handle<V>,
 }
 
 impl<V: Version> Nodes<V> {
     fn ids(&self) -> Vec<Id> {
-        self.outside.world().nodes.keys().copied().collect()
+        self.world_handle.world().nodes.keys().copied().collect()
     }
 }
 
 impl<V: Version> Drop for Nodes<V> {
-    /// The nodes' tasks and the world refer to each other.
+    /// Stops the nodes, because their tasks and the world form a reference cycle.
     fn drop(&mut self) {
         if !std::thread::panicking() {
-            self.ids().into_iter().for_each(|id| self.stop(id));
+            for id in self.ids() {
+                self.stop(id);
+            }
         }
     }
 }
@@ -167,15 +172,17 @@ impl<V: Version> Cluster for Nodes<V> {
         runtime::start(&environment.clock, setup.seed);
         let world = Arc::new(Mutex::new(World { environment, nodes: BTreeMap::new() }));
         let mut cluster =
-            Nodes { setup, registry: registry.clone(), outside: Handle { id: 0, world } };
-        (1..=setup.voters).for_each(|id| cluster.start(id));
+            Nodes { setup, registry: registry.clone(), world_handle: Handle { id: 0, world } };
+        for id in 1..=setup.voters {
+            cluster.start(id);
+        }
         let voters: BTreeSet<Id> = (1..=setup.voters).collect();
-        cluster.outside.of(1).execute(Command::Initialize(voters));
+        cluster.world_handle.for_node(1).execute(Command::Initialize(voters));
         cluster
     }
 
     fn environment<T>(&mut self, change: impl FnOnce(&mut Environment) -> T) -> T {
-        change(&mut self.outside.world().environment)
+        change(&mut self.world_handle.world().environment)
     }
 
     fn run_second(&mut self) {
@@ -183,22 +190,28 @@ impl<V: Version> Cluster for Nodes<V> {
         for time in Load::TIMES {
             runtime::run_until(start + ms(time));
             let Some((leader, ..)) = self.leader() else { continue };
-            let (leader, (writes, reads)) =
-                (self.outside.of(leader), self.environment(|it| it.load.at(time)));
-            (0..writes).for_each(|_| leader.write());
-            (0..reads).for_each(|_| leader.execute(Command::Read));
+            let (leader, (writes, reads)) = (
+                self.world_handle.for_node(leader),
+                self.environment(|environment| environment.load.at(time)),
+            );
+            for _ in 0..writes {
+                leader.write();
+            }
+            for _ in 0..reads {
+                leader.execute(Command::Read);
+            }
         }
         runtime::run_until(start + SECOND);
     }
 
     fn check(&self, check: &mut Check<'_>) {
-        if let Some(node) = self.outside.world().nodes.get(&check.id) {
+        if let Some(node) = self.world_handle.world().nodes.get(&check.id) {
             node.record.check(node.running.as_ref().map(V::status), &node.disk, self.setup, check);
         }
     }
 
     fn leader(&self) -> Option<(Id, u64, Membership)> {
-        let world = self.outside.world();
+        let world = self.world_handle.world();
         let leaders = world.nodes.iter().filter_map(|(id, node)| {
             Some((*id, V::leading_term(node.running.as_ref()?)?, node.disk.members.clone()))
         });
@@ -206,13 +219,13 @@ impl<V: Version> Cluster for Nodes<V> {
     }
 
     fn start(&mut self, id: Id) {
-        self.outside.world().nodes.entry(id).or_insert_with(|| {
+        self.world_handle.world().nodes.entry(id).or_insert_with(|| {
             let scope = self.registry.scope([("replica", id.to_string())]).unwrap();
             let probe = V::register(&scope, id);
-            Node { probe, running: None, disk: Disk::new(), record: Record::default() }
+            Node { probe, running: None, disk: Disk::new(), record: NodeTruth::default() }
         });
         self.stop(id);
-        let (handle, setup) = (self.outside.of(id), self.setup);
+        let (handle, setup) = (self.world_handle.for_node(id), self.setup);
         drop(spawn_on(id, async move {
             let running = V::start(handle.clone(), setup).await;
             handle.with(|node| node.running = Some(running));
@@ -222,7 +235,7 @@ impl<V: Version> Cluster for Nodes<V> {
 
     fn stop(&mut self, id: Id) {
         runtime::crash(id);
-        let running = self.outside.of(id).with(|node| {
+        let running = self.world_handle.for_node(id).with(|node| {
             node.record.stopped();
             node.running.take()
         });
@@ -231,43 +244,43 @@ impl<V: Version> Cluster for Nodes<V> {
 
     fn retire(&mut self, id: Id) {
         self.stop(id);
-        let node = self.outside.world().nodes.remove(&id).unwrap();
+        let node = self.world_handle.world().nodes.remove(&id).unwrap();
         V::unregister(&node.probe);
     }
 
     fn propose_membership(&mut self, wanted: &Membership) {
         let Some((leader, _, members)) = self.leader() else { return };
-        let ids = |of: &Membership, is: &dyn Fn(&Id, bool) -> bool| -> BTreeSet<Id> {
-            of.iter().filter(|(id, votes)| is(id, **votes)).map(|(id, _)| *id).collect()
+        let ids = |members: &Membership, select: &dyn Fn(&Id, bool) -> bool| -> BTreeSet<Id> {
+            members.iter().filter(|(id, votes)| select(id, **votes)).map(|(id, _)| *id).collect()
         };
         let added = ids(wanted, &|id, _| !members.contains_key(id));
         let removed_learners = ids(&members, &|id, votes| !votes && !wanted.contains_key(id));
-        let retains = members.len() == wanted.len();
-        self.outside.of(leader).execute(if !added.is_empty() {
+        let keeps_old_voters = members.len() == wanted.len();
+        self.world_handle.for_node(leader).execute(if !added.is_empty() {
             Command::AddLearners(added.into_iter().map(|id| (id, ())).collect())
         } else if !removed_learners.is_empty() {
             Command::RemoveLearners(removed_learners)
         } else {
-            Command::ReplaceVoters(ids(wanted, &|_, votes| votes), retains)
+            Command::ReplaceVoters(ids(wanted, &|_, votes| votes), keeps_old_voters)
         });
     }
 
     /// Without a transfer, a campaign deposes the leader, but any node can succeed it.
     fn transfer_leadership(&mut self, to: Id) {
         let leader = self.leader().filter(|_| V::CAN_TRANSFER_LEADERSHIP);
-        self.outside.of(leader.map_or(to, |(id, ..)| id)).execute(Command::Lead(to));
+        self.world_handle.for_node(leader.map_or(to, |(id, ..)| id)).execute(Command::Lead(to));
     }
 
     /// A follower cannot request a snapshot from its leader, so it takes one itself.
     fn request_snapshot(&mut self, id: Id) {
-        let handle = self.outside.of(id);
+        let handle = self.world_handle.for_node(id);
         handle.with(|node| node.record.is_snapshot_requested = true);
         handle.execute(Command::TakeSnapshot);
     }
 
     fn set_idle(&mut self, is_idle: bool) {
         for id in self.ids() {
-            self.outside.of(id).spawn(|node| async move {
+            self.world_handle.for_node(id).spawn(|node| async move {
                 V::execute(node.clone(), Command::EnableHeartbeats(!is_idle)).await;
                 // Followers must hear from the leader again before they may suspect it.
                 sleep(if is_idle { ms(0) } else { SECOND }).await;

@@ -51,7 +51,7 @@ impl<V: Version> Drop for Call<'_, V> {
 }
 
 impl<V: Version> Link<V> {
-    async fn travel(&self, from: Id, to: Id) {
+    async fn transmit(&self, from: Id, to: Id) {
         let transit = self.handle.world().environment.transit(from, to);
         match transit {
             Some(delay) => sleep(delay).await,
@@ -59,17 +59,17 @@ impl<V: Version> Link<V> {
         }
     }
 
-    /// Runs `serve` on the target, and returns `None` if that is down or crashes meanwhile.
+    /// Runs `serve` on the target, and returns `None` if the target is down or crashes meanwhile.
     pub async fn exchange<T: Send + 'static, F: Future<Output = Option<T>> + Send + 'static>(
         &self,
         serve: impl FnOnce(V::Running) -> F + Send,
     ) -> Option<T> {
-        self.travel(self.handle.id, self.target).await;
-        let response = match self.handle.of(self.target).running() {
+        self.transmit(self.handle.id, self.target).await;
+        let response = match self.handle.for_node(self.target).running() {
             Some(node) => spawn_on(self.target, serve(node)).await.ok().flatten(),
             None => None,
         };
-        self.travel(self.target, self.handle.id).await;
+        self.transmit(self.target, self.handle.id).await;
         response
     }
 
@@ -94,7 +94,8 @@ impl<V: Version> Link<V> {
         response.ok_or(Failure::Refused)
     }
 
-    /// Sends `entries` entries. `serve` returns the response, and the reason if that is a rejection.
+    /// Sends `entries` entries. `serve` returns the response, and the reason if the request was
+    /// rejected.
     pub async fn append<T, F>(
         &self,
         entries: usize,
@@ -110,7 +111,7 @@ impl<V: Version> Link<V> {
             node.record.tally.add("append_entries_sent_total", self.target, 1);
             node.record.tally.add("append_entries_sent_bytes_total", self.target, bytes);
         });
-        let (from, target) = (self.handle.id, self.handle.of(self.target));
+        let (from, target) = (self.handle.id, self.handle.for_node(self.target));
         let serve = move |node| async move {
             target.with(|node| {
                 node.record.tally.add("append_entries_received_total", from, 1);

@@ -39,14 +39,14 @@ const SILENCE: Duration = ms(5 * HEARTBEAT_MS);
 /// The calls to one follower in the current term.
 #[derive(Clone, Copy, Default)]
 struct Contact {
-    /// The start and the end of the last call that it answered.
+    /// The start and the end of the last call that the follower answered.
     answered: Option<(Duration, Duration)>,
     /// The first and the last failure since then.
     failed: Option<(Duration, Duration)>,
 }
 
 #[derive(Default)]
-pub struct Record {
+pub struct NodeTruth {
     pub tally: Tally,
     /// The operations in progress, and when each began.
     pub operations: Vec<(&'static str, Duration)>,
@@ -54,7 +54,7 @@ pub struct Record {
     /// The writes that succeeded before they were durable on this node, because its followers formed a quorum.
     pub unflushed_writes: u64,
     pub is_snapshot_requested: bool,
-    /// The highest commit index, and the one since the last start.
+    /// The highest commit index ever, and the commit index since the last start.
     committed: (u64, u64),
     leader: Option<Vote>,
     /// The term and the start of the current campaign.
@@ -62,12 +62,12 @@ pub struct Record {
     votes: u64,
     /// When the node last asked for a pre-vote, unless it has heard from a leader or voted since.
     pub pre_voted_at: Option<Duration>,
-    /// When the node began or resumed to lead.
+    /// When the node became the leader or resumed leading.
     leadership: Option<Duration>,
     contacts: BTreeMap<Id, Contact>,
 }
 
-impl Record {
+impl NodeTruth {
     pub fn leads(&self) -> bool {
         self.leadership.is_some()
     }
@@ -134,7 +134,7 @@ impl Record {
         check.equals("running", "", status.is_some().into());
         check.equals("failed", "", 0);
         let Some(mut status) = status else {
-            return check.does_not_lead(&disk.members);
+            return check.leader_gauges_are_reset(&disk.members);
         };
         let is_pre_voting =
             self.pre_voted_at.is_some_and(|at| check.now - at < ms(3 * ELECTION_TIMEOUT_MS.end));
@@ -149,12 +149,12 @@ impl Record {
         {
             check.traffic(&self.tally, *peer);
             for rpc in ["append_entries", "vote", "install_snapshot"] {
-                check.tallied(
+                check.matches_tally(
                     &self.tally,
                     "rpc_requests_total",
                     &[&format!("{peer},ok,{rpc}"), &format!("{peer},error,{rpc}")],
                 );
-                check.tallied(
+                check.matches_tally(
                     &self.tally,
                     "rpc_errors_total",
                     &[
@@ -172,7 +172,7 @@ impl Record {
         check.equals("snapshot_index", "", status.snapshot_index);
         check.equals("purged_index", "", status.purged_index);
         let [highest, current] = [self.committed.0, self.committed.1]
-            .map(|it| it.max(status.committed).max(status.last_applied) as f64);
+            .map(|index| index.max(status.committed).max(status.last_applied) as f64);
         check.within("commit_index", "", current, highest);
         check.within("entries_committed_total", "", current, highest);
         check.equals("log_entries", "", disk.log.len() as u64);
@@ -183,21 +183,25 @@ impl Record {
             // A node that has just lost its vote has not reported that yet.
             Some(_) if !self.leads() => {}
             Some(_) => self.check_followers(status, disk, members, check),
-            None => check.does_not_lead(members),
+            None => check.leader_gauges_are_reset(members),
         }
     }
 
     fn check_events(&self, check: &mut Check<'_>) {
         let tally = &self.tally;
         check.events(tally);
-        check.tallied(tally, "proposals_total", &["ok", "error"]);
-        check.tallied(tally, "write_duration_seconds", &["count", "sum"]);
+        check.matches_tally(tally, "proposals_total", &["ok", "error"]);
+        check.matches_tally(tally, "write_duration_seconds", &["count", "sum"]);
         check.write_stages(self.unflushed_writes);
-        check.tallied(tally, "log_compactions_total", &[""]);
-        check.tallied(tally, "commit_batch_entries", &["count", "sum"]);
+        check.matches_tally(tally, "log_compactions_total", &[""]);
+        check.matches_tally(tally, "commit_batch_entries", &["count", "sum"]);
         check.equals("votes_received", "", self.votes);
         for operation in ["log_write", "apply", "snapshot_install"] {
-            let began = self.operations.iter().filter(|it| it.0 == operation).map(|it| it.1);
+            let began = self
+                .operations
+                .iter()
+                .filter(|(name, _)| *name == operation)
+                .map(|(_, began)| *began);
             check.operations(operation, &began.collect::<Vec<_>>());
         }
         let name = "commit_latency_seconds";
@@ -236,8 +240,8 @@ impl Record {
 
     fn check_roles(&self, status: &Status, members: &Membership, check: &mut Check<'_>) {
         for (&id, &votes) in members {
-            let is_judged = id != status.id && status.is_leader;
-            let responds = if is_judged {
+            let is_led_peer = id != status.id && status.is_leader;
+            let responds = if is_led_peer {
                 self.responds(id, check.now).filter(|_| self.leads())
             } else {
                 Some(true)
@@ -265,21 +269,23 @@ impl Record {
     ) {
         let (last, replication) = (status.last_log_index, status.replication.as_ref().unwrap());
         let matched = |id: Id| replication.get(&id).copied().flatten();
-        let held = |id: Id| if id == status.id { last } else { matched(id).unwrap_or(0) };
-        let halves = status.configs.iter();
-        let acked = halves.map(|ids| held_by_majority(&Vec::from_iter(ids.iter().copied()), held));
+        let replicated = |id: Id| if id == status.id { last } else { matched(id).unwrap_or(0) };
+        let configs = status.configs.iter();
+        let acked =
+            configs.map(|ids| held_by_majority(&Vec::from_iter(ids.iter().copied()), replicated));
         check.equals("last_quorum_acked_index", "", acked.fold(last, u64::min));
-        let in_sync = |in_doubt: bool| {
+        let in_sync = |if_unknown: bool| {
             let keeps_up =
                 |id: Id| matched(id).is_some_and(|index| last.saturating_sub(index) <= 1_000);
             let is_in_sync = |id: Id| {
-                id == status.id || keeps_up(id) && self.responds(id, check.now).unwrap_or(in_doubt)
+                id == status.id
+                    || keeps_up(id) && self.responds(id, check.now).unwrap_or(if_unknown)
             };
             members.iter().filter(|(id, votes)| **votes && is_in_sync(**id)).count() as f64
         };
-        let (surely, perhaps) = (in_sync(false), in_sync(true));
-        check.within("isr_size", "", surely, perhaps);
-        let (mut largest, began) = (0.0, self.leadership.unwrap());
+        let (min_in_sync, max_in_sync) = (in_sync(false), in_sync(true));
+        check.within("isr_size", "", min_in_sync, max_in_sync);
+        let (mut largest_lag, began) = (0.0, self.leadership.unwrap());
         for &id in members.keys().filter(|id| **id != status.id) {
             let contact = self.contacts.get(&id).copied().unwrap_or_default();
             match matched(id) {
@@ -298,7 +304,7 @@ impl Record {
                 }
                 None => {}
             }
-            largest = check.shown.get("follower_lag_entries", id).max(largest);
+            largest_lag = check.exported.get("follower_lag_entries", id).max(largest_lag);
             let earliest = contact.answered.map_or(began, |(call, _)| call.saturating_sub(ms(10)));
             let latest = match (contact.failed, contact.answered) {
                 (Some((first, last)), _) => first + (check.now - last).saturating_sub(SECOND),
@@ -307,6 +313,6 @@ impl Record {
             };
             check.last_response(id, earliest, latest);
         }
-        check.within("max_follower_lag_entries", "", largest, largest);
+        check.within("max_follower_lag_entries", "", largest_lag, largest_lag);
     }
 }

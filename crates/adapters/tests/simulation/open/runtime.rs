@@ -38,10 +38,11 @@ struct Executor {
 
 thread_local!(static EXECUTOR: RefCell<Option<Executor>> = const { RefCell::new(None) });
 
-fn with<T>(act: impl FnOnce(&mut Executor) -> T) -> T {
-    EXECUTOR.with_borrow_mut(|executor| act(executor.as_mut().expect("the runtime has started")))
+fn with_executor<T>(action: impl FnOnce(&mut Executor) -> T) -> T {
+    EXECUTOR.with_borrow_mut(|executor| action(executor.as_mut().expect("the runtime has started")))
 }
 
+/// Adds the ID of a task to the queue of woken tasks.
 struct TaskWaker(Queue, u64);
 
 impl Wake for TaskWaker {
@@ -61,7 +62,7 @@ pub fn start(clock: &ManualClock, seed: u64) {
 }
 
 pub fn now() -> Duration {
-    with(|executor| executor.clock.elapsed())
+    with_executor(|executor| executor.clock.elapsed())
 }
 
 pub fn spawn_on<T: Send + 'static>(
@@ -70,7 +71,7 @@ pub fn spawn_on<T: Send + 'static>(
 ) -> oneshot::Receiver<T> {
     let (sender, receiver) = oneshot::channel();
     let future = Box::pin(async move { drop(sender.send(task.await)) });
-    with(|executor| {
+    with_executor(|executor| {
         executor.sequence += 1;
         let waker = Waker::from(Arc::new(TaskWaker(executor.woken.clone(), executor.sequence)));
         executor.tasks.insert(executor.sequence, Task { owner, future, waker });
@@ -81,27 +82,27 @@ pub fn spawn_on<T: Send + 'static>(
 
 pub fn crash(node: Id) {
     let tasks: BTreeMap<_, _> =
-        with(|executor| executor.tasks.extract_if(|_, task| task.owner == node).collect());
-    // Their destructors use the executor.
+        with_executor(|executor| executor.tasks.extract_if(|_, task| task.owner == node).collect());
+    // Drop the tasks outside the borrow, because their destructors use the executor.
     drop(tasks);
 }
 
 /// Runs all tasks up to and including the time `end`.
 pub fn run_until(end: Duration) {
-    let woken = with(|executor| executor.woken.clone());
+    let woken = with_executor(|executor| executor.woken.clone());
     loop {
         let next = woken.lock().unwrap().pop_front();
         if let Some(id) = next {
-            let Some(mut task) = with(|executor| executor.tasks.remove(&id)) else {
+            let Some(mut task) = with_executor(|executor| executor.tasks.remove(&id)) else {
                 continue;
             };
-            with(|executor| executor.owner = task.owner);
+            with_executor(|executor| executor.owner = task.owner);
             if task.future.as_mut().poll(&mut Context::from_waker(&task.waker)).is_pending() {
-                with(|executor| executor.tasks.insert(id, task));
+                with_executor(|executor| executor.tasks.insert(id, task));
             }
             continue;
         }
-        let timer = with(|executor| {
+        let timer = with_executor(|executor| {
             let timer = executor.timers.first_entry().filter(|timer| timer.key().0 <= end);
             let until = timer.as_ref().map_or(end, |timer| timer.key().0);
             executor.clock.advance(until.saturating_sub(executor.clock.elapsed()));
@@ -112,6 +113,7 @@ pub fn run_until(end: Duration) {
     }
 }
 
+/// A timer: its deadline, and a sequence number that orders equal deadlines.
 pub struct Sleep(Duration, u64);
 
 pub fn sleep(duration: Duration) -> Sleep {
@@ -119,7 +121,7 @@ pub fn sleep(duration: Duration) -> Sleep {
 }
 
 fn sleep_until(deadline: Instant) -> Sleep {
-    with(|executor| {
+    with_executor(|executor| {
         executor.sequence += 1;
         Sleep(deadline.0.saturating_sub(ORIGIN), executor.sequence)
     })
@@ -132,7 +134,7 @@ impl Future for Sleep {
         if now() >= self.0 {
             return Poll::Ready(());
         }
-        with(|executor| executor.timers.insert((self.0, self.1), context.waker().clone()));
+        with_executor(|executor| executor.timers.insert((self.0, self.1), context.waker().clone()));
         Poll::Pending
     }
 }
@@ -203,7 +205,7 @@ pub fn timeout<F: Future>(duration: Duration, future: F) -> Timeout<F> {
 }
 
 fn next_seed() -> u64 {
-    with(|executor| executor.random.next_u64())
+    with_executor(|executor| executor.random.next_u64())
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -231,7 +233,7 @@ macro_rules! implement_runtime {
                 T: Future + $library::OptionalSend + 'static,
                 T::Output: $library::OptionalSend + 'static,
             {
-                spawn_on(with(|executor| executor.owner), future)
+                spawn_on(with_executor(|executor| executor.owner), future)
             }
 
             fn sleep(duration: Duration) -> Sleep {

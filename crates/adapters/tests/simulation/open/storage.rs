@@ -3,7 +3,7 @@
 use super::record::Vote;
 use super::runtime::{now, sleep, spawn_on};
 use super::{Handle, Version};
-use crate::environment::{Trouble, ms};
+use crate::environment::{NodeFault, ms};
 use crate::truth::Membership;
 use std::collections::BTreeMap;
 use std::ops::RangeBounds;
@@ -41,28 +41,30 @@ pub enum Effect<V: Version> {
 }
 
 impl<V: Version> Handle<V> {
-    /// Lets `operation` take its time, and longer while the node has `trouble`. Returns how many seconds it took.
-    async fn perform(&self, operation: &'static str, trouble: Trouble) -> f64 {
+    /// Simulates `operation`, which hangs while the node has `fault`. Returns its duration in
+    /// seconds.
+    async fn perform(&self, operation: &'static str, fault: NodeFault) -> f64 {
         let began = now();
         self.with(|node| node.record.operations.push((operation, began)));
         let time = match &mut self.world().environment {
-            environment if trouble == Trouble::HungApply => environment.apply_time(),
+            environment if fault == NodeFault::HungApply => environment.apply_time(),
             environment => environment.write_time(self.id),
         };
         sleep(time).await;
-        while self.world().environment.has(self.id, trouble) {
+        while self.world().environment.has(self.id, fault) {
             sleep(ms(100)).await;
         }
         self.with(|node| {
             let operations = &mut node.record.operations;
-            operations.remove(operations.iter().position(|it| *it == (operation, began)).unwrap());
+            operations
+                .remove(operations.iter().position(|open| *open == (operation, began)).unwrap());
         });
         (now() - began).as_secs_f64()
     }
 
     async fn write_log(&self) {
-        let took = self.perform("log_write", Trouble::HungDisk).await;
-        self.with(|node| node.record.tally.observe("log_append_duration_seconds", took));
+        let seconds = self.perform("log_write", NodeFault::HungDisk).await;
+        self.with(|node| node.record.tally.observe("log_append_duration_seconds", seconds));
     }
 }
 
@@ -78,7 +80,8 @@ impl<V: Version> Log<V> {
     }
 
     pub fn entries(&self, range: impl RangeBounds<u64>) -> Vec<V::Entry> {
-        self.handle.with(|node| node.disk.log.range(range).map(|(_, it)| it.0.clone()).collect())
+        self.handle
+            .with(|node| node.disk.log.range(range).map(|(_, (entry, _))| entry.clone()).collect())
     }
 
     /// Returns the last purged entry and the last entry.
@@ -90,7 +93,7 @@ impl<V: Version> Log<V> {
     }
 
     pub async fn write_vote(&mut self, stored: V::Vote, vote: Vote) {
-        self.handle.perform("log_write", Trouble::HungDisk).await;
+        self.handle.perform("log_write", NodeFault::HungDisk).await;
         self.handle.with(|node| {
             node.disk.vote = Some(stored);
             node.record.voted(self.handle.id, vote);
@@ -135,7 +138,7 @@ impl<V: Version> Log<V> {
 pub struct Machine<V: Version>(pub Handle<V>);
 
 impl<V: Version> Machine<V> {
-    fn adopt(&self, membership: V::Membership) {
+    fn apply_membership(&self, membership: V::Membership) {
         self.0.with(|node| {
             let members = V::members(&membership);
             node.record.tally.reconfigured(&node.disk.members, &members);
@@ -149,7 +152,7 @@ impl<V: Version> Machine<V> {
         batch: impl Future<Output = Vec<(V::LogId, Effect<V>)>>,
     ) -> usize {
         let leads = self.0.with(|node| node.record.leads());
-        let took = self.0.perform("apply", Trouble::HungApply).await;
+        let seconds = self.0.perform("apply", NodeFault::HungApply).await;
         let (batch, mut commands) = (batch.await, 0);
         let entries = batch.len();
         for (id, effect) in batch {
@@ -157,11 +160,11 @@ impl<V: Version> Machine<V> {
             match effect {
                 Effect::None => {}
                 Effect::Command => commands += 1,
-                Effect::Membership(membership) => self.adopt(membership),
+                Effect::Membership(membership) => self.apply_membership(membership),
             }
         }
         self.0.with(|node| {
-            node.record.tally.observe("apply_duration_seconds", took);
+            node.record.tally.observe("apply_duration_seconds", seconds);
             if leads && commands > 0 {
                 node.record.tally.observe("commit_batch_entries", commands.into());
             }
@@ -178,11 +181,11 @@ impl<V: Version> Machine<V> {
     }
 
     pub async fn install(&self, state: State<V>) {
-        let took = self.0.perform("snapshot_install", Trouble::HungDisk).await;
-        self.adopt(state.1.clone());
+        let seconds = self.0.perform("snapshot_install", NodeFault::HungDisk).await;
+        self.apply_membership(state.1.clone());
         self.0.with(|node| {
             (node.disk.state.0, node.disk.snapshot) = (state.0, Some(state));
-            node.record.tally.observe("snapshot_apply_duration_seconds", took);
+            node.record.tally.observe("snapshot_apply_duration_seconds", seconds);
             node.record.tally.add("snapshot_transfers_total", "receive,ok", 1);
         });
     }

@@ -88,7 +88,7 @@ impl Version for V0_10 {
     }
 
     async fn execute(node: Self::Running, command: Command) -> bool {
-        let (change, retains) = match command {
+        let (change, keeps_old_voters) = match command {
             Command::Initialize(voters) => return node.initialize(voters).await.is_ok(),
             Command::Write => return node.client_write(0).await.is_ok(),
             Command::Read => return node.ensure_linearizable(ReadPolicy::ReadIndex).await.is_ok(),
@@ -106,9 +106,11 @@ impl Version for V0_10 {
             }
             Command::AddLearners(nodes) => (ChangeMembers::AddNodes(nodes), false),
             Command::RemoveLearners(ids) => (ChangeMembers::RemoveNodes(ids), false),
-            Command::ReplaceVoters(ids, retains) => (ChangeMembers::ReplaceAllVoters(ids), retains),
+            Command::ReplaceVoters(ids, keeps_old_voters) => {
+                (ChangeMembers::ReplaceAllVoters(ids), keeps_old_voters)
+            }
         };
-        node.change_membership(change, retains).await.is_ok()
+        node.change_membership(change, keeps_old_voters).await.is_ok()
     }
 
     fn leading_term(node: &Self::Running) -> Option<u64> {
@@ -134,8 +136,9 @@ impl Version for V0_10 {
             purged_index: metrics.purged.map_or(0, Self::index),
             members: Self::members(&metrics.membership_config),
             configs: metrics.membership_config.membership().get_joint_config().clone(),
-            replication: (metrics.replication.as_ref())
-                .map(|all| all.iter().map(|(id, last)| (*id, last.map(Self::index))).collect()),
+            replication: (metrics.replication.as_ref()).map(|followers| {
+                followers.iter().map(|(id, last)| (*id, last.map(Self::index))).collect()
+            }),
         }
     }
 
@@ -335,7 +338,9 @@ impl RaftStateMachine<Types> for Machine<V0_10> {
     {
         let effect = |item: io::Result<EntryResponder<Types>>| {
             let (entry, responder) = item.unwrap();
-            responder.into_iter().for_each(|responder| responder.send(()));
+            if let Some(responder) = responder {
+                responder.send(());
+            }
             let id = entry.log_id;
             match entry.payload {
                 EntryPayload::Blank => (id, Effect::None),

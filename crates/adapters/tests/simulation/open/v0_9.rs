@@ -35,7 +35,7 @@ use tachometer::facade::openraft::{Plain, Probe, ProbedRaft};
 
 type Running = ProbedRaft<Types, Plain>;
 type CallError<E = Infallible> = RPCError<Id, (), RaftError<Id, E>>;
-type Stored<T> = Result<T, StorageError<Id>>;
+type StorageResult<T> = Result<T, StorageError<Id>>;
 
 openraft::declare_raft_types!(pub Types: D = (), R = (), Node = (), AsyncRuntime = Simulated);
 
@@ -84,7 +84,7 @@ impl Version for V0_9 {
     }
 
     async fn execute(node: Self::Running, command: Command) -> bool {
-        let (change, retains) = match command {
+        let (change, keeps_old_voters) = match command {
             Command::Initialize(voters) => return node.initialize(voters).await.is_ok(),
             Command::Write => return node.client_write(()).await.is_ok(),
             Command::Read => return node.ensure_linearizable().await.is_ok(),
@@ -102,9 +102,11 @@ impl Version for V0_9 {
             }
             Command::AddLearners(nodes) => (ChangeMembers::AddNodes(nodes), false),
             Command::RemoveLearners(ids) => (ChangeMembers::RemoveNodes(ids), false),
-            Command::ReplaceVoters(ids, retains) => (ChangeMembers::ReplaceAllVoters(ids), retains),
+            Command::ReplaceVoters(ids, keeps_old_voters) => {
+                (ChangeMembers::ReplaceAllVoters(ids), keeps_old_voters)
+            }
         };
-        node.change_membership(change, retains).await.is_ok()
+        node.change_membership(change, keeps_old_voters).await.is_ok()
     }
 
     fn leading_term(node: &Self::Running) -> Option<u64> {
@@ -130,8 +132,9 @@ impl Version for V0_9 {
             purged_index: metrics.purged.map_or(0, Self::index),
             members: Self::members(&metrics.membership_config),
             configs: metrics.membership_config.membership().get_joint_config().clone(),
-            replication: (metrics.replication.as_ref())
-                .map(|all| all.iter().map(|(id, last)| (*id, last.map(Self::index))).collect()),
+            replication: (metrics.replication.as_ref()).map(|followers| {
+                followers.iter().map(|(id, last)| (*id, last.map(Self::index))).collect()
+            }),
         }
     }
 
@@ -224,7 +227,7 @@ impl RaftLogReader<Types> for Log<V0_9> {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
-    ) -> Stored<Vec<Entry<Types>>> {
+    ) -> StorageResult<Vec<Entry<Types>>> {
         Ok(self.entries(range))
     }
 }
@@ -232,7 +235,7 @@ impl RaftLogReader<Types> for Log<V0_9> {
 impl RaftLogStorage<Types> for Log<V0_9> {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Stored<LogState<Types>> {
+    async fn get_log_state(&mut self) -> StorageResult<LogState<Types>> {
         let [last_purged_log_id, last_log_id] = self.bounds();
         Ok(LogState { last_purged_log_id, last_log_id })
     }
@@ -241,23 +244,23 @@ impl RaftLogStorage<Types> for Log<V0_9> {
         self.reader()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<Id>) -> Stored<()> {
+    async fn save_vote(&mut self, vote: &Vote<Id>) -> StorageResult<()> {
         let (term, candidate) = (vote.leader_id().term, vote.leader_id().node_id);
         self.write_vote(*vote, record::Vote { term, candidate, is_committed: vote.committed })
             .await;
         Ok(())
     }
 
-    async fn read_vote(&mut self) -> Stored<Option<Vote<Id>>> {
+    async fn read_vote(&mut self) -> StorageResult<Option<Vote<Id>>> {
         Ok(self.handle.with(|node| node.disk.vote))
     }
 
-    async fn save_committed(&mut self, committed: Option<LogId<Id>>) -> Stored<()> {
+    async fn save_committed(&mut self, committed: Option<LogId<Id>>) -> StorageResult<()> {
         self.commit(committed);
         Ok(())
     }
 
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> Stored<()>
+    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> StorageResult<()>
     where
         I: IntoIterator<Item = Entry<Types>> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -266,12 +269,12 @@ impl RaftLogStorage<Types> for Log<V0_9> {
         Ok(())
     }
 
-    async fn truncate(&mut self, from: LogId<Id>) -> Stored<()> {
+    async fn truncate(&mut self, from: LogId<Id>) -> StorageResult<()> {
         self.remove_from(from.index);
         Ok(())
     }
 
-    async fn purge(&mut self, upto: LogId<Id>) -> Stored<()> {
+    async fn purge(&mut self, upto: LogId<Id>) -> StorageResult<()> {
         self.remove_upto(upto);
         Ok(())
     }
@@ -286,11 +289,11 @@ fn snapshot_of((last_log_id, last_membership): State<V0_9>) -> Snapshot<Types> {
 impl RaftStateMachine<Types> for Machine<V0_9> {
     type SnapshotBuilder = Builder<V0_9>;
 
-    async fn applied_state(&mut self) -> Stored<State<V0_9>> {
+    async fn applied_state(&mut self) -> StorageResult<State<V0_9>> {
         Ok(self.0.with(|node| node.disk.state.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Stored<Vec<()>>
+    async fn apply<I>(&mut self, entries: I) -> StorageResult<Vec<()>>
     where
         I: IntoIterator<Item = Entry<Types>> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -312,7 +315,7 @@ impl RaftStateMachine<Types> for Machine<V0_9> {
         self.builder()
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Stored<Box<Cursor<Vec<u8>>>> {
+    async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<Cursor<Vec<u8>>>> {
         Ok(Box::default())
     }
 
@@ -320,18 +323,18 @@ impl RaftStateMachine<Types> for Machine<V0_9> {
         &mut self,
         meta: &SnapshotMeta<Id, ()>,
         _: Box<Cursor<Vec<u8>>>,
-    ) -> Stored<()> {
+    ) -> StorageResult<()> {
         self.install((meta.last_log_id, meta.last_membership.clone())).await;
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Stored<Option<Snapshot<Types>>> {
+    async fn get_current_snapshot(&mut self) -> StorageResult<Option<Snapshot<Types>>> {
         Ok(self.0.with(|node| node.disk.snapshot.clone()).map(snapshot_of))
     }
 }
 
 impl RaftSnapshotBuilder<Types> for Builder<V0_9> {
-    async fn build_snapshot(&mut self) -> Stored<Snapshot<Types>> {
+    async fn build_snapshot(&mut self) -> StorageResult<Snapshot<Types>> {
         Ok(snapshot_of(self.build().await))
     }
 }

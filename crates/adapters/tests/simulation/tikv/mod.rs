@@ -41,11 +41,13 @@ impl Nodes {
         self.nodes.insert(id, Node::new(id, self.setup, probe.unwrap(), disk));
     }
 
-    fn give(&mut self, id: Id, input: Input) {
-        self.nodes.get_mut(&id).into_iter().for_each(|node| node.inbox.push_back(input.clone()));
+    fn enqueue(&mut self, id: Id, input: Input) {
+        if let Some(node) = self.nodes.get_mut(&id) {
+            node.inbox.push_back(input);
+        }
     }
 
-    /// Handles everything that happens before `end`, and moves the clock there.
+    /// Handles everything that happens before `end`, and advances the clock to `end`.
     fn run_until(&mut self, end: Duration) {
         loop {
             let now = self.environment.now();
@@ -55,8 +57,12 @@ impl Nodes {
                 self.deliver(message);
             }
             let mut outbox = Vec::new();
-            self.nodes.values_mut().for_each(|node| node.work(&mut self.environment, &mut outbox));
-            outbox.into_iter().for_each(|message| self.send(message));
+            for node in self.nodes.values_mut() {
+                node.work(&mut self.environment, &mut outbox);
+            }
+            for message in outbox {
+                self.send(message);
+            }
             let work = self.nodes.values().filter_map(|node| node.next_work(&self.environment));
             let next =
                 work.chain(self.network.keys().next().map(|key| key.0)).fold(end, Duration::min);
@@ -72,7 +78,7 @@ impl Nodes {
         let is_snapshot = message.get_msg_type() == MessageType::MsgSnapshot;
         let arrival = match self.environment.transit(from, to) {
             None if is_snapshot => {
-                return self.give(from, Input::SnapshotSent(to, SnapshotStatus::Failure));
+                return self.enqueue(from, Input::SnapshotSent(to, SnapshotStatus::Failure));
             }
             None => return,
             Some(_) if is_snapshot => now + SNAPSHOT_TRANSFER,
@@ -91,18 +97,18 @@ impl Nodes {
         let is_up = self.nodes.get(&to).is_some_and(|node| node.raw().is_some());
         if message.get_msg_type() == MessageType::MsgSnapshot {
             let status = if is_up { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
-            self.give(from, Input::SnapshotSent(to, status));
+            self.enqueue(from, Input::SnapshotSent(to, status));
         }
         if is_up {
-            return self.give(to, Input::Message(Box::new(message)));
+            return self.enqueue(to, Input::Message(Box::new(message)));
         }
         self.environment.disturb();
-        self.give(from, Input::Unreachable(to));
+        self.enqueue(from, Input::Unreachable(to));
     }
 
-    fn give_to_leader(&mut self, input: Input) {
+    fn enqueue_at_leader(&mut self, input: Input) {
         if let Some((leader, ..)) = self.leader() {
-            self.give(leader, input);
+            self.enqueue(leader, input);
         }
     }
 }
@@ -134,12 +140,18 @@ impl Cluster for Nodes {
             {
                 self.run_until(start + ms(time));
                 let (writes, reads) = self.environment.load.at(time);
-                (0..writes).for_each(|_| self.give_to_leader(Input::Write));
-                (0..reads).for_each(|_| self.give_to_leader(Input::Read));
+                for _ in 0..writes {
+                    self.enqueue_at_leader(Input::Write);
+                }
+                for _ in 0..reads {
+                    self.enqueue_at_leader(Input::Read);
+                }
             }
             self.run_until(start + tick);
             if !self.is_idle {
-                self.nodes.values_mut().for_each(|node| node.tick(&mut self.environment));
+                for node in self.nodes.values_mut() {
+                    node.tick(&mut self.environment);
+                }
             }
         }
     }
@@ -186,15 +198,15 @@ impl Cluster for Nodes {
             });
             change.mut_changes().push(single);
         }
-        self.give(leader, Input::Reconfigure(change));
+        self.enqueue(leader, Input::Reconfigure(change));
     }
 
     fn transfer_leadership(&mut self, to: Id) {
-        self.give_to_leader(Input::Transfer(to));
+        self.enqueue_at_leader(Input::Transfer(to));
     }
 
     fn request_snapshot(&mut self, id: Id) {
-        self.give(id, Input::RequestSnapshot);
+        self.enqueue(id, Input::RequestSnapshot);
     }
 
     fn set_idle(&mut self, is_idle: bool) {

@@ -1,9 +1,9 @@
 //! The `Ready` loop of one node, with a disk and a state machine that take time.
 
 use super::ELECTION_TICKS;
-use super::record::Record;
+use super::record::NodeTruth;
 use super::storage::{Disk, Store};
-use crate::environment::{Environment, Id, Setup, Trouble, ms};
+use crate::environment::{Environment, Id, NodeFault, Setup, ms};
 use crate::truth::Check;
 use raft::eraftpb::{ConfChangeV2, Entry, EntryType, Message};
 use raft::{Config, RawNode, Ready, SnapshotStatus, Storage as _};
@@ -29,7 +29,7 @@ pub enum Input {
     SnapshotSent(Id, SnapshotStatus),
 }
 
-/// A `Ready` on its way to the disk.
+/// A `Ready` that is being written to the disk.
 struct Write {
     number: u64,
     began: Duration,
@@ -41,7 +41,7 @@ struct Write {
     awaited: Option<Ready>,
 }
 
-/// Committed entries on their way to the state machine.
+/// Committed entries that are being applied.
 struct Batch {
     began: Duration,
     due: Duration,
@@ -58,12 +58,12 @@ pub struct Node {
     writes: VecDeque<Write>,
     batches: VecDeque<Batch>,
     reads: u64,
-    record: Record,
+    record: NodeTruth,
 }
 
 impl Node {
     pub fn new(id: Id, setup: Setup, probe: Probe, disk: Disk) -> Node {
-        let (record, store) = (Record::new(&disk), Store(Rc::new(RefCell::new(disk))));
+        let (record, store) = (NodeTruth::new(&disk), Store(Rc::new(RefCell::new(disk))));
         let (inbox, writes, batches) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
         Node { id, setup, probe, store, raw: None, inbox, writes, batches, reads: 0, record }
     }
@@ -76,7 +76,8 @@ impl Node {
     pub fn start(&mut self, environment: &mut Environment) {
         let _predecessor = self.raw.take();
         self.stop(environment);
-        // Each node has a timeout of its own instead of a random one, which no seed controls.
+        // Give each node a fixed timeout, because the seed does not control the random timeouts of
+        // `raft`.
         let timeout = (ELECTION_TICKS + (self.id + self.setup.seed) % 10) as usize;
         let config = Config {
             election_tick: ELECTION_TICKS as usize,
@@ -118,12 +119,12 @@ impl Node {
     }
 
     fn write_due(&self, environment: &Environment) -> Option<Duration> {
-        let write = self.writes.front().filter(|_| !environment.has(self.id, Trouble::HungDisk));
+        let write = self.writes.front().filter(|_| !environment.has(self.id, NodeFault::HungDisk));
         write.map(|write| write.due)
     }
 
     fn batch_due(&self, environment: &Environment) -> Option<Duration> {
-        let is_stuck = self.is_blocked() || environment.has(self.id, Trouble::HungApply);
+        let is_stuck = self.is_blocked() || environment.has(self.id, NodeFault::HungApply);
         self.batches.front().filter(|_| !is_stuck).map(|batch| batch.due)
     }
 
@@ -203,8 +204,10 @@ impl Node {
         let snapshot =
             (!ready.snapshot().is_empty()).then(|| ready.snapshot().get_metadata().index);
         if snapshot.is_some() {
-            // The snapshot includes them.
-            self.batches.iter_mut().for_each(|batch| batch.entries.clear());
+            // The snapshot includes the entries that are waiting to be applied.
+            for batch in &mut self.batches {
+                batch.entries.clear();
+            }
         }
         let (committed, messages) =
             (ready.take_committed_entries(), ready.take_persisted_messages());
@@ -248,7 +251,7 @@ impl Node {
         if let Some(ready) = write.awaited {
             self.store.0.borrow_mut().write(&ready);
             let mut light = raw.advance_append(ready);
-            self.record.handed_out(&raw.raft, light.messages(), light.committed_entries());
+            self.record.record_output(&raw.raft, light.messages(), light.committed_entries());
             outbox.extend(light.take_messages());
             committed = light.take_committed_entries();
         } else {
@@ -275,7 +278,7 @@ impl Node {
 
     fn finish_batch(&mut self, environment: &mut Environment) {
         let Some(last) = self.batches[0].entries.last().map(|entry| entry.index) else {
-            // It ends with the installation of the snapshot that replaces it.
+            // A snapshot has replaced this batch, which ends when that snapshot is installed.
             self.batches[0].due = Duration::MAX;
             return;
         };
@@ -302,8 +305,8 @@ impl Node {
     }
 
     pub fn check(&self, environment: &Environment, check: &mut Check<'_>) {
-        let writes = |is: fn(&Write) -> bool| -> Vec<_> {
-            self.writes.iter().filter(|write| is(write)).map(|write| write.began).collect()
+        let writes = |select: fn(&Write) -> bool| -> Vec<_> {
+            self.writes.iter().filter(|write| select(write)).map(|write| write.began).collect()
         };
         check.operations(
             "ready",

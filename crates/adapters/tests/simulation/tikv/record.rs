@@ -30,7 +30,7 @@ struct Time {
 }
 
 #[derive(Default)]
-pub struct Record {
+pub struct NodeTruth {
     pub tally: Tally,
     last_tick: Time,
     /// The first tick after the last pause.
@@ -38,34 +38,39 @@ pub struct Record {
     /// The commit index at the first start, and the highest since.
     committed: (u64, u64),
     /// The last term in which the node knew a leader.
-    led_term: u64,
+    last_leader_term: u64,
     members: Membership,
     /// When each entry was appended, and its size.
     log: BTreeMap<u64, (Duration, u64)>,
     snapshot_index: u64,
-    /// The number of times that the log was purged, and how many of these a tick has followed.
+    /// The number of purges of the log, and the number of ticks that followed a purge.
     purges: (u64, u64),
     is_purged_since_tick: bool,
     /// The term and the start of the current campaign.
     campaign: Option<(u64, Duration)>,
     votes: BTreeSet<Id>,
-    /// The term that this node leads, and when it began to.
-    reign: Option<(u64, Time)>,
-    /// The entries of this reign that are not committed, and when each was appended.
+    /// The term that this node leads, and the time of its election.
+    leadership: Option<(u64, Time)>,
+    /// The entries of this leadership that are not committed, and when each was appended.
     uncommitted: VecDeque<(u64, Duration)>,
     /// The index, term and time of each proposal without an outcome.
     proposals: VecDeque<(u64, u64, Duration)>,
     /// The last response from each peer.
-    heard: BTreeMap<Id, Time>,
+    last_responses: BTreeMap<Id, Time>,
     joined: BTreeMap<Id, Duration>,
     /// The recipient and the tick of each append-entries request that cannot have timed out yet.
     recent_requests: VecDeque<(Id, u64)>,
 }
 
-impl Record {
-    pub fn new(disk: &Disk) -> Record {
-        let (index, led_term) = (disk.applied, disk.hard_state.term);
-        Record { committed: (index, index), snapshot_index: index, led_term, ..Record::default() }
+impl NodeTruth {
+    pub fn new(disk: &Disk) -> NodeTruth {
+        let (index, last_leader_term) = (disk.applied, disk.hard_state.term);
+        NodeTruth {
+            committed: (index, index),
+            snapshot_index: index,
+            last_leader_term,
+            ..NodeTruth::default()
+        }
     }
 
     pub fn started(&mut self, raft: &Raft) {
@@ -75,8 +80,8 @@ impl Record {
 
     pub fn stopped(&mut self) {
         self.tally.add("proposals_total", "error", self.proposals.drain(..).count() as u64);
-        (self.campaign, self.reign) = (None, None);
-        self.heard.clear();
+        (self.campaign, self.leadership) = (None, None);
+        self.last_responses.clear();
         for (peer, _) in self.recent_requests.drain(..) {
             self.tally.add("requests that were abandoned", peer, 1);
         }
@@ -90,7 +95,7 @@ impl Record {
         self.purges.1 += u64::from(std::mem::take(&mut self.is_purged_since_tick));
         let tick = self.last_tick.tick;
         while let Some((peer, _)) =
-            self.recent_requests.front().filter(|it| it.1 + ELECTION_TICKS < tick)
+            self.recent_requests.front().filter(|(_, sent)| sent + ELECTION_TICKS < tick)
         {
             self.tally.add("requests that are settled", peer, 1);
             self.recent_requests.pop_front();
@@ -104,7 +109,7 @@ impl Record {
         | MsgRequestVoteResponse
         | MsgRequestPreVoteResponse = message.get_msg_type()
         {
-            self.heard.insert(from, Time { at: now, ..self.last_tick });
+            self.last_responses.insert(from, Time { at: now, ..self.last_tick });
         }
         match message.get_msg_type() {
             MsgAppend | MsgHeartbeat => {
@@ -117,7 +122,8 @@ impl Record {
             }
             MsgAppendResponse | MsgHeartbeatResponse => self.tally.add("responses", from, 1),
             MsgRequestVoteResponse
-                if !message.reject && self.campaign.is_some_and(|it| it.0 == message.term) =>
+                if !message.reject
+                    && self.campaign.is_some_and(|(term, _)| term == message.term) =>
             {
                 self.votes.insert(from);
             }
@@ -137,31 +143,32 @@ impl Record {
     pub fn observe(&mut self, raft: &Raft, environment: &mut Environment) {
         let (now, log) = (environment.now(), &raft.raft_log);
         let (term, is_leader) = (raft.term, raft.state == StateRole::Leader);
-        if raft.leader_id != 0 && term > self.led_term {
-            self.led_term = term;
+        if raft.leader_id != 0 && term > self.last_leader_term {
+            self.last_leader_term = term;
             self.tally.add("leader_changes_total", "", 1);
         }
         if raft.leader_id == 0 {
             environment.disturb();
         }
-        let is_new_reign = is_leader && self.reign.is_none_or(|(known, _)| known != term);
-        if self.campaign.is_some_and(|(known, _)| known != term) {
+        let is_new_leadership =
+            is_leader && self.leadership.is_none_or(|(other_term, _)| other_term != term);
+        if self.campaign.is_some_and(|(other_term, _)| other_term != term) {
             self.end_campaign("lost", now);
         }
-        if self.campaign.is_none() && (is_new_reign || raft.state == StateRole::Candidate) {
+        if self.campaign.is_none() && (is_new_leadership || raft.state == StateRole::Candidate) {
             (self.campaign, self.votes) = (Some((term, now)), BTreeSet::from([raft.id]));
         }
         if raft.state != StateRole::Candidate {
             self.end_campaign(if is_leader { "won" } else { "lost" }, now);
         }
-        if is_new_reign {
-            self.reign = Some((term, Time { at: now, ..self.last_tick }));
+        if is_new_leadership {
+            self.leadership = Some((term, Time { at: now, ..self.last_tick }));
             self.uncommitted.clear();
         }
-        self.reign = self.reign.filter(|_| is_leader);
+        self.leadership = self.leadership.filter(|_| is_leader);
         self.committed.1 = self.committed.1.max(log.committed);
         while let Some(&(_, at)) =
-            self.uncommitted.front().filter(|it| is_leader && it.0 <= log.committed)
+            self.uncommitted.front().filter(|(index, _)| is_leader && *index <= log.committed)
         {
             self.tally.observe("commit_latency_seconds", (now - at).as_secs_f64());
             self.uncommitted.pop_front();
@@ -210,13 +217,13 @@ impl Record {
         }
         for entry in ready.entries() {
             self.log.insert(entry.index, (now, entry_approximate_size(entry) as u64));
-            self.uncommitted.extend(self.reign.map(|_| (entry.index, now)));
+            self.uncommitted.extend(self.leadership.map(|_| (entry.index, now)));
         }
-        self.handed_out(raft, ready.messages(), ready.committed_entries());
-        self.handed_out(raft, ready.persisted_messages(), &[]);
+        self.record_output(raft, ready.messages(), ready.committed_entries());
+        self.record_output(raft, ready.persisted_messages(), &[]);
     }
 
-    pub fn handed_out(&mut self, raft: &Raft, messages: &[Message], committed: &[Entry]) {
+    pub fn record_output(&mut self, raft: &Raft, messages: &[Message], committed: &[Entry]) {
         if raft.state == StateRole::Leader && !committed.is_empty() {
             self.tally.observe("commit_batch_entries", committed.len() as f64);
         }
@@ -265,7 +272,7 @@ impl Record {
         }
         check.equals("running", "", raft.is_some().into());
         check.equals("failed", "", 0);
-        let Some(raft) = raft else { return check.does_not_lead(&self.members) };
+        let Some(raft) = raft else { return check.leader_gauges_are_reset(&self.members) };
         let log = &raft.raft_log;
         check.equals("current_term", "", raft.term);
         let leader = if raft.leader_id == 0 { -1.0 } else { raft.leader_id as f64 };
@@ -295,7 +302,7 @@ impl Record {
             "log_append_duration_seconds",
             "apply_duration_seconds",
         ] {
-            check.tallied(tally, name, &["count", "sum"]);
+            check.matches_tally(tally, name, &["count", "sum"]);
         }
         let commits = tally.get("commit_latency_seconds", "count");
         check.within("write_duration_seconds", "count", (commits > 100.0).into(), commits);
@@ -303,10 +310,11 @@ impl Record {
         check.equals("entries_committed_total", "", self.committed.1 - self.committed.0);
         check.equals("votes_received", "", self.votes.len() as u64);
         check.within("log_compactions_total", "", self.purges.1 as f64, self.purges.0 as f64);
-        let [ok, late, error] = ["ok", "late", "error"].map(|it| tally.get("proposals_total", it));
-        let overdue = self.proposals.iter().filter(|it| check.now - it.2 > 4 * SECOND).count();
+        let [ok, late, error] =
+            ["ok", "late", "error"].map(|result| tally.get("proposals_total", result));
+        let overdue = self.proposals.iter().filter(|(.., at)| check.now - *at > 4 * SECOND).count();
         check.within("proposals_total", "ok", ok, ok + late);
-        let failed = ok + late + error - check.shown.get("proposals_total", "ok");
+        let failed = ok + late + error - check.exported.get("proposals_total", "ok");
         check.within("proposals_total", "error", failed, failed + overdue as f64);
     }
 
@@ -316,24 +324,25 @@ impl Record {
             (self.tally.get("requests that are settled", peer), self.tally.get("responses", peer));
         let (sent, errors) = (
             self.tally.get("append_entries_sent_total", peer),
-            check.shown.get("rpc_requests_total", &error),
+            check.exported.get("rpc_requests_total", &error),
         );
         check.within("rpc_requests_total", &ok, settled - errors, responses.min(sent - errors));
         // A response to a recent request must not hide the loss of an older one.
-        let is_calm = environment.is_calm_for(4 * SECOND)
+        let is_undisturbed = environment.is_undisturbed_for(4 * SECOND)
             && self.awake_since + 3 * SECOND < self.last_tick.at;
-        if is_calm {
+        if is_undisturbed {
             let in_flight = self
                 .recent_requests
                 .iter()
-                .filter(|it| it.0 == peer && it.1 + 1 >= self.last_tick.tick)
+                .filter(|(to, sent)| *to == peer && sent + 1 >= self.last_tick.tick)
                 .count();
             let abandoned = self.tally.get("requests that were abandoned", peer);
             let unanswered = sent - abandoned - in_flight as f64 - responses;
             check.within("rpc_requests_total", &error, unanswered, sent);
             check.unchanged("rpc_requests_total", &error);
         }
-        let reasons = check.shown.get("rpc_errors_total", format!("network,{peer},append_entries"));
+        let reasons =
+            check.exported.get("rpc_errors_total", format!("network,{peer},append_entries"));
         check.within(
             "rpc_errors_total",
             format!("timeout,{peer},append_entries"),
@@ -341,13 +350,13 @@ impl Record {
             errors - reasons,
         );
         let (name, slowest) = ("rpc_duration_seconds", "append_entries,max");
-        let timed = check.shown.get(name, "append_entries,count");
+        let timed = check.exported.get(name, "append_entries,count");
         let shortest = 2.0 * Environment::MIN_DELAY.as_secs_f64();
         check.within(
             name,
             "append_entries,sum",
             timed * shortest,
-            timed * check.shown.get(name, slowest),
+            timed * check.exported.get(name, slowest),
         );
     }
 
@@ -363,13 +372,14 @@ impl Record {
 
     fn check_members(&self, raft: &Raft, check: &mut Check<'_>) {
         let is_recent = |time: &Time| self.last_tick.tick - time.tick <= ELECTION_TICKS;
-        let responds = |id: Id| id == raft.id || self.heard.get(&id).is_some_and(is_recent);
+        let responds =
+            |id: Id| id == raft.id || self.last_responses.get(&id).is_some_and(is_recent);
         for (&id, &votes) in &self.members {
             let is_candidate = matches!(raft.state, StateRole::Candidate | StateRole::PreCandidate);
             check.role(
                 id,
                 match votes {
-                    _ if self.reign.is_some() && !responds(id) => NodeState::None,
+                    _ if self.leadership.is_some() && !responds(id) => NodeState::None,
                     _ if id == raft.leader_id => NodeState::Leader,
                     _ if id == raft.id && is_candidate => NodeState::Candidate,
                     true => NodeState::Follower,
@@ -377,15 +387,17 @@ impl Record {
                 },
             );
         }
-        let Some((_, began)) = self.reign else { return check.does_not_lead(&self.members) };
+        let Some((_, began)) = self.leadership else {
+            return check.leader_gauges_are_reset(&self.members);
+        };
         let (last, matched) =
             (raft.raft_log.last_index(), |id| raft.prs().get(id).unwrap().matched);
         let voters = raft.prs().conf().to_conf_state();
-        let halves = [voters.get_voters(), voters.get_voters_outgoing()];
+        let configs = [voters.get_voters(), voters.get_voters_outgoing()];
         check.equals(
             "last_quorum_acked_index",
             "",
-            halves.map(|ids| held_by_majority(ids, matched)).into_iter().fold(last, u64::min),
+            configs.map(|ids| held_by_majority(ids, matched)).into_iter().fold(last, u64::min),
         );
         let is_in_sync = |id: Id| {
             id == raft.id || responds(id) && matched(id) > 0 && last - matched(id) <= 1_000
@@ -395,7 +407,7 @@ impl Record {
             "",
             self.members.iter().filter(|(id, votes)| **votes && is_in_sync(**id)).count() as u64,
         );
-        let mut largest = 0.0;
+        let mut largest_lag = 0.0;
         for &id in self.members.keys().filter(|id| **id != raft.id) {
             if matched(id) > 0 {
                 let missing = self.log.range(matched(id) + 1..).next().map(|(_, (at, _))| *at);
@@ -405,14 +417,15 @@ impl Record {
                     missing,
                     matched(id) + 1 < raft.raft_log.first_index(),
                 );
-            } else if !self.heard.contains_key(&id) {
+            } else if !self.last_responses.contains_key(&id) {
                 check.within("follower_lag_seconds", id, 0.0, (check.now - began.at).as_secs_f64());
             }
-            largest = check.shown.get("follower_lag_entries", id).max(largest);
-            let known = [self.heard.get(&id).map(|time| time.at), self.joined.get(&id).copied()];
+            largest_lag = check.exported.get("follower_lag_entries", id).max(largest_lag);
+            let known =
+                [self.last_responses.get(&id).map(|time| time.at), self.joined.get(&id).copied()];
             let since = known.into_iter().flatten().fold(began.at, Duration::max);
             check.last_response(id, since, since.max(self.awake_since));
         }
-        check.within("max_follower_lag_entries", "", largest, largest);
+        check.within("max_follower_lag_entries", "", largest_lag, largest_lag);
     }
 }

@@ -21,7 +21,8 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// A founding member starts from a snapshot, so that later members learn the membership from one too.
+    /// A founding member starts from a snapshot, so that later members also learn the membership
+    /// from a snapshot.
     pub fn founding(members: ConfState) -> Disk {
         let hard_state = HardState { term: 1, commit: 1, ..HardState::default() };
         Disk { hard_state, members, applied: 1, purged: (1, 1), entries: VecDeque::new() }

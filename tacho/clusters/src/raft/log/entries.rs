@@ -119,7 +119,7 @@ mod tests {
     use super::super::record::tests::{entry, log_id};
     use super::*;
 
-    fn filled(indexes: std::ops::Range<u64>) -> Entries {
+    fn log_with(indexes: std::ops::Range<u64>) -> Entries {
         let mut entries = Entries::default();
         entries.append(indexes.map(|index| entry(1, index, 2)));
         entries
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn ranges_are_clipped_to_existing_entries() {
-        let entries = filled(5..10);
+        let entries = log_with(5..10);
         assert_eq!(indexes(&entries.range(..)), [5, 6, 7, 8, 9]);
         assert_eq!(indexes(&entries.range(0..7)), [5, 6]);
         assert_eq!(indexes(&entries.range(8..=20)), [8, 9]);
@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn purge_and_truncate_update_the_size_and_bounds() {
-        let mut entries = filled(1..11);
+        let mut entries = log_with(1..11);
         let entry_bytes = entries.bytes() / 10;
         assert_eq!(entries.purge(log_id(1, 4)), 4);
         entries.truncate(9);

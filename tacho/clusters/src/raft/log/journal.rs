@@ -21,7 +21,7 @@ const SEGMENT_BYTES: u64 = 16 << 20;
 #[derive(Clone, Copy, Debug)]
 pub struct ClosedSegment {
     pub number: u64,
-    /// The highest index of any entry in it.
+    /// The highest index of any entry in the segment.
     pub last_index: Option<u64>,
 }
 

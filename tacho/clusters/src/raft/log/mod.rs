@@ -29,7 +29,7 @@ use self::writer::Writer;
 use super::router::Router;
 use super::stalls::{NextStall, Stall};
 use super::types::{Entry, LogId, StorageError, Types, Vote};
-use crate::profiler::in_hook;
+use crate::profiler::profile_as_hook;
 
 /// An open log that is not yet attached to a node.
 #[derive(Debug)]
@@ -51,8 +51,8 @@ impl OpenLog {
         Ok(Self { entries: Arc::new(Mutex::new(entries)), writer: Some(Arc::new(writer)) })
     }
 
-    /// Attaches the log to a node. It reports leaders to `router`, and times appends to disk with
-    /// `timer`.
+    /// Attaches the log to a node. The log reports leaders to `router`, and times appends to disk
+    /// with `timer`.
     pub fn attach(self, router: Arc<Router>, timer: AppendTimer) -> LogStore {
         let reader = LogReader { entries: self.entries };
         LogStore { reader, writer: self.writer, router, timer, next_stall: NextStall::default() }
@@ -70,8 +70,8 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    /// Stalls whenever `next_stall` is set for it.
-    pub fn stalling(self, next_stall: NextStall) -> Self {
+    /// Makes an append stall whenever `next_stall` is set to [`Stall::Disk`].
+    pub fn with_stalls(self, next_stall: NextStall) -> Self {
         Self { next_stall, ..self }
     }
 
@@ -80,8 +80,8 @@ impl LogStore {
         LogHandle { reader: self.reader.clone(), writer: self.writer.clone() }
     }
 
-    /// Reports the leader of a committed vote. This is never late, because openraft saves a vote
-    /// before it acts on it.
+    /// Reports the leader of a committed vote. The report is never late, because openraft saves a
+    /// vote before it acts on it.
     fn report_leader(&self, vote: &Vote) {
         if vote.is_committed() {
             self.router.leader_elected(vote.leader_id().term, vote.leader_id().node_id);
@@ -177,7 +177,7 @@ impl RaftLogStorage<Types> for LogStore {
                 done.log_io_completed(Ok(()));
             }
             Some(writer) => {
-                let appending = in_hook(|| self.timer.start());
+                let appending = profile_as_hook(|| self.timer.start());
                 self.next_stall.wait_if_set(Stall::Disk).await;
                 self.reader.entries.lock().append(entries.clone());
                 writer.append(entries, appending, done);

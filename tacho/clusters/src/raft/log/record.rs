@@ -42,12 +42,12 @@ pub fn encode(record: RecordRef<'_>, buffer: &mut Vec<u8>) -> Result<(), CodecEr
     tachometer_records::push(buffer, |buffer| postcard::to_io(&record, buffer).map(drop))
 }
 
-/// Calls `each` with the records of a segment, until one is incomplete or `each` rejects it.
+/// Calls `visit` with the records of a segment, until one is incomplete or `visit` rejects it.
 /// Returns the offset after the last accepted record.
-pub fn decode(segment: &[u8], mut each: impl FnMut(Record) -> Result<(), &'static str>) -> u64 {
-    let whole = 0..segment.len() as u64;
-    tachometer_records::scan(segment, whole, Checksum::Payload, PAYLOAD_LIMIT, |payload| {
-        each(postcard::from_bytes(payload).map_err(|_| "the record is invalid")?)
+pub fn decode(segment: &[u8], mut visit: impl FnMut(Record) -> Result<(), &'static str>) -> u64 {
+    let range = 0..segment.len() as u64;
+    tachometer_records::scan(segment, range, Checksum::Payload, PAYLOAD_LIMIT, |payload| {
+        visit(postcard::from_bytes(payload).map_err(|_| "the record is invalid")?)
     })
     .end
 }

@@ -75,13 +75,16 @@ pub fn open(folder: &Path) -> Result<(Entries, Journal), RecoveryError> {
     for &number in &numbers {
         let path = segment::path(folder, number);
         let bytes = fs::read(&path)?;
-        let (intact, last_index) = replay.segment(&path, &bytes)?;
-        if intact < bytes.len() as u64 {
+        let (intact_bytes, last_index) = replay.segment(&path, &bytes)?;
+        if intact_bytes < bytes.len() as u64 {
             if Some(&number) != numbers.last() {
-                return Err(RecoveryError::Damaged { segment: path, offset: intact as usize });
+                return Err(RecoveryError::Damaged {
+                    segment: path,
+                    offset: intact_bytes as usize,
+                });
             }
             let file = OpenOptions::new().write(true).open(&path)?;
-            LogFile::open(file, intact)?.sync()?;
+            LogFile::open(file, intact_bytes)?.sync()?;
         }
         closed.push_back(ClosedSegment { number, last_index });
     }
@@ -103,7 +106,7 @@ impl Replay {
     /// Replays a segment. Returns the length of its intact part and its highest index.
     fn segment(&mut self, path: &Path, bytes: &[u8]) -> Result<(u64, Option<u64>), RecoveryError> {
         let (mut last_index, mut hole) = (None, None);
-        let intact = record::decode(bytes, |record| {
+        let intact_bytes = record::decode(bytes, |record| {
             if let Record::Entry(entry) = &record {
                 let index = entry.log_id.index;
                 last_index = last_index.max(Some(index));
@@ -114,16 +117,16 @@ impl Replay {
                     return Err("entries are missing before this one");
                 }
             }
-            self.record(record);
+            self.apply(record);
             Ok(())
         });
         match hole {
             Some(index) => Err(RecoveryError::Hole { segment: path.to_path_buf(), index }),
-            None => Ok((intact, last_index)),
+            None => Ok((intact_bytes, last_index)),
         }
     }
 
-    fn record(&mut self, record: Record) {
+    fn apply(&mut self, record: Record) {
         match record {
             Record::State { vote, purged } => {
                 self.vote = vote.or(self.vote);

@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 
 use super::super::types::{Entry, LogId, Types, Vote};
 use super::journal::Journal;
-use crate::profiler::in_hook;
+use crate::profiler::profile_as_hook;
 
 /// The maximum number of jobs in one commit. openraft never has more than a few pending.
 const JOBS_PER_COMMIT: usize = 64;
@@ -42,7 +42,7 @@ impl Waiter {
         match self {
             Self::Append(appending, done) => {
                 if result.is_ok() {
-                    in_hook(|| appending.durable());
+                    profile_as_hook(|| appending.durable());
                 }
                 done.log_io_completed(result);
             }
@@ -106,7 +106,7 @@ impl Writer {
     async fn change(&self, change: Change) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
         self.submit((change, Waiter::Other(sender)));
-        receiver.await.unwrap_or_else(|_| Err(closed()))
+        receiver.await.unwrap_or_else(|_| Err(closed_error()))
     }
 
     fn submit(&self, job: Job) {
@@ -115,7 +115,7 @@ impl Writer {
             None => Some(job),
         };
         if let Some((_, waiter)) = refused {
-            waiter.notify(Err(closed()));
+            waiter.notify(Err(closed_error()));
         }
     }
 }
@@ -126,33 +126,36 @@ impl Drop for Writer {
     }
 }
 
-fn closed() -> io::Error {
+fn closed_error() -> io::Error {
     io::Error::other("the log is closed")
 }
 
 fn write_until_closed(mut journal: Journal, jobs: &Receiver<Job>) {
     let mut waiters = Vec::new();
-    let mut failed: Option<String> = None;
+    let mut error_message: Option<String> = None;
     while let Ok(first) = jobs.recv() {
         let mut written = Ok(());
         for (change, waiter) in
             std::iter::once(first).chain(jobs.try_iter().take(JOBS_PER_COMMIT - 1))
         {
             waiters.push(waiter);
-            if failed.is_none() && written.is_ok() {
-                written = add(&mut journal, change);
+            if error_message.is_none() && written.is_ok() {
+                written = add_to_journal(&mut journal, change);
             }
         }
-        if failed.is_none() {
-            failed = written.and_then(|()| journal.commit()).err().map(|error| error.to_string());
+        if error_message.is_none() {
+            error_message =
+                written.and_then(|()| journal.commit()).err().map(|error| error.to_string());
         }
         for waiter in waiters.drain(..) {
-            waiter.notify(failed.clone().map_or(Ok(()), |message| Err(io::Error::other(message))));
+            waiter.notify(
+                error_message.clone().map_or(Ok(()), |message| Err(io::Error::other(message))),
+            );
         }
     }
 }
 
-fn add(journal: &mut Journal, change: Change) -> io::Result<()> {
+fn add_to_journal(journal: &mut Journal, change: Change) -> io::Result<()> {
     match change {
         Change::Append(entries) => journal.append(&entries),
         Change::SaveVote(vote) => journal.save_vote(vote),
