@@ -9,10 +9,12 @@ use tachometer_engine::{Stages, Stamp};
 use tachometer_support::sync::Mutex;
 
 /// The client writes of one node. While there are none, as on a follower, each hook is one load.
+///
+/// The atomics and the lock come first, so that they are next to the counts of the enclosing `Arc`.
+/// A hook updates several of these together.
 #[derive(Debug)]
+#[repr(C)]
 pub(crate) struct Writes {
-    stages: Stages<WriteStage>,
-    batches: Mutex<Batches>,
     /// The number of writes in progress. Relaxed: a write reaches the hooks through openraft's
     /// channel.
     open: AtomicU64,
@@ -21,11 +23,13 @@ pub(crate) struct Writes {
     appends: AtomicU64,
     /// A copy of [`Batches::log_ticks`] that a write reads without the lock. Relaxed: a statistic.
     log_ticks: AtomicU64,
+    batches: Mutex<Batches>,
+    stages: Stages<WriteStage>,
 }
 
 /// The start of a write.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Proposed {
+pub(crate) struct WriteStart {
     at: Stamp,
     log_ticks: u64,
 }
@@ -37,19 +41,19 @@ impl Writes {
     }
 
     #[inline]
-    fn is_watched(&self) -> bool {
+    fn has_open_writes(&self) -> bool {
         self.open.load(Ordering::Relaxed) > 0
     }
 
     /// Starts a write, for which [`Writes::end`] must be called.
     #[inline]
-    pub fn begin(&self) -> Proposed {
+    pub fn begin(&self) -> WriteStart {
         self.open.fetch_add(1, Ordering::Relaxed);
-        Proposed { at: Stamp::now(), log_ticks: self.log_ticks.load(Ordering::Relaxed) }
+        WriteStart { at: Stamp::now(), log_ticks: self.log_ticks.load(Ordering::Relaxed) }
     }
 
     /// Ends a write, and records it if it succeeded as the entry `index`.
-    pub fn end(&self, proposed: Proposed, index: Option<u64>) {
+    pub fn end(&self, proposed: WriteStart, index: Option<u64>) {
         let mut batches = self.batches.lock();
         let claimed = index.and_then(|index| Some((index, batches.claim(index)?)));
         // Under the lock, so that this does not remove the batch of a write that begins now.
@@ -73,7 +77,7 @@ impl Writes {
     /// Returns the number of the append that the log is handling.
     #[inline]
     pub fn current_append(&self) -> Option<u64> {
-        self.is_watched().then(|| self.appends.load(Ordering::Relaxed))
+        self.has_open_writes().then(|| self.appends.load(Ordering::Relaxed))
     }
 
     /// Called when the log's `append` has returned.
@@ -94,14 +98,14 @@ impl Writes {
 
     #[inline]
     pub fn committed(&self, index: u64) {
-        if self.is_watched() {
+        if self.has_open_writes() {
             self.batches.lock().committed(index, Stamp::now());
         }
     }
 
     #[inline]
     pub fn applied(&self, index: u64) {
-        if self.is_watched() {
+        if self.has_open_writes() {
             self.batches.lock().applied(index, Stamp::now());
         }
     }

@@ -1,4 +1,4 @@
-//! The stages of writes in the adapter for tikv's `raft`, and the alert that names one.
+//! The stages of writes in the adapter for tikv's `raft`, and the alert that names the slow stage.
 
 use raft::storage::MemStorage;
 use std::time::Duration;
@@ -83,14 +83,18 @@ fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
             let slow = [[1, 300, 400], [300, 1, 1], [1, 300, 1]];
             for (rounds, times) in [(200, healthy), (30, slow)] {
                 for _ in 0..rounds {
-                    groups.iter_mut().zip(times).for_each(|(group, millis)| group.write(millis));
+                    for (group, millis) in groups.iter_mut().zip(times) {
+                        group.write(millis);
+                    }
                     engine.refresh();
                 }
             }
         });
         let descriptions: Vec<String> = rules.read(|rules| {
             let alerts = rules.alerts().filter(|(_, name, _)| *name == "RaftCommitLatencyHigh");
-            alerts.map(|(.., it)| it.annotations.get("description").unwrap().to_owned()).collect()
+            alerts
+                .map(|(.., alert)| alert.annotations.get("description").unwrap().to_owned())
+                .collect()
         });
         let named = descriptions.iter().map(|text| text.split_once("ms.").expect(text).1);
         let expected = [

@@ -9,12 +9,14 @@ use std::time::Duration;
 
 use anyhow::Context;
 use parking_lot::RwLock;
+use tachometer::limits::MAX_HISTOGRAMS;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
 use super::cluster::Cluster;
-use super::config::{ClusterConfig, LogKind};
+use super::config::{ClusterConfig, LogKind, NODES};
 use super::nodes::Nodes;
+use super::probe::HISTOGRAMS_PER_NODE;
 use super::stalls::Stall;
 use super::types::NodeId;
 use crate::context::RunContext;
@@ -23,11 +25,18 @@ use crate::timeline::{Event, Timeline};
 /// The maximum number of groups.
 pub const MAX_GROUPS: u64 = 10_000;
 
+/// The histograms that are left for the engine, and for replaced groups until they are reclaimed.
+const SPARE_HISTOGRAMS: u64 = 1_024;
+
+/// The maximum number of groups whose histograms fit in one process.
+const MAX_GROUPS_WITH_METRICS: u64 =
+    (MAX_HISTOGRAMS as u64 - SPARE_HISTOGRAMS) / (NODES * HISTOGRAMS_PER_NODE);
+
 /// The interval at which a group is replaced.
 const REPLACE_EVERY: Duration = Duration::from_secs(2);
 
 /// The heartbeat interval grows with the number of groups, so that heartbeats leave CPU time for
-/// writes. It is a single group's interval for every this many groups.
+/// writes. It grows by a single group's interval for each multiple of this many groups.
 const GROUPS_PER_HEARTBEAT: u32 = 20;
 
 /// Keeps healthy followers well within the thresholds of the lag and silence alerts.
@@ -86,6 +95,12 @@ impl Groups {
             (2..=MAX_GROUPS).contains(&count),
             "there must be 2 to {MAX_GROUPS} groups"
         );
+        anyhow::ensure!(
+            config.metrics.is_none() || count <= MAX_GROUPS_WITH_METRICS,
+            "{count} groups need {} histograms for their {NODES} replicas each, but a process has \
+             at most {MAX_HISTOGRAMS}; use at most {MAX_GROUPS_WITH_METRICS} groups, or --no-metrics",
+            count * NODES * HISTOGRAMS_PER_NODE
+        );
         let slowdown = u32::try_from(count)?.div_ceil(GROUPS_PER_HEARTBEAT);
         config.heartbeat = (config.heartbeat * slowdown).min(MAX_HEARTBEAT);
         config.snapshot_after_entries =
@@ -142,7 +157,7 @@ impl Groups {
         timeline.add(Event::GroupCreated { group: created.config().name() });
 
         let oldest = self.members.0.write().remove(1).context("there is no group to remove")?;
-        // A write that is in flight may be waiting for a node to restart.
+        // Release the lock before waiting for the clients, whose writes may need a node to restart.
         drop(state);
         let group = oldest.config().name();
         into_exclusive(oldest).await.remove().await.with_context(|| format!("group {group}"))?;
@@ -248,7 +263,7 @@ where
 }
 
 /// Raises the soft limit on open files to the hard limit, because each replica keeps its log open.
-/// If that is not enough, the group that cannot open its log reports it.
+/// If that is not enough, the group that cannot open its log reports the error.
 fn allow_more_open_files() {
     #[cfg(target_os = "linux")]
     {
@@ -256,5 +271,17 @@ fn allow_more_open_files() {
         let mut limit = getrlimit(Resource::Nofile);
         limit.current = limit.maximum;
         let _ = setrlimit(Resource::Nofile, limit);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn groups_whose_histograms_do_not_fit_are_refused_before_any_starts() {
+        let error = Groups::start(ClusterConfig::new(LogKind::Memory), MAX_GROUPS).await;
+        let error = error.unwrap_err().to_string();
+        assert!(error.ends_with("use at most 6695 groups, or --no-metrics"), "{error}");
     }
 }
