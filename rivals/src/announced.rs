@@ -1,6 +1,6 @@
 //! Lower bounds for two kinds of metrics library:
 //!
-//! - a [hand-written](tacho_bench::by_hand) update that supports a consistent cut;
+//! - a [hand-written](tacho_bench::lower_bound) update that supports a consistent cut;
 //! - the same cells behind `metrics` handles, without a critical section, which shows the cost of
 //!   that crate's calls alone.
 
@@ -12,7 +12,7 @@ use ::metrics::{
     Counter, CounterFn, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder,
     SharedString, Unit, counter, histogram, with_local_recorder,
 };
-use tacho_bench::by_hand::{announced, unannounced, with_cells};
+use tacho_bench::lower_bound::{announced, unannounced, with_cells};
 
 use crate::harness::{Recording, Rival};
 

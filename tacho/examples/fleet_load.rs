@@ -60,14 +60,14 @@ fn main() -> anyhow::Result<()> {
     std::thread::sleep(INTERVAL * 2);
     let polls = || fleet.sources().status().iter().map(|target| target.polls).sum::<u64>();
     let (start, before, polls_before) = (Instant::now(), CpuTime::now()?, polls());
-    let mut oldest = Duration::ZERO;
+    let mut max_age = Duration::ZERO;
     while start.elapsed() < Duration::from_secs(seconds as u64) {
         std::thread::sleep(Duration::from_millis(500));
         let ages = fleet.sources().status().into_iter().filter_map(|target| target.age);
-        oldest = ages.fold(oldest, Duration::max);
+        max_age = ages.fold(max_age, Duration::max);
     }
     let (took, now) = (start.elapsed().as_secs_f64(), CpuTime::now()?);
-    let polled = polls() - polls_before;
+    let poll_count = polls() - polls_before;
     let status = fleet.sources().status();
     let mut durations: Vec<Duration> = status.iter().map(|target| target.took).collect();
     durations.sort();
@@ -78,11 +78,11 @@ fn main() -> anyhow::Result<()> {
     let up = status.iter().filter(|target| target.up).count();
     let failures: u64 = status.iter().map(|target| target.failures).sum();
     println!("{up} of {} targets up, {exported} series exported", status.len());
-    let due = targets as f64 * took / INTERVAL.as_secs_f64();
+    let expected_polls = targets as f64 * took / INTERVAL.as_secs_f64();
     println!(
-        "{polled} polls of {due:.0} due in {took:.1} s; {failures} polls failed since the start"
+        "{poll_count} polls of {expected_polls:.0} due in {took:.1} s; {failures} polls failed since the start"
     );
-    println!("maximum sample age: {oldest:.1?}, at a poll interval of {INTERVAL:?}");
+    println!("maximum sample age: {max_age:.1?}, at a poll interval of {INTERVAL:?}");
     let longest = durations.last().copied().unwrap_or_default();
     println!(
         "poll duration: median {:.1?}, p99 {:.1?}, longest {longest:.1?}",

@@ -17,7 +17,7 @@ const OFF: &str = "off";
 const MAX_EVENTS: usize = 1_000;
 
 /// Returns the built-in Raft rules.
-pub fn shipped() -> anyhow::Result<Vec<RuleFile>> {
+pub fn built_in_rules() -> anyhow::Result<Vec<RuleFile>> {
     let bundles = [RaftMetrics::declaration(), RaftOperationMetrics::declaration()];
     Ok(vec![RuleFile::of_bundles("raft.yml", &bundles)?])
 }
@@ -34,8 +34,8 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
     Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
 }
 
-/// Like [`rule_files`], but makes `paths` the rule files of `config` and returns `None` if they can
-/// be reloaded from there.
+/// Like [`rule_files`], but if the files can be reloaded, stores `paths` in `config` and returns
+/// `None`.
 pub fn configure_rules(
     config: &mut Config,
     paths: &[PathBuf],
@@ -61,7 +61,8 @@ pub struct Alerts(Mutex<Buffer>);
 #[derive(Debug, Default)]
 struct Buffer {
     events: Vec<Event>,
-    /// For each rule that lacks a metric: since when, and whether that has been reported.
+    /// For each rule that lacks a metric: when the metric was first missing, in milliseconds, and
+    /// whether a warning has been reported.
     missing: BTreeMap<String, (i64, bool)>,
 }
 
@@ -182,8 +183,8 @@ mod tests {
     }
 
     #[test]
-    fn rule_files_are_read_or_shipped() {
-        assert_eq!(shipped().unwrap()[0].groups()[0].name(), "raft");
+    fn rules_come_from_files_or_are_built_in() {
+        assert_eq!(built_in_rules().unwrap()[0].groups()[0].name(), "raft");
         assert!(rule_files(&[]).unwrap().is_none());
         assert!(rule_files(&[OFF.into()]).unwrap().is_some_and(|files| files.is_empty()));
         let error = rule_files(&["/nowhere/rules.yml".into()]).unwrap_err();

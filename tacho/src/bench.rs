@@ -59,9 +59,9 @@ fn with_results<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::
 /// Runs the benchmarks that `args` selects.
 pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
     let mut rows = Vec::new();
-    let known = RefCell::new(Vec::new());
+    let all_names = RefCell::new(Vec::new());
     let wanted = |name: &str| {
-        known.borrow_mut().push(name.to_owned());
+        all_names.borrow_mut().push(name.to_owned());
         name.contains(&args.only)
     };
     // Run this first, or every cut of the cluster would also read the shards and series that the
@@ -76,7 +76,7 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
         bail!(
             "no benchmark name contains {:?}; the benchmarks are {}",
             args.only,
-            known.take().join(", ")
+            all_names.take().join(", ")
         );
     }
     Ok(Report { machine: Machine::here(), build: Build::CURRENT, rounds: args.rounds, rows })

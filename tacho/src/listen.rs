@@ -64,8 +64,8 @@ pub fn serve(
     })
 }
 
-/// Adds advice to an error from binding a listener. `alternative` names an alternative to choosing
-/// another address.
+/// Adds advice to an error from binding a listener. `alternative` is appended to the advice to
+/// choose another address.
 pub fn explain(error: Error, settings: &ListenerConfig, alternative: &str) -> anyhow::Error {
     if !matches!(error, Error::Io { .. }) {
         return error.into();
@@ -92,12 +92,11 @@ mod tests {
 
     #[test]
     fn busy_port_error_suggests_a_fix() {
-        let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let occupied = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let registry = tachometer::Registry::new();
-        let builder = Monitor::builder().registry(&registry).listen(taken.local_addr().unwrap());
+        let builder = Monitor::builder().registry(&registry).listen(occupied.local_addr().unwrap());
         let error =
-            serve(&mut builder.start_without_listener().unwrap(), |add_endpoints| add_endpoints)
-                .unwrap_err();
+            serve(&mut builder.start_without_listener().unwrap(), |builder| builder).unwrap_err();
         assert!(error.to_string().contains("--listen off"), "{error}");
     }
 }

@@ -19,7 +19,7 @@ use crate::usage::engine_time;
 /// The engine of a run, with its history, rules and listener.
 #[derive(Debug)]
 pub struct Monitor {
-    running: tachometer::Monitor,
+    inner: tachometer::Monitor,
     alerts: Arc<Alerts>,
     /// The locations of the metrics endpoint and the dashboard, if they are served.
     metrics: Option<String>,
@@ -35,18 +35,18 @@ pub struct Measurements {
 }
 
 impl Monitor {
-    /// Starts the engine with the `shipped` rules, and serves it at `listen`.
-    pub fn start(listen: Listen, shipped: RuleLoader) -> anyhow::Result<Self> {
-        Self::configured(&Config::default(), Some(listen), None, shipped)
+    /// Starts the engine with `built_in_rules`, and serves it at `listen`.
+    pub fn start(listen: Listen, built_in_rules: RuleLoader) -> anyhow::Result<Self> {
+        Self::configured(&Config::default(), Some(listen), None, built_in_rules)
     }
 
     /// Starts the engine and its components from `config`. `listen` and `rules` override the
-    /// configured address and rules. The `shipped` rules apply if there are no others.
+    /// configured address and rules. `built_in_rules` apply if there are no others.
     pub fn configured(
         config: &Config,
         listen: Option<Listen>,
         rules: Option<Vec<RuleFile>>,
-        shipped: RuleLoader,
+        built_in_rules: RuleLoader,
     ) -> anyhow::Result<Self> {
         let config =
             Config { listener: listen::settings(listen, &config.listener), ..config.clone() };
@@ -54,21 +54,21 @@ impl Monitor {
         let builder = tachometer::Monitor::builder().label("cluster", "tacho");
         let interval = config.engine.interval.0;
         let adapt = |file: RuleFile| file.sampled_every(interval);
-        let shipped = || Ok(shipped()?.into_iter().map(adapt).collect());
-        let mut running =
-            settings::start(builder.observer(alerts.clone()), config, rules, shipped)?;
-        listen::serve(&mut running, |builder| builder)?;
-        let Config { listener: settings, history, .. } = running.config();
-        let location = |path| running.listener().map(|listener| settings.location(listener, path));
+        let built_in_rules = || Ok(built_in_rules()?.into_iter().map(adapt).collect());
+        let mut inner =
+            settings::start(builder.observer(alerts.clone()), config, rules, built_in_rules)?;
+        listen::serve(&mut inner, |builder| builder)?;
+        let Config { listener: settings, history, .. } = inner.config();
+        let location = |path| inner.listener().map(|listener| settings.location(listener, path));
         let metrics = location("/metrics");
         let page = location("/")
             .filter(|_| settings.page && (history.enabled || history.backend.is_some()));
-        Ok(Self { running, alerts, metrics, page, started: Instant::now() })
+        Ok(Self { inner, alerts, metrics, page, started: Instant::now() })
     }
 
     /// Returns the registry for the nodes' metrics.
     pub fn registry(&self) -> &Registry {
-        self.running.engine().registry()
+        self.inner.engine().registry()
     }
 
     /// Returns the location of the metrics endpoint, for display.
@@ -83,7 +83,7 @@ impl Monitor {
 
     /// Returns the listener's address, if there is a listener.
     pub fn address(&self) -> Option<SocketAddr> {
-        self.running.listener().map(Listener::local_addr)
+        self.inner.listener().map(Listener::local_addr)
     }
 
     /// Returns the buffered alert events.
@@ -93,22 +93,22 @@ impl Monitor {
 
     /// Returns the latest periodic snapshot.
     pub fn snapshot(&self) -> Arc<Snapshot> {
-        self.running.engine().snapshot()
+        self.inner.engine().snapshot()
     }
 
     /// Stops the engine and summarizes the histograms in `rows`. Recording must have finished.
     pub fn finish(self, rows: &[Row]) -> Measurements {
         let usage = EngineUsage { cpu_time: engine_time(), wall: self.started.elapsed() };
-        let running = self.running;
-        running.stop();
-        let last = running.engine().stop();
+        let inner = self.inner;
+        inner.stop();
+        let last = inner.engine().stop();
         let mut engine = report::facts(&last, usage);
-        if let Some((history, rules)) = running.history().zip(running.rules()) {
+        if let Some((history, rules)) = inner.history().zip(inner.rules()) {
             engine.extend(report::history_facts(history, rules));
         }
-        let handlers = running.notifier().into_iter().flat_map(|notifier| notifier.status());
+        let handlers = inner.notifier().into_iter().flat_map(|notifier| notifier.status());
         engine.extend(handlers.map(|handler| report::handler_fact(&handler)));
-        if let Some(pusher) = running.pusher() {
+        if let Some(pusher) = inner.pusher() {
             engine.extend(report::push_facts(&pusher.stop()));
         }
         Measurements { distributions: report::distributions(&last, rows), engine }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use tachometer_records::StagedFile;
 
-/// Starts to write `path`, under a temporary name that none of the user's files has.
+/// Starts to write `path`, under a temporary name that does not collide with the user's files.
 pub(crate) fn stage(path: &Path) -> io::Result<StagedFile> {
     StagedFile::create(path, ".tacho-tmp")
 }
@@ -31,7 +31,7 @@ pub(crate) fn write_all(files: &[(PathBuf, String)]) -> anyhow::Result<()> {
 
 fn stage_with_contents(path: &Path, text: &str) -> io::Result<StagedFile> {
     if path.is_file() {
-        // A rename would replace a write-protected file.
+        // Fail if the file is write-protected, because a rename would replace it anyway.
         File::options().write(true).open(path)?;
     }
     let mut file = stage(path)?;

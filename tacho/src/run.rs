@@ -59,14 +59,15 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let load = Load::paced(&*system, flags.clients, flags.rate);
 
     let line = StatusLine::new(monitor.as_ref());
-    let watched = watch_run(flags.duration, line, &*system, &load, &timeline, &mut tasks).await;
+    let watch_result =
+        watch_run(flags.duration, line, &*system, &load, &timeline, &mut tasks).await;
 
     let (totals, duration) = (load.totals(), timeline.elapsed());
     load.stop().await;
     // Sending only fails if all tasks have already exited.
     let _ = stop.send(true);
     let ended = shut_down(system, tasks).await;
-    watched.and(ended)?;
+    watch_result.and(ended)?;
     if totals.acknowledged == 0 {
         let operation = S::DESCRIPTOR.operation;
         bail!("no {operation} was acknowledged in {duration:.1?}; increase --for");
@@ -105,7 +106,7 @@ async fn watch_run<S: System>(
     let end = wait_for_stop(duration);
     tokio::pin!(end);
     let mut ticks = tokio::time::interval(REFRESH_INTERVAL);
-    // Give the line after a late one a full second.
+    // After a late status line, wait a full interval before the next one.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks.tick().await;
     let result = loop {
@@ -217,14 +218,14 @@ impl StopSignals {
 
     /// Waits for a signal, or until `duration` has elapsed if one is given.
     pub async fn wait(&mut self, duration: Option<Duration>) -> StopReason {
-        let over = async {
+        let timeout_elapsed = async {
             match duration {
                 Some(duration) => tokio::time::sleep(duration).await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
-            () = over => StopReason::Elapsed,
+            () = timeout_elapsed => StopReason::Elapsed,
             _ = self.signals.0.recv() => StopReason::Interrupted,
             _ = self.signals.1.recv() => StopReason::Interrupted,
         }

@@ -35,13 +35,13 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
 
 /// Starts everything in `config` except the listener, on a registry of its own.
 ///
-/// `rules` come from the command line and replace those of `config`. The `shipped` rules are
-/// evaluated if neither has any.
+/// `rules` come from the command line and replace those of `config`. `built_in_rules` are evaluated
+/// if neither has any rules.
 pub fn start(
     builder: MonitorBuilder,
     mut config: Config,
     rules: Option<Vec<RuleFile>>,
-    shipped: impl FnOnce() -> anyhow::Result<Vec<RuleFile>>,
+    built_in_rules: impl FnOnce() -> anyhow::Result<Vec<RuleFile>>,
 ) -> anyhow::Result<Monitor> {
     if let Some(files) = &rules {
         anyhow::ensure!(
@@ -52,8 +52,9 @@ pub fn start(
         config.rules.files.clear();
         config.alerts = AlertConfig::default();
     }
-    let builder = builder.registry(&Registry::new()).default_rules(rules.map_or_else(shipped, Ok)?);
-    // `load` has applied the shared sections, which runs without metrics need too.
+    let builder =
+        builder.registry(&Registry::new()).default_rules(rules.map_or_else(built_in_rules, Ok)?);
+    // `load` has already applied the shared sections, because runs without metrics also need them.
     let monitor = builder.config(config, SharedConfig::default()).start_without_listener()?;
     check_backend(&monitor.config().history)?;
     Ok(monitor)

@@ -107,13 +107,13 @@ pub fn run(args: &SlowestArgs) -> anyhow::Result<String> {
     Ok(operations.iter().map(describe).collect())
 }
 
-fn span(seconds: f64) -> Duration {
+fn to_duration(seconds: f64) -> Duration {
     // A time after the year 9999 cannot be formatted.
     Duration::try_from_secs_f64(seconds.min(2e11)).unwrap_or_default()
 }
 
 fn timestamp(seconds: f64) -> humantime::Rfc3339Timestamp {
-    humantime::format_rfc3339_millis(UNIX_EPOCH + span(seconds))
+    humantime::format_rfc3339_millis(UNIX_EPOCH + to_duration(seconds))
 }
 
 /// Returns two lines: the operation, and its stages.
@@ -122,11 +122,12 @@ fn describe(operation: &Operation) -> String {
     let labels: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value:?}")).collect();
     let start = timestamp(*start);
     let (total, series) =
-        (format_duration(span(*duration)), format!("{metric}{{{}}}", labels.join(", ")));
+        (format_duration(to_duration(*duration)), format!("{metric}{{{}}}", labels.join(", ")));
     let mut text = format!("{total:>8}  {start}  {}  id {}\n", escape(&series), escape(id));
     for (at, Stage { name, duration }) in stages.iter().enumerate() {
         let separator = if at == 0 { "          " } else { ", " };
-        let _ = write!(text, "{separator}{} {}", escape(name), format_duration(span(*duration)));
+        let _ =
+            write!(text, "{separator}{} {}", escape(name), format_duration(to_duration(*duration)));
     }
     text + "\n"
 }

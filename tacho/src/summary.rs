@@ -19,7 +19,7 @@ use crate::timeline::{TimedEvent, as_seconds};
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
     pub name: String,
-    /// One operation in this many is timed, and counts as this many.
+    /// One operation in this many is timed, and is recorded with this weight.
     pub one_in: NonZeroU32,
     pub unit: Unit,
     pub count: u64,
@@ -31,7 +31,8 @@ pub struct Distribution {
 }
 
 impl Distribution {
-    /// The row's title in the table. Programs select rows in the JSON by `name`, so that is fixed.
+    /// The row's title in the table. Programs select rows in the JSON by `name`, so `name` must not
+    /// change.
     fn title(&self) -> &str {
         match self.name.as_str() {
             "commands a commit" => "commands per commit",
@@ -259,7 +260,7 @@ events
     }
 
     #[test]
-    fn json_keeps_the_name_of_a_row_with_another_title() {
+    fn json_keeps_a_rows_name_when_its_title_differs() {
         let mut summary = summary();
         summary.distributions[0].name = "commands a commit".to_owned();
         assert!(summary.to_string().contains("commands per commit"), "{summary}");

@@ -11,7 +11,8 @@ use anyhow::Context as _;
 use tachometer_engine::diagnostics::escape_lines;
 pub(crate) use tachometer_engine::diagnostics::{escape, needs_escape};
 
-/// Writes a result to standard output. JSON keeps its value, because the escapes are those of JSON.
+/// Writes a result to standard output. Escaping does not change the meaning of JSON, because it
+/// uses JSON's escape sequences.
 pub(crate) fn print(text: &str) -> anyhow::Result<()> {
     match io::stdout().write_all(escape_lines(text).as_bytes()) {
         // The reader closed the pipe, as `head` does.

@@ -71,9 +71,9 @@ impl Handles {
     /// and 128 buckets and a sum for each power-of-two range that has values.
     fn bytes(&self) -> usize {
         let range_of = |ns: &u64| (63 - (ns | 255).leading_zeros()) - 7;
-        let seen: std::collections::BTreeSet<u32> =
+        let ranges: std::collections::BTreeSet<u32> =
             self.latencies[..VALUES].iter().map(range_of).collect();
-        COUNTERS * 8 + HISTOGRAMS * (3 * 8 + seen.len() * 129 * 8)
+        COUNTERS * 8 + HISTOGRAMS * (3 * 8 + ranges.len() * 129 * 8)
     }
 }
 
@@ -118,21 +118,21 @@ fn time_snapshots(
             let start = Instant::now();
             black_box(engine.refresh());
             path_ns.push(start.elapsed().as_nanos() as f64);
-            baseline_ns.push(read(&memory, read_percent, round).as_nanos() as f64);
+            baseline_ns.push(time_read(&memory, read_percent, round).as_nanos() as f64);
             barrier.wait();
         }
     });
     let histogram = |i| format!("cut_{i}_seconds");
     let snapshot = engine.snapshot();
-    let found = (0..HISTOGRAMS).map(|i| Ok(snapshot.histogram(&histogram(i))?.count()));
-    let found = found.sum::<Result<u64, Error>>()?;
+    let counted = (0..HISTOGRAMS).map(|i| Ok(snapshot.histogram(&histogram(i))?.count()));
+    let counted = counted.sum::<Result<u64, Error>>()?;
     let recorded = (0..rounds).map(percent_in).sum::<usize>() * HISTOGRAMS / 100 * VALUES * SHARDS;
-    anyhow::ensure!(found == recorded as u64, "the snapshot has {found} of {recorded} values");
+    anyhow::ensure!(counted == recorded as u64, "the snapshot has {counted} of {recorded} values");
     Ok(pair.row(path_ns.split_off(WARM_UP), baseline_ns.split_off(WARM_UP), None))
 }
 
 /// Times reading `percent` of each shard's memory, a different part in each round.
-fn read(memory: &[Vec<u64>], percent: usize, round: usize) -> Duration {
+fn time_read(memory: &[Vec<u64>], percent: usize, round: usize) -> Duration {
     let start = Instant::now();
     for shard in black_box(memory) {
         let parts = 100 / percent;

@@ -4,8 +4,8 @@
 //! This is a separate crate so that it is always optimized, whatever profile the rest of `tacho`
 //! uses. Recording is inlined into the caller, so the caller's settings determine its speed.
 
-pub mod by_hand;
 pub mod cut;
+pub mod lower_bound;
 mod machine;
 mod measure;
 pub mod paths;

@@ -66,10 +66,10 @@ impl Pair {
         let (mut path_samples, mut baseline_samples, mut allocations) = (Vec::new(), Vec::new(), 0);
         for _ in 0..rounds {
             let before = allocated();
-            let ns = stretch(self.calls, &mut path);
+            let ns = time_calls(self.calls, &mut path);
             allocations = allocated() - before;
             path_samples.push(ns);
-            baseline_samples.push(stretch(self.calls, &mut baseline));
+            baseline_samples.push(time_calls(self.calls, &mut baseline));
         }
         self.row(path_samples, baseline_samples, Some(allocations))
     }
@@ -96,7 +96,7 @@ impl Pair {
 
 /// Calls `f` `calls` times and returns the nanoseconds per call.
 #[inline(never)]
-pub fn stretch(calls: usize, f: &mut impl FnMut(usize)) -> f64 {
+pub fn time_calls(calls: usize, f: &mut impl FnMut(usize)) -> f64 {
     let start = Instant::now();
     (0..calls).for_each(f);
     start.elapsed().as_nanos() as f64 / calls as f64

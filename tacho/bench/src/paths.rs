@@ -14,8 +14,8 @@ use std::sync::Barrier;
 use hashbrown::HashTable;
 use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit, group, labels};
 
-use super::by_hand::{announced, with_cells};
-use super::measure::{Pair, Row, stretch};
+use super::lower_bound::{announced, with_cells};
+use super::measure::{Pair, Row, time_calls};
 
 const CALLS: usize = 4_000_000;
 
@@ -105,7 +105,7 @@ fn time_with_cells(
 ) -> Row {
     let mut row = None;
     with_cells(|| row = Some(pair.time(rounds, path, baseline)));
-    row.expect("timed just now")
+    row.expect("`with_cells` runs the closure")
 }
 
 fn counter_same(rounds: u32, registry: &Registry) -> Row {
@@ -168,25 +168,25 @@ fn counter_same_plain(rounds: u32, registry: &Registry) -> Row {
 /// Both threads run between the same two barriers, and each is timed separately.
 fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
     let counter = &counters(registry)[0];
-    let both = || {
+    let time_both_threads = || {
         let start = Barrier::new(2);
-        let one = || {
+        let time_one_thread = || {
             counter.inc();
             start.wait();
-            let ns = stretch(CALLS, &mut |_| black_box(counter).inc());
+            let ns = time_calls(CALLS, &mut |_| black_box(counter).inc());
             start.wait();
             ns
         };
         std::thread::scope(|scope| {
-            let other = scope.spawn(one);
-            let mine = one();
-            (mine + other.join().expect("it only counts")) / 2.0
+            let other = scope.spawn(time_one_thread);
+            let mine = time_one_thread();
+            (mine + other.join().expect("the thread does not panic")) / 2.0
         })
     };
     let (mut path_samples, mut baseline_samples) = (Vec::new(), Vec::new());
     for _ in 0..rounds {
-        path_samples.push(both());
-        baseline_samples.push(stretch(CALLS, &mut |_| black_box(counter).inc()));
+        path_samples.push(time_both_threads());
+        baseline_samples.push(time_calls(CALLS, &mut |_| black_box(counter).inc()));
     }
     let pair = Pair {
         path: "counter_same_2_threads",

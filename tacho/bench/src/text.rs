@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use tachometer::{Buckets, Engine, Error, ManualClock, Registry, Snapshot, TextEncoder, Unit};
 
-use super::measure::{Pair, Row, allocated, stretch};
+use super::measure::{Pair, Row, allocated, time_calls};
 use super::paths::latencies;
 
 /// Sixteen bounds that double from 1 µs, as in the comparison with other libraries.
@@ -110,8 +110,8 @@ fn time_scrapes(
     };
     let mut rendered = Vec::new();
     TextEncoder::new().encode(&snapshot, &mut rendered);
-    let template = Template::of(&rendered);
-    let mut copied = |_| {
+    let template = Template::from_response(&rendered);
+    let mut copy_template = |_| {
         copy.clear();
         template.write(&mut copy);
         black_box(&copy);
@@ -133,11 +133,11 @@ fn time_scrapes(
             }
             allocations = allocated() - before;
             path_samples.push(elapsed.as_nanos() as f64 / SCRAPES as f64);
-            baseline_samples.push(stretch(SCRAPES, &mut copied));
+            baseline_samples.push(time_calls(SCRAPES, &mut copy_template));
         }
         pair.row(path_samples.split_off(1), baseline_samples.split_off(1), Some(allocations))
     } else {
-        pair.time(rounds, |_| encode(&snapshot), copied)
+        pair.time(rounds, |_| encode(&snapshot), copy_template)
     };
     assert_eq!(copy.len(), rendered.len(), "the baseline writes a page of the same length");
     Ok(row)
@@ -152,7 +152,7 @@ struct Template {
 }
 
 impl Template {
-    fn of(response: &[u8]) -> Template {
+    fn from_response(response: &[u8]) -> Template {
         let (mut text, mut numbers) = (Vec::new(), Vec::new());
         for line in response.split_inclusive(|&byte| byte == b'\n') {
             let at = line.iter().rposition(|&byte| byte == b' ').map_or(0, |at| at + 1);

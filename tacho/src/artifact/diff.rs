@@ -77,7 +77,7 @@ fn write_memory(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
         }),
         ("virtual, last", |run| Some(run.memory.last()?.memory.virtual_bytes)),
     ];
-    header(out, "memory")?;
+    write_header(out, "memory")?;
     for (name, read) in accessors {
         row(
             out,
@@ -91,7 +91,7 @@ fn write_memory(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     row(out, "threads, last", threads, |threads| format_integer(threads as u64))
 }
 
-fn header(out: &mut String, title: &str) -> fmt::Result {
+fn write_header(out: &mut String, title: &str) -> fmt::Result {
     writeln!(out, "\n{title:<NAME_WIDTH$}{:>18}{:>18}{:>12}", "before", "after", "change")
 }
 
@@ -155,7 +155,7 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
     let parts =
         [("counters, per second", rates), ("levels", gauges), ("distributions", distributions)];
     for (title, part) in parts.into_iter().filter(|(_, part)| !part.is_empty()) {
-        header(out, title)?;
+        write_header(out, title)?;
         out.push_str(&part);
     }
     Ok(())
@@ -164,24 +164,24 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
 fn write_distribution(
     out: &mut String,
     name: &str,
-    found: [Option<&HistogramSnapshot>; 2],
+    histograms: [Option<&HistogramSnapshot>; 2],
     unit: Unit,
 ) -> fmt::Result {
-    let counts = found.map(|histogram| histogram.map(|histogram| histogram.count() as f64));
+    let counts = histograms.map(|histogram| histogram.map(|histogram| histogram.count() as f64));
     row(out, &format!("{name}, count"), counts, |count| format_integer(count as u64))?;
     // The runs may have different units, for example if only one of them recorded durations.
-    let units = found.into_iter().flatten().map(HistogramSnapshot::unit);
+    let units = histograms.into_iter().flatten().map(HistogramSnapshot::unit);
     let unit = units.max_by_key(|unit| unit.divisor()).unwrap_or(unit);
-    let figure = |of: &dyn Fn(&HistogramSnapshot) -> Option<f64>| {
+    let statistic = |read_value: &dyn Fn(&HistogramSnapshot) -> Option<f64>| {
         let factor =
             |histogram: &HistogramSnapshot| (unit.divisor() / histogram.unit().divisor()) as f64;
-        found.map(|histogram| {
-            histogram.and_then(|histogram| Some(of(histogram)? * factor(histogram)))
+        histograms.map(|histogram| {
+            histogram.and_then(|histogram| Some(read_value(histogram)? * factor(histogram)))
         })
     };
     for (title, q) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
         let title = format!("{:>width$}", title, width = name.chars().count().min(38) + 7);
-        row(out, &title, figure(&|histogram| quantile(histogram, q)), |value| {
+        row(out, &title, statistic(&|histogram| quantile(histogram, q)), |value| {
             format_signed(value, unit)
         })?;
     }

@@ -76,7 +76,7 @@ fn add(existing: &mut Row<'_>, row: Row<'_>) {
             (*min_value, *max_value) = (min_value.min(low), max_value.max(high));
         }
         (Row::Histogram(total), Row::Histogram(value)) => {
-            // Precisions only differ in a file that was edited. The first series then wins.
+            // Precisions only differ in a file that was edited. The first series is then kept.
             let _ = total.to_mut().merge(&value);
         }
         // The same applies to series of different types.

@@ -218,9 +218,9 @@ mod tests {
 
     #[test]
     fn numbers_are_formatted_for_reading() {
-        let shown = [0.0, 46_228.0, 1_977.660_89, -3.0, f64::NAN, 1e300].map(format_number);
-        assert_eq!(shown[..4], ["0", "46,228", "1977.661", "-3"]);
-        assert_eq!((&*shown[4], shown[5].len()), ("NaN", 301));
+        let formatted = [0.0, 46_228.0, 1_977.660_89, -3.0, f64::NAN, 1e300].map(format_number);
+        assert_eq!(formatted[..4], ["0", "46,228", "1977.661", "-3"]);
+        assert_eq!((&*formatted[4], formatted[5].len()), ("NaN", 301));
         assert_eq!(
             (format_range(2.0, 2.0), format_range(-1.0, 1.5)),
             ("2".into(), "-1 to 1.500".into())

@@ -53,7 +53,8 @@ pub struct CoreShare {
     pub per_second: f64,
     /// The extra CPU time per operation, multiplied by the rate.
     pub extra_share: f64,
-    /// The same, but with the engine's threads as a fixed cost, if their CPU time is known.
+    /// Like `extra_share`, but with the engine's threads as a fixed cost, if their CPU time is
+    /// known.
     pub median_share: Option<f64>,
 }
 
@@ -128,8 +129,8 @@ impl Cost {
         let Some(stated) = self.stated else { return Ok(()) };
         let (rate, extra) = (format_integer(stated.per_second as u64), 100.0 * stated.extra_share);
         write!(f, "  at {rate} {operations}/s: {extra:+.4} % of one core")?;
-        if let Some(all) = stated.median_share {
-            write!(f, ", or {:+.4} % with the engine's threads as a fixed cost", 100.0 * all)?;
+        if let Some(share) = stated.median_share {
+            write!(f, ", or {:+.4} % with the engine's threads as a fixed cost", 100.0 * share)?;
         }
         writeln!(f)
     }

@@ -52,10 +52,10 @@ fn means_outside(count: usize) -> Option<usize> {
             probabilities[sum] = f64::midpoint(probabilities[sum], with);
         }
     }
-    let mut at_most = 0.0;
+    let mut cumulative = 0.0;
     let unlikely = probabilities.iter().take_while(|probability| {
-        at_most += **probability;
-        at_most <= TAIL_PROBABILITY
+        cumulative += **probability;
+        cumulative <= TAIL_PROBABILITY
     });
     unlikely.count().checked_sub(1)
 }
@@ -92,10 +92,10 @@ mod tests {
 
     #[test]
     fn outliers_have_no_extra_weight() {
-        let calm: Vec<f64> = (0..40).map(|at| 0.995 * 1.01_f64.powi(at % 5 - 2)).collect();
-        let mut disturbed = calm.clone();
+        let undisturbed: Vec<f64> = (0..40).map(|at| 0.995 * 1.01_f64.powi(at % 5 - 2)).collect();
+        let mut disturbed = undisturbed.clone();
         (disturbed[7], disturbed[23]) = (0.1, 30.0);
-        for ratios in [calm, disturbed] {
+        for ratios in [undisturbed, disturbed] {
             let Estimate { ratio, interval } = Estimate::of(ratios);
             assert!((ratio - 0.995).abs() < 1e-3, "{ratio}");
             let (from, to) = interval.unwrap();
@@ -112,14 +112,14 @@ mod tests {
                 .wrapping_add(1_442_695_040_888_963_407);
             (state >> 11) as f64 / (1_u64 << 53) as f64
         };
-        let (mut within, trials) = (0, 2_000);
+        let (mut covered, trials) = (0, 2_000);
         for _ in 0..trials {
             let ratios: Vec<f64> = (0..20).map(|_| 0.9 * (uniform() - 0.5).exp()).collect();
             let (from, to) = Estimate::of(ratios).interval.unwrap();
-            within += i32::from((from..=to).contains(&0.9));
+            covered += i32::from((from..=to).contains(&0.9));
         }
         // The tolerance is four standard deviations of the coverage.
-        let share = f64::from(within) / f64::from(trials);
+        let share = f64::from(covered) / f64::from(trials);
         assert!((share - 0.95).abs() < 0.02, "{share}");
     }
 }

@@ -1,7 +1,7 @@
 //! Measures the cost of metrics by running the same load against two baselines.
 //!
 //! - **No probe**: a separate cluster without instrumentation, while no engine runs. This captures
-//!   the whole cost, but two clusters can differ from each other by more than metrics cost.
+//!   the whole cost, but the difference between two clusters can exceed the cost of metrics.
 //! - **Paused probe**: the instrumented cluster itself with recording paused. This is less noisy,
 //!   but it leaves out the cost of the hooks and only estimates that of the engine's threads.
 //!
@@ -131,7 +131,7 @@ mod tests {
 
     /// The cluster with no probe is 25 % faster than the paused one and uses 100 ns less.
     fn comparison(ratios: &[f64]) -> anyhow::Result<Comparison> {
-        let against = |without_metrics, without_metrics_ns| {
+        let rounds_with_baseline = |without_metrics, without_metrics_ns| {
             let round = |ratio: &f64| Round {
                 with_metrics: 1e5 * ratio,
                 without_metrics,
@@ -141,7 +141,8 @@ mod tests {
             };
             ratios.iter().map(round).collect()
         };
-        let (paused, no_probe) = (against(1e5, 900.0), against(1.25e5, 800.0));
+        let (paused, no_probe) =
+            (rounds_with_baseline(1e5, 900.0), rounds_with_baseline(1.25e5, 800.0));
         Comparison::new(
             Cli::parse_from(["tacho"]).raft.setup(),
             Cluster::sampled(NonZeroU32::new(4).unwrap()),
@@ -202,10 +203,13 @@ mod tests {
 
     #[test]
     fn reports_repeated_rounds() {
-        let mut some = comparison(&[1.0]).unwrap();
-        assert!(!some.to_string().contains("repeated"));
-        some.stalled.no_probe = 1;
-        assert!(some.to_string().contains("0 with metrics, 1 with no probe, 0 paused"), "{some}");
+        let mut result = comparison(&[1.0]).unwrap();
+        assert!(!result.to_string().contains("repeated"));
+        result.stalled.no_probe = 1;
+        assert!(
+            result.to_string().contains("0 with metrics, 1 with no probe, 0 paused"),
+            "{result}"
+        );
     }
 
     #[test]

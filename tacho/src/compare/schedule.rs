@@ -3,8 +3,8 @@
 //! Each round starts two fresh clusters, one after the other, and alternates which goes first. The
 //! instrumented cluster runs four trials: recording, paused, paused, recording, so that linear
 //! drift affects both sides equally. The cluster with no probe runs four trials on the same
-//! schedule, so that it is measured at the same average age. The engine only exists alongside the
-//! first.
+//! schedule, so that it is measured at the same average age. The engine only runs while the
+//! instrumented cluster does.
 
 use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
@@ -36,7 +36,7 @@ const DEFAULT_TRIAL_DURATION: Duration = Duration::from_secs(1);
 /// first periodic snapshot, which allocates the history of every series.
 const WARM_UP: Duration = Duration::from_millis(1_200);
 
-/// The timeout for that first response.
+/// The timeout for a cluster's first response.
 const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The polling interval while waiting for responses.
@@ -136,15 +136,16 @@ impl<'a, S: System> TrialRunner<'a, S> {
                     continue 'rounds;
                 }
             }
-            let of = |wanted| {
+            let trials_in = |wanted| {
                 trials.iter().filter(move |(mode, _)| *mode == wanted).map(|trial| trial.1)
             };
-            let with: Vec<_> = of(Mode::Recording).collect();
+            let with: Vec<_> = trials_in(Mode::Recording).collect();
             // The engine's threads keep running while the probe is paused.
-            let without: Vec<_> =
-                of(Mode::Paused).map(|trial| trial.without_engine(self.is_paced())).collect();
+            let without: Vec<_> = trials_in(Mode::Paused)
+                .map(|trial| trial.without_engine(self.is_paced()))
+                .collect();
             paused.push(trial::round(&with, &without));
-            no_probe.push(trial::round(&with, &of(Mode::NoProbe).collect::<Vec<_>>()));
+            no_probe.push(trial::round(&with, &trials_in(Mode::NoProbe).collect::<Vec<_>>()));
         }
         Ok(Rounds { paused, no_probe, stalled: self.stalled })
     }

@@ -35,7 +35,7 @@ impl Trial {
     }
 
     /// Estimates the trial without the engine's threads. Unless the load is paced, the cluster
-    /// would have used their CPU time.
+    /// would have used the CPU time of those threads for more operations.
     pub fn without_engine(self, is_paced: bool) -> Self {
         let engine = self.engine_share.unwrap_or(0.0);
         let used = if is_paced { 0.0 } else { engine / self.cores };
@@ -49,8 +49,8 @@ impl Trial {
 
 /// Averages the trials on each side of a comparison.
 pub fn round(with: &[Trial], without: &[Trial]) -> Round {
-    let mean = |trials: &[Trial], of: fn(&Trial) -> f64| {
-        trials.iter().map(of).sum::<f64>() / trials.len() as f64
+    let mean = |trials: &[Trial], field: fn(&Trial) -> f64| {
+        trials.iter().map(field).sum::<f64>() / trials.len() as f64
     };
     let engine_share = with.iter().map(|trial| trial.engine_share).sum::<Option<f64>>();
     Round {
@@ -81,7 +81,7 @@ mod tests {
         assert!((without.per_second - 1000.0).abs() < 1e-9, "{without:?}");
         // The engine used 0.02 s of the 0.99 s.
         assert!((without.cpu_ns * 990.0 - 0.97e9).abs() < 1.0, "{without:?}");
-        // Paced clients would not have done more.
+        // Paced clients would not have sent more operations.
         assert_eq!(trial.without_engine(true).per_second, trial.per_second);
     }
 

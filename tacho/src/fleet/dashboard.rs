@@ -63,13 +63,13 @@ impl Dashboard {
 
     /// `/api/v1/dashboard/overview`: totals across all event stores. Unknown values are `null`.
     pub fn overview(&self, nodes: &[Node]) -> JsonResult {
-        let p = self.bundle.prefix();
-        let w = seconds(self.window());
-        let rate = |window: &str| format!("sum(rate({p}events_ingested_total[{window}]))");
-        let ingestion = format!("{p}ingestion_duration_seconds");
+        let prefix = self.bundle.prefix();
+        let rate_range = seconds(self.window());
+        let rate = |window: &str| format!("sum(rate({prefix}events_ingested_total[{window}]))");
+        let ingestion = format!("{prefix}ingestion_duration_seconds");
         let mean = format!(
-            "histogram_avg(sum(rate({ingestion}[{w}]))) \
-             or sum(rate({ingestion}_sum[{w}])) / sum(rate({ingestion}_count[{w}]))"
+            "histogram_avg(sum(rate({ingestion}[{rate_range}]))) \
+             or sum(rate({ingestion}_sum[{rate_range}])) / sum(rate({ingestion}_count[{rate_range}]))"
         );
         let number = |query: &str| self.number(query);
         let milliseconds = |value: Option<f64>| value.map(|seconds| seconds * 1_000.0);
@@ -85,18 +85,18 @@ impl Dashboard {
             "cluster": {
                 "total_nodes": nodes.len(),
                 "healthy_nodes": healthy,
-                "total_events": number(&format!("sum({p}storage_events_total)"))?,
+                "total_events": number(&format!("sum({prefix}storage_events_total)"))?,
                 "ingestion_rate": number(&rate("5m"))?,
             },
             "performance": {
                 "avg_ingestion_latency_ms": milliseconds(number(&mean)?),
-                "p95_query_latency_ms": milliseconds(number(&self.quantile("query_duration_seconds", &w))?),
-                "events_per_second": number(&rate(&w))?,
+                "p95_query_latency_ms": milliseconds(number(&self.p95_query("query_duration_seconds", &rate_range))?),
+                "events_per_second": number(&rate(&rate_range))?,
             },
             "health": {
                 "status": status,
-                "storage_size_bytes": number(&format!("sum({p}storage_size_bytes)"))?,
-                "wal_segments": number(&format!("sum({p}wal_segments_total)"))?,
+                "storage_size_bytes": number(&format!("sum({prefix}storage_size_bytes)"))?,
+                "wal_segments": number(&format!("sum({prefix}wal_segments_total)"))?,
                 "nodes": nodes.iter().map(|node| json!({"node": node.name, "healthy": node.healthy})).collect::<Vec<_>>(),
             },
         }))
@@ -114,22 +114,22 @@ impl Dashboard {
         let step_ms = i64::try_from(step.as_millis()).unwrap_or(i64::MAX);
         let end = now_ms() / step_ms * step_ms;
         let start = end - i64::try_from(range.as_millis()).unwrap_or(i64::MAX);
-        let full = series.full_name();
-        let min_window = rate_window(&*self.source, full, (start, end), step);
-        let w = seconds(min_window.max(self.window()));
-        let p95 = self.quantile(series.name(), &w);
+        let full_name = series.full_name();
+        let min_window = rate_window(&*self.source, full_name, (start, end), step);
+        let rate_range = seconds(min_window.max(self.window()));
+        let p95 = self.p95_query(series.name(), &rate_range);
         let (query, shows) = match series.kind() {
-            Kind::Counter => (format!("sum(rate({full}[{w}]))"), "rate"),
+            Kind::Counter => (format!("sum(rate({full_name}[{rate_range}]))"), "rate"),
             Kind::Histogram => (p95, "p95"),
-            _ => (format!("sum({full})"), "sum"),
+            _ => (format!("sum({full_name})"), "sum"),
         };
         let answer =
             Query::parse(&query)?.range(&*self.source, (start, end), step_ms, &self.settings)?;
         let points: Vec<Value> = match answer {
             Answer::Matrix(lines) => {
                 let floats = lines.iter().flat_map(|line| &line.floats);
-                let known = floats.filter(|(_, value)| value.is_finite());
-                known
+                let finite = floats.filter(|(_, value)| value.is_finite());
+                finite
                     .map(|(time, value)| json!({"time": *time as f64 / 1e3, "value": value}))
                     .collect()
             }
@@ -137,15 +137,15 @@ impl Dashboard {
         };
         let (range, step) = (range.as_secs_f64(), step.as_secs_f64());
         Ok(json!({
-            "metric": full, "shows": shows, "range_seconds": range, "step_seconds": step, "points": points,
+            "metric": full_name, "shows": shows, "range_seconds": range, "step_seconds": step, "points": points,
         }))
     }
 
     /// `/api/v1/dashboard/top_entities?by=&limit=&range=`: the entities with the most events.
     pub fn top_entities(&self, request: &EndpointRequest<'_>) -> JsonResult {
         let by = request.parameter("by").unwrap_or("event_type");
-        let known = ENTITIES_BY.iter().find(|(name, ..)| *name == by);
-        let Some((_, counter, label)) = known else {
+        let entry = ENTITIES_BY.iter().find(|(name, ..)| *name == by);
+        let Some((_, counter, label)) = entry else {
             let names: Vec<_> = ENTITIES_BY.iter().map(|(name, ..)| *name).collect();
             return Err(bad_request(format!(
                 "`by` is {by:?}; expected one of {}",
@@ -158,9 +158,10 @@ impl Dashboard {
             bad_request(format!("`limit` must be a number from 1 to {MAX_ENTITIES}"))
         })?;
         let range = range(request, Duration::from_secs(300))?;
-        let (p, w) = (self.bundle.prefix(), seconds(range));
-        let counter = format!("{p}{counter}");
-        let query = format!("topk({limit}, sum by ({label}) (increase({counter}[{w}])) > 0)");
+        let (prefix, rate_range) = (self.bundle.prefix(), seconds(range));
+        let counter = format!("{prefix}{counter}");
+        let query =
+            format!("topk({limit}, sum by ({label}) (increase({counter}[{rate_range}])) > 0)");
         let answer = self.instant(&query)?;
         let Answer::Vector(samples) = answer else { return Ok(Value::Null) };
         let mut entities: Vec<(String, f64)> = samples
@@ -172,10 +173,10 @@ impl Dashboard {
             .collect();
         entities.sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
         let span = range.as_secs_f64();
-        let shown = entities.iter().map(|(entity, events)| {
+        let rows = entities.iter().map(|(entity, events)| {
             json!({"entity": entity, "events": events, "events_per_second": events / span})
         });
-        let entities: Vec<Value> = shown.collect();
+        let entities: Vec<Value> = rows.collect();
         Ok(json!({"by": by, "range_seconds": span, "entities": entities}))
     }
 
@@ -187,9 +188,9 @@ impl Dashboard {
         found.ok_or_else(|| {
             let names = self.bundle.series().iter().filter(|series| series.expression().is_none());
             let names: Vec<_> = names.map(Series::name).collect();
-            let shown: String = name.chars().take(80).collect();
+            let truncated: String = name.chars().take(80).collect();
             EndpointError::NotFound(format!(
-                "there is no metric {shown:?}; expected one of {}",
+                "there is no metric {truncated:?}; expected one of {}",
                 names.join(", ")
             ))
         })
@@ -197,11 +198,11 @@ impl Dashboard {
 
     /// Returns a query for the p95 across all nodes. It merges HDR and native histograms, and falls
     /// back to classic buckets.
-    fn quantile(&self, histogram: &str, window: &str) -> String {
-        let p = self.bundle.prefix();
+    fn p95_query(&self, histogram: &str, window: &str) -> String {
+        let prefix = self.bundle.prefix();
         format!(
-            "histogram_quantile(0.95, sum(rate({p}{histogram}[{window}]))) \
-             or histogram_quantile(0.95, sum by (le) (rate({p}{histogram}_bucket[{window}])))"
+            "histogram_quantile(0.95, sum(rate({prefix}{histogram}[{window}]))) \
+             or histogram_quantile(0.95, sum by (le) (rate({prefix}{histogram}_bucket[{window}])))"
         )
     }
 

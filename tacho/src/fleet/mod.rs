@@ -90,8 +90,9 @@ struct WatchContext {
     active: TargetConfigs,
     recorder: FleetRecorder,
     monitor: Arc<Monitor>,
-    /// Whether the user gave no rules, so that those of the targets' bundles are evaluated.
-    uses_shipped_rules: bool,
+    /// Whether the user gave no rules, in which case the rules of the targets' bundles are
+    /// evaluated.
+    uses_built_in_rules: bool,
 }
 
 impl Fleet {
@@ -104,15 +105,15 @@ impl Fleet {
             "no targets; pass --target URL, or a --config file with [sources.NAME]"
         );
         let rules = alerts::configure_rules(&mut config, &args.rules)?;
-        let uses_shipped_rules = rules.is_none() && !has_rules(&config);
+        let uses_built_in_rules = rules.is_none() && !has_rules(&config);
         // The fleet manages its sources itself, so that it can reload them.
         let listener = listen::settings(args.listen.clone(), &config.listener);
-        let fixed = Config { sources: TargetConfigs::new(), listener, ..config };
-        let fleet_rules = || rules_of([FleetMetrics::declaration()], args.interval);
-        let mut monitor = settings::start(Monitor::builder(), fixed, rules, fleet_rules)?;
+        let monitor_config = Config { sources: TargetConfigs::new(), listener, ..config };
+        let fleet_rules = || bundle_rules([FleetMetrics::declaration()], args.interval);
+        let mut monitor = settings::start(Monitor::builder(), monitor_config, rules, fleet_rules)?;
         let registry = monitor.engine().registry().clone();
-        let local = monitor.rules().map(RuleManager::source);
-        let source: Arc<dyn Source> = match (monitor.config().history.backend()?, local) {
+        let local_source = monitor.rules().map(RuleManager::source);
+        let source: Arc<dyn Source> = match (monitor.config().history.backend()?, local_source) {
             (Some(backend), _) => Arc::new(backend),
             (None, Some(source)) => source,
             (None, None) => {
@@ -122,7 +123,9 @@ impl Fleet {
         let recorder = FleetRecorder::register(&registry, &args.event_store_prefix)?;
         let sources = tachometer_source::unreported_sources().start(monitor.engine())?;
         let mut active = TargetConfigs::new();
-        targets::sync_sources(&sources, &mut active, &wanted, |source| recorder.checked(source))?;
+        targets::sync_sources(&sources, &mut active, &wanted, |source| {
+            recorder.with_type_check(source)
+        })?;
         let shared = Arc::new(Shared {
             sources: sources.clone(),
             registry: registry.clone(),
@@ -131,7 +134,7 @@ impl Fleet {
         });
         let dashboard = Dashboard::new(source, &args.event_store_prefix, args.interval);
         listen::serve(&mut monitor, |builder| {
-            serve::add(builder, dashboard, shared.clone(), recorder.control_plane())
+            serve::add_endpoints(builder, dashboard, shared.clone(), recorder.control_plane())
         })?;
         let monitor = Arc::new(monitor);
         let location = |listener| monitor.config().listener.location(listener, "/");
@@ -143,7 +146,7 @@ impl Fleet {
             active,
             recorder,
             monitor: monitor.clone(),
-            uses_shipped_rules,
+            uses_built_in_rules,
         };
         Ok(Self { watch: Watch::start(shared, context)?, page, sources, monitor })
     }
@@ -183,8 +186,8 @@ fn has_rules(config: &Config) -> bool {
 fn load_config(args: &FleetArgs) -> anyhow::Result<Config> {
     let mut config = settings::load(args.config.as_deref())?;
     if config.engine.interval == EngineConfig::default().interval {
-        // Rules are evaluated with each snapshot. A source takes an extra one if its scrape would
-        // be missed.
+        // Rules are evaluated with each snapshot. A source takes an extra snapshot if the result of
+        // a scrape would otherwise be in none.
         config.engine.interval = Span(args.interval);
     }
     if let Some(url) = &args.backend {
@@ -202,9 +205,8 @@ fn load_config(args: &FleetArgs) -> anyhow::Result<Config> {
 
 /// Returns the rules of `bundles`, for targets that are scraped every `interval`.
 ///
-/// Alerts on absent series are left out, because the fleet's own alerts report a target that is
-/// gone.
-fn rules_of(
+/// Alerts on absent series are left out, because the fleet's own alerts report a missing target.
+fn bundle_rules(
     bundles: impl IntoIterator<Item = Bundle>,
     interval: Duration,
 ) -> anyhow::Result<Vec<RuleFile>> {

@@ -61,7 +61,7 @@ pub fn rank(
     now_ms: i64,
     settings: &Settings,
 ) -> Result<Vec<Slowness>, QueryError> {
-    let mut all = Vec::new();
+    let mut ranks = Vec::new();
     for measure in &MEASURES {
         // The queries are constants, and a test checks that they parse.
         let answer = Query::parse(measure.query)?.instant(source, now_ms, settings)?;
@@ -79,19 +79,19 @@ pub fn rank(
             }
         }
         for group in groups.values() {
-            for (at, (instance, peer, value)) in group.iter().enumerate() {
-                let others = group.iter().enumerate().filter(|(other, _)| *other != at);
+            for (index, (instance, peer, value)) in group.iter().enumerate() {
+                let others = group.iter().enumerate().filter(|(other, _)| *other != index);
                 let Some(median) = median(others.map(|(_, other)| other.2).collect()) else {
                     continue;
                 };
                 let ratio = value.max(measure.floor) / median.max(measure.floor);
                 let (instance, peer) = (instance.clone(), peer.clone());
-                all.push(Slowness { instance, peer, measure: measure.name, ratio });
+                ranks.push(Slowness { instance, peer, measure: measure.name, ratio });
             }
         }
     }
-    all.sort_by(|a, b| b.ratio.total_cmp(&a.ratio));
-    Ok(all)
+    ranks.sort_by(|a, b| b.ratio.total_cmp(&a.ratio));
+    Ok(ranks)
 }
 
 /// Returns the median, or `None` if there are no values.

@@ -62,7 +62,7 @@ impl FleetRecorder {
     }
 
     /// Wraps a source so that the types of its catalogue metrics are checked.
-    pub fn checked(&self, source: Box<dyn Source>) -> TypeCheckedSource {
+    pub fn with_type_check(&self, source: Box<dyn Source>) -> TypeCheckedSource {
         let contradicting = self.fleet.contradicting.member([source.name()]);
         let recovery =
             format!("target {}: all metrics have the expected types again", source.name());
@@ -140,10 +140,10 @@ impl FleetRecorder {
 
     /// Records the peers' ranks, and ends the series of peers that no longer have data.
     pub fn record_peers(&mut self, ranks: &[Slowness]) {
-        let mut before = std::mem::take(&mut self.peers);
+        let mut previous = std::mem::take(&mut self.peers);
         for rank in ranks {
             let key = (rank.instance.clone(), rank.peer.clone(), rank.measure);
-            let handle = before.remove(&key).unwrap_or_else(|| {
+            let handle = previous.remove(&key).unwrap_or_else(|| {
                 self.fleet.peer_slowness.member([&rank.instance, &rank.peer, rank.measure])
             });
             handle.set(rank.ratio);

@@ -12,7 +12,7 @@ use super::Shared;
 use super::dashboard::Dashboard;
 
 /// Adds the dashboard endpoints, whose requests are recorded in the control plane's metrics.
-pub(super) fn add(
+pub(super) fn add_endpoints(
     builder: ListenerBuilder,
     dashboard: Dashboard,
     shared: Arc<Shared>,

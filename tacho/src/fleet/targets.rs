@@ -58,7 +58,7 @@ pub fn merge(
     config: &Config,
     interval: Duration,
 ) -> anyhow::Result<TargetConfigs> {
-    let given = targets.iter().map(|target| {
+    let from_flags = targets.iter().map(|target| {
         let page = SourceConfig {
             kind: Some(SourceType::Page),
             url: Some(TargetUrl::new(target.url.clone())),
@@ -68,9 +68,9 @@ pub fn merge(
     });
     let configured = config.sources.iter().map(|(name, source)| (name.clone(), source.clone()));
     let mut wanted = TargetConfigs::new();
-    for (name, mut source) in given.chain(configured) {
-        let every = source.interval.get_or_insert(Span(interval)).0;
-        source.time_limit.get_or_insert(Span(every.min(DEFAULT_SOURCE_TIME_LIMIT)));
+    for (name, mut source) in from_flags.chain(configured) {
+        let poll_interval = source.interval.get_or_insert(Span(interval)).0;
+        source.time_limit.get_or_insert(Span(poll_interval.min(DEFAULT_SOURCE_TIME_LIMIT)));
         source.source_label.get_or_insert(false);
         source.labels.entry(INSTANCE.to_owned()).or_insert_with(|| name.clone());
         anyhow::ensure!(
@@ -88,10 +88,10 @@ pub fn sync_sources(
     sources: &Sources,
     active: &mut TargetConfigs,
     wanted: &TargetConfigs,
-    checked: impl Fn(Box<dyn Source>) -> TypeCheckedSource,
+    with_type_check: impl Fn(Box<dyn Source>) -> TypeCheckedSource,
 ) -> anyhow::Result<()> {
-    active.retain(|name, known| {
-        let is_unchanged = wanted.get(name) == Some(known);
+    active.retain(|name, active_config| {
+        let is_unchanged = wanted.get(name) == Some(active_config);
         if !is_unchanged {
             sources.remove(name);
         }
@@ -104,7 +104,7 @@ pub fn sync_sources(
         }
         let added = config
             .source(name)
-            .and_then(|(source, poll)| sources.add(checked(source), poll.up_metric(true)));
+            .and_then(|(source, poll)| sources.add(with_type_check(source), poll.up_metric(true)));
         match added {
             Ok(()) => {
                 active.insert(name.clone(), config.clone());

@@ -37,14 +37,14 @@ impl DeclaredTypes {
 
     /// Returns whether a target may report `name` with this type.
     fn allows(&self, name: &str, reported: SampleKind) -> bool {
-        let number = matches!(reported, SampleKind::Gauge | SampleKind::Unknown);
+        let is_number = matches!(reported, SampleKind::Gauge | SampleKind::Unknown);
         match self.0.get(name) {
             None => true,
             Some(Kind::Counter) => matches!(reported, SampleKind::Counter),
             Some(Kind::Histogram) => matches!(reported, SampleKind::Histogram),
-            Some(Kind::Gauge | Kind::UpDownCounter) => number,
-            Some(Kind::Info) => number || reported == SampleKind::Info,
-            Some(Kind::StateSet) => number || reported == SampleKind::StateSet,
+            Some(Kind::Gauge | Kind::UpDownCounter) => is_number,
+            Some(Kind::Info) => is_number || reported == SampleKind::Info,
+            Some(Kind::StateSet) => is_number || reported == SampleKind::StateSet,
             // Types added later are not checked.
             Some(_) => true,
         }
@@ -76,17 +76,17 @@ impl Source for TypeCheckedSource {
 
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let mut samples = self.source.poll(limits)?;
-        let mut first = None;
+        let mut first_conflict = None;
         samples.families.retain_mut(|family| {
             family.kind = self.declared_types.infer_kind(&family.name, family.kind);
             let allowed = self.declared_types.allows(&family.name, family.kind);
             if !allowed {
                 self.contradicting.add(family.series.len() as u64);
-                first.get_or_insert_with(|| family.name.clone());
+                first_conflict.get_or_insert_with(|| family.name.clone());
             }
             allowed
         });
-        match first {
+        match first_conflict {
             None => self.condition.clear(),
             Some(metric) => {
                 let reason = "its type differs from that in the catalogue; rename it at the target";

@@ -14,7 +14,7 @@ use tachometer::Snapshot;
 use tachometer::catalogue;
 use tachometer::catalogue::fleet::Reload;
 use tachometer::config::Config;
-use tachometer::declare::Bundle;
+use tachometer::declare_bundles::Bundle;
 use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
 use tachometer::rules::{AlertState, Group, Rules};
@@ -22,7 +22,7 @@ use tachometer::source::SourceStatus;
 use tachometer_support::input::read_file;
 
 use super::left_out::LeftOut;
-use super::{Shared, WatchContext, dashboard, peers, rules_of, targets};
+use super::{Shared, WatchContext, bundle_rules, dashboard, peers, targets};
 
 use crate::terminal;
 
@@ -135,7 +135,7 @@ impl Watcher {
         *self.shared.nodes.lock() = nodes;
         if snapshot.generation() != self.generation {
             self.generation = snapshot.generation();
-            self.declare(snapshot);
+            self.declare_bundles(snapshot);
             self.update_rules(snapshot);
         }
         if self.ranked_at.is_none_or(|ranked_at| ranked_at.elapsed() >= RANK_INTERVAL) {
@@ -174,8 +174,8 @@ impl Watcher {
         // An editor may be replacing the file, so retry at the next tick.
         let text = match read_file(&file, MAX_CONFIG_BYTES) {
             Ok(text) => text,
-            // `Config::load` reports it. No valid configuration has this text, so that happens
-            // once.
+            // Use placeholder contents that no valid configuration has, so that `Config::load`
+            // reports the size error once.
             Err(error) if error.kind() == ErrorKind::FileTooLarge => vec![0],
             Err(_) => return,
         };
@@ -187,8 +187,13 @@ impl Watcher {
         let result = Config::load(&file).map_err(anyhow::Error::from).and_then(|config| {
             let wanted = targets::merge(&context.targets, &config, context.interval)?;
             let recorder = &context.recorder;
-            let checked = |source| recorder.checked(source);
-            targets::sync_sources(&self.shared.sources, &mut context.active, &wanted, checked)
+            let with_type_check = |source| recorder.with_type_check(source);
+            targets::sync_sources(
+                &self.shared.sources,
+                &mut context.active,
+                &wanted,
+                with_type_check,
+            )
         });
         let reloads = context.recorder.reloads();
         match result {
@@ -212,12 +217,12 @@ impl Watcher {
 
     /// Declares the bundles for which a target has series, so that the dashboard shows their
     /// panels.
-    fn declare(&mut self, snapshot: &Snapshot) {
+    fn declare_bundles(&mut self, snapshot: &Snapshot) {
         if self.undeclared_bundles.is_empty() {
             return;
         }
-        let of_targets = snapshot.series().filter(|series| series.label("instance").is_some());
-        let names = of_targets.map(|series| series.definition.name.as_str()).collect();
+        let target_series = snapshot.series().filter(|series| series.label("instance").is_some());
+        let names = target_series.map(|series| series.definition.name.as_str()).collect();
         for bundle in self.undeclared_bundles.extract_if(.., |bundle| is_recorded(bundle, &names)) {
             declare_bundle(&self.shared.registry, &bundle);
         }
@@ -225,8 +230,8 @@ impl Watcher {
 
     /// Loads the rules of the bundles that have series, adapted to the longest scrape interval.
     fn update_rules(&mut self, snapshot: &Snapshot) {
-        let WatchContext { monitor, uses_shipped_rules, active, .. } = &self.context;
-        let Some(manager) = monitor.rules().filter(|_| *uses_shipped_rules) else { return };
+        let WatchContext { monitor, uses_built_in_rules, active, .. } = &self.context;
+        let Some(manager) = monitor.rules().filter(|_| *uses_built_in_rules) else { return };
         let before = (self.inactive_bundles.len(), self.rules_interval);
         if !self.inactive_bundles.is_empty() {
             let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
@@ -240,8 +245,10 @@ impl Watcher {
         let is_active = |bundle: &Bundle| {
             self.inactive_bundles.iter().all(|inactive| inactive.id() != bundle.id())
         };
-        match rules_of(catalogue::declarations().into_iter().filter(is_active), self.rules_interval)
-        {
+        match bundle_rules(
+            catalogue::declarations().into_iter().filter(is_active),
+            self.rules_interval,
+        ) {
             Ok(rules) => manager.replace(rules),
             Err(error) => terminal::note(format_args!("tacho: {error:#}")),
         }
@@ -263,7 +270,7 @@ fn has_due_alert(rules: &Rules, now_ms: i64) -> bool {
 /// Whether some of a bundle's series are among `names`.
 fn is_recorded(bundle: &Bundle, names: &BTreeSet<&str>) -> bool {
     let recorded = bundle.series().iter().filter(|series| series.expression().is_none());
-    // The text format has a histogram's buckets as series of their own.
+    // In the text format, a histogram's buckets are separate series.
     recorded
         .map(|series| series.full_name())
         .any(|name| names.contains(name) || names.contains(&*format!("{name}_bucket")))

@@ -28,13 +28,14 @@ pub(super) fn from_catalogue(
     Ok(catalogue::declarations().into_iter().filter(has_data).map(Bundle::where_present).collect())
 }
 
-/// Groups the metrics that are not in `known` into bundles, by the first word of their names.
-pub(super) fn from_metadata(source: &dyn Source, known: &[Bundle]) -> Vec<Bundle> {
+/// Groups the metrics that are not in `catalogue_bundles` into bundles, by the first word of their names.
+pub(super) fn from_metadata(source: &dyn Source, catalogue_bundles: &[Bundle]) -> Vec<Bundle> {
     let mut groups: BTreeMap<String, Vec<Metadata>> = BTreeMap::new();
     for metric in source.metadata(None) {
         let name = &metric.metric;
-        let is_known =
-            known.iter().any(|bundle| bundle.series().iter().any(|s| s.full_name() == name));
+        let is_known = catalogue_bundles
+            .iter()
+            .any(|bundle| bundle.series().iter().any(|s| s.full_name() == name));
         // Skip the results of recording rules, whose names have a colon or only one word.
         let is_plain = name.bytes().all(|byte| byte == b'_' || byte.is_ascii_alphanumeric());
         let word = name.split_once('_').map(|(word, _)| word).filter(|word| !word.is_empty());
@@ -51,7 +52,7 @@ pub(super) fn from_metadata(source: &dyn Source, known: &[Bundle]) -> Vec<Bundle
 fn bundle(prefix: &str, metrics: &[Metadata]) -> Bundle {
     let series = metrics.iter().enumerate().map(|(nth, metric)| {
         // Declarations need static strings. This leaks a few per metric, once.
-        let leaked = |text: &str| -> &'static str { text.to_owned().leak() };
+        let leak_text = |text: &str| -> &'static str { text.to_owned().leak() };
         let name = metric.metric.strip_prefix(prefix).unwrap_or(&metric.metric);
         let kind = match metric.kind {
             "counter" => Kind::Counter,
@@ -66,9 +67,9 @@ fn bundle(prefix: &str, metrics: &[Metadata]) -> Bundle {
             "ratio" => Unit::Ratio,
             _ => Unit::None,
         };
-        let help = leaked(&metric.help);
+        let help = leak_text(&metric.help);
         let series =
-            Series::recorded(leaked(name), help).of(kind, |_| Vec::new()).unit(unit).asks(help);
+            Series::recorded(leak_text(name), help).of(kind, |_| Vec::new()).unit(unit).asks(help);
         if nth < HEADLINES && kind != Kind::Info { series.headline() } else { series }
     });
     let series = series.collect();

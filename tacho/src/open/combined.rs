@@ -34,13 +34,14 @@ impl Source for CombinedSource {
         let forwarded: Vec<Matcher> =
             matchers.iter().filter(|matcher| !is_instance_matcher(matcher)).cloned().collect();
         let is_selected = |name: &str| {
-            let mut on_instance = matchers.iter().filter(|matcher| matcher.name() == INSTANCE);
-            on_instance.all(|matcher| matcher.matches_value(name))
+            let mut instance_matchers =
+                matchers.iter().filter(|matcher| matcher.name() == INSTANCE);
+            instance_matchers.all(|matcher| matcher.matches_value(name))
         };
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         for (name, history) in self.0.iter().filter(|(name, _)| is_selected(name)) {
             for series in history.select(&forwarded, from_ms, to_ms)? {
-                let labels = with_name(series.labels(), name);
+                let labels = with_instance(series.labels(), name);
                 if matchers.iter().all(|matcher| matcher.matches(&labels)) {
                     found.push(Arc::new(Relabelled { labels, series }));
                 }
@@ -57,7 +58,7 @@ impl Source for CombinedSource {
         let mut all = Vec::new();
         for (name, history) in &self.0 {
             for operation in history.slowest_operations(from_ms, to_ms)? {
-                let labels = with_name(&Labels::new(operation.labels()), name);
+                let labels = with_instance(&Labels::new(operation.labels()), name);
                 let labels = labels.iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect();
                 let parts = SlowOperationParts::of(&operation).clone();
                 all.push(SlowOperationParts { labels, ..parts }.assemble());
@@ -75,7 +76,7 @@ impl Source for CombinedSource {
     }
 }
 
-fn with_name(labels: &Labels, name: &str) -> Labels {
+fn with_instance(labels: &Labels, name: &str) -> Labels {
     let renamed = labels
         .iter()
         .map(|(label, value)| (if label == INSTANCE { EXPORTED_INSTANCE } else { label }, value));

@@ -1,4 +1,4 @@
-//! Names the processes whose data ends before that of the others.
+//! Finds the processes whose data ends earlier than the other processes' data.
 
 use std::time::Duration;
 
@@ -17,8 +17,7 @@ const MAX_END_LAG: Duration = Duration::from_secs(5);
 const PROBED_METRICS: usize = 8;
 const PROBED_SPAN: Duration = Duration::from_secs(300);
 
-/// Returns `true` if `history`, which ends at `end`, would have more snapshots had its process run
-/// until `to`.
+/// Returns `true` if `history`, which ends at `end`, lacks snapshots that were due before `to`.
 pub(super) fn is_early(history: &History, end: Duration, to: Duration) -> anyhow::Result<bool> {
     if end + MAX_END_LAG >= to {
         return Ok(false);

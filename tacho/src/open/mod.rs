@@ -2,7 +2,7 @@
 //! live, with the dashboard, queries, alerts and `tacho top`.
 //!
 //! Directories are read once and never written. An engine with a manual clock stays at the time of
-//! the last snapshot. `recorded` reads the stored alerts and health, `ended` names processes that
+//! the last snapshot. `recorded` reads the stored alerts and health, `ended` finds processes that
 //! ended early, and `bundles` chooses the panels. `packed` creates and unpacks archives, and
 //! `combined` combines several directories.
 
@@ -30,15 +30,15 @@ use crate::listen::{self, Listen};
 use crate::terminal::{self, escape};
 use combined::CombinedSource;
 use progress::Progress;
-use recorded::Recorded;
+use recorded::RecordedState;
 
 /// The memory limit for one directory.
 const MAX_BYTES: usize = 1 << 30;
 /// Progress is shown for directories of at least this many bytes, and for this many series.
 const LARGE_BYTES: u64 = 16 << 20;
 const MANY_SERIES: usize = 10_000;
-/// Rules whose results were not stored are evaluated over this much of the end of the data, at this
-/// step.
+/// Rules whose results were not stored are evaluated over the last `REPLAY_SPAN` of the data, every
+/// `REPLAY_STEP`.
 const REPLAY_SPAN: Duration = Duration::from_secs(15 * 60);
 const REPLAY_STEP: Duration = Duration::from_secs(5);
 /// The interval between snapshots, which keep the dashboard's connection alive.
@@ -63,8 +63,8 @@ pub struct OpenArgs {
 
 /// Serves the directories until the process is interrupted.
 pub fn run(args: &OpenArgs) -> anyhow::Result<()> {
-    let opened = Opened::start(args)?;
-    terminal::note(&opened.message);
+    let server = HistoryServer::start(args)?;
+    terminal::note(&server.message);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.context("cannot wait for signals")?;
     runtime.block_on(async {
@@ -73,14 +73,14 @@ pub fn run(args: &OpenArgs) -> anyhow::Result<()> {
         loop {
             tokio::select! {
                 end = &mut ended => return end.map(drop),
-                () = tokio::time::sleep(HEARTBEAT_INTERVAL) => drop(opened.engine.refresh()),
+                () = tokio::time::sleep(HEARTBEAT_INTERVAL) => drop(server.engine.refresh()),
             }
         }
     })
 }
 
 /// The opened directories, with the engine and listener that serve them.
-struct Opened {
+struct HistoryServer {
     /// The startup message, which describes the data and the listener.
     message: String,
     engine: Engine,
@@ -103,20 +103,20 @@ struct Contents {
 }
 
 impl Contents {
-    fn of(directories: &[String]) -> anyhow::Result<Contents> {
-        let mut all = Vec::new();
+    fn load(directories: &[String]) -> anyhow::Result<Contents> {
+        let mut histories = Vec::new();
         for text in directories {
             let (name, path) = parse_directory(text);
             ensure!(
-                all.iter().all(|(known, _): &(String, History)| *known != name),
+                histories.iter().histories(|(known, _): &(String, History)| *known != name),
                 "two directories are named {name:?}; give one another name, as in other={}",
                 path.display()
             );
-            let history = history(&name, &path)?;
-            all.push((name, history));
+            let history = open_history(&name, &path)?;
+            histories.push((name, history));
         }
-        let (mut message, mut ends, mut began) = (String::new(), Vec::new(), Duration::MAX);
-        for (name, history) in &all {
+        let (mut message, mut ends, mut earliest) = (String::new(), Vec::new(), Duration::MAX);
+        for (name, history) in &histories {
             // A process that has just started has no snapshots yet.
             let Some((from, to)) = history.kept() else { continue };
             message += &format!(
@@ -128,35 +128,35 @@ impl Contents {
             for damage in history.damage().iter() {
                 message += &format!("  {damage}\n");
             }
-            message += &stragglers(history, to)?;
+            message += &describe_stragglers(history, to)?;
             ends.push((name.clone(), to));
-            began = began.min(from);
+            earliest = earliest.min(from);
         }
         let ended =
             ends.iter().map(|(_, end)| *end).max().context("no snapshot has been taken yet")?;
         let mut early = Vec::new();
-        for (name, history) in &all {
+        for (name, history) in &histories {
             if let Some((_, end)) = history.kept()
                 && ended::is_early(history, end, ended)?
             {
                 early.push((name.clone(), end));
             }
         }
-        let series = all.iter().map(|(_, history)| history.series()).sum();
-        let source: Arc<dyn Source> = match <[_; 1]>::try_from(all) {
+        let series = histories.iter().map(|(_, history)| history.series()).sum();
+        let source: Arc<dyn Source> = match <[_; 1]>::try_from(histories) {
             Ok([(_, history)]) => Arc::new(history),
-            Err(several) => Arc::new(CombinedSource::new(several)),
+            Err(histories_by_name) => Arc::new(CombinedSource::new(histories_by_name)),
         };
-        Ok(Contents { message, ends, early, span: (began, ended), series, source })
+        Ok(Contents { message, ends, early, span: (earliest, ended), series, source })
     }
 }
 
-impl Opened {
-    fn start(args: &OpenArgs) -> anyhow::Result<Opened> {
+impl HistoryServer {
+    fn start(args: &OpenArgs) -> anyhow::Result<HistoryServer> {
         let Contents { mut message, ends, early, span: (from, to), series, source } =
-            Contents::of(&args.directories)?;
+            Contents::load(&args.directories)?;
         let mut bundles = bundles::from_catalogue(&source, (from, to))?;
-        let recorded = Recorded::read(&source, &ends, args.directories.len() > 1)?;
+        let recorded = RecordedState::read(&source, &ends, args.directories.len() > 1)?;
         let user_rules = rule_files(&args.rules)?;
         let is_off = user_rules.as_ref().is_some_and(Vec::is_empty);
         let user_rules = user_rules.unwrap_or_default();
@@ -186,14 +186,14 @@ impl Opened {
         engine.refresh();
         let (mut progress, total) = (Progress::new("evaluating rules"), to - start);
         loop {
-            let left = to.saturating_sub(engine.snapshot().unix_time());
+            let remaining = to.saturating_sub(engine.snapshot().unix_time());
             if series >= MANY_SERIES && !total.is_zero() {
-                progress.show(total.saturating_sub(left).as_secs(), total.as_secs());
+                progress.show(total.saturating_sub(remaining).as_secs(), total.as_secs());
             }
-            if left.is_zero() {
+            if remaining.is_zero() {
                 break;
             }
-            clock.advance(left.min(REPLAY_STEP));
+            clock.advance(remaining.min(REPLAY_STEP));
             engine.refresh();
         }
         health.run_checks();
@@ -220,7 +220,7 @@ impl Opened {
             }
             None => "the listener is disabled".to_owned(),
         };
-        Ok(Opened { message, engine, _rules: rules, _listener: listener })
+        Ok(HistoryServer { message, engine, _rules: rules, _listener: listener })
     }
 }
 
@@ -266,7 +266,7 @@ fn rule_file(name: &str, rules: Vec<Value>) -> anyhow::Result<Option<RuleFile>> 
 }
 
 /// Lists the threads that were delaying snapshots at the end, one per line.
-fn stragglers(history: &History, end: Duration) -> anyhow::Result<String> {
+fn describe_stragglers(history: &History, end: Duration) -> anyhow::Result<String> {
     let query = Query::parse("sort_desc(tachometer_straggler_seconds > 0)")?;
     let answer = query.instant(history, ms(end), &Settings::default())?;
     let Answer::Vector(found) = answer else { return Ok(String::new()) };
@@ -292,7 +292,7 @@ fn parse_directory(text: &str) -> (String, PathBuf) {
     (name, path)
 }
 
-fn history(name: &str, path: &Path) -> anyhow::Result<History> {
+fn open_history(name: &str, path: &Path) -> anyhow::Result<History> {
     let mut progress = Progress::new(format!("reading {name}"));
     let mut open = |directory: &Path| {
         let builder = History::builder().directory(directory).max_bytes(MAX_BYTES);

@@ -75,15 +75,15 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
         format!("cannot read {}; expected an archive from `tacho artifact pack`", file.display())
     };
     let folder = tempfile::tempdir().context("cannot create a temporary directory")?;
-    let from = File::open(file).with_context(failure)?;
+    let input = File::open(file).with_context(failure)?;
     let expanded =
-        from.metadata().with_context(failure)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);
+        input.metadata().with_context(failure)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);
     let limit = expanded.clamp(MIN_ARCHIVE_BYTES, MAX_ARCHIVE_BYTES);
     let advice = "if you trust it, unpack it with tar and open the directory";
     // `tar` reads long names and extended headers into memory, whatever size they claim.
     let remaining = Cell::new(MAX_ARCHIVE_HEADER_BYTES);
     let mut archive =
-        tar::Archive::new(LimitedReader { reader: GzDecoder::new(from), remaining: &remaining });
+        tar::Archive::new(LimitedReader { reader: GzDecoder::new(input), remaining: &remaining });
     let mut total = 0u64;
     for (index, entry) in archive.entries().with_context(failure)?.enumerate() {
         let mut entry = entry.with_context(failure)?;

@@ -2,13 +2,14 @@
 
 use crate::terminal;
 
-/// Progress is shown in steps of this many percent.
+/// Progress is shown in increments of this many percent.
 const STEP: u64 = 20;
 
 /// Prints a line when a step begins and after each fifth of it.
 #[derive(Debug)]
 pub(super) struct Progress {
     title: String,
+    /// The percentage at which the next line is printed.
     next: u64,
 }
 

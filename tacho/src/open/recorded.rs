@@ -23,31 +23,32 @@ pub(super) const ADVICE: &str = "The program's rules were not stored; load them 
 /// The component that tachometer itself belongs to.
 const METRICS: &str = "metrics";
 /// Earlier releases recorded a deliberate stop as a failure of [`METRICS`], in the final snapshot
-/// only. So that component's failure counts only if the snapshot before has it too.
+/// only. This query therefore counts that component as failing only if it was also failing in the
+/// previous snapshot.
 const HEALTH: &str = "tachometer_health_state{component!=\"metrics\"} \
     or tachometer_health_state != 3 or tachometer_health_state offset 1ms";
 const FIRING: &str = "tachometer_rule_alerts{alertstate=\"firing\"}";
 
 #[derive(Debug, Default)]
-pub(super) struct Recorded {
+pub(super) struct RecordedState {
     alerts: Vec<StoredAlert>,
     /// The worst state of each component, or `None` if it was unknown.
     health: BTreeMap<String, Option<HealthState>>,
     /// The number of firing alerts that the processes counted.
     firing: f64,
-    /// Whether any process evaluated rules or kept its health.
+    /// Whether any process evaluated rules or recorded its health.
     was_monitored: bool,
 }
 
-impl Recorded {
+impl RecordedState {
     /// Reads what each process in `ends` recorded last. If `has_instances`, its name is the
     /// `instance` label of its series.
     pub(super) fn read(
         source: &dyn Source,
         ends: &[(String, Duration)],
         has_instances: bool,
-    ) -> anyhow::Result<Recorded> {
-        let mut recorded = Recorded::default();
+    ) -> anyhow::Result<RecordedState> {
+        let mut recorded = RecordedState::default();
         for (name, end) in ends {
             let belongs_to_process =
                 |labels: &Labels| !has_instances || labels.get("instance") == Some(name);
@@ -100,7 +101,7 @@ impl Recorded {
     }
 
     /// Returns a builder whose checks report any state that the stored alerts do not explain.
-    /// `replays_alerts` is true if other rules assess the data.
+    /// `replays_alerts` is true if the user's rules are evaluated over the data.
     pub(super) fn health(&self, replays_alerts: bool) -> HealthBuilder {
         let mut builder = Health::builder();
         let mut outcomes = Vec::new();
@@ -110,8 +111,9 @@ impl Recorded {
             outcomes
                 .extend(state.map(|state| (component.as_str(), self.outcome(component, state))));
         }
-        let has_names = self.alerts.iter().any(|alert| alert.state == AlertState::Firing);
-        if self.health.is_empty() && self.firing > 0.0 && !has_names {
+        let has_stored_firing_alert =
+            self.alerts.iter().any(|alert| alert.state == AlertState::Firing);
+        if self.health.is_empty() && self.firing > 0.0 && !has_stored_firing_alert {
             let message = format!("{} alerts were firing. {ADVICE}", self.firing);
             outcomes.push((METRICS, CheckOutcome::warning(message)));
         } else if !self.was_monitored && !replays_alerts {

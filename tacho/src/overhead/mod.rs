@@ -1,9 +1,9 @@
 //! `--overhead`: measures the CPU time that metrics add to each operation.
 //!
-//! Two clusters can differ in throughput by far more than metrics cost, which limits `--compare`.
-//! This method divides the CPU time of a single run instead. The [profiler](crate::profiler)
-//! samples the time in hooks, and the operating system reports the time of the engine's threads. A
-//! control run without metrics calibrates the profiler.
+//! The difference in throughput between two clusters can far exceed the cost of metrics, which
+//! limits the precision of `--compare`. This method breaks down the CPU time of a single run
+//! instead. The [profiler](crate::profiler) samples the time in hooks, and the operating system
+//! reports the time of the engine's threads. A control run without metrics calibrates the profiler.
 
 mod estimate;
 
@@ -148,7 +148,7 @@ impl<S: System> Session<'_, S> {
                 operations: (load.totals().acknowledged - done_before) as f64,
                 elapsed: start.elapsed().as_secs_f64(),
                 cpu: cpu.without_polling().as_secs_f64(),
-                // Busy polling is sampled too, so the share is one of the whole process.
+                // Busy polling is sampled too, so the share is relative to the whole process.
                 hooks: hook_share * cpu.process.as_secs_f64(),
                 engine: engine.context("the system reports no CPU time of threads")?.as_secs_f64(),
                 samples: counts.samples as f64,

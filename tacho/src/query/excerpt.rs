@@ -29,7 +29,7 @@ pub fn annotate_expression(expression: &str, reason: &str) -> String {
 
 /// Adds an excerpt after each line of `error` that names a position in a file.
 pub fn annotate_file_errors(error: &str) -> String {
-    let shown = |(index, line): (usize, &str)| match (index < MAX_EXCERPTS)
+    let annotate = |(index, line): (usize, &str)| match (index < MAX_EXCERPTS)
         .then(|| source_line(line))
         .flatten()
     {
@@ -38,14 +38,14 @@ pub fn annotate_file_errors(error: &str) -> String {
         }
         _ => line.to_owned(),
     };
-    error.lines().enumerate().map(shown).collect::<Vec<_>>().join("\n")
+    error.lines().enumerate().map(annotate).collect::<Vec<_>>().join("\n")
 }
 
 fn caret_line(text: &str, column: usize) -> String {
     // Keep tabs, so that the caret lines up with its character.
     let blank = |char: char| if char == '\t' { '\t' } else { ' ' };
     let before: String = text.chars().take(column - 1).collect();
-    // An escaped character is printed as several.
+    // An escaped character is printed as several characters.
     let before: String = escape_lines(&before).chars().map(blank).collect();
     format!("  {before}^")
 }
@@ -78,8 +78,8 @@ fn source_line(error: &str) -> Option<(String, usize)> {
     let (path, line, column): (_, usize, _) = names.next_back()?;
     let text = read_file(Path::new(path), MAX_CONFIG_BYTES.max(MAX_RULE_FILE_BYTES)).ok()?;
     let text = decoded(&text).ok()?;
-    let at = |line: usize| text.lines().nth(line.checked_sub(1)?);
-    let first = at(line)?;
+    let line_at = |line: usize| text.lines().nth(line.checked_sub(1)?);
+    let first = line_at(line)?;
     let reported =
         error.rsplit_once("(column ").and_then(|(_, rest)| rest.strip_suffix(')')?.parse().ok());
     let column = reported.or(column);
@@ -93,10 +93,10 @@ fn source_line(error: &str) -> Option<(String, usize)> {
     let value = first.get(start_column - 1..)?;
     if value.starts_with(['|', '>']) {
         // A YAML block scalar starts on the next line, and its positions exclude the indentation.
-        let indented = |text: &str| text.len() - text.trim_start().len();
+        let indentation = |text: &str| text.len() - text.trim_start().len();
         return Some((
-            at(line + expression_line)?.to_owned(),
-            indented(at(line + 1)?) + expression_column,
+            line_at(line + expression_line)?.to_owned(),
+            indentation(line_at(line + 1)?) + expression_column,
         ));
     }
     let quote = usize::from(value.starts_with(['"', '\'']));
@@ -109,8 +109,11 @@ mod tests {
 
     #[test]
     fn caret_points_at_the_reported_position() {
-        let own = tachometer::query::Query::parse("x ++ * y").unwrap_err().to_string();
-        assert!(annotate_expression("x ++ * y", &own).contains("  x ++ * y\n       ^\n"), "{own}");
+        let error = tachometer::query::Query::parse("x ++ * y").unwrap_err().to_string();
+        assert!(
+            annotate_expression("x ++ * y", &error).contains("  x ++ * y\n       ^\n"),
+            "{error}"
+        );
         let reason = "invalid parameter \"query\": 1:5: parse error: unclosed left parenthesis";
         let text = annotate_expression("sum(", reason);
         assert!(text.contains("  sum(\n      ^\nunclosed left parenthesis"), "{text}");
@@ -134,18 +137,21 @@ mod tests {
         )
         .unwrap();
         let name = file.display();
-        let shown = |error: String| {
+        let annotate = |error: String| {
             annotate_file_errors(&error).split_once('\n').map(|(_, rest)| rest.to_owned())
         };
-        let of = |text: &str| Some(text.to_owned());
+        let some_text = |text: &str| Some(text.to_owned());
         let error =
             format!("x.toml:1:1: `files`: {name}:3: rule 1, \"a\": expr: 1:5: parse error: an end");
-        assert_eq!(shown(error.clone()), of("    - expr: 'sum('\n                 ^"));
-        assert_eq!(shown(error + " (column 11)"), of("    - expr: 'sum('\n                 ^"));
+        assert_eq!(annotate(error.clone()), some_text("    - expr: 'sum('\n                 ^"));
+        assert_eq!(
+            annotate(error + " (column 11)"),
+            some_text("    - expr: 'sum('\n                 ^")
+        );
         let error = format!("{name}:4: expr: 2:1: parse error: no operand");
-        assert_eq!(shown(error), of("        ) b\n        ^"));
-        assert_eq!(shown(format!("{name}:2:3: odd")), of("  - rules:\n    ^"));
-        assert_eq!(shown(format!("{name}:99: odd")), None);
+        assert_eq!(annotate(error), some_text("        ) b\n        ^"));
+        assert_eq!(annotate(format!("{name}:2:3: odd")), some_text("  - rules:\n    ^"));
+        assert_eq!(annotate(format!("{name}:99: odd")), None);
         assert_eq!(annotate_file_errors("none.yml:1:1: odd\nelse"), "none.yml:1:1: odd\nelse");
     }
 }

@@ -55,7 +55,7 @@ fn execute(args: &QueryArgs) -> anyhow::Result<String> {
         return Ok(show::no_match_message(evaluated_at.unwrap_or(newest), newest));
     }
     let at = evaluated_at.or_else(|| show::time_of(&answer)).unwrap_or_default();
-    let (times, _) = noted(|| times(&backend, args, &answer, at));
+    let (times, _) = noted(|| query_timestamps(&backend, args, &answer, at));
     Ok(show::text(&answer, times.as_ref(), at))
 }
 
@@ -64,9 +64,14 @@ pub(crate) fn now(backend: &Backend) -> Result<i64, BackendError> {
     backend.instant("time()", None).map(|answer| show::time_of(&answer).unwrap_or_default())
 }
 
-/// Queries the timestamps of an instant query's samples. They are only known for series that still
-/// have a metric name, and so were not changed by an operation.
-fn times(backend: &Backend, args: &QueryArgs, answer: &Answer, at: i64) -> Option<Answer> {
+/// Queries the timestamps of an instant query's samples. Timestamps are only known for series that
+/// no operation has changed, which are those that still have a metric name.
+fn query_timestamps(
+    backend: &Backend,
+    args: &QueryArgs,
+    answer: &Answer,
+    at: i64,
+) -> Option<Answer> {
     let Answer::Vector(samples) = answer else { return None };
     if samples.is_empty() || samples.iter().any(|sample| sample.labels.metric().is_none()) {
         return None;

@@ -23,15 +23,15 @@ const MAX_BARS: usize = 1 << 24;
 /// `timestamp(…)`, a column shows each sample's age at `at_ms`. Range results get a sparkline.
 pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
     match answer {
-        Answer::Scalar { value, .. } => format!("{}\n", number(*value)),
+        Answer::Scalar { value, .. } => format!("{}\n", format_number(*value)),
         Answer::Text { value, .. } => format!("{}\n", escape(value)),
         Answer::Vector(samples) => {
             let times = times.map(times_of).unwrap_or_default();
             let mut rows = vec![["SERIES", "VALUE", "AGE"].map(str::to_owned).to_vec()];
             for sample in samples {
                 let value = match &sample.value {
-                    Sample::Float(value) => number(*value),
-                    Sample::Histogram(histogram) => distribution(histogram),
+                    Sample::Float(value) => format_number(*value),
+                    Sample::Histogram(histogram) => format_distribution(histogram),
                 };
                 let time = times.get(&without_metric_name(&sample.labels));
                 let age = time.map(|time| age(at_ms.saturating_sub(*time))).unwrap_or_default();
@@ -127,12 +127,12 @@ fn row(range: &SampleRange, times: &[i64]) -> Vec<String> {
     let finite = || points.iter().map(|point| point.1).filter(|value| value.is_finite());
     let (low, high) =
         (finite().fold(f64::INFINITY, f64::min), finite().fold(f64::NEG_INFINITY, f64::max));
-    let shown = |value: Option<f64>| value.map(number).unwrap_or_default();
-    let extreme = |value: f64| shown(value.is_finite().then_some(value));
+    let format_cell = |value: Option<f64>| value.map(format_number).unwrap_or_default();
+    let extreme = |value: f64| format_cell(value.is_finite().then_some(value));
     vec![
         series(&range.labels),
-        shown(points.first().map(|point| point.1)),
-        shown(points.last().map(|point| point.1)),
+        format_cell(points.first().map(|point| point.1)),
+        format_cell(points.last().map(|point| point.1)),
         extreme(low),
         extreme(high),
         points.len().to_string(),
@@ -147,8 +147,8 @@ fn bars(points: &[(i64, f64)], times: &[i64], low: f64, high: f64) -> String {
         match point.map(|at| points[at].1) {
             Some(value) if value.is_finite() && high > low => {
                 // Halve the values, so that the difference of extreme values cannot overflow.
-                let part = (value / 2.0 - low / 2.0) / (high / 2.0 - low / 2.0);
-                BARS[((part * 7.0).round() as usize).min(7)]
+                let fraction = (value / 2.0 - low / 2.0) / (high / 2.0 - low / 2.0);
+                BARS[((fraction * 7.0).round() as usize).min(7)]
             }
             Some(value) if value.is_finite() => BARS[3],
             Some(value) if value == f64::INFINITY => '^',
@@ -172,6 +172,7 @@ fn table(rows: &[Vec<String>]) -> String {
             // Writing to a string does not fail.
             let _ = match column {
                 0 => write!(line, "{cell:<width$}"),
+                // The sparkline of a range result.
                 6 => write!(line, "  {cell}"),
                 _ => write!(line, "  {cell:>width$}"),
             };
@@ -182,25 +183,25 @@ fn table(rows: &[Vec<String>]) -> String {
     out
 }
 
-fn distribution(histogram: &Distribution) -> String {
-    let [p50, p99] = [0.5, 0.99].map(|q| number(histogram.quantile(q)));
-    let (count, sum) = (number(histogram.count()), number(histogram.sum()));
+fn format_distribution(histogram: &Distribution) -> String {
+    let [p50, p99] = [0.5, 0.99].map(|q| format_number(histogram.quantile(q)));
+    let (count, sum) = (format_number(histogram.count()), format_number(histogram.sum()));
     format!("count {count}, sum {sum}, p50 {p50}, p99 {p99}")
 }
 
 /// Formats a number with six significant figures, or all digits of an integer.
-fn number(value: f64) -> String {
+fn format_number(value: f64) -> String {
     if value.is_infinite() {
         return if value > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
     }
-    let size = value.abs();
-    if value.is_nan() || value == value.trunc() && size < 1e15 {
+    let magnitude = value.abs();
+    if value.is_nan() || value == value.trunc() && magnitude < 1e15 {
         return format!("{value}");
     }
-    if !(1e-5..1e15).contains(&size) {
+    if !(1e-5..1e15).contains(&magnitude) {
         return format!("{value:.5e}");
     }
-    let digits = (5 - size.log10().floor() as i32).clamp(0, 12) as usize;
+    let digits = (5 - magnitude.log10().floor() as i32).clamp(0, 12) as usize;
     let text = format!("{value:.digits$}");
     if text.contains('.') {
         text.trim_end_matches('0').trim_end_matches('.').to_owned()
@@ -318,7 +319,7 @@ mod tests {
             (f64::NAN, "NaN"),
             (f64::NEG_INFINITY, "-Inf"),
         ] {
-            assert_eq!(number(value), expected);
+            assert_eq!(format_number(value), expected);
         }
     }
 
@@ -356,11 +357,11 @@ mod tests {
             range(&[(0, 0.0), (1, 7.0), (3, f64::INFINITY), (4, f64::NAN), (5, 3.5)]),
             range(&[(2, 1.0), (5, 1.0)]),
         ];
-        let shown = text(&Answer::Matrix(all.to_vec()), None, 5);
-        let lines: Vec<_> = shown.lines().collect();
-        assert!(lines[1].ends_with("  ▁█ ^ ▅"), "{shown}");
-        assert!(lines[2].ends_with("    ▄  ▄"), "{shown}");
-        assert!(lines[1].contains("3.5"), "{shown}");
+        let output = text(&Answer::Matrix(all.to_vec()), None, 5);
+        let lines: Vec<_> = output.lines().collect();
+        assert!(lines[1].ends_with("  ▁█ ^ ▅"), "{output}");
+        assert!(lines[2].ends_with("    ▄  ▄"), "{output}");
+        assert!(lines[1].contains("3.5"), "{output}");
         let extremes = range(&[(0, f64::MIN), (1, f64::MAX)]);
         assert_eq!(row(&extremes, &[0, 1]).last().unwrap(), "▁█");
     }

@@ -59,11 +59,11 @@ pub async fn inject_faults(
     cluster: Arc<Cluster>,
     context: RunContext,
 ) -> anyhow::Result<()> {
-    let RunContext { timeline, stopped: mut stop } = context;
+    let RunContext { timeline, stopped: mut stop_signal } = context;
     for fault in plan {
         tokio::select! {
             // A closed channel also means that the run has ended.
-            _ = stop.changed() => return Ok(()),
+            _ = stop_signal.changed() => return Ok(()),
             () = tokio::time::sleep(fault.after) => {}
         }
         match fault.kind {
@@ -73,7 +73,8 @@ pub async fn inject_faults(
                 let node = (leader - 1 + follower) % NODES + 1;
                 cluster.set_isolated(node, true);
                 timeline.add(Event::FollowerIsolated { node });
-                let is_stopped = tokio::time::timeout(duration, stop.changed()).await.is_ok();
+                let is_stopped =
+                    tokio::time::timeout(duration, stop_signal.changed()).await.is_ok();
                 cluster.set_isolated(node, false);
                 timeline.add(Event::FollowerReconnected { node });
                 if is_stopped {

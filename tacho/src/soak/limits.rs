@@ -60,16 +60,16 @@ impl Results {
 impl Limits {
     /// Returns a message for each exceeded limit.
     pub fn violations(&self, results: &Results) -> Vec<String> {
-        let memory = self.memory_growth.zip(results.memory).and_then(|(limit, (then, now))| {
+        let memory = self.memory_growth.zip(results.memory).and_then(|(limit, (baseline, now))| {
             let allowed = match limit {
-                Growth::Share(share) => (then as f64 * share) as u64,
+                Growth::Share(share) => (baseline as f64 * share) as u64,
                 Growth::Bytes(bytes) => bytes,
             };
-            let grown = now.saturating_sub(then);
-            (grown > allowed).then(|| {
-                let [then, now, grown, allowed] = [then, now, grown, allowed].map(format_mebibytes);
+            let growth = now.saturating_sub(baseline);
+            (growth > allowed).then(|| {
+                let [baseline, now, growth, allowed] = [baseline, now, growth, allowed].map(format_mebibytes);
                 format!(
-                    "resident memory grew by {grown}, from {then} to {now}; the limit is {allowed}"
+                    "resident memory grew by {growth}, from {baseline} to {now}; the limit is {allowed}"
                 )
             })
         });
@@ -122,15 +122,15 @@ mod tests {
             p99: Some(Duration::from_millis(20)),
             memory: Some((100 * MIB, 120 * MIB)),
         };
-        let none = Limits::default();
-        assert_eq!(none.violations(&results), [""; 0]);
-        let at = Limits {
+        let no_limits = Limits::default();
+        assert_eq!(no_limits.violations(&results), [""; 0]);
+        let at_limit = Limits {
             memory_growth: Some(Growth::Share(0.2)),
             error_rate: Some(0.001),
             p99: Some(Duration::from_millis(20)),
         };
-        assert_eq!(at.violations(&results), [""; 0], "at a limit is within it");
-        let below = Limits {
+        assert_eq!(at_limit.violations(&results), [""; 0], "a value equal to its limit passes");
+        let too_low = Limits {
             memory_growth: Some(Growth::Bytes(20 * MIB - 1)),
             error_rate: Some(0.0009),
             p99: Some(Duration::from_millis(19)),
@@ -140,10 +140,10 @@ mod tests {
             "10 of 10,000 operations failed, 0.1000 %; the limit is 0.0900 %",
             "the 99th percentile of latency is 20.0 ms; the limit is 19.0 ms",
         ];
-        assert_eq!(below.violations(&results), expected);
+        assert_eq!(too_low.violations(&results), expected);
         let unknown = Results { p99: None, memory: None, failed: 0, ..results };
-        assert_eq!(below.violations(&unknown), [""; 0]);
+        assert_eq!(too_low.violations(&unknown), [""; 0]);
         let shrunk = Results { memory: Some((120 * MIB, 100 * MIB)), ..unknown };
-        assert_eq!(below.violations(&shrunk), [""; 0]);
+        assert_eq!(too_low.violations(&shrunk), [""; 0]);
     }
 }

@@ -22,13 +22,13 @@ pub struct Progress {
 /// Formats a progress line.
 pub fn line(progress: &Progress) -> String {
     let Progress { elapsed, total_duration, .. } = *progress;
-    let part = (elapsed.as_secs_f64() / total_duration.as_secs_f64()).clamp(0.0, 1.0);
-    let done = (part * WIDTH as f64) as usize;
-    let bar = "█".repeat(done) + &"░".repeat(WIDTH - done);
+    let fraction = (elapsed.as_secs_f64() / total_duration.as_secs_f64()).clamp(0.0, 1.0);
+    let filled = (fraction * WIDTH as f64) as usize;
+    let bar = "█".repeat(filled) + &"░".repeat(WIDTH - filled);
     // Round up, so that zero only appears when the run has ended.
     let left = total_duration.saturating_sub(elapsed).as_secs_f64().ceil() as u64;
     let left = humantime::format_duration(Duration::from_secs(left)).to_string();
-    let mut line = format!("{bar} {:>3.0} %  {left} left", (100.0 * part).floor());
+    let mut line = format!("{bar} {:>3.0} %  {left} left", (100.0 * fraction).floor());
     line += &format!("  {}/s", format_integer(progress.per_second as u64));
     if let Some(p99) = progress.p99 {
         line += &format!("  p99 {}", format_duration(p99));
@@ -57,10 +57,10 @@ mod tests {
         let expected =
             "██████░░░░░░░░░░░░░░░░░░  25 %  45m left  12,345/s  p99 1.23 ms  7 failed  64.0 MiB";
         assert_eq!(line(&progress), expected);
-        let over = Progress {
+        let overdue = Progress {
             total_duration: Duration::from_secs(1),
             ..Progress { p99: None, resident: None, ..progress }
         };
-        assert!(line(&over).contains("████ 100 %  0s left"), "{}", line(&over));
+        assert!(line(&overdue).contains("████ 100 %  0s left"), "{}", line(&overdue));
     }
 }

@@ -86,7 +86,7 @@ impl Handles {
         })
     }
 
-    fn batch(&self, payload: u64, random: &mut Random, sizes: &Values, tally: &mut Tally) {
+    fn record_batch(&self, payload: u64, random: &mut Random, sizes: &Values, tally: &mut Tally) {
         self.started.inc();
         self.balance.add(payload as i64);
         for number in 0..BATCH {
@@ -187,19 +187,19 @@ impl Workload for RecordWorkload {
         let Self { lanes, engine, tally, .. } = self;
         let joined = tokio::task::spawn_blocking(move || lanes.into_iter().try_for_each(join));
         joined.await.context("cannot join the threads")??;
-        let now = engine.refresh();
-        check(&now)?;
+        let snapshot = engine.refresh();
+        check(&snapshot)?;
         let expected = *tally.lock();
-        let sizes = now.histogram("soak_size")?;
+        let sizes = snapshot.histogram("soak_size")?;
         let counted = Tally {
-            batches: now.counter("soak_batches_finished_total")?,
-            pairs: now.counter("soak_first_of_pair_total")?,
+            batches: snapshot.counter("soak_batches_finished_total")?,
+            pairs: snapshot.counter("soak_first_of_pair_total")?,
             sizes: sizes.count(),
             size_sum: sizes.sum(),
-            by_peer: now.counter("soak_by_peer_total").unwrap_or(0),
+            by_peer: snapshot.counter("soak_by_peer_total").unwrap_or(0),
         };
         ensure!(counted == expected, "the engine has {counted:?}, but {expected:?} was recorded");
-        let balance = now.up_down_counter("soak_balance")?;
+        let balance = snapshot.up_down_counter("soak_balance")?;
         ensure!(balance == 0, "the balance is {balance} instead of 0");
         Ok(())
     }
@@ -236,12 +236,12 @@ impl Lane {
                     worker.spawn_scoped(scope, record_for).context("cannot start a thread")?;
                 worker.join().map_err(|_| anyhow::anyhow!("a recording thread panicked"))
             })?;
-            let mut all = self.tally.lock();
-            all.batches += recorded.batches;
-            all.pairs += recorded.pairs;
-            all.sizes += recorded.sizes;
-            all.size_sum += recorded.size_sum;
-            all.by_peer += recorded.by_peer;
+            let mut total = self.tally.lock();
+            total.batches += recorded.batches;
+            total.pairs += recorded.pairs;
+            total.sizes += recorded.sizes;
+            total.size_sum += recorded.size_sum;
+            total.by_peer += recorded.by_peer;
             thread += self.lanes;
         }
         Ok(())
@@ -259,7 +259,7 @@ impl Lane {
                 std::thread::sleep(due.saturating_duration_since(Instant::now()).min(MAX_SLEEP));
             }
             let started_at = operation.due.unwrap_or_else(Instant::now);
-            self.handles.batch(operation.payload, random, sizes, &mut tally);
+            self.handles.record_batch(operation.payload, random, sizes, &mut tally);
             self.operations.succeeded(started_at.elapsed());
         }
         tally

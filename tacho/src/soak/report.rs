@@ -103,9 +103,13 @@ impl fmt::Display for Report {
         let is_shown = |index: &usize| index.is_multiple_of(step) || index + 1 == count;
         for index in (0..count).filter(is_shown) {
             let Reading { at, resident_bytes, virtual_bytes, threads } = &self.memory[index];
-            let (resident, address) =
+            let (resident, virtual_size) =
                 (format_mebibytes(*resident_bytes), format_mebibytes(*virtual_bytes));
-            writeln!(f, "{:>10.1}s{resident:>15}{address:>14}{threads:>10}", at.as_secs_f64())?;
+            writeln!(
+                f,
+                "{:>10.1}s{resident:>15}{virtual_size:>14}{threads:>10}",
+                at.as_secs_f64()
+            )?;
         }
         write_events(f, &self.events, self.events_not_kept)
     }
@@ -158,7 +162,7 @@ memory            resident       virtual   threads
         };
         let text = long.to_string();
         assert!((ROWS..=ROWS + 1).contains(&text.matches("MiB").count().div_euclid(2)), "{text}");
-        assert!(text.contains("1440.0 MiB"), "the last is there: {text}");
+        assert!(text.contains("1440.0 MiB"), "the last reading is shown: {text}");
         assert_eq!(report.error().as_deref(), Some("too slow; too large"));
         let json = serde_json::to_value(&report).unwrap();
         assert_eq!((&json["status"], &json["seconds"]), (&"failed".into(), &60.0.into()));

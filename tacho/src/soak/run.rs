@@ -27,8 +27,8 @@ use crate::{hotstuff, raft, report};
 /// The interval between checks of the workload.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The interval between memory readings and limit checks, and the longest between progress lines
-/// when not on a terminal.
+/// The interval between memory readings and limit checks, and the maximum interval between progress
+/// lines when standard error is not a terminal.
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// The maximum number of memory readings kept for the report.
@@ -65,7 +65,7 @@ async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
     // Create the artifact first, so that an unwritable file fails before anything starts.
     let artifact =
         args.artifact.as_ref().map(|file| artifact::<W>(args, seed).create(file)).transpose()?;
-    match begin::<W>(args, seed).await {
+    match start_workload::<W>(args, seed).await {
         Ok((settings, workload)) => {
             let Settings { engine, timeline, .. } = settings;
             let limits = args.limits();
@@ -116,7 +116,7 @@ fn artifact<W: Workload>(
     builder.fact("version", env!("CARGO_PKG_VERSION"))
 }
 
-async fn begin<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Result<(Settings, W)> {
+async fn start_workload<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Result<(Settings, W)> {
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).label("workload", W::NAME);
     let engine = Arc::new(engine.start().context("cannot start the engine")?);
@@ -137,7 +137,7 @@ async fn begin<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Result<(Setti
 
 impl Soak<'_> {
     async fn run_workload<W: Workload>(mut self, mut workload: W) -> anyhow::Result<Report> {
-        let watched = self.watch(&mut workload).await;
+        let watch_result = self.watch(&mut workload).await;
         let duration = self.timeline.elapsed();
         // Read this before stopping the workload, which frees memory.
         self.read_memory();
@@ -145,7 +145,7 @@ impl Soak<'_> {
         let last = self.engine.stop();
         self.report_events();
         let results = self.results(&last);
-        let (end, mut errors) = match watched {
+        let (end, mut errors) = match watch_result {
             Ok((end, violations)) => (Some(end), violations),
             Err(error) => (None, vec![format!("{error:#}")]),
         };

@@ -23,7 +23,7 @@ mod raft;
 
 /// A cluster in this process.
 pub trait System: Target + Send + Sync + Sized + 'static {
-    /// Its command's flags.
+    /// The flags of the system's command.
     type Args: Flags;
 
     /// The names and rows used in its output.

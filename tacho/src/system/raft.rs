@@ -64,10 +64,10 @@ impl System for Cluster {
         operations: "writes",
         operation: "write",
         stated_rate: Some(10_000.0),
-        // Only the leader records it.
+        // Only the leader records this latency.
         latency: ("commit", "raft_commit_latency_seconds"),
         rows: ROWS,
-        rules: alerts::shipped,
+        rules: alerts::built_in_rules,
     };
 
     async fn start(
@@ -89,7 +89,7 @@ impl System for Cluster {
     }
 
     fn start_faults(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
-        faults(self, args, context)
+        spawn_faults(self, args, context)
     }
 
     fn pause(&self, is_paused: bool) {
@@ -134,7 +134,7 @@ impl System for Groups {
     }
 
     fn start_faults(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
-        let mut tasks = faults(self, args, context);
+        let mut tasks = spawn_faults(self, args, context);
         tasks.spawn(groups::replace_groups(self.clone(), context.clone()));
         tasks
     }
@@ -178,7 +178,7 @@ fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32)
 }
 
 /// Starts the faults that the flags request.
-fn faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, context: &RunContext) -> Tasks {
+fn spawn_faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, context: &RunContext) -> Tasks {
     let mut tasks = Tasks::new();
     if let Some(interval) = args.kill_leader_every {
         tasks.spawn(kills::kill_leaders(nodes.clone(), interval, context.clone()));

@@ -34,44 +34,48 @@ pub(super) fn by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
     };
     let causes = causes_by_state(&labels.iter().zip(alerts.iter().map(state)).collect::<Vec<_>>());
     let labels: Vec<&Labels> = labels.iter().collect();
-    let mut found: Vec<Alert> = causes
+    let mut rows: Vec<Alert> = causes
         .into_iter()
         .map(|cause| {
-            let all: Vec<&RawAlert> = cause.alerts.iter().map(|at| &alerts[*at]).collect();
-            Alert { groups: cause.group_count(&labels), ..alert(&all, cause.node.clone(), now) }
+            let members: Vec<&RawAlert> = cause.alerts.iter().map(|at| &alerts[*at]).collect();
+            Alert {
+                groups: cause.group_count(&labels),
+                ..merge_alerts(&members, cause.node.clone(), now)
+            }
         })
         .collect();
     let rank = |alert: &Alert| SEVERITIES.iter().position(|name| *name == alert.severity);
-    found.sort_by(|a, b| {
+    rows.sort_by(|a, b| {
         let order =
             |alert: &Alert| (alert.state != "firing", rank(alert).unwrap_or(SEVERITIES.len()));
         let age = |alert: &Alert| alert.age.unwrap_or(f64::INFINITY);
-        let unnamed = a.node.is_none().cmp(&b.node.is_none());
-        order(a).cmp(&order(b)).then(unnamed).then(age(a).total_cmp(&age(b)))
+        let with_node_first = a.node.is_none().cmp(&b.node.is_none());
+        order(a).cmp(&order(b)).then(with_node_first).then(age(a).total_cmp(&age(b)))
     });
-    found
+    rows
 }
 
 /// Severities, from the most severe.
 const SEVERITIES: [&str; 3] = ["page", "critical", "warning"];
 
 /// Merges the alerts of one cause into a row, taking the name and summary from the first.
-fn alert(all: &[&RawAlert], node: Option<String>, now: Duration) -> Alert {
-    let first = all[0];
+fn merge_alerts(members: &[&RawAlert], node: Option<String>, now: Duration) -> Alert {
+    let first = members[0];
     let severity = |alert: &RawAlert| alert.labels.get("severity").cloned().unwrap_or_default();
     let rank = |alert: &&&RawAlert| {
         SEVERITIES.iter().position(|name| *name == severity(alert)).unwrap_or(SEVERITIES.len())
     };
     let is_firing = |alert: &&&RawAlert| alert.state == "firing";
-    let firing = all.iter().filter(is_firing).min_by_key(rank);
+    let firing = members.iter().filter(is_firing).min_by_key(rank);
     let worst = firing.copied().unwrap_or(first);
-    let others = first.labels.iter();
-    let others =
-        others.filter(|(name, _)| !["alertname", "severity", "component"].contains(&&***name));
+    let common = first.labels.iter();
+    let common =
+        common.filter(|(name, _)| !["alertname", "severity", "component"].contains(&&***name));
     // Show only the labels on which all alerts agree.
-    let others = others
-        .filter(|(name, value)| all.iter().all(|alert| alert.labels.get(*name) == Some(value)));
-    let others: Vec<String> = others.map(|(name, value)| format!("{name}={value}")).collect();
+    let common = common.filter(|(name, value)| {
+        members.iter().members(|alert| alert.labels.get(*name) == Some(value))
+    });
+    let common: Vec<String> = common.map(|(name, value)| format!("{name}={value}")).collect();
     let age = |alert: &&RawAlert| {
         let since = humantime::parse_rfc3339_weak(alert.active_at.as_deref()?).ok()?;
         let since = since.duration_since(UNIX_EPOCH).ok()?;
@@ -80,13 +84,13 @@ fn alert(all: &[&RawAlert], node: Option<String>, now: Duration) -> Alert {
     Alert {
         name: first.labels.get("alertname").cloned().unwrap_or_default(),
         severity: severity(worst),
-        labels: if node.is_some() { String::new() } else { others.join(" ") },
+        labels: if node.is_some() { String::new() } else { common.join(" ") },
         node,
-        others: all.len() - 1,
+        others: members.len() - 1,
         groups: 0,
-        has_pending: all.iter().any(|alert| alert.state != "firing"),
+        has_pending: members.iter().any(|alert| alert.state != "firing"),
         summary: first.annotations.get("summary").cloned().unwrap_or_default(),
         state: worst.state.clone(),
-        age: all.iter().filter_map(age).max_by(f64::total_cmp),
+        age: members.iter().filter_map(age).max_by(f64::total_cmp),
     }
 }

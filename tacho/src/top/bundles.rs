@@ -67,7 +67,7 @@ pub(super) struct Metadata {
 }
 
 /// Returns panels for the service's own metrics, unless one of the `declared` bundles describes the
-/// service. `metadata` is only called in that case.
+/// service. `metadata` is only called if none does.
 pub(super) fn undeclared(
     declared: &[Bundle],
     metadata: impl FnOnce() -> Option<BTreeMap<String, Vec<Metadata>>>,
@@ -75,11 +75,13 @@ pub(super) fn undeclared(
     if declared.iter().any(|bundle| bundle.id != "process") {
         return None;
     }
-    let is_own = |name: &str| !name.starts_with("tachometer_") && !name.starts_with("process_");
+    let is_service_metric =
+        |name: &str| !name.starts_with("tachometer_") && !name.starts_with("process_");
     let metadata = metadata()?;
-    let own = metadata.iter().filter(|(name, _)| is_own(name));
-    let mut panels: Vec<PanelSpec> =
-        own.filter_map(|(name, all)| default_panel(name, &all.first()?.kind)).collect();
+    let service_metrics = metadata.iter().filter(|(name, _)| is_service_metric(name));
+    let mut panels: Vec<PanelSpec> = service_metrics
+        .filter_map(|(name, entries)| default_panel(name, &entries.first()?.kind))
+        .collect();
     for panel in panels.iter_mut().take(HEADLINES) {
         panel.headline = true;
     }

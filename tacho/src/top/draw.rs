@@ -60,7 +60,7 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
         None => {}
     }
     let last = draw_panels(frame, view, state, panels);
-    frame.render_widget(Paragraph::new(keys(view, state, last)), foot);
+    frame.render_widget(Paragraph::new(key_help(view, state, last)), foot);
     // Ratatui drops control characters, but not bidirectional controls. Escaping them here would
     // break the layout.
     for cell in &mut frame.buffer_mut().content {
@@ -137,12 +137,12 @@ fn alerts(view: &View) -> Vec<Row<'_>> {
         degraded.map(|degradation| problem("degraded", format!(" {}", degradation.what))).collect();
     match &view.alerts_error {
         Some(error) => rows.push(problem("unknown ", format!(" Cannot read the alerts: {error}"))),
-        None => rows.extend(causes(&view.alerts)),
+        None => rows.extend(alert_rows(&view.alerts)),
     }
     rows
 }
 
-fn causes(alerts: &[Alert]) -> Vec<Row<'_>> {
+fn alert_rows(alerts: &[Alert]) -> Vec<Row<'_>> {
     if alerts.is_empty() {
         return vec![Row::from("No alerts.").dim()];
     }
@@ -209,7 +209,7 @@ fn tab_line<'a>(view: &'a View, state: &State, width: u16) -> Row<'a> {
 
 /// Draws the key help and, if some panels are hidden, the visible range. `last` is the number of
 /// the last visible panel.
-fn keys<'a>(view: &View, state: &'a State, last: usize) -> Row<'a> {
+fn key_help<'a>(view: &View, state: &'a State, last: usize) -> Row<'a> {
     if let Some(text) = state.typing() {
         return Row::from(vec![
             Span::from("PromQL: ").bold(),
@@ -219,9 +219,9 @@ fn keys<'a>(view: &View, state: &'a State, last: usize) -> Row<'a> {
         ]);
     }
     let range = humantime::format_duration(state.range()).to_string();
-    let all = view.panels.len();
-    let visible = if last - state.top.min(last) < all {
-        format!(" {}–{last} of {all}", state.top + 1)
+    let total = view.panels.len();
+    let visible = if last - state.top.min(last) < total {
+        format!(" {}–{last} of {total}", state.top + 1)
     } else {
         String::new()
     };
@@ -262,11 +262,11 @@ fn draw_panels(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) ->
     let mut y = area.y;
     let mut last = state.top.min(view.panels.len());
     for row in view.panels[last..].chunks(columns.len()) {
-        let left = area.bottom() - y;
-        if left < MIN_PANEL_HEIGHT {
+        let remaining = area.bottom() - y;
+        if remaining < MIN_PANEL_HEIGHT {
             break;
         }
-        let row_height = row.iter().map(height).max().unwrap_or(0).min(left);
+        let row_height = row.iter().map(height).max().unwrap_or(0).min(remaining);
         for (panel, column) in row.iter().zip(&columns) {
             draw_panel(frame, panel, Rect { y, height: row_height, ..*column });
         }
@@ -283,12 +283,16 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
     let block = Block::bordered().border_type(BorderType::Rounded).border_style(style).title(title);
     let inner = block.inner(area);
     frame.render_widget(block, area);
-    let (all, rows) = (panel.lines.len() + panel.omitted, usize::from(inner.height));
+    let (total, rows) = (panel.lines.len() + panel.omitted, usize::from(inner.height));
     // With space for only one row, show a line rather than the number of omitted lines.
-    let shown = if all <= rows { all } else { rows.saturating_sub(1).max(1) };
-    let shown = shown.min(panel.lines.len());
-    let lines: Vec<(&Line, String)> =
-        panel.lines.iter().take(shown).map(|line| (line, newest(panel, line))).collect();
+    let visible_count = if total <= rows { total } else { rows.saturating_sub(1).max(1) };
+    let visible_count = visible_count.min(panel.lines.len());
+    let lines: Vec<(&Line, String)> = panel
+        .lines
+        .iter()
+        .take(visible_count)
+        .map(|line| (line, format_latest(panel, line)))
+        .collect();
     let widest = |width: fn(&(&Line, String)) -> usize| lines.iter().map(width).max().unwrap_or(0);
     let name = widest(|(line, _)| line.name.chars().count()).min(MAX_NAME_WIDTH);
     let value = widest(|(_, value)| value.chars().count());
@@ -296,8 +300,11 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
         .iter()
         .map(|(line, last)| line_row(panel, line, name, inner.width, format!("{last:>value$}")))
         .collect();
-    if all > shown && inner.height > 1 {
-        rows.push(Row::from(format!("… and {} more", format_integer((all - shown) as u64))).dim());
+    if total > visible_count && inner.height > 1 {
+        rows.push(
+            Row::from(format!("… and {} more", format_integer((total - visible_count) as u64)))
+                .dim(),
+        );
     }
     if panel.lines.is_empty() {
         rows.push(match &panel.error {
@@ -309,7 +316,7 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
 }
 
 /// Formats the latest value of a line.
-fn newest(panel: &Panel, line: &Line) -> String {
+fn format_latest(panel: &Panel, line: &Line) -> String {
     match (line.last(), panel.states.is_empty()) {
         (None, _) => "-".to_owned(),
         (Some(value), true) => figures::value(value, panel.unit_of(line)),
@@ -333,7 +340,7 @@ fn line_row<'a>(
     let mut spans = vec![Span::from(format!("{name:name_width$}{:gap$}", ""))];
     if panel.states.is_empty() {
         // Use each cell's maximum, so that spikes stay visible in a narrow chart.
-        spans.push(Span::from(sparkline(&resample(&line.points, available, greatest))).cyan());
+        spans.push(Span::from(sparkline(&resample(&line.points, available, max_value))).cyan());
     } else {
         let newest = |points: &[Option<f64>]| points.iter().rev().copied().flatten().next();
         let points = resample(&line.points, available, newest);
@@ -373,22 +380,22 @@ fn resample(
     (0..available).map(cell).collect()
 }
 
-fn greatest(points: &[Option<f64>]) -> Option<f64> {
+fn max_value(points: &[Option<f64>]) -> Option<f64> {
     points.iter().flatten().copied().filter(|value| value.is_finite()).reduce(f64::max)
 }
 
-fn nth_state(panel: &Panel, value: f64) -> Option<usize> {
+fn state_index(panel: &Panel, value: f64) -> Option<usize> {
     panel.states.iter().position(|(state, _)| *state == value)
 }
 
 fn state_name(panel: &Panel, value: f64) -> String {
-    nth_state(panel, value).map_or_else(|| value.to_string(), |nth| panel.states[nth].1.clone())
+    state_index(panel, value).map_or_else(|| value.to_string(), |nth| panel.states[nth].1.clone())
 }
 
 /// Draws a state as its first letter on a coloured background.
 fn state_cell(panel: &Panel, point: Option<f64>) -> Span<'static> {
     let Some(value) = point else { return Span::from(" ") };
-    match nth_state(panel, value) {
+    match state_index(panel, value) {
         Some(nth) => {
             let letter: String = panel.states[nth].1.chars().take(1).collect();
             Span::styled(letter, Style::new().bg(COLOURS[nth % COLOURS.len()]).fg(Color::Black))
@@ -401,12 +408,12 @@ fn state_cell(panel: &Panel, point: Option<f64>) -> Span<'static> {
 fn sparkline(points: &[Option<f64>]) -> String {
     let values = || points.iter().flatten().copied().filter(|value| value.is_finite());
     let least = values().fold(f64::INFINITY, f64::min).min(0.0);
-    let greatest = values().fold(f64::NEG_INFINITY, f64::max);
-    let span = greatest - least;
+    let max_value = values().fold(f64::NEG_INFINITY, f64::max);
+    let span = max_value - least;
     let bar = |value: f64| {
-        let part = if span > 0.0 { (value - least) / span } else { 0.0 };
+        let fraction = if span > 0.0 { (value - least) / span } else { 0.0 };
         // The values are finite, and the cast saturates, so the index stays in bounds.
-        BARS[((part * 6.0).round() as usize).min(6)]
+        BARS[((fraction * 6.0).round() as usize).min(6)]
     };
     let cell = |point: &Option<f64>| match point {
         Some(value) if value.is_finite() => bar(*value),

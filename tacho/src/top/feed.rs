@@ -100,11 +100,11 @@ impl Feed {
         // A restarted process may declare different bundles.
         let has_restarted = health.generation < self.last.health.generation;
         if self.bundles.is_none() || has_restarted || self.last.poll_error.is_some() {
-            self.bundles = Some(self.json("/api/v1/bundles")?);
+            self.bundles = Some(self.get_json("/api/v1/bundles")?);
         }
         // Metrics can appear at any time, because a `static` is registered when it is first used.
         let declared = self.bundles.as_deref().unwrap_or_default();
-        self.undeclared = bundles::undeclared(declared, || self.json("/api/v1/metadata").ok());
+        self.undeclared = bundles::undeclared(declared, || self.get_json("/api/v1/metadata").ok());
         let alerts = self.alerts();
         let mut view = View {
             url: self.url.clone(),
@@ -117,7 +117,7 @@ impl Feed {
             panels: Vec::new(),
             answer: None,
         };
-        let specs: Vec<PanelSpec> = self.declared(selection.tab).cloned().collect();
+        let specs: Vec<PanelSpec> = self.panel_specs(selection.tab).cloned().collect();
         view.panels = specs.iter().map(|panel| self.panel(panel, selection)).collect();
         view.answer =
             selection.expression.as_ref().map(|expression| self.answer(expression, selection));
@@ -132,7 +132,7 @@ impl Feed {
         self.last.clone()
     }
 
-    fn json<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
+    fn get_json<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         let (status, text) =
             self.backend.get(path, &[]).map_err(|error| explain_error(&self.url, &error))?;
         if status != 200 {
@@ -171,7 +171,7 @@ impl Feed {
         std::iter::once("Overview".to_owned()).chain(sections).collect()
     }
 
-    fn declared(&self, tab: usize) -> Box<dyn Iterator<Item = &PanelSpec> + '_> {
+    fn panel_specs(&self, tab: usize) -> Box<dyn Iterator<Item = &PanelSpec> + '_> {
         let sections = || self.all_bundles().flat_map(|bundle| &bundle.sections);
         match tab.checked_sub(1) {
             None => Box::new(
@@ -181,26 +181,26 @@ impl Feed {
         }
     }
 
-    fn panel(&self, declared: &PanelSpec, selection: &Selection) -> Panel {
+    fn panel(&self, spec: &PanelSpec, selection: &Selection) -> Panel {
         let mut panel = Panel {
-            title: declared.title.clone(),
-            question: declared.question.clone(),
-            unit: declared.unit.clone(),
-            kind: declared.kind.clone(),
-            thresholds: declared.thresholds.clone(),
-            states: declared.states.clone(),
+            title: spec.title.clone(),
+            question: spec.question.clone(),
+            unit: spec.unit.clone(),
+            kind: spec.kind.clone(),
+            thresholds: spec.thresholds.clone(),
+            states: spec.states.clone(),
             lines: Vec::new(),
             omitted: 0,
             error: None,
         };
         let fine = Grid::new(self.now, selection.range, POINTS);
-        let histograms = declared.histogram.as_ref().map_or(0, |name| self.count(name, fine));
+        let histograms = spec.histogram.as_ref().map_or(0, |name| self.count(name, fine));
         let coarse = Grid::new(self.now, selection.range, COARSE_POINTS);
         // The expressions of alerts come first, one for each threshold.
-        let alert_count = declared.thresholds.len();
-        for (nth, target) in declared.targets.iter().enumerate() {
+        let alert_count = spec.thresholds.len();
+        for (nth, target) in spec.targets.iter().enumerate() {
             // The process substitutes `$window`, because it knows the resolution of its history.
-            let order = Order::of(declared, nth);
+            let order = Order::of(spec, nth);
             let grid = if nth >= alert_count && histograms > MAX_LINES { coarse } else { fine };
             // A quantile of all histograms is a single series.
             let is_merged = nth >= alert_count && histograms > 0 && target.is_quantile();
@@ -209,35 +209,43 @@ impl Feed {
                 (total > MAX_LINES).then(|| self.narrow(&target.expression, order, grid));
             let expression = narrowed.flatten().unwrap_or_else(|| target.expression.clone());
             // The worst series often share a group or a node, which must still be named.
-            let own = declared.labels.iter().map(|label| &*label.name);
-            let named = own.chain(["group", "node", "replica"]).filter(|_| total > MAX_LINES);
-            match self.lines(&expression, &target.legend, &named.collect::<Vec<_>>(), grid, order) {
-                Ok((mut lines, found)) => {
+            let declared_labels = spec.labels.iter().map(|label| &*label.name);
+            let name_labels =
+                declared_labels.chain(["group", "node", "replica"]).filter(|_| total > MAX_LINES);
+            match self.lines(
+                &expression,
+                &target.legend,
+                &name_labels.collect::<Vec<_>>(),
+                grid,
+                order,
+            ) {
+                Ok((mut lines, line_count)) => {
                     if nth < alert_count {
                         for line in &mut lines {
                             line.threshold = Some(nth);
                         }
                     }
                     // An alert's expression is hidden if the panel has expressions of its own.
-                    if nth >= alert_count || declared.targets.len() == alert_count {
-                        let found = if total > MAX_LINES { total.max(found) } else { found };
-                        panel.omitted += found - lines.len();
+                    if nth >= alert_count || spec.targets.len() == alert_count {
+                        let line_count =
+                            if total > MAX_LINES { total.max(line_count) } else { line_count };
+                        panel.omitted += line_count - lines.len();
                     }
                     panel.lines.append(&mut lines);
                 }
                 Err(error) => panel.error = Some(error),
             }
         }
-        if declared.targets.len() > alert_count {
+        if spec.targets.len() > alert_count {
             for line in &mut panel.lines {
-                let threshold = line.threshold.and_then(|nth| declared.thresholds.get(nth));
+                let threshold = line.threshold.and_then(|nth| spec.thresholds.get(nth));
                 if let Some(threshold) = threshold {
                     line.name = format!("{} {}", threshold.alert, line.name).trim_end().to_owned();
                 }
             }
         }
-        // List lines beyond a threshold first. Hide alert expressions that are within theirs,
-        // unless the panel has no other lines.
+        // List lines beyond a threshold first. Hide alert expressions that are within their
+        // thresholds, unless the panel has no other lines.
         let has_others = panel.lines.iter().any(|line| line.threshold.is_none());
         let mut lines = std::mem::take(&mut panel.lines);
         lines.retain(|line| {
@@ -251,8 +259,8 @@ impl Feed {
     /// Evaluates an expression that the user typed.
     fn answer(&self, expression: &str, selection: &Selection) -> Result<Panel, String> {
         let grid = Grid::new(self.now, selection.range, POINTS);
-        let (lines, found) = self.lines(expression, "", &[], grid, Order::Highest)?;
-        let omitted = found - lines.len();
+        let (lines, line_count) = self.lines(expression, "", &[], grid, Order::Highest)?;
+        let omitted = line_count - lines.len();
         let title = expression.to_owned();
         let unit = "number".to_owned();
         Ok(Panel { title, unit, kind: "lines".to_owned(), lines, omitted, ..Panel::default() })
@@ -269,7 +277,8 @@ impl Feed {
         }
     }
 
-    /// The number of series that `expression` has now. Errors are left to the range query.
+    /// The number of series that `expression` has now. Errors are ignored here, because the range
+    /// query reports them.
     fn count(&self, expression: &str, grid: Grid) -> usize {
         let samples = self.instant(&format!("count({expression})"), grid).unwrap_or_default();
         match samples.first().map(|sample| &sample.value) {
@@ -278,7 +287,7 @@ impl Feed {
         }
     }
 
-    /// Rewrites `expression` so that it reads little more than its worst series.
+    /// Rewrites `expression` to select its worst series and few others.
     fn narrow(&self, expression: &str, order: Order<'_>, grid: Grid) -> Option<String> {
         worst::narrow(expression, order, |ranking| self.instant(ranking, grid))
     }
@@ -301,7 +310,7 @@ impl Feed {
         // Among many series, the worst are often what one replica reports about another.
         let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
         let series = if is_small_timeline { self_reports(series) } else { series };
-        let mut differing = differing(&series);
+        let mut differing = differing_labels(&series);
         differing.extend(labels.iter().map(|&label| label.to_owned()));
         let line = |range: &SampleRange| {
             let mut points = vec![None; points as usize];
@@ -311,7 +320,7 @@ impl Feed {
                     *point = Some(*value);
                 }
             }
-            Line { name: named(range, legend, &differing), points, threshold: None }
+            Line { name: line_name(range, legend, &differing), points, threshold: None }
         };
         let mut lines: Vec<Line> = series.iter().map(line).collect();
         order.sort(&mut lines);
@@ -325,8 +334,9 @@ impl Feed {
 pub(super) fn self_reports(mut series: Vec<SampleRange>) -> Vec<SampleRange> {
     let is_self_report =
         |range: &SampleRange| Some(range.labels.get("node")? == range.labels.get("replica")?);
-    let own = series.iter().filter(|range| is_self_report(range) == Some(true)).count();
-    if own > 1 && series.iter().all(|range| is_self_report(range).is_some()) {
+    let self_report_count =
+        series.iter().filter(|range| is_self_report(range) == Some(true)).count();
+    if self_report_count > 1 && series.iter().all(|range| is_self_report(range).is_some()) {
         series.retain(|range| is_self_report(range) == Some(true));
         for range in &mut series {
             range.labels = Labels::new(range.labels.iter().filter(|(name, _)| *name != "replica"));
@@ -336,7 +346,7 @@ pub(super) fn self_reports(mut series: Vec<SampleRange>) -> Vec<SampleRange> {
 }
 
 /// The labels in which the series differ.
-fn differing(series: &[SampleRange]) -> BTreeSet<String> {
+fn differing_labels(series: &[SampleRange]) -> BTreeSet<String> {
     let mut values = std::collections::BTreeMap::<&str, BTreeSet<&str>>::new();
     for range in series {
         for (name, value) in range.labels.iter() {
@@ -351,7 +361,7 @@ fn differing(series: &[SampleRange]) -> BTreeSet<String> {
 
 /// Names a series by the legend, plus the distinguishing labels that the legend does not use. A
 /// lone series needs no labels.
-fn named(series: &SampleRange, legend: &str, differing: &BTreeSet<String>) -> String {
+fn line_name(series: &SampleRange, legend: &str, differing: &BTreeSet<String>) -> String {
     let mut name = legend.to_owned();
     let mut in_legend = BTreeSet::new();
     for (label, value) in series.labels.iter() {

@@ -40,11 +40,11 @@ pub fn value(value: f64, unit: &str) -> String {
     }
 }
 
-fn scaled(value: f64, by: f64, units: &[&str]) -> String {
+fn scaled(value: f64, base: f64, units: &[&str]) -> String {
     let mut scaled = value;
     let mut unit = 0;
-    while scaled.abs() >= by && unit + 1 < units.len() {
-        scaled /= by;
+    while scaled.abs() >= base && unit + 1 < units.len() {
+        scaled /= base;
         unit += 1;
     }
     let digits = match scaled.abs() {

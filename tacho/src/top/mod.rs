@@ -77,9 +77,9 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
         .spawn(move || poll_loop(&mut feed, &selections, &view_tx))
         .context("cannot start a thread")?;
     let mut terminal = ratatui::try_init().context("cannot use the terminal")?;
-    let shown = show(&mut terminal, first, &mut state, &selection_tx, &views);
+    let result = event_loop(&mut terminal, first, &mut state, &selection_tx, &views);
     ratatui::restore();
-    shown
+    result
 }
 
 /// Polls the process every second, and whenever the selection changes.
@@ -101,7 +101,7 @@ fn poll_loop(feed: &mut Feed, selections: &Receiver<Selection>, views: &Sender<V
     }
 }
 
-fn show(
+fn event_loop(
     terminal: &mut ratatui::DefaultTerminal,
     mut view: View,
     state: &mut State,
@@ -120,7 +120,7 @@ fn show(
             }
         }
         view.silence = last_response.elapsed();
-        state.fit(&view);
+        state.clamp_to(&view);
         // A synchronized update prevents flicker on terminals that support it.
         let drawn = io::stdout()
             .sync_update(|_| terminal.draw(|frame| draw::screen(frame, &view, state)).map(drop));
@@ -128,7 +128,7 @@ fn show(
         if event::poll(KEY_POLL_TIMEOUT).context("cannot read keyboard input")?
             && let Event::Key(key) = event::read().context("cannot read keyboard input")?
             && key.kind == KeyEventKind::Press
-            && state.key(key, &view)
+            && state.handle_key(key, &view)
         {
             return Ok(());
         }
@@ -141,7 +141,7 @@ fn show(
 
 /// Prints one screen as plain text.
 fn print(view: &View, state: &mut State) -> anyhow::Result<()> {
-    state.fit(view);
+    state.clamp_to(view);
     crate::terminal::print(&screen(view, state, PLAIN_SIZE)?)
 }
 

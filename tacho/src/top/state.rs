@@ -66,13 +66,13 @@ impl State {
     }
 
     /// Clamps the tab and the scroll position to those that exist in `view`.
-    pub fn fit(&mut self, view: &View) {
+    pub fn clamp_to(&mut self, view: &View) {
         self.tab = self.tab.min(view.tabs.len().saturating_sub(1));
         self.top = self.top.min(view.panels.len().saturating_sub(1));
     }
 
     /// Handles a key, and returns whether to quit.
-    pub fn key(&mut self, key: KeyEvent, view: &View) -> bool {
+    pub fn handle_key(&mut self, key: KeyEvent, view: &View) -> bool {
         if key.modifiers.contains(KeyModifiers::CONTROL) && key.code == KeyCode::Char('c') {
             return true;
         }

@@ -68,14 +68,14 @@ fn view() -> View {
     }
 }
 
-fn drawn(view: &View, state: &State) -> String {
+fn render(view: &View, state: &State) -> String {
     screen(view, state, (110, 24)).unwrap()
 }
 
 #[test]
 fn a_screen_has_health_alerts_and_panels() {
     let state = State::new(Duration::from_secs(300));
-    let text = drawn(&view(), &state);
+    let text = render(&view(), &state);
     for expected in [
         "http://127.0.0.1:9464  critical  data 250 ms old  generation 7",
         "consensus critical",
@@ -99,11 +99,11 @@ fn screen_flags_stale_data_and_a_lost_process() {
     let state = State::new(Duration::from_secs(300));
     let mut view = view();
     view.health.age_seconds = Some(9.0);
-    assert!(drawn(&view, &state).contains("STALE"));
+    assert!(render(&view, &state).contains("STALE"));
     view.silence = Duration::from_secs(5);
-    assert!(drawn(&view, &state).contains("NO RESPONSE for 5s"));
+    assert!(render(&view, &state).contains("NO RESPONSE for 5s"));
     view.poll_error = Some("connection refused".into());
-    let text = drawn(&view, &state);
+    let text = render(&view, &state);
     assert!(
         text.contains(" GONE  connection refused") && text.contains("last data received"),
         "{text}"
@@ -122,7 +122,7 @@ fn the_status_is_not_healthy_while_something_is_pending_degraded_or_unknown() {
     view.health.degraded.push(Degradation { what: "the history is full".into() });
     assert_eq!(view.status(), "degraded");
     view.alerts_error = Some("timed out".into());
-    let text = drawn(&view, &State::new(Duration::from_secs(300)));
+    let text = render(&view, &State::new(Duration::from_secs(300)));
     for expected in
         ["9464  unknown ", "degraded the history is full", "Cannot read the alerts: timed out"]
     {
@@ -139,9 +139,9 @@ fn an_expression_and_its_error_are_shown() {
         lines: vec![line("value", &[2.0])],
         ..Panel::default()
     }));
-    assert!(drawn(&view, &state).contains("up + 1"));
+    assert!(render(&view, &state).contains("up + 1"));
     view.answer = Some(Err("1:3: unexpected end of input".into()));
-    assert!(drawn(&view, &state).contains("unexpected end of input"));
+    assert!(render(&view, &state).contains("unexpected end of input"));
 }
 
 #[test]
@@ -158,9 +158,9 @@ fn keys_navigate_query_pause_and_quit() {
     let view = view();
     let mut state = State::new(Duration::from_secs(300));
     let press = |state: &mut State, code| {
-        let ended = state.key(KeyEvent::new(code, KeyModifiers::NONE), &view);
-        state.fit(&view);
-        ended
+        let should_quit = state.handle_key(KeyEvent::new(code, KeyModifiers::NONE), &view);
+        state.clamp_to(&view);
+        should_quit
     };
     press(&mut state, KeyCode::Left);
     assert_eq!(state.selection().tab, 1);
@@ -199,24 +199,31 @@ fn replicas_reporting_on_all_nodes_get_one_row_each() {
         histograms: Vec::new(),
     };
     let all = vec![report("1", "1"), report("2", "1"), report("1", "2"), report("2", "2")];
-    let own: Vec<_> = self_reports(all).into_iter().map(|one| one.labels).collect();
-    assert_eq!(own, [Labels::new([("node", "1")]), Labels::new([("node", "2")])]);
+    let labels_kept: Vec<_> = self_reports(all).into_iter().map(|range| range.labels).collect();
+    assert_eq!(labels_kept, [Labels::new([("node", "1")]), Labels::new([("node", "2")])]);
     // With a single reporter, its view of the other nodes is all there is.
     assert_eq!(self_reports(vec![report("1", "1"), report("2", "1")]).len(), 2);
 }
 
 #[test]
 fn figures_have_their_unit() {
-    let of = figures::value;
-    assert_eq!(of(0.000_412, "seconds"), "412 µs");
-    assert_eq!(of(90_061.5, "seconds"), "1day 1h 1m 1s");
-    assert_eq!((of(1536.0, "bytes"), of(12.0, "bytes")), ("1.50 KiB".into(), "12 B".into()));
+    let format_value = figures::value;
+    assert_eq!(format_value(0.000_412, "seconds"), "412 µs");
+    assert_eq!(format_value(90_061.5, "seconds"), "1day 1h 1m 1s");
     assert_eq!(
-        (of(0.051, "ratio"), of(1_234_567.0, "per_second")),
+        (format_value(1536.0, "bytes"), format_value(12.0, "bytes")),
+        ("1.50 KiB".into(), "12 B".into())
+    );
+    assert_eq!(
+        (format_value(0.051, "ratio"), format_value(1_234_567.0, "per_second")),
         ("5.1 %".into(), "1.23M/s".into())
     );
     assert_eq!(
-        (of(3.0, "number"), of(-0.5, "number"), of(f64::NAN, "number")),
+        (
+            format_value(3.0, "number"),
+            format_value(-0.5, "number"),
+            format_value(f64::NAN, "number")
+        ),
         ("3".into(), "-0.50".into(), "NaN".into())
     );
 }

@@ -58,7 +58,8 @@ pub struct Degradation {
 }
 
 impl View {
-    /// The status to show. It is the process's own, unless that claims more than is known.
+    /// The status to show. A healthy status from the process is replaced if there are alerts that
+    /// it ignores, or if the data is stale or incomplete.
     pub fn status(&self) -> &str {
         let health = &self.health;
         if !["healthy", "ok", "degraded"].contains(&&*health.status) {
@@ -86,8 +87,8 @@ impl View {
 impl Health {
     /// Returns the process's current time.
     pub fn now(&self) -> Duration {
-        let own = self.generated_at.and_then(|at| Duration::try_from_secs_f64(at).ok());
-        own.unwrap_or_else(|| SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
+        let reported = self.generated_at.and_then(|at| Duration::try_from_secs_f64(at).ok());
+        reported.unwrap_or_else(|| SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
     }
 
     /// Returns the end of an opened history and how long ago that was, or `None` for a live
@@ -128,7 +129,7 @@ pub struct Alert {
     pub name: String,
     /// The node that caused it, if known.
     pub node: Option<String>,
-    /// How many others have the same cause.
+    /// The number of other alerts with the same cause.
     pub others: usize,
     /// The number of consensus groups that are affected.
     pub groups: usize,

@@ -18,7 +18,7 @@ const WORST_SERIES: usize = 12;
 const BAD_STATES: [&str; 8] =
     ["candidate", "warning", "none", "stopped", "down", "firing", "critical", "failing"];
 
-/// Words of expressions in which a result can depend on series that have other labels.
+/// PromQL keywords and functions that make one series' result depend on other series.
 const CROSS_SERIES: [&str; 12] = [
     "absent",
     "absent_over_time",
@@ -83,6 +83,7 @@ impl<'a> Order<'a> {
             Order::Highest => format!("topk({WORST_SERIES}, {expression})"),
             Order::Lowest => format!("bottomk({WORST_SERIES}, {expression})"),
             Order::States(states) => {
+                // Replace each bad state by its rank, and all other states by 0.
                 let ranks = states.iter().map(|(state, _)| (state, self.badness(*state)));
                 let bad = ranks.filter(|(_, rank)| *rank > 0.0);
                 let bad: Vec<String> = bad

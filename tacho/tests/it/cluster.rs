@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::common::page::{Page, Sample};
-use crate::common::{LeftBehind, agreed_state, cluster, cluster_with, leave_behind, served, until};
+use crate::common::{
+    LeftBehind, agreed_state, cluster, cluster_with, leave_behind, start_served_monitor, until,
+};
 use openraft::network::{RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tacho::clock::Stamp;
@@ -43,15 +45,15 @@ impl Progress {
 async fn write_while(cluster: &Cluster, work: impl AsyncFnOnce(&Progress)) -> Writes {
     const CLIENTS: u64 = 8;
     let progress = Progress::default();
-    let is_over = Arc::new(AtomicBool::new(false));
+    let is_stopped = Arc::new(AtomicBool::new(false));
     let mut clients = JoinSet::new();
     for number in 0..CLIENTS {
-        let (mut client, is_over) = (cluster.client(), is_over.clone());
+        let (mut client, is_stopped) = (cluster.client(), is_stopped.clone());
         let progress = progress.clone();
         clients.spawn(async move {
             let mut acknowledged = Writes::new();
             for write in 0.. {
-                if is_over.load(Ordering::Relaxed) {
+                if is_stopped.load(Ordering::Relaxed) {
                     break;
                 }
                 let (key, value) = (number << 32 | write, u128::from(write + 1).to_le_bytes());
@@ -66,7 +68,7 @@ async fn write_while(cluster: &Cluster, work: impl AsyncFnOnce(&Progress)) -> Wr
         });
     }
     work(&progress).await;
-    is_over.store(true, Ordering::Relaxed);
+    is_stopped.store(true, Ordering::Relaxed);
     clients.join_all().await.into_iter().flatten().collect()
 }
 
@@ -84,13 +86,13 @@ async fn runs_and_compacts(log: LogKind) {
     let load = Load::start(&cluster, 16);
     for id in 1..=NODES {
         until("the log is compacted", async || {
-            cluster.metrics(id).await.is_some_and(|seen| seen.purged.is_some())
+            cluster.metrics(id).await.is_some_and(|metrics_now| metrics_now.purged.is_some())
         })
         .await;
     }
     load.stop().await;
     agreed_state(&cluster).await;
-    cluster.check().await.expect("all nodes are well");
+    cluster.check().await.expect("all nodes are healthy");
     cluster.shutdown().await.expect("the cluster stops");
 }
 
@@ -132,7 +134,7 @@ async fn kills_lose_no_acknowledged_write_on_disk() {
 
 /// Restarts all nodes together, each with a partial record at the end of its log.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_whole_cluster_comes_back_from_disk_with_torn_tails() {
+async fn a_whole_cluster_recovers_from_disk_with_torn_tails() {
     let config = ClusterConfig { snapshot_after_entries: 200, ..ClusterConfig::new(LogKind::Disk) };
     let cluster = cluster_with(config).await;
     let acknowledged =
@@ -159,13 +161,14 @@ fn tear_tail(cluster: &Cluster, id: NodeId) {
     let paths = files.map(|file| file.expect("the folder can be read").path());
     let last = paths.filter(|path| path.extension().is_some_and(|name| name == "log")).max();
     let last = last.expect("there is a segment");
-    let mut file = std::fs::OpenOptions::new().append(true).open(last).expect("it can be opened");
-    file.write_all(&[200, 0, 0, 0, 1, 2, 3, 4, 5, 6]).expect("it can be written");
+    let mut file = std::fs::OpenOptions::new().append(true).open(last).expect("the segment opens");
+    file.write_all(&[200, 0, 0, 0, 1, 2, 3, 4, 5, 6]).expect("the segment is writable");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_isolated_follower_catches_up_by_snapshot() {
-    let monitor = Monitor::start(Listen::Off, tacho::alerts::shipped).expect("the engine starts");
+    let monitor =
+        Monitor::start(Listen::Off, tacho::alerts::built_in_rules).expect("the engine starts");
     let config = ClusterConfig {
         snapshot_after_entries: 300,
         metrics: Some(monitor.registry().clone()),
@@ -180,7 +183,8 @@ async fn an_isolated_follower_catches_up_by_snapshot() {
         client.put(key, [1; 16]).await.expect("two of three nodes are enough");
     }
     let view = cluster.view().await;
-    let (_, lag) = view.followers.iter().find(|(id, _)| *id == isolated).expect("it is listed");
+    let (_, lag) =
+        view.followers.iter().find(|(id, _)| *id == isolated).expect("the follower is listed");
     assert!(lag.is_some_and(|lag| lag >= 1_990), "{view:?}");
 
     cluster.set_isolated(isolated, false);
@@ -196,7 +200,7 @@ async fn an_isolated_follower_catches_up_by_snapshot() {
 /// every scrape on the way is consistent.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_metric_of_the_catalogue_is_filled() {
-    let (monitor, address) = served(tacho::alerts::shipped);
+    let (monitor, address) = start_served_monitor(tacho::alerts::built_in_rules);
     let config = ClusterConfig {
         snapshot_after_entries: 200,
         metrics: Some(monitor.registry().clone()),
@@ -209,21 +213,22 @@ async fn every_metric_of_the_catalogue_is_filled() {
     until("the follower has the snapshot", async || {
         let page = scrape(address, &mut missing);
         let installed = "raft_snapshot_apply_duration_seconds_count";
-        page.sum_of(installed, |series| series.has("replica", &follower.to_string())) > 0.0
+        page.sum_where(installed, |series| series.has("replica", &follower.to_string())) > 0.0
     })
     .await;
     load.stop().await;
     send_stale_entries(&cluster, leader, follower).await;
     let stale = |series: &Sample| series.has("reason", "stale_term");
-    assert!(Page::scrape(address).sum_of("raft_append_entries_rejected_total", stale) > 0.0);
+    assert!(Page::scrape(address).sum_where("raft_append_entries_rejected_total", stale) > 0.0);
     kills::kill_leader(&cluster, &Timeline::begin()).await.expect("another node leads");
 
     let page = Page::scrape(address);
     page.assert_histograms_are_consistent();
     missing.retain(|name| !page.has_data(&format!("raft_{name}")));
     assert!(missing.is_empty(), "never filled: {missing:?}");
-    let every = |series: &Sample| series.has("group", "demo/0") && series.has("cluster", "tacho");
-    assert!(page.samples("raft_running").all(every));
+    let has_common_labels =
+        |series: &Sample| series.has("group", "demo/0") && series.has("cluster", "tacho");
+    assert!(page.samples("raft_running").all(has_common_labels));
     assert_eq!(page.samples("raft_running").count(), NODES as usize);
     cluster.shutdown().await.expect("the cluster stops");
     assert_eq!(Page::scrape(address).sum("raft_running"), 0.0);
@@ -238,10 +243,10 @@ fn scrape(address: SocketAddr, missing: &mut BTreeSet<&str>) -> Page {
     let received = page.sum("raft_append_entries_received_total");
     assert!(received <= sent, "{received} calls received of {sent} sent");
     let is_append = |series: &Sample| series.has("rpc", "append_entries");
-    let finished = page.sum_of("raft_rpc_requests_total", is_append);
+    let finished = page.sum_where("raft_rpc_requests_total", is_append);
     assert!(finished <= sent, "{finished} calls ended of {sent} sent");
     let committed = page.sum("raft_commit_batch_entries_sum");
-    let acknowledged = page.sum_of("raft_proposals_total", |series| series.has("result", "ok"));
+    let acknowledged = page.sum_where("raft_proposals_total", |series| series.has("result", "ok"));
     assert!(acknowledged <= committed, "{acknowledged} acknowledged, {committed} committed");
     page
 }

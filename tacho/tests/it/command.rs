@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 use test_support::loopback::{free_address, wait_for, wait_until};
 
-use crate::common::command::{has_in_order, interrupt, last_round, output, output_once, tacho};
+use crate::common::command::{has_in_order, interrupt, last_round, output, output_until, tacho};
 use crate::common::page::{Page, get};
 
 fn is_empty(folder: &Path) -> bool {
@@ -49,10 +49,10 @@ fn a_measured_run_has_figures_in_its_summary() {
     let began = std::time::Instant::now();
     // A stalled machine must not make a cut incomplete.
     let (output, out, err) =
-        output_once(tacho(line).env("TACHOMETER_ENGINE_CUT_TIMEOUT", "60s"), |err| {
+        output_until(tacho(line).env("TACHOMETER_ENGINE_CUT_TIMEOUT", "60s"), |err| {
             err.contains("commit p99") && writes(err) >= 3_000
         });
-    let ran = began.elapsed();
+    let run_time = began.elapsed();
     assert!(output.status.success(), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let rows = summary["distributions"].as_array().expect("rows");
@@ -65,7 +65,7 @@ fn a_measured_run_has_figures_in_its_summary() {
     let ratio = commit["count"].as_f64().expect("a number") / acknowledged;
     assert!((0.7..1.4).contains(&ratio), "{ratio} of {out}");
     let [p50, p99, max] = ["p50", "p99", "max"].map(|name| commit[name].as_f64().expect(name));
-    assert!(0.0 < p50 && p50 <= p99 && p99 <= max && max < ran.as_secs_f64(), "{commit}");
+    assert!(0.0 < p50 && p50 <= p99 && p99 <= max && max < run_time.as_secs_f64(), "{commit}");
     for name in ["client write", "apply", "log append", "append_entries call"] {
         let name = format!("{name}, sampled");
         assert!(row(&name)["count"].as_u64() > Some(0), "{out}");
@@ -76,12 +76,12 @@ fn a_measured_run_has_figures_in_its_summary() {
 }
 
 /// Starts a run and waits for the first line of standard error that `wanted` accepts.
-fn started<T>(line: &str, wanted: impl Fn(&str) -> Option<T>) -> (Child, T) {
+fn spawn_until<T>(line: &str, wanted: impl Fn(&str) -> Option<T>) -> (Child, T) {
     let mut command = tacho(line);
     let mut child =
         command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the command runs");
     let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
-    let found = lines.find_map(|line| wanted(&line.expect("text"))).expect("the line comes");
+    let found = lines.find_map(|line| wanted(&line.expect("text"))).expect("the line is printed");
     // Drain the rest, so that the run never blocks on the pipe.
     std::thread::spawn(move || lines.for_each(drop));
     (child, found)
@@ -90,19 +90,19 @@ fn started<T>(line: &str, wanted: impl Fn(&str) -> Option<T>) -> (Child, T) {
 #[test]
 fn metrics_are_served_during_a_run() {
     let line = format!("--clients 8 --log memory --for 90s --listen {}", free_address());
-    let (mut child, address) = started(&line, served);
+    let (mut child, address) = spawn_until(&line, parse_listen_address);
     // The listener starts before the cluster, so poll until there is a commit.
     let is_filled = |page: &Page| page.sum("raft_commit_latency_seconds_count") > 0.0;
     let page = wait_for("a commit", || Some(Page::scrape(address)).filter(is_filled));
     page.assert_histograms_are_consistent();
     assert!(Page::scrape(address).sum("tachometer_generations_total") > 0.0);
     interrupt(&child);
-    assert!(child.wait().expect("it ends").success());
+    assert!(child.wait().expect("the process exits").success());
     assert!(TcpStream::connect(address).is_err());
 }
 
 /// Parses the address from the line that announces the listener.
-fn served(line: &str) -> Option<SocketAddr> {
+fn parse_listen_address(line: &str) -> Option<SocketAddr> {
     let address = line.strip_prefix("metrics at http://")?.strip_suffix("/metrics")?;
     Some(address.parse().expect("an address"))
 }
@@ -116,7 +116,7 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
     std::fs::write(&file, rules).expect("the file is written");
     let line =
         "--clients 8 --log memory --for 90s --isolate-follower 2500ms --listen off --json --rules";
-    let (output, out, err) = output_once(tacho(line).arg(&file), |err| {
+    let (output, out, err) = output_until(tacho(line).arg(&file), |err| {
         has_in_order(err, &["was cut off", "firing: Lonely{", "resolved: Lonely{"])
     });
     assert!(output.status.success(), "{err}");
@@ -129,9 +129,9 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
     let isolated = first(0, &|event| event["event"] == "follower_isolated");
     let node = events[isolated]["node"].to_string();
     let alert = |event: &serde_json::Value, state: &str| {
-        let here = format!("replica=\"{node}\"");
+        let replica_label = format!("replica=\"{node}\"");
         let labels = event["labels"].as_str().unwrap_or_default();
-        event["event"] == "alert" && event["state"] == state && labels.contains(&here)
+        event["event"] == "alert" && event["state"] == state && labels.contains(&replica_label)
     };
     // The alert may also have fired before the first election.
     let firing = first(isolated, &|event| alert(event, "firing"));
@@ -149,7 +149,7 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
 #[test]
 fn a_running_cluster_serves_queries() {
     let line = "--clients 8 --log memory --for 90s --listen 127.0.0.1:0";
-    let (mut child, address) = started(line, served);
+    let (mut child, address) = spawn_until(line, parse_listen_address);
     let query = |expression: &str| {
         let mut command = tacho(&format!("query --url http://{address} --json"));
         command.arg(expression);
@@ -162,7 +162,7 @@ fn a_running_cluster_serves_queries() {
         query("count(raft:leader_changes:increase5m)").contains("\"3\"")
     });
     assert!(query("sum(raft_running)").contains("\"3\""));
-    let page = |path: &str| get(address, path).expect("it is served");
+    let page = |path: &str| get(address, path).expect("the listener is running");
     assert!(page("/api/v1/rules").1.contains("RaftNoLeader"));
     assert!(page("/api/v1/alerts").1.contains("\"alerts\":"));
     // An election or a late snapshot makes it unhealthy for a moment.
@@ -170,14 +170,15 @@ fn a_running_cluster_serves_queries() {
         wait_for("health", || Some(page("/health")).filter(|(status, _)| *status == 200));
     assert!(health.contains("\"consensus\""), "{health}");
     interrupt(&child);
-    assert!(child.wait().expect("it ends").success());
+    assert!(child.wait().expect("the process exits").success());
 }
 
 #[test]
 fn an_invalid_rule_file_is_reported() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("rules.yml");
-    std::fs::write(&file, "groups:\n- name: x\n  rules:\n  - alert: A\n").expect("it is written");
+    std::fs::write(&file, "groups:\n- name: x\n  rules:\n  - alert: A\n")
+        .expect("the file is written");
     let mut command = tacho("--listen off --rules");
     command.arg(&file);
     let (output, _, err) = output(command);
@@ -193,11 +194,11 @@ fn without_metrics_nothing_is_served() {
     let address = free_address();
     let line = format!("--clients 8 --log memory --for 90s --no-metrics --listen {address}");
     let (mut child, line) =
-        started(&line, |line| line.contains("writes/s").then(|| line.to_owned()));
+        spawn_until(&line, |line| line.contains("writes/s").then(|| line.to_owned()));
     assert!(!line.contains("commit p99"), "{line}");
     assert!(TcpStream::connect(address).is_err());
     interrupt(&child);
-    assert!(child.wait().expect("it ends").success());
+    assert!(child.wait().expect("the process exits").success());
 }
 
 #[test]
@@ -227,8 +228,9 @@ fn check_comparison(line: &str) {
 fn an_interrupt_ends_a_run_cleanly() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut command = tacho("--clients 8 --for 90s --listen off --folder");
-    let (output, out, err) =
-        output_once(command.arg(folder.path()), |err| err.matches("writes/s  leader").count() >= 2);
+    let (output, out, err) = output_until(command.arg(folder.path()), |err| {
+        err.matches("writes/s  leader").count() >= 2
+    });
     assert!(output.status.success(), "{err}");
     assert!(out.contains("writes acknowledged"), "{out}");
     assert!(is_empty(folder.path()));
@@ -287,5 +289,5 @@ fn a_configuration_is_checked_printed_and_used() {
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let facts = summary["engine"].as_array().expect("facts");
     let cuts = facts.iter().find(|fact| fact["name"] == "cuts").expect("cuts");
-    assert_eq!(cuts["value"], "0", "the default interval would have made one");
+    assert_eq!(cuts["value"], "0", "the default interval would have caused a cut");
 }

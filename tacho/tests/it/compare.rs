@@ -1,4 +1,4 @@
-//! `--compare` measures against a cluster with no probe as well as a paused one.
+//! `--compare` compares with two baselines: paused metrics, and a cluster without a probe.
 
 use serde_json::Value;
 
@@ -22,11 +22,11 @@ fn clusters_with_and_without_a_probe_are_interleaved() {
     assert!(!err.contains("engine threads were still running"), "{err}");
 
     let instrumented = ["with metrics", "paused metrics", "paused metrics", "with metrics"];
-    let bare = ["no probe"; 4];
+    let uninstrumented = ["no probe"; 4];
     // A stalled round is repeated, so only the end of the output is certain.
-    let last_attempt = trials(last_round(&err));
-    assert!(last_attempt.ends_with(&[bare, instrumented].concat()), "{err}");
-    // A stalled leg prints nothing, so the first line may be that of a paused leg.
+    let last_trials = trials(last_round(&err));
+    assert!(last_trials.ends_with(&[uninstrumented, instrumented].concat()), "{err}");
+    // A stalled trial prints nothing, so the first line may be that of a paused trial.
     assert!(instrumented.contains(&trials(&err)[0]), "{err}");
 
     let json: Value = serde_json::from_str(&out).unwrap();

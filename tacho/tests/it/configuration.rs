@@ -37,7 +37,7 @@ fn server() -> (String, mpsc::Receiver<String>) {
         for stream in listener.incoming() {
             let mut stream = stream.expect("a connection");
             let (mut text, mut piece) = (Vec::new(), [0; 4096]);
-            let (head, length) = loop {
+            let (head, request_len) = loop {
                 let read = stream.read(&mut piece).expect("a request");
                 text.extend_from_slice(&piece[..read]);
                 let Some(end) = text.windows(4).position(|bytes| bytes == b"\r\n\r\n") else {
@@ -45,15 +45,15 @@ fn server() -> (String, mpsc::Receiver<String>) {
                     continue;
                 };
                 let head = String::from_utf8_lossy(&text[..end]).to_ascii_lowercase();
-                let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-                let length: usize = length.expect("a length").parse().expect("a number");
-                break (head, end + 4 + length);
+                let body_len = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+                let body_len: usize = body_len.expect("a length").parse().expect("a number");
+                break (head, end + 4 + body_len);
             };
-            while text.len() < length {
+            while text.len() < request_len {
                 let read = stream.read(&mut piece).expect("a body");
                 text.extend_from_slice(&piece[..read]);
             }
-            stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").expect("it is answered");
+            stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").expect("the response is sent");
             // The test may already have dropped the receiver.
             let _ = heads.send(head);
         }
@@ -104,38 +104,38 @@ fn check_validates_referenced_secrets_and_files() {
         "{printed}"
     );
 
-    let fails = |environment: &[(&str, &str)], wanted: &str| {
+    let assert_fails = |environment: &[(&str, &str)], wanted: &str| {
         let (output, printed) = check(environment);
         assert_eq!(output.status.code(), Some(1), "{printed}");
         assert!(printed.contains(wanted), "{wanted} in {printed}");
         assert!(!printed.contains("is valid") && !printed.contains("panicked"), "{printed}");
     };
-    fails(
+    assert_fails(
         &[],
         "tacho.toml, line 16, column 1: `targets.store.bearer_token`: cannot read the secret in the variable",
     );
-    fails(
+    assert_fails(
         &[token, ("TACHOMETER_TARGETS_STORE_JOB", SECRET)],
         "the variable TACHOMETER_TARGETS_STORE_JOB",
     );
-    fails(
+    assert_fails(
         &[token, ("TACHOMETER_LISTENER_USERS", SECRET)],
         "the variable TACHOMETER_LISTENER_USERS",
     );
     std::fs::remove_file(&password).expect("the file is there");
-    fails(
+    assert_fails(
         &[token],
         "tacho.toml, line 12, column 1: `listener.users.ann`: cannot read the secret in the file",
     );
     std::fs::write(&password, "").expect("the file is written");
-    fails(&[token], "is empty");
+    assert_fails(&[token], "is empty");
     std::fs::write(&file, text.replace("[engine]", "[engine")).expect("the file is written");
-    fails(&[token], "tacho.toml, line 1");
+    assert_fails(&[token], "tacho.toml, line 1");
     let text =
         format!("{text}[listener.tls]\ncertificate = \"/no/such.crt\"\nkey = \"/no/such.key\"\n");
     std::fs::write(&file, text).expect("the file is written");
     std::fs::write(&password, SECRET).expect("the file is written");
-    fails(
+    assert_fails(
         &[token],
         "line 17, column 11: `listener.tls`: cannot read the TLS certificate /no/such.crt",
     );
@@ -164,20 +164,21 @@ fn a_run_applies_its_configuration() {
     assert!(head.starts_with("post /pages http/1.1"), "{head}");
     assert!(head.contains(&format!("authorization: bearer {SECRET}-store")), "{head}");
     let get = |path: &str, token: &str| {
-        let mut stream = std::os::unix::net::UnixStream::connect(&socket).expect("it listens");
+        let mut stream =
+            std::os::unix::net::UnixStream::connect(&socket).expect("the listener is running");
         let request = format!("GET {path} HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");
-        stream.write_all(request.as_bytes()).expect("it reads");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("it answers");
-        assert!(!answer.contains(SECRET), "{answer}");
-        answer
+        stream.write_all(request.as_bytes()).expect("the request is sent");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).expect("the response is read");
+        assert!(!response.contains(SECRET), "{response}");
+        response
     };
     assert!(get("/internal/metrics", "guess").starts_with("HTTP/1.1 401"));
     let token = format!("{SECRET}-page");
     wait(|| {
         let page = get("/internal/metrics", &token);
-        let is_counted = |line: &&str| line.starts_with("raft_commit_latency_seconds_count{");
-        let has_commits = page.lines().filter(is_counted).any(|line| !line.ends_with(" 0"));
+        let is_count_line = |line: &&str| line.starts_with("raft_commit_latency_seconds_count{");
+        let has_commits = page.lines().filter(is_count_line).any(|line| !line.ends_with(" 0"));
         let has_push =
             page.contains("tachometer_push_sent_total{") && page.contains("target=\"store\"");
         if has_commits && has_push { Ok(()) } else { Err(page) }
@@ -185,7 +186,7 @@ fn a_run_applies_its_configuration() {
     assert!(get("/internal/stats", &token).contains("\"authentication\""));
 
     interrupt(&child);
-    let output = child.wait_with_output().expect("it ends");
+    let output = child.wait_with_output().expect("the process exits");
     let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     assert!(output.status.success(), "{err}");
     assert!(!out.contains(SECRET) && !err.contains(SECRET), "{out}{err}");
@@ -218,10 +219,10 @@ fn listen_flag_keeps_the_configured_credentials() {
     let mut child = command.spawn().expect("the command runs");
     let mut stream =
         test_support::loopback::wait_for("the listener", || TcpStream::connect(free).ok());
-    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").expect("it reads");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("it answers");
-    assert!(answer.starts_with("HTTP/1.1 401"), "{answer}");
-    child.kill().expect("it still runs");
-    child.wait().expect("it ends");
+    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").expect("the request is sent");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("the response is read");
+    assert!(response.starts_with("HTTP/1.1 401"), "{response}");
+    child.kill().expect("the process is running");
+    child.wait().expect("the process exits");
 }

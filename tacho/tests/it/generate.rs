@@ -14,7 +14,7 @@ fn generate(line: &str, out: &Path) -> (bool, String) {
         .arg("--out")
         .arg(out)
         .output()
-        .expect("it runs");
+        .expect("the command runs");
     let text = [result.stdout, result.stderr].concat();
     (result.status.success(), String::from_utf8(text).expect("text"))
 }
@@ -36,7 +36,7 @@ fn the_requested_files_are_written() {
     let (succeeded, log) = generate("grafana --bundle fleet", &out.join("fleet"));
     assert!(succeeded, "{log}");
     assert_eq!(files(&out.join("fleet")), ["fleet.json".to_owned()].into());
-    let fleet = fs::read_to_string(out.join("fleet/fleet.json")).expect("it is written");
+    let fleet = fs::read_to_string(out.join("fleet/fleet.json")).expect("the file is written");
     assert!(fleet.contains("fleet_target_up{instance=") && fleet.contains("Slowness of peers"));
     let (succeeded, log) =
         generate("rules --bundle hotstuff --bundle event_store", &out.join("rules"));
@@ -44,7 +44,7 @@ fn the_requested_files_are_written() {
     assert_eq!(
         files(&out.join("rules")).len(),
         6,
-        "five parts and the store, without its control plane: {log}"
+        "five HotStuff bundles and the event store, without its control plane: {log}"
     );
     let (succeeded, log) =
         generate("prometheus --target 10.0.0.1:9464 --interval 2s", &out.join("prometheus"));
@@ -52,10 +52,11 @@ fn the_requested_files_are_written() {
     let (succeeded, log) =
         generate("prometheus --honor-labels --target fleet:9465", &out.join("of-a-fleet"));
     assert!(succeeded, "{log}");
-    let of_fleet =
-        fs::read_to_string(out.join("of-a-fleet/prometheus.yml")).expect("it is written");
-    assert!(of_fleet.contains("  honor_labels: true\n"), "{of_fleet}");
-    let config = fs::read_to_string(out.join("prometheus/prometheus.yml")).expect("it is written");
+    let fleet_config =
+        fs::read_to_string(out.join("of-a-fleet/prometheus.yml")).expect("the file is written");
+    assert!(fleet_config.contains("  honor_labels: true\n"), "{fleet_config}");
+    let config =
+        fs::read_to_string(out.join("prometheus/prometheus.yml")).expect("the file is written");
     assert!(
         config.contains("scrape_interval: 2s\n")
             && config.contains("'10.0.0.1:9464'")
@@ -85,7 +86,7 @@ fn staleness_thresholds_follow_the_interval() {
     ] {
         let (succeeded, log) = generate(&format!("{line} --bundle raft"), folder.path());
         assert!(succeeded, "{log}");
-        let rules = fs::read_to_string(folder.path().join(file)).expect("it is written");
+        let rules = fs::read_to_string(folder.path().join(file)).expect("the file is written");
         let (_, rule) = rules.split_once("alert: RaftDataStale\n").expect("the rule");
         let expression = rule.lines().next().expect("its expression");
         assert!(expression.ends_with(&format!("> {seconds}'")), "{line}: {expression}");

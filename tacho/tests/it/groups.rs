@@ -9,7 +9,7 @@ use tacho::raft::nodes::Nodes;
 use tacho::timeline::Timeline;
 use tachometer::{Engine, ManualClock, Registry, Snapshot};
 
-use crate::common::command::{has_in_order, output_once, tacho};
+use crate::common::command::{has_in_order, output_until, tacho};
 
 fn group_names(snapshot: &Snapshot) -> BTreeSet<String> {
     let labels = snapshot.series().flat_map(|series| series.labels.iter());
@@ -51,7 +51,7 @@ fn a_run_with_groups_creates_and_removes_some_and_leaves_no_files() {
         tacho("raft --groups 4 --clients 4 --rate 200 --for 2m --listen off --folder");
     let events = ["group demo/4 was created", "group demo/1 was removed", "led by 1:"];
     let (output, out, err) =
-        output_once(command.arg(folder.path()), |err| has_in_order(err, &events));
+        output_until(command.arg(folder.path()), |err| has_in_order(err, &events));
     assert!(output.status.success(), "{err}");
     assert!(out.contains("4 clients, 4 groups, log on disk"), "{out}");
     assert_eq!(std::fs::read_dir(folder.path()).expect("the folder exists").count(), 0);

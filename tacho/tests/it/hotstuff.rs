@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use crate::common::command::{has_in_order, last_round, output, output_once, tacho};
+use crate::common::command::{has_in_order, last_round, output, output_until, tacho};
 use crate::common::page::{Page, Sample, get};
-use crate::common::served;
+use crate::common::start_served_monitor;
 use tacho::hotstuff::cluster::Cluster;
 use tacho::hotstuff::config::{ClusterConfig, LIGHTEST, REPLICAS};
 use tacho::load::Load;
@@ -53,13 +53,13 @@ fn height(cluster: &Cluster, replica: u64) -> u64 {
     progress.committed_height.expect("a block was committed")
 }
 
-fn of(replica: u64) -> impl Fn(&Sample) -> bool {
+fn from_replica(replica: u64) -> impl Fn(&Sample) -> bool {
     move |sample| sample.has("replica", &replica.to_string())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_reachable_metrics_are_filled_and_consistent() {
-    let (monitor, address) = served(Cluster::DESCRIPTOR.rules);
+    let (monitor, address) = start_served_monitor(Cluster::DESCRIPTOR.rules);
     let config = ClusterConfig { metrics: Some(monitor.registry().clone()) };
     let cluster = Cluster::start(config).await.expect("the cluster starts");
     let load = Load::start(&cluster, 8);
@@ -72,7 +72,7 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     ];
     let mut missing: BTreeSet<&str> = names.concat().into_iter().collect();
     for name in NOT_DRIVEN.iter() {
-        assert!(missing.remove(name), "{name} is no series");
+        assert!(missing.remove(name), "{name} is not in the catalogue");
     }
     let mut scrape = || {
         let page = Page::scrape(address);
@@ -80,7 +80,7 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
         assert_consistent(&page);
         page
     };
-    let lightest = of(LIGHTEST);
+    let is_lightest = from_replica(LIGHTEST);
     until("transactions are final", || {
         scrape().sum("hotstuff_transactions_committed_total") > 100.0
     })
@@ -88,10 +88,10 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
 
     cluster.switch().set_byzantine(LIGHTEST, true);
     until("the invalid vote is detected", || {
-        let lies = |sample: &Sample| {
+        let is_invalid_vote = |sample: &Sample| {
             sample.has("validator", &LIGHTEST.to_string()) && sample.has("kind", "invalid_vote")
         };
-        scrape().sum_of("hotstuff_byzantine_behaviors_total", lies) > 0.0
+        scrape().sum_where("hotstuff_byzantine_behaviors_total", is_invalid_vote) > 0.0
     })
     .await;
     cluster.switch().set_byzantine(LIGHTEST, false);
@@ -99,8 +99,8 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     cluster.switch().set_isolated(LIGHTEST, true);
     until("the partition is seen", || {
         let page = scrape();
-        let beyond = "hotstuff_partition_affected_peers";
-        page.sum_of(beyond, &lightest) == 3.0 && page.sum(beyond) == 6.0
+        let affected_peers = "hotstuff_partition_affected_peers";
+        page.sum_where(affected_peers, &is_lightest) == 3.0 && page.sum(affected_peers) == 6.0
     })
     .await;
     cluster.switch().set_isolated(LIGHTEST, false);
@@ -108,37 +108,37 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     cluster.stop(LIGHTEST).await.expect("the replica stops");
     let behind = height(&cluster, LIGHTEST);
     let by_timeout = |page: &Page| {
-        page.sum_of("hotstuff_view_changes_total", |sample| sample.has("reason", "timeout"))
+        page.sum_where("hotstuff_view_changes_total", |sample| sample.has("reason", "timeout"))
     };
     let failed = by_timeout(&scrape());
-    until("views fail without it", || by_timeout(&scrape()) >= failed + 3.0).await;
-    until("the others go on", || height(&cluster, 1) > behind + 5).await;
+    until("views fail without the replica", || by_timeout(&scrape()) >= failed + 3.0).await;
+    until("the other replicas keep committing", || height(&cluster, 1) > behind + 5).await;
     let page = scrape();
-    assert_eq!(page.sum_of("hotstuff_active_peers", |sample| !lightest(sample)), 6.0);
-    assert_eq!(page.sum_of("hotstuff_active_peers", &lightest), 0.0);
+    assert_eq!(page.sum_where("hotstuff_active_peers", |sample| !is_lightest(sample)), 6.0);
+    assert_eq!(page.sum_where("hotstuff_active_peers", &is_lightest), 0.0);
     cluster.restart(LIGHTEST).await.expect("the replica starts");
     let missed = height(&cluster, 1);
-    until("it has what it missed", || height(&cluster, LIGHTEST) > missed).await;
-    until("it is seen to have", || {
-        scrape().sum_of("hotstuff_committed_height", &lightest) > missed as f64
+    until("the replica has caught up", || height(&cluster, LIGHTEST) > missed).await;
+    until("the metrics show that the replica has caught up", || {
+        scrape().sum_where("hotstuff_committed_height", &is_lightest) > missed as f64
     })
     .await;
     cluster.check().await.expect("all replicas run");
     // Replicas report their proposals asynchronously, so wait for them.
-    until("what is final was proposed", || {
+    until("all committed blocks are counted as proposed", || {
         scrape().sum("hotstuff_blocks_proposed_total") > missed as f64
     })
     .await;
 
     load.stop().await;
-    until("all derived metrics exist", || is_all_derived(address)).await;
+    until("all derived metrics exist", || has_all_derived_metrics(address)).await;
     let page = scrape();
     assert!(missing.is_empty(), "never filled: {missing:?}");
     page.assert_histograms_are_consistent();
     assert!(page.samples("hotstuff_current_view").count() == REPLICAS as usize);
     for block in 0..=height(&cluster, LIGHTEST).min(missed) {
         let hashes: BTreeSet<_> = (1..=REPLICAS)
-            .map(|id| cluster.replica(id).expect("it is there").block_at(block))
+            .map(|id| cluster.replica(id).expect("the replica exists").block_at(block))
             .collect();
         assert!(hashes.len() == 1 && !hashes.contains(&None), "block {block}");
     }
@@ -147,10 +147,10 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
 }
 
 /// Returns whether every derived metric has a value.
-fn is_all_derived(address: SocketAddr) -> bool {
+fn has_all_derived_metrics(address: SocketAddr) -> bool {
     DERIVED.iter().all(|name| {
         let path = format!("/api/v1/query?query=hotstuff_{name}");
-        let (_, answer) = get(address, &path).expect("it is served");
+        let (_, answer) = get(address, &path).expect("the listener is running");
         assert!(answer.contains("\"status\":\"success\""), "{answer}");
         answer.contains("\"replica\":\"1\"")
     })
@@ -159,12 +159,14 @@ fn is_all_derived(address: SocketAddr) -> bool {
 /// Checks causality: an effect never appears in a scrape without its cause.
 fn assert_consistent(page: &Page) {
     let sum = |name: &str| page.sum(&format!("hotstuff_{name}"));
-    let of = |name: &str, key: &str, value: &str| {
-        page.sum_of(&format!("hotstuff_{name}"), |sample| sample.has(key, value))
+    let sum_with = |name: &str, key: &str, value: &str| {
+        page.sum_where(&format!("hotstuff_{name}"), |sample| sample.has(key, value))
     };
     for kind in ["proposal", "vote", "new_view", "advance_view", "timeout", "sync"] {
-        let (sent, received) =
-            (of("messages_sent_total", "kind", kind), of("messages_received_total", "kind", kind));
+        let (sent, received) = (
+            sum_with("messages_sent_total", "kind", kind),
+            sum_with("messages_received_total", "kind", kind),
+        );
         assert!(received <= sent, "{received} of {sent} messages of kind {kind} received");
     }
     assert!(sum("bytes_received_total") <= sum("bytes_sent_total"));
@@ -175,8 +177,8 @@ fn assert_consistent(page: &Page) {
     for id in 1..=REPLICAS {
         let id = id.to_string();
         // Heights count from 0, and every replica began at the first.
-        let height = of("committed_height", "replica", &id);
-        let committed = of("blocks_committed_total", "replica", &id);
+        let height = sum_with("committed_height", "replica", &id);
+        let committed = sum_with("blocks_committed_total", "replica", &id);
         assert!(committed <= height + 1.0, "replica {id}: {committed} blocks to height {height}");
         // A replica that catches up receives only the latest certificate, so it counts fewer.
         // Together, the replicas have at least one per block.
@@ -195,9 +197,9 @@ fn stopping_a_replica_fires_and_resolves_alerts() {
                  and count(hotstuff_active_peers < 3) > 0'}]}]";
     std::fs::write(&file, rules).expect("the file is written");
     let line = "hotstuff --clients 8 --for 90s --stop-replica 3s --listen off --json --rules";
-    let (output, out, err) = output_once(tacho(line).arg(&file), |err| {
-        let course = ["was stopped", "firing: PeerGone{", "was restarted", "resolved: PeerGone{"];
-        has_in_order(err, &course) && has_in_order(err, &["was stopped", "firing: ViewsFail"])
+    let (output, out, err) = output_until(tacho(line).arg(&file), |err| {
+        let sequence = ["was stopped", "firing: PeerGone{", "was restarted", "resolved: PeerGone{"];
+        has_in_order(err, &sequence) && has_in_order(err, &["was stopped", "firing: ViewsFail"])
     });
     assert!(output.status.success(), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
@@ -214,10 +216,10 @@ fn stopping_a_replica_fires_and_resolves_alerts() {
         event["event"] == "alert" && event["name"] == name && event["state"] == state
     };
     let stopped = first(0, &|event| event["event"] == "replica_stopped");
-    let gone = first(stopped, &|event| alert(event, "PeerGone", "firing"));
+    let peer_gone = first(stopped, &|event| alert(event, "PeerGone", "firing"));
     first(stopped, &|event| alert(event, "ViewsFail", "firing"));
-    let back = first(gone, &|event| event["event"] == "replica_restarted");
-    first(back, &|event| alert(event, "PeerGone", "resolved"));
+    let restarted = first(peer_gone, &|event| event["event"] == "replica_restarted");
+    first(restarted, &|event| alert(event, "PeerGone", "resolved"));
     let rows = summary["distributions"].as_array().expect("rows");
     let row = |name: &str| rows.iter().find(|row| row["name"] == name).expect(name);
     let acknowledged = summary["acknowledged"].as_u64().expect("a number");

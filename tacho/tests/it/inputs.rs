@@ -28,7 +28,7 @@ fn run_after(setup: &str, directory: &Path, line: &str) -> (Option<i32>, String)
     (output.status.code(), String::from_utf8(output.stdout).unwrap())
 }
 
-fn succeeds(directory: &Path, line: &str) -> String {
+fn run_ok(directory: &Path, line: &str) -> String {
     let (code, text) = run_after("", directory, line);
     assert_eq!(code, Some(0), "{line}: {text}");
     text
@@ -149,7 +149,7 @@ fn artifacts_are_shown_with_control_characters_escaped() {
     artifact.event(HOSTILE, HOSTILE);
     artifact.fail(HOSTILE).unwrap();
     for (line, count) in [("artifact show a.json", 7), ("artifact diff --all a.json a.json", 9)] {
-        let text = succeeds(directory.path(), line);
+        let text = run_ok(directory.path(), line);
         assert_no_controls(&text);
         assert_eq!(text.matches(ESCAPED).count(), count, "{text}");
     }
@@ -161,9 +161,9 @@ fn responses_are_shown_escaped_and_json_keeps_their_text() {
     let data = json!({"resultType": "vector", "result": [{"metric": metric, "value": [1, "2"]}]});
     let body = json!({"status": "success", "data": data}).to_string();
     let url = server(move |_| (200, format!("\u{feff}{body}")));
-    let text = succeeds(Path::new("."), &format!("query up --url {url}"));
+    let text = run_ok(Path::new("."), &format!("query up --url {url}"));
     assert!(text.contains(&format!("{ESCAPED}{{{ESCAPED}=\"v\"}}")), "{text}");
-    let text = succeeds(Path::new("."), &format!("query up --json --url {url}"));
+    let text = run_ok(Path::new("."), &format!("query up --json --url {url}"));
     assert_no_controls(&text);
     assert_eq!(serde_json::from_str::<Value>(&text).unwrap()["result"][0]["metric"], metric);
 
@@ -184,7 +184,7 @@ fn top_shows_no_control_characters() {
                 .to_string(),
         ),
     });
-    let text = succeeds(Path::new("."), &format!("top --once {url}"));
+    let text = run_ok(Path::new("."), &format!("top --once {url}"));
     assert_no_controls(&text);
     assert!(text.contains("a[2J"), "{text}");
 }
@@ -222,16 +222,16 @@ fn an_artifact_with_a_byte_order_mark_is_read_and_replaced() {
     let directory = tempdir().unwrap();
     let path = directory.path().join("a.json");
     Artifact::builder("first").create(&path).unwrap().pass().unwrap();
-    let expected = succeeds(directory.path(), "artifact show a.json");
+    let expected = run_ok(directory.path(), "artifact show a.json");
     let windows = format!("\u{feff}{}", fs::read_to_string(&path).unwrap().replace('\n', "\r\n"));
     fs::write(&path, windows).unwrap();
-    assert_eq!(succeeds(directory.path(), "artifact show a.json"), expected);
+    assert_eq!(run_ok(directory.path(), "artifact show a.json"), expected);
     Artifact::builder("second").create(&path).unwrap().pass().unwrap();
-    assert!(succeeds(directory.path(), "artifact show a.json").starts_with("second: passed\n"));
+    assert!(run_ok(directory.path(), "artifact show a.json").starts_with("second: passed\n"));
 }
 
 /// Makes every write to a file fail.
-const FULL: &str = "trap '' XFSZ; ulimit -f 0";
+const DISK_FULL: &str = "trap '' XFSZ; ulimit -f 0";
 
 #[test]
 fn a_failed_pack_leaves_nothing_and_can_be_retried() {
@@ -241,9 +241,9 @@ fn a_failed_pack_leaves_nothing_and_can_be_retried() {
     assert_eq!(names(directory), [""; 0]);
     fs::create_dir(directory.join("history")).unwrap();
     fs::write(directory.join("history/1.history"), "segment").unwrap();
-    assert_eq!(run_after(FULL, directory, line).0, Some(1));
+    assert_eq!(run_after(DISK_FULL, directory, line).0, Some(1));
     assert_eq!(names(directory), ["history"]);
-    assert!(succeeds(directory, line).starts_with("out.tgz: 1 segments"));
+    assert!(run_ok(directory, line).starts_with("out.tgz: 1 segments"));
     assert_eq!(names(directory), ["history", "out.tgz"]);
     fs::write(directory.join("out.tgz"), "mine").unwrap();
     assert_refused(directory, line, "File exists");
@@ -255,10 +255,10 @@ fn a_failed_generate_keeps_the_old_files() {
     let directory = tempdir().unwrap();
     let (directory, line) = (directory.path(), "generate rules --bundle raft --out .");
     fs::write(directory.join("raft.yml"), "old").unwrap();
-    assert_eq!(run_after(FULL, directory, line).0, Some(1));
+    assert_eq!(run_after(DISK_FULL, directory, line).0, Some(1));
     assert_eq!(names(directory), ["raft.yml"]);
     assert_eq!(fs::read_to_string(directory.join("raft.yml")).unwrap(), "old");
-    succeeds(directory, line);
+    run_ok(directory, line);
     assert!(fs::read_to_string(directory.join("raft.yml")).unwrap().contains("RaftNoLeader"));
 }
 
@@ -266,7 +266,7 @@ fn a_failed_generate_keeps_the_old_files() {
 fn a_soak_that_cannot_write_its_artifact_leaves_nothing() {
     let directory = tempdir().unwrap();
     let line = "soak --workload record --for 1s --artifact a.json";
-    let (code, text) = run_after(FULL, directory.path(), line);
+    let (code, text) = run_after(DISK_FULL, directory.path(), line);
     assert!(code == Some(1) && text.contains("write the artifact"), "{text}");
     assert_eq!(names(directory.path()), [""; 0]);
 }
@@ -277,6 +277,6 @@ fn a_very_long_label_does_not_widen_the_other_rows() {
     let data =
         json!({"resultType": "vector", "result": [series(&"x".repeat(70_000)), series("y")]});
     let url = server(move |_| (200, json!({"status": "success", "data": data}).to_string()));
-    let text = succeeds(Path::new("."), &format!("query up --url {url}"));
+    let text = run_ok(Path::new("."), &format!("query up --url {url}"));
     assert_eq!(text.lines().last(), Some(&*format!("{:512}      2", "{l=\"y\"}")));
 }

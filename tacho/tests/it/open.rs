@@ -28,8 +28,8 @@ impl Drop for Running {
     }
 }
 
-fn spawned(command: &mut Command) -> Running {
-    Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it runs"))
+fn spawn_piped(command: &mut Command) -> Running {
+    Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the command runs"))
 }
 
 /// Runs a cluster with an isolated follower, and kills it once the alert for that follower is on
@@ -40,10 +40,13 @@ fn run_and_kill_cluster(folder: &Path) {
     let text = format!("[history]\ndirectory = {:?}\n", directory.display().to_string());
     std::fs::write(&config, text).expect("a file");
     let line = "raft --log memory --rate 200 --isolate-follower 40s --listen 127.0.0.1:0 --config";
-    let mut cluster = spawned(tacho(line).arg(&config));
+    let mut cluster = spawn_piped(tacho(line).arg(&config));
     let lines = BufReader::new(cluster.0.stderr.take().expect("a pipe")).lines();
     let mut lines = lines.map(|line| line.expect("text"));
-    assert!(lines.any(|line| line.contains("RaftFollowerSilent")), "the follower is missed");
+    assert!(
+        lines.any(|line| line.contains("RaftFollowerSilent")),
+        "the silent follower raises an alert"
+    );
     // Rows reach the disk on another thread, which may lag behind the alert.
     wait_until("the alert on disk", || {
         let firing = [("alertname", "RaftFollowerSilent"), ("alertstate", "firing")];
@@ -56,9 +59,9 @@ fn run_and_kill_cluster(folder: &Path) {
 }
 
 /// Runs `tacho open`, and returns the process, its URL and its startup message.
-fn opened(arguments: &[&str]) -> (Running, String, String) {
+fn start_open(arguments: &[&str]) -> (Running, String, String) {
     let mut command = tacho("open --listen 127.0.0.1:0");
-    let mut open = spawned(command.args(arguments));
+    let mut open = spawn_piped(command.args(arguments));
     let (mut message, began) = (String::new(), Instant::now());
     for line in BufReader::new(open.0.stderr.take().expect("a pipe")).lines() {
         let line = line.expect("text");
@@ -68,7 +71,7 @@ fn opened(arguments: &[&str]) -> (Running, String, String) {
         message += &line;
         assert!(began.elapsed() < Duration::from_secs(60), "{message}");
     }
-    panic!("it ended: {message}");
+    panic!("tacho open exited: {message}");
 }
 
 fn get(url: &str) -> Value {
@@ -92,33 +95,33 @@ fn values(url: &str, query: &str) -> Vec<Value> {
 }
 
 #[test]
-fn a_killed_cluster_is_seen_as_it_was() {
+fn a_killed_cluster_opens_with_its_last_state() {
     let folder = tempfile::tempdir().expect("a folder");
     run_and_kill_cluster(folder.path());
     let node = folder.path().join("node").display().to_string();
-    let (_open, url, message) = opened(&[&node]);
+    let (_open, url, message) = start_open(&[&node]);
     assert!(message.starts_with("node: ") && message.contains(" series, "), "{message}");
     assert_eq!(values(&url, "raft_current_term").len(), 3);
     let alerts = get(&format!("{url}/api/v1/alerts"));
     let alerts = alerts["data"]["alerts"].as_array().expect("a list");
     let silent = alerts.iter().find(|one| one["labels"]["alertname"] == "RaftFollowerSilent");
-    assert_eq!(silent.expect("it fired when the process died")["state"], "firing");
+    assert_eq!(silent.expect("the alert is stored")["state"], "firing");
     assert_eq!(get(&format!("{url}/api/v1/bundles"))["data"][0]["id"], "raft");
 
     // Pack the directory, and open the archive beside it on the same time axis.
     let packed = folder.path().join("node.tar.gz").display().to_string();
     let (_, out, err) = output(tacho("artifact pack").args([&node, &packed]));
     assert!(out.contains("tacho open") && err.is_empty(), "{out}{err}");
-    let (_open, url, _) = opened(&[&node, &format!("copy={packed}")]);
+    let (_open, url, _) = start_open(&[&node, &format!("copy={packed}")]);
     let both = values(&url, "raft_current_term");
-    let of = |name: &str| both.iter().filter(|one| one["metric"]["instance"] == name).count();
-    assert_eq!((both.len(), of("node"), of("copy")), (6, 3, 3));
+    let count_of = |name: &str| both.iter().filter(|one| one["metric"]["instance"] == name).count();
+    assert_eq!((both.len(), count_of("node"), count_of("copy")), (6, 3, 3));
     let one = values(&url, "sum(raft_current_term{instance=~%22c.*%22})");
     assert_eq!(one.len(), 1);
 }
 
 #[test]
-fn a_thread_that_held_snapshots_up_is_named() {
+fn a_thread_that_delayed_snapshots_is_named() {
     // Every engine of the process waits for the open group, some with a long timeout.
     own_process(|| {
         let folder = tempfile::tempdir().expect("a folder");
@@ -128,20 +131,22 @@ fn a_thread_that_held_snapshots_up_is_named() {
         let history =
             History::builder().directory(folder.path()).start(&engine).expect("a history");
         let directory = folder.path().display().to_string();
-        let assert_names_thread = |names: bool| {
-            // The process is still running, but a dead one would leave the same directory.
-            history.sync(Duration::from_secs(60)).expect("it is written");
-            let (_open, _, message) = opened(&[&directory]);
+        let assert_names_thread = |is_named: bool| {
+            // The process is still running, but a dead process would leave the same directory.
+            history.sync(Duration::from_secs(60)).expect("the file is written");
+            let (_open, _, message) = start_open(&[&directory]);
             assert_eq!(
                 message.contains("thread \"applier\" was inside an update or a group"),
-                names,
+                is_named,
                 "{message}"
             );
         };
-        let held = |now: &Snapshot| now.gauge("tachometer_straggler_seconds").unwrap_or(f64::NAN);
+        let straggler_seconds =
+            |now: &Snapshot| now.gauge("tachometer_straggler_seconds").unwrap_or(f64::NAN);
         let wait = |condition: &dyn Fn(f64) -> bool| {
-            let found = engine.wait_for(Duration::from_secs(60), |now| condition(held(now)));
-            found.expect("the engine goes on");
+            let found =
+                engine.wait_for(Duration::from_secs(60), |now| condition(straggler_seconds(now)));
+            found.expect("the engine keeps taking snapshots");
         };
         let (end, ended) = std::sync::mpsc::channel::<()>();
         let applier = std::thread::Builder::new().name("applier".to_owned()).spawn(move || {
@@ -190,7 +195,7 @@ fn write_dead_service(folder: &Path, seconds: u64) {
         engine.refresh();
     }
     assert_eq!(rules.read(|rules| rules.count(AlertState::Firing)), 1);
-    history.sync(Duration::from_secs(60)).expect("it is written");
+    history.sync(Duration::from_secs(60)).expect("the file is written");
 }
 
 const START: u64 = 1_700_000_000;
@@ -207,7 +212,7 @@ fn a_service_that_died_with_a_firing_alert_is_critical() {
     let directory = folder.path().join("kv");
     write_dead_service(&directory, 60);
     let directory = directory.display().to_string();
-    let (_open, url, message) = opened(&[&directory]);
+    let (_open, url, message) = start_open(&[&directory]);
     assert!(
         message.contains("alert firing: KvSlow{")
             && message.contains("rules were not stored; load them with --rules"),
@@ -220,8 +225,9 @@ fn a_service_that_died_with_a_firing_alert_is_critical() {
     assert_eq!(values(&url, "ALERTS").len(), 1);
     // The service's own metrics get headline panels.
     let bundles = get(&format!("{url}/api/v1/bundles"));
-    let own = bundles["data"].as_array().expect("a list").iter().find(|one| one["id"] == "kv");
-    let panels = own.expect("a bundle")["sections"][0]["panels"].clone();
+    let service_bundle =
+        bundles["data"].as_array().expect("a list").iter().find(|one| one["id"] == "kv");
+    let panels = service_bundle.expect("a bundle")["sections"][0]["panels"].clone();
     assert_eq!((&panels[0]["title"], &panels[0]["headline"]), (&"Requests".into(), &true.into()));
 
     // Queries without a time are evaluated at the end of the data.
@@ -236,7 +242,7 @@ fn a_service_that_died_with_a_firing_alert_is_critical() {
     // With the rule file, the alert is evaluated again and the advice disappears.
     let file = folder.path().join("kv.yml");
     std::fs::write(&file, RULES).expect("a file");
-    let (_open, url, message) = opened(&[&directory, "--rules", &file.display().to_string()]);
+    let (_open, url, message) = start_open(&[&directory, "--rules", &file.display().to_string()]);
     assert!(
         message.contains("alert firing: KvSlow{") && !message.contains("not stored"),
         "{message}"
@@ -254,13 +260,13 @@ fn a_service_that_died_with_a_firing_alert_is_critical() {
 fn the_node_that_died_first_is_named() {
     let folder = tempfile::tempdir().expect("a folder");
     let nodes = [("n1", 180), ("n2", 60), ("n3", 179)];
-    let of = |(name, seconds): (&str, u64)| {
+    let write_history = |(name, seconds): (&str, u64)| {
         let directory = folder.path().join(name);
         write_dead_service(&directory, seconds);
         directory.display().to_string()
     };
-    let directories = nodes.map(of);
-    let (_open, url, message) = opened(&directories.each_ref().map(|one| &**one));
+    let directories = nodes.map(write_history);
+    let (_open, url, message) = start_open(&directories.each_ref().map(|one| &**one));
     let first =
         "DataEnded{instance=\"n2\"}, critical, The data ends first, at 2023-11-14T22:14:20Z";
     assert!(message.contains(first) && message.matches("DataEnded").count() == 1, "{message}");
@@ -272,7 +278,7 @@ fn the_node_that_died_first_is_named() {
 #[test]
 fn a_node_between_two_of_its_snapshots_has_not_ended() {
     let folder = tempfile::tempdir().expect("a folder");
-    let of = |(name, first_second): (&str, u64)| {
+    let write_history = |(name, first_second): (&str, u64)| {
         let (registry, directory) = (Registry::new(), folder.path().join(name));
         let requests = registry.counter("kv_requests_total", "Requests.").expect("a counter");
         let clock = ManualClock::at(Duration::from_secs(START + first_second));
@@ -283,18 +289,18 @@ fn a_node_between_two_of_its_snapshots_has_not_ended() {
             clock.advance(Duration::from_secs(30));
             engine.refresh();
         }
-        history.sync(Duration::from_secs(60)).expect("it is written");
+        history.sync(Duration::from_secs(60)).expect("the file is written");
         directory.display().to_string()
     };
-    let directories = [("n1", 100), ("n2", 75), ("n3", 0)].map(of);
-    let (_open, url, message) = opened(&directories.each_ref().map(|one| &**one));
+    let directories = [("n1", 100), ("n2", 75), ("n3", 0)].map(write_history);
+    let (_open, url, message) = start_open(&directories.each_ref().map(|one| &**one));
     let ended = values(&url, "ALERTS{alertname=%22DataEnded%22}");
     let names: Vec<_> = ended.iter().map(|one| &one["metric"]["instance"]).collect();
     assert_eq!(names, ["n3"], "{message}");
 }
 
 /// Runs a Raft node whose known leader is `leader` for a minute, stops it, and opens its history.
-fn stopped(leader: f64, builder: MonitorBuilder) -> (Running, String, String) {
+fn run_and_open(leader: f64, builder: MonitorBuilder) -> (Running, String, String) {
     let folder = tempfile::tempdir().expect("a folder");
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
     let raft = RaftMetrics::register(&registry).expect("its own registry");
@@ -303,14 +309,14 @@ fn stopped(leader: f64, builder: MonitorBuilder) -> (Running, String, String) {
     let text = format!("push.flush_within = '2m'\nhistory.directory = {:?}", folder.path());
     let builder = builder.config(Config::parse(&text).expect("settings"), SharedConfig::default());
     let monitor = builder.registry(&registry).manual(&clock).start_without_listener();
-    let monitor = monitor.expect("it starts");
+    let monitor = monitor.expect("the monitor starts");
     for _ in 0..60 {
         clock.advance(Duration::from_secs(1));
         monitor.health().run_checks();
         monitor.engine().refresh();
     }
     assert!(monitor.stop());
-    opened(&[&folder.path().display().to_string()])
+    start_open(&[&folder.path().display().to_string()])
 }
 
 #[test]
@@ -318,7 +324,7 @@ fn only_alerts_that_fired_are_shown() {
     for (leader, builder) in
         [(1.0, Monitor::builder()), (-1.0, Monitor::builder().default_rules([]))]
     {
-        let (_open, url, message) = stopped(leader, builder);
+        let (_open, url, message) = run_and_open(leader, builder);
         assert_eq!(
             (alerts(&url), &health(&url)["status"]),
             (vec![], &"healthy".into()),
@@ -327,7 +333,7 @@ fn only_alerts_that_fired_are_shown() {
         let derived = values(&url, "raft:leader_changes:increase5m");
         assert_eq!(derived.len(), 1, "panels have their series, stored or not");
     }
-    let (_open, url, message) = stopped(-1.0, Monitor::builder());
+    let (_open, url, message) = run_and_open(-1.0, Monitor::builder());
     let [alert] = &alerts(&url)[..] else { panic!("{message}") };
     assert_eq!(alert["labels"]["alertname"], "RaftNoLeader");
     assert_eq!(alert["value"], "-1e+00");
@@ -343,7 +349,7 @@ fn a_failed_check_is_shown_in_health_and_not_as_an_alert() {
     let full = || CheckOutcome::critical("full");
     let builder = Monitor::builder()
         .health(move |health| health.check("disk", "space", minute, minute, full));
-    let (_open, url, message) = stopped(1.0, builder);
+    let (_open, url, message) = run_and_open(1.0, builder);
     assert_eq!((alerts(&url), &health(&url)["status"]), (vec![], &"critical".into()));
     assert!(message.contains("disk was critical"), "{message}");
 }
@@ -363,8 +369,8 @@ fn a_stop_that_an_earlier_release_recorded_as_a_failure_is_ignored() {
             clock.advance(Duration::from_secs(1));
             engine.refresh();
         }
-        history.sync(Duration::from_secs(60)).expect("it is written");
-        let (_open, url, _) = opened(&[&folder.path().display().to_string()]);
+        history.sync(Duration::from_secs(60)).expect("the file is written");
+        let (_open, url, _) = start_open(&[&folder.path().display().to_string()]);
         assert_eq!((alerts(&url), &health(&url)["status"]), (vec![], &status.into()));
     }
 }

@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use crate::common::command::{output, output_once, tacho};
+use crate::common::command::{output, output_until, tacho};
 
 /// Runs a measurement, and checks the figures that every system has.
 fn measure(line: &str) -> Value {
@@ -38,7 +38,7 @@ fn hotstuff_is_profiled() {
 #[test]
 fn an_interrupted_measurement_reports_no_result() {
     let mut command = tacho("raft --overhead --log memory --clients 4 --for 90s");
-    let (output, out, err) = output_once(&mut command, |err| err.contains("profiling"));
+    let (output, out, err) = output_until(&mut command, |err| err.contains("profiling"));
     assert!(!output.status.success() && out.is_empty(), "{out}");
     assert!(err.contains("interrupted before the measurement was complete"), "{err}");
 }

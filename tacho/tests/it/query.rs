@@ -22,10 +22,12 @@ struct Fixture {
 
 impl Fixture {
     fn new(builder: impl FnOnce(ListenerBuilder) -> ListenerBuilder) -> Fixture {
-        Fixture::at(builder, |builder, engine| builder.bind(engine, "127.0.0.1:0").expect("a port"))
+        Fixture::with_bind(builder, |builder, engine| {
+            builder.bind(engine, "127.0.0.1:0").expect("a port")
+        })
     }
 
-    fn at(
+    fn with_bind(
         builder: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
         bind: impl FnOnce(ListenerBuilder, &Engine) -> Listener,
     ) -> Fixture {
@@ -84,13 +86,13 @@ fn folder(name: &str) -> PathBuf {
 fn series_are_shown_in_rows() {
     let fixture = Fixture::new(|builder| builder);
     let url = fixture.url();
-    let ask = |expression: &str, at: &str| {
+    let run_query = |expression: &str, at: &str| {
         let (code, out, err) = run(tacho(&[expression, "--url", &url, "--at", at]));
         assert_eq!((code, &*err), (0, ""), "{expression}: {out}");
         out
     };
     // Query two and a half seconds after the last snapshot.
-    let out = ask("commits_total", &format!("{}.5", NOW + 2));
+    let out = run_query("commits_total", &format!("{}.5", NOW + 2));
     let wanted = "SERIES                        VALUE     AGE\n\
                   commits_total{node=\"n1\"}        600  2.50 s\n\
                   commits_total{node=\"node 2\"}    600  2.50 s\n";
@@ -98,18 +100,21 @@ fn series_are_shown_in_rows() {
     lines[1..].sort_unstable();
     assert_eq!(lines.join("\n") + "\n", wanted);
     let now = NOW.to_string();
-    let out = ask("sum(rate(commits_total[1m]))", &now);
+    let out = run_query("sum(rate(commits_total[1m]))", &now);
     assert_eq!(out, "SERIES  VALUE\n{}          6\n");
-    assert_eq!(ask("scalar(sum(commits_total)) / 7", &now), "171.429\n");
-    assert_eq!(ask("\"a text\"", &now), "a text\n");
+    assert_eq!(run_query("scalar(sum(commits_total)) / 7", &now), "171.429\n");
+    assert_eq!(run_query("\"a text\"", &now), "a text\n");
     let (code, out, err) = run(tacho(&["nothing", "--url", &url, "--at", &now]));
     assert_eq!((code, &*err), (0, "note: no series named nothing exists in this time range\n"));
     assert!(out.contains("no series match at 2023-11-14T22:18:20"), "{out}");
-    let out = ask("histogram_quantile(0.5, rate(wait_seconds[1m]))", &now);
+    let out = run_query("histogram_quantile(0.5, rate(wait_seconds[1m]))", &now);
     assert!(out.contains("0.00100"), "{out}");
-    assert!(ask("wait_seconds", &now).contains("count 300, sum 0.3, p50 0.00"), "{out}");
+    assert!(run_query("wait_seconds", &now).contains("count 300, sum 0.3, p50 0.00"), "{out}");
     // Unix seconds and RFC 3339 give the same result.
-    assert_eq!(ask("sum(commits_total)", "2023-11-14T22:18:20Z"), ask("sum(commits_total)", &now));
+    assert_eq!(
+        run_query("sum(commits_total)", "2023-11-14T22:18:20Z"),
+        run_query("sum(commits_total)", &now)
+    );
 }
 
 #[test]
@@ -117,15 +122,15 @@ fn default_time_is_the_end_of_the_data() {
     // The data is years old, as in a directory served by `tacho open`.
     let fixture = Fixture::new(|builder| builder);
     let url = fixture.url();
-    let ask = |arguments: &[&str]| run(tacho(&[&["--url", &*url], arguments].concat()));
+    let run_query = |arguments: &[&str]| run(tacho(&[&["--url", &*url], arguments].concat()));
     let p99 = "histogram_quantile(0.99, rate(wait_seconds[30s]))";
-    let (code, out, err) = ask(&[p99]);
+    let (code, out, err) = run_query(&[p99]);
     assert_eq!((code, &*err), (0, ""), "{out}");
     assert!(out.contains("0.00100"), "{out}");
-    let (_, out, err) = ask(&["commits_total", "--range", "1m"]);
+    let (_, out, err) = run_query(&["commits_total", "--range", "1m"]);
     assert!(err.is_empty() && out.contains(" 600 ") && out.contains(" 61 "), "{out}{err}");
     // An empty result names the time at which the data ends.
-    let (_, out, err) = ask(&[p99, "--at", "2026-12-21T08:00:00Z"]);
+    let (_, out, err) = run_query(&[p99, "--at", "2026-12-21T08:00:00Z"]);
     assert_eq!(err, "note: wait_seconds has no samples in this time range\n");
     assert!(out.contains("the data ends at 2023-11-14T22:18:20.000Z"), "{out}");
 }
@@ -134,21 +139,21 @@ fn default_time_is_the_end_of_the_data() {
 fn ranges_are_shown_as_bars() {
     let fixture = Fixture::new(|builder| builder);
     let (url, now) = (fixture.url(), NOW.to_string());
-    let ask = |arguments: &[&str]| {
+    let run_query = |arguments: &[&str]| {
         let line = [&["rate(commits_total[30s])", "--url", &url, "--at", &now], arguments].concat();
         let (code, out, err) = run(tacho(&line));
         assert_eq!((code, &*err), (0, ""), "{out}");
         out
     };
-    let out = ask(&["--range", "4m", "--step", "30s"]);
+    let out = run_query(&["--range", "4m", "--step", "30s"]);
     let lines: Vec<_> = out.lines().collect();
     assert!(lines[0].contains("FIRST") && lines[0].contains("POINTS"), "{out}");
     assert!(lines[1].contains("node=\"n1\"") && lines[1].contains(" 9  ▄▄▄▄▄▄▄▄▄"), "{out}");
     assert!(lines[2].contains("node=\"node 2\"") && lines[2].contains("  0 "), "{out}");
     assert!(lines[2].contains('▁') && lines[2].ends_with("████"), "{out}");
     // The default is sixty steps.
-    assert!(ask(&["--range", "1m"]).contains(" 61  "));
-    let json = ask(&["--range", "4m", "--step", "30s", "--json"]);
+    assert!(run_query(&["--range", "1m"]).contains(" 61  "));
+    let json = run_query(&["--range", "4m", "--step", "30s", "--json"]);
     let json: Value = serde_json::from_str(&json).expect("JSON");
     assert_eq!(json["resultType"], "matrix");
     assert_eq!(json["result"][0]["values"].as_array().expect("values").len(), 9);
@@ -195,8 +200,8 @@ fn errors_suggest_a_fix() {
     ]));
     assert!(code == 1 && !err.contains('^') && err.len() > 10, "{err}");
 
-    let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let address = taken.local_addr().expect("its address");
+    let unresponsive = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = unresponsive.local_addr().expect("its address");
     let (code, _, err) =
         run(tacho(&["up", "--url", &format!("http://{address}"), "--timeout", "300ms"]));
     assert!(code == 1 && err.contains("300ms") && err.contains("--timeout"), "{err}");
@@ -260,7 +265,7 @@ fn queries_work_over_a_unix_socket() {
     let bind = |builder: ListenerBuilder, engine: &Engine| {
         builder.bind_unix(engine, &path).expect("a socket")
     };
-    let _fixture = Fixture::at(|builder| builder, bind);
+    let _fixture = Fixture::with_bind(|builder| builder, bind);
     let url = format!("unix:{}", path.display());
     let (code, out, err) =
         run(tacho(&["sum(commits_total)", "--url", &url, "--at", &NOW.to_string()]));

@@ -37,13 +37,14 @@ fn the_configuration_reference_is_current() {
     );
     let (mut comment, mut has_table) = (Vec::new(), false);
     for line in tachometer::config::EXAMPLE.lines() {
-        let bare = line.trim_start_matches('#').trim();
-        let setting = bare.split_once(" = ").filter(|(key, _)| !key.contains(' '));
+        let uncommented = line.trim_start_matches('#').trim();
+        let setting = uncommented.split_once(" = ").filter(|(key, _)| !key.contains(' '));
         if line.is_empty() {
             comment.clear();
-        } else if bare.starts_with('[') && bare.ends_with(']') {
-            let about = std::mem::take(&mut comment).join(" ");
-            let heading = format!("\n## `{bare}`\n\n{}", about.trim().trim_end_matches(':'));
+        } else if uncommented.starts_with('[') && uncommented.ends_with(']') {
+            let description = std::mem::take(&mut comment).join(" ");
+            let heading =
+                format!("\n## `{uncommented}`\n\n{}", description.trim().trim_end_matches(':'));
             writeln!(page, "{}", heading.trim_end()).unwrap();
             has_table = false;
         } else if let Some((key, value)) = setting {
@@ -51,10 +52,10 @@ fn the_configuration_reference_is_current() {
                 page.push_str("\n| Key | Value | Meaning |\n|---|---|---|\n");
             }
             let kind = if line.starts_with('#') { "example" } else { "default" };
-            let about = std::mem::take(&mut comment).join(" ").replace('|', "\\|");
-            writeln!(page, "| `{key}` | {kind}: `{value}` | {} |", about.trim()).unwrap();
+            let description = std::mem::take(&mut comment).join(" ").replace('|', "\\|");
+            writeln!(page, "| `{key}` | {kind}: `{value}` | {} |", description.trim()).unwrap();
         } else {
-            comment.push(bare);
+            comment.push(uncommented);
         }
     }
     assert_current("docs/reference/configuration.md", &page);

@@ -23,13 +23,13 @@ struct Server {
 impl Server {
     fn start(command: &mut Command) -> Server {
         let mut child =
-            command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it runs");
+            command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the command runs");
         let (errors, (sender, lines)) = (child.stderr.take().expect("a pipe"), mpsc::channel());
         let errors = BufReader::new(errors).lines().map_while(Result::ok);
         std::thread::spawn(move || errors.for_each(|line| drop(sender.send(line))));
         let mut server = Server { child, url: String::new(), lines };
         let url = |line: String| Some(line[line.find("http://")?..].strip_suffix('/')?.to_owned());
-        server.url = server.lines.iter().find_map(url).expect("it prints its URL");
+        server.url = server.lines.iter().find_map(url).expect("the process prints its URL");
         server
     }
 
@@ -48,8 +48,8 @@ impl Drop for Server {
     }
 }
 
-fn seconds(of: &Value) -> f64 {
-    of["duration"].as_f64().expect("a duration")
+fn seconds(json: &Value) -> f64 {
+    json["duration"].as_f64().expect("a duration")
 }
 
 fn check(flags: &str, stage: &str) {
@@ -73,11 +73,11 @@ fn check(flags: &str, stage: &str) {
             let mut stages = write["stages"].as_array().expect("a list").iter();
             write["labels"]["group"] == "demo/0"
                 && stalled.iter().any(|node| write["labels"]["replica"] == **node)
-                && stages.any(|it| it["name"] == stage && seconds(it) > 0.29)
+                && stages.any(|item| item["name"] == stage && seconds(item) > 0.29)
         })
     });
     let stages = write["stages"].as_array().expect("a list");
-    let names: Vec<_> = stages.iter().map(|it| &it["name"]).collect();
+    let names: Vec<_> = stages.iter().map(|item| &item["name"]).collect();
     assert_eq!(names, ["waiting", "log_write", "replication", "apply", "response"]);
     assert!((stages.iter().map(seconds).sum::<f64>() - seconds(&write)).abs() < 1e-9, "{write}");
 
@@ -86,8 +86,8 @@ fn check(flags: &str, stage: &str) {
     wait_until("the write on disk", || {
         History::builder().directory(&directory).open().is_ok_and(|history| {
             let all = history.slowest(Duration::ZERO, Duration::MAX);
-            let duration = |it: &tachometer::SlowOperation| it.duration().as_secs_f64();
-            all.iter().any(|it| it.id().to_string() == id && duration(it) > 0.29)
+            let duration = |item: &tachometer::SlowOperation| item.duration().as_secs_f64();
+            all.iter().any(|item| item.id().to_string() == id && duration(item) > 0.29)
         })
     });
     drop(cluster);

@@ -39,7 +39,7 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
     assert_eq!(number(&latency["count"]), succeeded);
     assert!(0.0 < number(&latency["p50"]) && number(&latency["p50"]) <= number(&latency["p99"]));
     let memory = report["memory"].as_array().expect("readings");
-    assert!(memory.len() >= 3, "at the start, when it was warm, at the end: {report}");
+    assert!(memory.len() >= 3, "at the start, after warm-up and at the end: {report}");
     for reading in memory {
         assert!(number(&reading["resident_bytes"]) > 1e6 && number(&reading["threads"]) >= 3.0);
         assert!(number(&reading["virtual_bytes"]) > number(&reading["resident_bytes"]));
@@ -52,12 +52,12 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
     assert_eq!((run.memory.len(), run.panics, run.failed_writes), (memory.len(), 0, 0));
     let metrics = run.metrics.as_ref().expect("metrics");
     let family =
-        |name: &str| metrics.families.iter().find(|one| one.name == name).expect("a family");
+        |name: &str| metrics.families.iter().find(|item| item.name == name).expect("a family");
     let JsonValue::Histogram(found) = &family("soak_operation_duration_seconds").series[0].value
     else {
         panic!("{metrics:?}")
     };
-    assert_eq!(found.count() as f64, succeeded, "the last snapshot is in it");
+    assert_eq!(found.count() as f64, succeeded, "the artifact has the last snapshot");
 
     let text = show("show", &[&file]);
     assert!(text.starts_with("soak record: passed\n"), "{text}");
@@ -65,9 +65,8 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
         "seed                        7\n",
         "soak_operation_duration_seconds",
         "resident",
-        "soak_pair",
+        "soak_first_of_pair_total",
     ] {
-        let part = if part == "soak_pair" { "soak_first_of_pair_total" } else { part };
         assert!(text.contains(part), "{part} in {text}");
     }
     assert!(!text.contains("tachometer_generations_total"));
@@ -137,7 +136,7 @@ fn invalid_input_is_rejected_at_startup() {
     for command in ["show", "diff"] {
         let mut command = tacho(&format!("artifact {command}"));
         let file = folder.path().join("broken.json");
-        std::fs::write(&file, "{\"format\":\"tachometer-artifact\",").expect("it is written");
+        std::fs::write(&file, "{\"format\":\"tachometer-artifact\",").expect("the file is written");
         let (output, _, err) = self::output(command.arg(&file).arg(&file));
         assert_ne!(output.status.code(), Some(0));
         assert!(!err.contains("panicked"), "{err}");
@@ -154,8 +153,8 @@ fn has_operations(file: &Path) -> bool {
     let families = metrics.map(|metrics| metrics.families).unwrap_or_default();
     let mut counted = families
         .iter()
-        .filter(|one| one.name == "soak_operations_total")
-        .flat_map(|one| &one.series);
+        .filter(|item| item.name == "soak_operations_total")
+        .flat_map(|item| &item.series);
     counted.any(|series| matches!(series.value, JsonValue::Counter(1..)))
 }
 
@@ -178,7 +177,7 @@ fn an_interrupt_ends_a_soak_cleanly() {
     let child = start_soak("soak --for 1h --workload record --rate 100", &file);
     assert_eq!(Run::read(&file).expect("an artifact").status, Status::Running);
     interrupt(&child);
-    let output = child.wait_with_output().expect("it ends");
+    let output = child.wait_with_output().expect("the process exits");
     assert!(output.status.success(), "{output:?}");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(text.contains(": stopped early\n") && text.contains("succeeded"), "{text}");
@@ -206,7 +205,8 @@ fn soak_cluster(line: &str, file: &Path) -> (Value, Vec<String>) {
     let report: Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(report["status"], "passed", "{out}");
     let events = report["events"].as_array().expect("events").iter();
-    let names: Vec<_> = events.filter_map(|one| one["event"].as_str().map(str::to_owned)).collect();
+    let names: Vec<_> =
+        events.filter_map(|item| item["event"].as_str().map(str::to_owned)).collect();
     let run = Run::read(file).expect("an artifact");
     assert_eq!(run.facts["faults"], Fact::Text("2s".to_owned()));
     let in_artifact: Vec<_> = run.events.iter().map(|event| event.name.clone()).collect();

@@ -12,7 +12,7 @@ use crate::browser::{
     LATENCY, TIMELINE, check_elections, check_latency, check_phone_layout, check_query_box, pixels,
     save_screenshot, set_theme, wait_for_panels, wait_for_state,
 };
-use crate::common::running::{Cluster, RULES, SHIPPED};
+use crate::common::running::{BUILT_IN_RULES, Cluster, RULES};
 use test_support::servers::Server;
 
 const CONFIG: &str = "
@@ -27,12 +27,12 @@ scrape_configs:
 fn prometheus() -> Server {
     Server::start_with("browser-backend", 1, "/-/ready", |folder, ports| {
         let write = |name: &str, text: &str| {
-            std::fs::write(folder.join(name), text).expect("it is written");
+            std::fs::write(folder.join(name), text).expect("the file is written");
         };
         write("prometheus.yml", CONFIG);
         write("targets.json", "[]");
         write("rules.yml", RULES);
-        std::fs::copy(SHIPPED, folder.join("shipped.yml")).expect("it is copied");
+        std::fs::copy(BUILT_IN_RULES, folder.join("shipped.yml")).expect("the file is copied");
         let mut command = Command::new("prometheus");
         command
             .arg(format!("--config.file={}", folder.join("prometheus.yml").display()))
@@ -46,13 +46,16 @@ fn prometheus() -> Server {
 fn cluster(folder: &Path, prometheus: &Server) -> Cluster {
     let config = folder.join("tacho.toml");
     let text = format!("[history]\nenabled = false\nbackend = \"http://{}\"\n", prometheus.address);
-    std::fs::write(&config, text).expect("it is written");
+    std::fs::write(&config, text).expect("the file is written");
     let arguments = ["--config".to_owned(), config.display().to_string()];
     let cluster = Cluster::start("127.0.0.1:0", "9s", &arguments);
     let targets = json!([{ "targets": [cluster.address.to_string()] }]).to_string();
     // Rename the file into place, so that Prometheus never reads it half written.
-    let (new, place) = (prometheus.folder.join("new"), prometheus.folder.join("targets.json"));
-    std::fs::write(&new, targets).and_then(|()| std::fs::rename(&new, place)).expect("written");
+    let (new, targets_file) =
+        (prometheus.folder.join("new"), prometheus.folder.join("targets.json"));
+    std::fs::write(&new, targets)
+        .and_then(|()| std::fs::rename(&new, targets_file))
+        .expect("written");
     cluster
 }
 
@@ -93,7 +96,7 @@ fn dashboard_works_with_a_prometheus_backend() {
     let console_errors = browser.console_errors();
     let console_errors: Vec<_> = console_errors
         .iter()
-        .filter(|one| !one.contains("status of 400") && !one.contains("willReadFrequently"))
+        .filter(|error| !error.contains("status of 400") && !error.contains("willReadFrequently"))
         .collect();
     assert!(console_errors.is_empty(), "on the console: {console_errors:?}");
 
@@ -106,7 +109,7 @@ fn dashboard_works_with_a_prometheus_backend() {
     std::thread::sleep(Duration::from_secs(11));
     let after = count();
     assert_eq!(after[0] - before[0], 0.0, "ranges");
-    assert!(after[1] > before[1], "the newest values are asked for");
+    assert!(after[1] > before[1], "the latest values are queried");
     wait_for_state(&browser, "live");
 
     drop(prometheus);

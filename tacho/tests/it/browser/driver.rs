@@ -58,8 +58,8 @@ impl Browser {
             "goog:chromeOptions": options,
             "goog:loggingPrefs": { "browser": "ALL", "performance": "ALL" },
         } } });
-        let made = browser.send(&format!("{address}/session"), &wanted);
-        let id = made["sessionId"].as_str().unwrap_or_else(|| panic!("no session: {made}"));
+        let response = browser.send(&format!("{address}/session"), &wanted);
+        let id = response["sessionId"].as_str().unwrap_or_else(|| panic!("no session: {response}"));
         browser.session = format!("{address}/session/{id}");
         browser
     }
@@ -73,8 +73,8 @@ impl Browser {
     /// Sends a command and returns the `value` field of the response.
     fn send(&self, address: &str, body: &Value) -> Value {
         let request = self.agent.post(address).content_type("application/json");
-        let mut answer = request.send(body.to_string()).expect("chromedriver answers");
-        let text = answer.body_mut().read_to_string().expect("a text");
+        let mut reply = request.send(body.to_string()).expect("chromedriver answers");
+        let text = reply.body_mut().read_to_string().expect("a text");
         let mut json: Value = serde_json::from_str(&text).expect("JSON");
         json["value"].take()
     }
@@ -169,26 +169,25 @@ impl Browser {
 
     /// Returns the console's errors and warnings since the last call.
     pub fn console_errors(&self) -> Vec<String> {
-        let bad = |entry: &Value| entry["level"] == "SEVERE" || entry["level"] == "WARNING";
-        let log = self.log("browser").into_iter().filter(bad);
+        let is_problem = |entry: &Value| entry["level"] == "SEVERE" || entry["level"] == "WARNING";
+        let log = self.log("browser").into_iter().filter(is_problem);
         log.map(|entry| entry["message"].to_string()).collect()
     }
 
     /// Returns a screenshot of the window, as a base64-encoded PNG.
-    pub fn picture(&self) -> String {
+    pub fn screenshot(&self) -> String {
         let address = format!("{}/screenshot", self.session);
-        let mut answer = self.agent.get(address).call().expect("chromedriver answers");
-        let text =
-            answer.body_mut().with_config().limit(64 << 20).read_to_string().expect("a text");
+        let mut reply = self.agent.get(address).call().expect("chromedriver answers");
+        let text = reply.body_mut().with_config().limit(64 << 20).read_to_string().expect("a text");
         let json: Value = serde_json::from_str(&text).expect("JSON");
         json["value"].as_str().expect("a picture").to_owned()
     }
 
-    /// Polls `look` until it returns a value.
-    pub fn wait<T>(&self, what: &str, mut look: impl FnMut(&Self) -> Option<T>) -> T {
+    /// Polls `probe` until it returns a value.
+    pub fn wait<T>(&self, what: &str, mut probe: impl FnMut(&Self) -> Option<T>) -> T {
         let deadline = Instant::now() + self.timeout;
         loop {
-            if let Some(found) = look(self) {
+            if let Some(found) = probe(self) {
                 return found;
             }
             if Instant::now() > deadline {

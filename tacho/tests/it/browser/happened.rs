@@ -71,9 +71,9 @@ fn listed_events(browser: &Browser) -> Vec<(u64, String)> {
         "return [...document.querySelectorAll('{PANEL} .events li')].map((one) => \
          [Math.round(Number(one.dataset.time)), one.lastChild.textContent.trim()])"
     );
-    let all = browser.run(&script);
-    let one = |one: &Value| Some((one[0].as_u64()?, one[1].as_str()?.to_owned()));
-    all.as_array().expect("a list").iter().filter_map(one).collect()
+    let events = browser.run(&script);
+    let event = |event: &Value| Some((event[0].as_u64()?, event[1].as_str()?.to_owned()));
+    events.as_array().expect("a list").iter().filter_map(event).collect()
 }
 
 #[test]
@@ -97,15 +97,15 @@ fn past_alerts_and_restarts_appear_on_the_timeline() {
     let settings = Settings { clock: Arc::new(new.clock.clone()), ..Settings::default() };
     let builder = Listener::builder().query(new.manager.source(), settings).rules(&new.manager);
     let listener = builder.bind(&new.engine, "127.0.0.1:0").expect("a port");
-    let is_over = AtomicBool::new(false);
+    let is_stopped = AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            while !is_over.load(Ordering::Relaxed) {
+            while !is_stopped.load(Ordering::Relaxed) {
                 std::thread::sleep(Duration::from_secs(1));
                 new.step(1);
             }
         });
-        let over = StopOnDrop(&is_over);
+        let stop_guard = StopOnDrop(&is_stopped);
         let browser = Browser::start(1440, 900);
         let page = format!("http://{}/", listener.local_addr());
         browser.go(&format!("{page}#range=86400"));
@@ -116,30 +116,31 @@ fn past_alerts_and_restarts_appear_on_the_timeline() {
             (began + 2 * HOUR, "QueueVeryLong fired"),
             (began + 2 * HOUR, "QueueLong fired"),
         ];
-        let all = browser.wait("the night", |browser| {
-            Some(listed_events(browser)).filter(|all| all.len() == expected.len())
+        let events = browser.wait("the past events", |browser| {
+            Some(listed_events(browser)).filter(|events| events.len() == expected.len())
         });
-        for (time, words) in expected {
-            let is_it =
-                |one: &&(u64, String)| one.0.abs_diff(time) <= 60 && one.1.starts_with(words);
-            assert!(all.iter().any(|one| is_it(&one)), "{time} {words}: {all:?}");
+        for (time, prefix) in expected {
+            let is_match = |event: &&(u64, String)| {
+                event.0.abs_diff(time) <= 60 && event.1.starts_with(prefix)
+            };
+            assert!(events.iter().any(|event| is_match(&event)), "{time} {prefix}: {events:?}");
         }
         let is_long =
-            |one: &&(u64, String)| one.1.contains(", 19 min") || one.1.contains(", 20 min");
-        assert_eq!(all.iter().filter(is_long).count(), 2, "{all:?}");
+            |event: &&(u64, String)| event.1.contains(", 19 min") || event.1.contains(", 20 min");
+        assert_eq!(events.iter().filter(is_long).count(), 2, "{events:?}");
         assert!(pixels(&browser, PANEL, "bad") > 100 && pixels(&browser, PANEL, "mark") > 20);
         save_screenshot(&browser, "happened-24h.png");
         // Open a link to the time around the restart, when no alert fired.
         browser.go("about:blank");
         browser.go(&format!("{page}#from={}&to={}", ended - HOUR, ended + HOUR));
         wait_for_state(&browser, "live");
-        let all = browser.wait("the restart", |browser| {
-            Some(listed_events(browser)).filter(|all| all.len() == 1)
+        let events = browser.wait("the restart", |browser| {
+            Some(listed_events(browser)).filter(|events| events.len() == 1)
         });
-        assert!(all[0].1.starts_with("process started"), "{all:?}");
-        assert!(all[0].0.abs_diff(ended + MINUTE) <= 30, "{all:?}");
+        assert!(events[0].1.starts_with("process started"), "{events:?}");
+        assert!(events[0].0.abs_diff(ended + MINUTE) <= 30, "{events:?}");
         assert_eq!(browser.run("return document.getElementById('asof').hidden"), false);
         save_screenshot(&browser, "happened-restart.png");
-        drop(over);
+        drop(stop_guard);
     });
 }

@@ -46,7 +46,7 @@ fn save_screenshot(browser: &Browser, name: &str) {
     // Wait for one update, so that hover states and new charts are fully drawn.
     std::thread::sleep(Duration::from_millis(1500));
     let file = PathBuf::from(folder).join(name);
-    std::fs::write(&file, decode_base64(&browser.picture())).expect("the picture is written");
+    std::fs::write(&file, decode_base64(&browser.screenshot())).expect("the picture is written");
 }
 
 fn decode_base64(base64: &str) -> Vec<u8> {
@@ -58,12 +58,12 @@ fn decode_base64(base64: &str) -> Vec<u8> {
         _ => 63,
     };
     let bytes: Vec<u8> = base64.bytes().filter(|byte| *byte != b'=').collect();
-    let four = |part: &[u8]| {
+    let decode_chunk = |part: &[u8]| {
         let joined = part.iter().fold(0_u32, |all, byte| all << 6 | u32::from(value(*byte)));
         let bits = joined << (6 * (4 - part.len()));
         bits.to_be_bytes()[1..part.len()].to_vec()
     };
-    bytes.chunks(4).flat_map(four).collect()
+    bytes.chunks(4).flat_map(decode_chunk).collect()
 }
 
 /// Counts the pixels in a panel's canvas that are close to the colour of the CSS variable `name`.
@@ -201,9 +201,8 @@ fn check_filters_and_links(browser: &Browser, page: &str) {
     ));
     browser.wait("a filter", |browser| (browser.count("#filters .chip") == 1).then_some(()));
     browser.wait("only one series", |browser| (browser.count(button) == 0).then_some(()));
-    browser.wait("the others as well", |browser| {
-        (browser.count("[aria-busy=true]") == 0).then_some(())
-    });
+    browser
+        .wait("the other panels", |browser| (browser.count("[aria-busy=true]") == 0).then_some(()));
     assert_eq!(browser.count(".panel .error"), 0, "{:?}", browser.text(".panel .error"));
     browser.run("document.querySelector('[data-range=\"900\"]').focus()");
     browser.press(ENTER);
@@ -265,7 +264,7 @@ fn check_keyboard_navigation(browser: &Browser) {
 }
 
 /// Checks that nothing overflows at the width of a phone.
-fn check_phone_layout(browser: &Browser, picture: &str) {
+fn check_phone_layout(browser: &Browser, screenshot: &str) {
     let phone = json!({ "width": 390, "height": 844, "deviceScaleFactor": 2, "mobile": true });
     browser.cdp("Emulation.setDeviceMetricsOverride", &phone);
     browser.run("scrollTo(0, 0)");
@@ -274,10 +273,10 @@ fn check_phone_layout(browser: &Browser, picture: &str) {
                       ...[...document.querySelectorAll('canvas')].filter((one) => one.checkVisibility()).map((one) => one.getBoundingClientRect().right))";
         (browser.run(widest).as_f64()? <= 390.0).then_some(())
     });
-    let hangs = "return [...document.querySelectorAll('body *')].filter((one) => one.checkVisibility() && one.getBoundingClientRect().right > 391 \
+    let overflowing = "return [...document.querySelectorAll('body *')].filter((one) => one.checkVisibility() && one.getBoundingClientRect().right > 391 \
                  && !one.closest('.table, canvas, .u-wrap, .skip, .question')).map((one) => one.outerHTML.slice(0, 120))";
-    assert_eq!(browser.run(hangs), json!([]));
-    save_screenshot(browser, picture);
+    assert_eq!(browser.run(overflowing), json!([]));
+    save_screenshot(browser, screenshot);
     browser.cdp("Emulation.clearDeviceMetricsOverride", &json!({}));
 }
 
@@ -313,17 +312,19 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
 
     // The invalid query logs a 400, and this test's pixel reads log a warning.
     let is_expected =
-        |one: &String| one.contains("status of 400") || one.contains("willReadFrequently");
+        |entry: &String| entry.contains("status of 400") || entry.contains("willReadFrequently");
     let console_errors: Vec<String> =
-        browser.console_errors().into_iter().filter(|one| !is_expected(one)).collect();
+        browser.console_errors().into_iter().filter(|entry| !is_expected(entry)).collect();
     assert_eq!(console_errors, [""; 0], "on the console");
     let requested = browser.requested_urls();
     // Ignore the browser's internal start page.
-    let is_internal =
-        |one: &&String| ["chrome:", "about:", "data:"].iter().any(|scheme| one.starts_with(scheme));
-    let requested: Vec<String> = requested.into_iter().filter(|one| !is_internal(&one)).collect();
+    let is_internal = |entry: &&String| {
+        ["chrome:", "about:", "data:"].iter().any(|scheme| entry.starts_with(scheme))
+    };
+    let requested: Vec<String> =
+        requested.into_iter().filter(|entry| !is_internal(&entry)).collect();
     assert!(
-        requested.len() > 20 && requested.iter().all(|one| one.starts_with(&page)),
+        requested.len() > 20 && requested.iter().all(|entry| entry.starts_with(&page)),
         "{requested:?}"
     );
 
@@ -342,5 +343,5 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
     wait_for_panels(&browser);
     check_latency(&browser);
     let console_errors = browser.console_errors();
-    assert!(console_errors.iter().all(|one| one.contains("net::ERR_")), "{console_errors:?}");
+    assert!(console_errors.iter().all(|entry| entry.contains("net::ERR_")), "{console_errors:?}");
 }

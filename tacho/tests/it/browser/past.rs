@@ -56,16 +56,16 @@ fn every_range_has_its_panels() {
     let builder = Listener::builder().query(Arc::new(history), settings);
     let listener = builder.bind(&engine, "127.0.0.1:0").expect("a port");
 
-    let is_over = AtomicBool::new(false);
+    let is_stopped = AtomicBool::new(false);
     std::thread::scope(|scope| {
         // Keep taking snapshots, or the dashboard would report stale data.
         scope.spawn(|| {
-            while !is_over.load(Ordering::Relaxed) {
+            while !is_stopped.load(Ordering::Relaxed) {
                 std::thread::sleep(Duration::from_secs(1));
                 step(1);
             }
         });
-        let over = StopOnDrop(&is_over);
+        let stop_guard = StopOnDrop(&is_stopped);
         let browser = Browser::start(1440, 900);
         browser.go(&format!("http://{}/", listener.local_addr()));
         wait_for_state(&browser, "live");
@@ -73,7 +73,7 @@ fn every_range_has_its_panels() {
             [(300, "5m"), (900, "15m"), (3_600, "1h"), (21_600, "6h"), (DAY, "24h")]
         {
             browser.run(&format!("document.querySelector('[data-range=\"{range}\"]').click()"));
-            for (panel, colour, least) in [
+            for (panel, colour, min_pixels) in [
                 ("store_writes_total", "series-0", 300),
                 ("store_write_duration_seconds", "p50", 300),
             ] {
@@ -81,12 +81,13 @@ fn every_range_has_its_panels() {
                 browser.wait(&format!("{panel} of {name}"), |browser| {
                     let is_loaded = browser.count("[aria-busy=true]") == 0;
                     let is_drawn = browser.count(&format!("{panel}:not(.none) canvas")) == 1;
-                    (is_loaded && is_drawn && pixels(browser, &panel, colour) > least).then_some(())
+                    (is_loaded && is_drawn && pixels(browser, &panel, colour) > min_pixels)
+                        .then_some(())
                 });
             }
             save_screenshot(&browser, &format!("past-{name}.png"));
         }
-        drop(over);
+        drop(stop_guard);
     });
 }
 
@@ -109,16 +110,16 @@ fn ended_history_is_not_live_and_alert_links_open_their_query() {
     let settings = Settings { clock: Arc::new(clock), ..Settings::default() };
     let builder = Listener::builder().query(Arc::new(history), settings);
     let listener = builder.bind(&engine, "127.0.0.1:0").expect("a port");
-    let is_over = AtomicBool::new(false);
+    let is_stopped = AtomicBool::new(false);
     std::thread::scope(|scope| {
         // As in `tacho open`, snapshots continue while the clock is stopped.
         scope.spawn(|| {
-            while !is_over.load(Ordering::Relaxed) {
+            while !is_stopped.load(Ordering::Relaxed) {
                 std::thread::sleep(Duration::from_millis(500));
                 engine.refresh();
             }
         });
-        let _over = StopOnDrop(&is_over);
+        let _stop_guard = StopOnDrop(&is_stopped);
         let browser = Browser::start(1440, 900);
         let link = "graph?g0.expr=rate%28store_writes_total%5B30s%5D%29+%3E+0.02&g0.tab=1";
         browser.go(&format!("http://{}/{link}", listener.local_addr()));
@@ -128,8 +129,8 @@ fn ended_history_is_not_live_and_alert_links_open_their_query() {
         assert!(state.starts_with("as of ") && age.ends_with(" ago"), "{state}, {age}");
         assert_eq!(browser.text("#name").as_deref(), Some("orders"));
         assert_eq!(browser.run("return document.title"), "orders");
-        let asked = browser.run("return document.querySelector('#query').value");
-        assert_eq!(asked, "rate(store_writes_total[30s]) > 0.02");
+        let query_text = browser.run("return document.querySelector('#query').value");
+        assert_eq!(query_text, "rate(store_writes_total[30s]) > 0.02");
         browser.wait("its answer", |browser| (browser.count("#answer canvas") == 1).then_some(()));
         save_screenshot(&browser, "past-link.png");
     });

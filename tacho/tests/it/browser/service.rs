@@ -1,4 +1,4 @@
-//! The dashboard of a service that has neither bundles nor a health report.
+//! The dashboard of a service without bundles.
 
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, Gauge, Registry};

@@ -32,7 +32,8 @@ fn stalled_write(server: &Cluster, stage: &str, nodes: &[String]) -> Option<Writ
     let response: Value = serde_json::from_str(&body).expect("JSON");
     let stalled = |write: &Value| {
         let node = format!("node {}", write["labels"]["replica"].as_str()?);
-        let stage = write["stages"].as_array()?.iter().find(|one| one["name"] == stage)?;
+        let stage =
+            write["stages"].as_array()?.iter().find(|candidate| candidate["name"] == stage)?;
         let is_stalled = write["labels"]["group"] == "demo/0"
             && nodes.contains(&node)
             && stage["duration"].as_f64()? > STALL_SECONDS;
@@ -43,7 +44,7 @@ fn stalled_write(server: &Cluster, stage: &str, nodes: &[String]) -> Option<Writ
     all.max_by(|a, b| a.end.total_cmp(&b.end))
 }
 
-/// The nodes that the cluster says it has stalled. On a busy machine the leader can change.
+/// The nodes that the cluster's log reports as stalled. On a busy machine the leader can change.
 fn stalled_nodes(cluster: &Cluster) -> Vec<String> {
     let node = |line: &String| {
         let (before, _) = line.split_once(", the leader of demo/0, stalls")?;
@@ -74,7 +75,8 @@ fn is_listed(browser: &Browser, stage: &str, Write { node, id, .. }: &Write) -> 
 /// Opens the dashboard and finds `write` with at most two clicks: on its time in the heat map and,
 /// if a busy machine made ten other writes even slower, on "Show more".
 ///
-/// The test cannot read the time axis, so it corrects its aim by the time that a click selected.
+/// The test cannot read the time axis, so it corrects the click position by the difference between
+/// the write's time and the selected time.
 fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
     let first_screen = format!(
         "document.querySelector('{PANEL} [data-tool=slowest][aria-expanded=true]')?.click(); scrollTo(0, 0)"
@@ -83,13 +85,13 @@ fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
         "const found = /slowest=.*=(\\d+)-(\\d+)/.exec(decodeURIComponent(location.hash));
                          return found && (Number(found[1]) + Number(found[2])) / 2";
     browser.go(&server.page());
-    let mut aim = 1.0_f64;
+    let mut position = 1.0_f64;
     browser.wait(&format!("{write:?} in the list"), |browser| {
         browser.run(&first_screen);
-        aim = aim.clamp(0.002, 0.998);
-        browser.click_at(&format!("{PANEL} .u-over"), aim)?;
+        position = position.clamp(0.002, 0.998);
+        browser.click_at(&format!("{PANEL} .u-over"), position)?;
         // The click misses if a new alert has just moved the chart.
-        aim += (write.end - browser.run(selected_time).as_f64()?) / RANGE;
+        position += (write.end - browser.run(selected_time).as_f64()?) / RANGE;
         let result = format!("{PANEL} .slowest :is(table, .note, .error)");
         browser.wait("the list", |browser| browser.text(&result));
         if !is_listed(browser, stage, write) {
@@ -110,15 +112,16 @@ fn check_stall(browser: &Browser, groups: u32, stall: &str, stage: &str) {
     let cluster =
         Cluster::spawn(command.args(["--listen", "127.0.0.1:0", "--config"]).arg(&config));
     let open = || Cluster::spawn(tacho("open --listen 127.0.0.1:0").arg(&history));
-    let kept_by = |server: &Cluster| stalled_write(server, stage, &stalled_nodes(&cluster));
+    let stalled_write_in =
+        |server: &Cluster| stalled_write(server, stage, &stalled_nodes(&cluster));
 
-    let write = browser.wait("a stalled write", |_| kept_by(&cluster));
+    let write = browser.wait("a stalled write", |_| stalled_write_in(&cluster));
     find(browser, &cluster, stage, &write);
     save_screenshot(browser, &format!("slowest-{stall}.png"));
     browser.go("about:blank");
 
     // The history reaches the disk on another thread.
-    let write = browser.wait("a stalled write on disk", |_| kept_by(&open()));
+    let write = browser.wait("a stalled write on disk", |_| stalled_write_in(&open()));
     drop(cluster);
     let opened = open();
     find(browser, &opened, stage, &write);

@@ -10,7 +10,7 @@ use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, Gauge, Health, History, Listener, ManualClock, Registry};
 
 /// The query timeout, which must not expire on an overloaded machine.
-const QUERY_LIMIT: Duration = Duration::from_secs(600);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub struct Process {
     pub engine: Engine,
@@ -34,7 +34,7 @@ impl Process {
         let rules = rules.start(&engine, &history).expect("rules");
         let settings = Settings {
             clock: Arc::new(clock.clone()),
-            time_limit: QUERY_LIMIT,
+            time_limit: QUERY_TIMEOUT,
             ..Settings::default()
         };
         let listener = Listener::builder().query(rules.source(), settings).rules(&rules);
@@ -52,7 +52,7 @@ impl Process {
         self.now
     }
 
-    /// Closes the listener, and keeps the engine running until it is closed.
+    /// Closes the listener. The engine is dropped only after that.
     pub fn stop_listening(self) {
         self.listener.stop();
     }

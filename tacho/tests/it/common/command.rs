@@ -19,24 +19,24 @@ pub fn output(mut command: impl BorrowMut<Command>) -> (Output, String, String) 
     (output, out, err)
 }
 
-/// Like [`output`], but interrupts the command once `is_enough` accepts its standard error so far.
+/// Like [`output`], but interrupts the command once `should_stop` accepts its standard error so far.
 /// The command must have its own deadline, in case that never happens.
-pub fn output_once(
+pub fn output_until(
     command: &mut Command,
-    mut is_enough: impl FnMut(&str) -> bool,
+    mut should_stop: impl FnMut(&str) -> bool,
 ) -> (Output, String, String) {
     let mut child =
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command runs");
     let (mut err, mut is_interrupted) = (String::new(), false);
     for line in BufReader::new(child.stderr.take().expect("a pipe")).lines() {
         err.extend([&line.expect("text"), "\n"]);
-        if !is_interrupted && is_enough(&err) {
+        if !is_interrupted && should_stop(&err) {
             is_interrupted = true;
             interrupt(&child);
         }
     }
-    let output = child.wait_with_output().expect("it ends");
-    assert!(is_interrupted, "it ended by itself: {err}");
+    let output = child.wait_with_output().expect("the process exits");
+    assert!(is_interrupted, "the command exited before it was interrupted: {err}");
     let out = String::from_utf8(output.stdout.clone()).expect("text");
     (output, out, err)
 }

@@ -47,14 +47,15 @@ pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
 }
 
 /// Starts a monitor and returns it with its address. Its cuts wait long enough to be complete,
-/// because series may contradict each other in an incomplete one.
-pub fn served(rules: RuleLoader) -> (Monitor, SocketAddr) {
+/// because series may contradict each other in an incomplete snapshot.
+pub fn start_served_monitor(rules: RuleLoader) -> (Monitor, SocketAddr) {
     let mut config = Config::default();
     // On a busy machine, a thread may be preempted within an update for longer than the default.
     config.engine.cut_timeout = Span(TIMEOUT);
     let listen = Listen::At("127.0.0.1:0".to_owned());
-    let monitor = Monitor::configured(&config, Some(listen), None, rules).expect("it is served");
-    let address = monitor.address().expect("there is a page");
+    let monitor =
+        Monitor::configured(&config, Some(listen), None, rules).expect("the listener is running");
+    let address = monitor.address().expect("there is a listener");
     (monitor, address)
 }
 
@@ -65,8 +66,8 @@ pub struct LeftBehind {
     pub load: Load,
 }
 
-/// Takes a snapshot, and isolates a follower until the leader has purged entries that it lacks.
-/// Calls `meanwhile` on every poll.
+/// Takes a snapshot, and isolates a follower until the leader has purged entries that the follower
+/// lacks. Calls `meanwhile` on every poll.
 pub async fn leave_behind(
     cluster: &Cluster,
     clients: usize,
@@ -88,8 +89,10 @@ pub async fn leave_behind(
 
 /// Returns whether a node has purged more than 100 log entries.
 pub async fn has_purged(cluster: &Cluster, node: NodeId) -> bool {
-    let seen = cluster.metrics(node).await;
-    seen.and_then(|seen| seen.purged).is_some_and(|purged| purged.index > 100)
+    let node_metrics = cluster.metrics(node).await;
+    node_metrics
+        .and_then(|node_metrics| node_metrics.purged)
+        .is_some_and(|purged| purged.index > 100)
 }
 
 /// Waits until all nodes have applied the same log, and returns the state that they agree on.

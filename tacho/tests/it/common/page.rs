@@ -7,10 +7,10 @@ use std::net::{SocketAddr, TcpStream};
 pub fn get(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
     let mut stream = TcpStream::connect(address)?;
     write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
-    let answer = io::read_to_string(stream)?;
-    let parts = answer.split_once("\r\n\r\n");
+    let response = io::read_to_string(stream)?;
+    let parts = response.split_once("\r\n\r\n");
     let parts = parts.and_then(|(head, body)| Some((head.split(' ').nth(1)?.parse().ok()?, body)));
-    let (status, body) = parts.ok_or_else(|| io::Error::other(format!("no answer: {answer}")))?;
+    let (status, body) = parts.ok_or_else(|| io::Error::other(format!("no answer: {response}")))?;
     Ok((status, body.to_owned()))
 }
 
@@ -37,7 +37,7 @@ impl Sample {
 impl Page {
     /// Scrapes `/metrics` at `address`.
     pub fn scrape(address: SocketAddr) -> Self {
-        let (status, body) = get(address, "/metrics").expect("it is served");
+        let (status, body) = get(address, "/metrics").expect("the listener is running");
         assert_eq!(status, 200, "{body}");
         Self::parse(&body)
     }
@@ -58,14 +58,14 @@ impl Page {
         self.0.iter().filter(move |sample| sample.name == name)
     }
 
-    /// The sum over all series of `name` that `chosen` accepts.
-    pub fn sum_of(&self, name: &str, chosen: impl Fn(&Sample) -> bool) -> f64 {
-        self.samples(name).filter(|sample| chosen(sample)).map(|sample| sample.value).sum()
+    /// The sum over all series of `name` that `filter_fn` accepts.
+    pub fn sum_where(&self, name: &str, filter_fn: impl Fn(&Sample) -> bool) -> f64 {
+        self.samples(name).filter(|sample| filter_fn(sample)).map(|sample| sample.value).sum()
     }
 
     /// The sum over all series of `name`.
     pub fn sum(&self, name: &str) -> f64 {
-        self.sum_of(name, |_| true)
+        self.sum_where(name, |_| true)
     }
 
     /// Returns whether any series of the metric has a positive value or count.
@@ -84,8 +84,8 @@ impl Page {
                 (rest.trim_end_matches(',').to_owned(), bound.to_owned())
             };
             let name = format!("{metric}_bucket");
-            let own = self.samples(&name).filter(|bucket| labels(bucket).0 == count.labels);
-            let buckets: Vec<&Sample> = own.collect();
+            let matching = self.samples(&name).filter(|bucket| labels(bucket).0 == count.labels);
+            let buckets: Vec<&Sample> = matching.collect();
             assert!(buckets.windows(2).all(|pair| pair[0].value <= pair[1].value), "{buckets:?}");
             let last = buckets.last().unwrap_or_else(|| panic!("{metric} has buckets"));
             assert_eq!((last.value, labels(last).1.as_str()), (count.value, "\"+Inf\""));

@@ -14,13 +14,14 @@ pub const RULES: &str = "groups: [{name: test, rules: [{alert: ElectionHeld, \
                      action: Look who lost the leader.}}]}]";
 
 /// The path of the built-in Raft rules.
-pub const SHIPPED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/rules/src/raft.yml");
+pub const BUILT_IN_RULES: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/rules/src/raft.yml");
 
 /// Writes [`RULES`] to `folder`, and returns the flags that load them and the built-in rules.
 pub fn rules(folder: &Path) -> Vec<String> {
     let rules = folder.join("rules.yml");
     std::fs::write(&rules, RULES).expect("the file is written");
-    ["--rules", SHIPPED, "--rules", &rules.display().to_string()].map(str::to_owned).into()
+    ["--rules", BUILT_IN_RULES, "--rules", &rules.display().to_string()].map(str::to_owned).into()
 }
 
 /// A `tacho` process with a dashboard, which receives SIGKILL on drop.
@@ -31,12 +32,12 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a run that listens at `address` and kills the leader at the interval `kills`.
-    pub fn start(address: &str, kills: &str, arguments: &[String]) -> Self {
+    /// Starts a run that listens at `address` and kills the leader at the interval `kill_interval`.
+    pub fn start(address: &str, kill_interval: &str, arguments: &[String]) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
         // Use few clients, to leave CPU time for the browser.
         command.args(["raft", "--log", "memory", "--clients", "2", "--listen", address]);
-        command.args(["--kill-leader-every", kills]).args(arguments);
+        command.args(["--kill-leader-every", kill_interval]).args(arguments);
         Self::spawn(&mut command)
     }
 

@@ -11,7 +11,7 @@ use serde_json::Value;
 use tacho::fleet::Fleet;
 use tachometer::generate::Scrape;
 
-use crate::fleet::stand::{Node, args, encoded, get, number, page, wait_for_number};
+use crate::fleet::fixtures::{Node, args, encoded, get, number, page, wait_for_number};
 use test_support::servers::{Server, first_event};
 
 /// The scrape interval and timeout, long enough for a busy machine.
@@ -23,7 +23,7 @@ fn prometheus(nodes: &[Node], native: bool) -> Server {
     let config = Scrape::new(targets).interval(SCRAPE_INTERVAL).to_yaml().expect("addresses");
     let command = |folder: &Path, ports: &[std::net::SocketAddr]| {
         let file = folder.join("prometheus.yml");
-        std::fs::write(&file, &config).expect("it can be written");
+        std::fs::write(&file, &config).expect("the file is written");
         let mut command = Command::new("prometheus");
         command
             .arg(format!("--config.file={}", file.display()))
@@ -85,15 +85,15 @@ fn check_dashboard_requests(fleet: &Fleet, native: bool) {
     } else {
         "increase(allsource_ingestion_duration_seconds_bucket[30s])"
     };
-    let heat = format!("/api/v1/heatmap?query={}&quantile=0.99&{span}", encoded(histogram));
-    let counted = |columns: &Value| {
+    let heatmap_path = format!("/api/v1/heatmap?query={}&quantile=0.99&{span}", encoded(histogram));
+    let total_count = |columns: &Value| {
         let columns = columns.as_array().expect("columns").iter();
         columns.filter_map(|column| column["count"].as_f64()).sum::<f64>()
     };
     wait_until("a heat map", || {
-        let (status, answer) = get(fleet, &heat);
+        let (status, answer) = get(fleet, &heatmap_path);
         assert_eq!(status, 200, "{answer}");
-        counted(&answer["data"]["columns"]) > 0.0
+        total_count(&answer["data"]["columns"]) > 0.0
     });
     let (status, names) = get(fleet, "/api/v1/label/__name__/values");
     assert!(status == 200 && names.to_string().contains("\"scrape_duration_seconds\""), "{names}");
@@ -102,11 +102,11 @@ fn check_dashboard_requests(fleet: &Fleet, native: bool) {
     let path =
         format!("/api/v1/live?query={}&heatmap={}", encoded("count(up)"), encoded(histogram));
     wait_until("a tick with a heat map", || {
-        let event = first_event(fleet.address().expect("it is served"), &path);
+        let event = first_event(fleet.address().expect("the listener is running"), &path);
         let tick: Value = serde_json::from_str(&event).expect("JSON");
         let tick = &tick["data"];
         tick["values"][0]["result"][0]["value"][1] == "2"
-            && counted(&tick["heatmaps"][0]["columns"]) > 0.0
+            && total_count(&tick["heatmaps"][0]["columns"]) > 0.0
     });
 }
 
@@ -127,7 +127,7 @@ fn queries_are_forwarded_to_the_backend() {
     let fleets = servers.map(|(native, server)| {
         let mut args = args(&targets);
         args.backend = Some(format!("http://{}", server.address));
-        (native, server, Fleet::start(&args).expect("it starts"))
+        (native, server, Fleet::start(&args).expect("the fleet starts"))
     });
     for (_, _, fleet) in &fleets {
         wait_for_number(fleet, "sum(up)", 2.0);
@@ -135,10 +135,12 @@ fn queries_are_forwarded_to_the_backend() {
     }
     std::thread::scope(|scope| {
         // Dropping the sender stops the thread, even after a panic.
-        let (_keep_running, ends) = mpsc::channel::<()>();
+        let (_keep_running, stop_signal) = mpsc::channel::<()>();
         let nodes = &nodes;
         scope.spawn(move || {
-            while ends.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
+            while stop_signal.recv_timeout(Duration::from_millis(50))
+                == Err(RecvTimeoutError::Timeout)
+            {
                 record(nodes);
             }
         });
@@ -169,6 +171,8 @@ fn check_fleet(native: bool, server: Server, fleet: Fleet) {
     assert!(status == 503 && answer["status"] == "error", "{status} {answer}");
     let (status, answer) = get(&fleet, "/api/v1/dashboard/overview");
     assert!(status >= 500 && answer["status"] == "error", "{status} {answer}");
-    wait_until("its own health", || page(&fleet, "/health").1.contains("\"status\":\"healthy\""));
+    wait_until("the fleet's own health", || {
+        page(&fleet, "/health").1.contains("\"status\":\"healthy\"")
+    });
     fleet.stop();
 }

@@ -1,7 +1,7 @@
 //! A fleet and Prometheus scrape the same etcd cluster with the same rules, and agree while its
 //! members fail.
 //!
-//! Times are compared by the timestamps of their own samples, so a busy machine slows the test
+//! The test compares the timestamps of each side's samples, so a busy machine slows the test
 //! without failing it.
 
 use std::collections::BTreeSet;
@@ -16,7 +16,7 @@ use tacho::fleet::Fleet;
 use test_support::loopback::{free_addresses, wait, wait_for};
 use test_support::servers::{Running, Server, ask, encoded};
 
-use super::stand::{Served, args, wait_for_number};
+use super::fixtures::{Listening, args, wait_for_number};
 
 /// The scrape interval, in seconds.
 const INTERVAL: f64 = 2.0;
@@ -39,8 +39,8 @@ groups:
     expr: vector(1)
 "#;
 
-/// Both scrape each member once per interval, so this counter rises steadily for as long as the
-/// member runs.
+/// The fleet and Prometheus scrape each member once per interval, so this counter rises steadily
+/// for as long as the member runs.
 const SCRAPES: &str = r#"promhttp_metric_handler_requests_total{code="200"}"#;
 
 struct Member {
@@ -107,7 +107,7 @@ impl Api {
     fn firing(self) -> BTreeSet<String> {
         let label = |series: &Value, name| series["metric"][name].as_str().unwrap_or("").to_owned();
         let all = self.instant(r#"ALERTS{alertstate="firing"}"#, now());
-        all.iter().map(|one| alert(&label(one, "alertname"), &label(one, "instance"))).collect()
+        all.iter().map(|item| alert(&label(item, "alertname"), &label(item, "instance"))).collect()
     }
 
     /// The times between the samples of the selected series since `from`, in ascending order.
@@ -163,8 +163,8 @@ impl Comparison {
         });
     }
 
-    /// After `change`, both have the `expected` alerts, and each fires or resolves in both within
-    /// one interval.
+    /// Asserts that after `change` the fleet and Prometheus have the `expected` alerts, and that
+    /// they fire or resolve each alert within one interval of each other.
     fn expect(&mut self, expected: &[String], change: impl FnOnce()) {
         let expected: BTreeSet<_> = expected.iter().cloned().collect();
         self.wait_for_alerts(&self.firing);
@@ -189,8 +189,8 @@ impl Comparison {
         self.firing = expected;
     }
 
-    /// Waits until both have the same positive value for each of `queries` at the same time, within
-    /// 2 %.
+    /// Waits until the fleet and Prometheus have the same positive value for each of `queries` at
+    /// the same time, within 2 %.
     fn expect_rates(&self, queries: &[String]) {
         for query in queries {
             let (ours, theirs) = wait(|| {
@@ -224,7 +224,7 @@ fn start_fleet(folder: &Path, members: &[Member]) -> Fleet {
              interval = \"{INTERVAL}s\"\nlabels.job = \"etcd\"\n"
         );
     }
-    fs::write(folder.join("fleet.toml"), config).expect("it can be written");
+    fs::write(folder.join("fleet.toml"), config).expect("the file is written");
     let mut args = args(&[]);
     (args.config, args.rules) = (Some(folder.join("fleet.toml")), vec![folder.join("rules.yml")]);
     Fleet::start(&args).expect("the fleet starts")
@@ -238,12 +238,12 @@ fn start_prometheus(folder: &Path, members: &[Member]) -> Server {
     for Member { name, metrics, .. } in members {
         config += &format!("  - {{targets: ['{metrics}'], labels: {{instance: {name}}}}}\n");
     }
-    fs::write(folder.join("prometheus.yml"), config).expect("it can be written");
-    Server::start_with("prometheus", 1, "/-/ready", |own, ports| {
+    fs::write(folder.join("prometheus.yml"), config).expect("the file is written");
+    Server::start_with("prometheus", 1, "/-/ready", |data_dir, ports| {
         let mut command = Command::new("prometheus");
         command
             .arg(format!("--config.file={}", folder.join("prometheus.yml").display()))
-            .arg(format!("--storage.tsdb.path={}", own.join("data").display()))
+            .arg(format!("--storage.tsdb.path={}", data_dir.join("data").display()))
             .arg(format!("--web.listen-address={}", ports[0]));
         command
     })
@@ -254,9 +254,9 @@ fn start_prometheus(folder: &Path, members: &[Member]) -> Server {
 fn alerts_and_rates_match_prometheus_through_a_leader_kill_quorum_loss_and_restart() {
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
-    fs::write(folder.join("rules.yml"), RULES).expect("it can be written");
+    fs::write(folder.join("rules.yml"), RULES).expect("the file is written");
     let mut members = [1, 2, 3].map(Member::new);
-    let cluster = members.each_ref().map(|one| format!("{}=http://{}", one.name, one.peer));
+    let cluster = members.each_ref().map(|item| format!("{}=http://{}", item.name, item.peer));
     let cluster = cluster.join(",");
     for member in &mut members {
         member.start(folder, &cluster);
@@ -266,15 +266,15 @@ fn alerts_and_rates_match_prometheus_through_a_leader_kill_quorum_loss_and_resta
     wait_for("Prometheus", || theirs.number(all_have_leaders, now()).filter(|sum| *sum == 3.0));
     let fleet = start_fleet(folder, &members);
     wait_for_number(&fleet, all_have_leaders, 3.0);
-    let ours = Api(fleet.served());
+    let ours = Api(fleet.listen_address());
     let mut both = Comparison { fleet: ours, prometheus: theirs, firing: BTreeSet::new() };
     let rates = |members: &[Member]| -> Vec<String> {
         let running = members.iter().filter(|member| member.process.is_some());
-        let of = |Member { name, .. }: &Member| {
+        let rate_queries = |Member { name, .. }: &Member| {
             let selector = SCRAPES.replace('}', &format!(r#",instance="{name}"}}"#));
             ["rate", "irate"].map(|function| format!("{function}({selector}[10s])"))
         };
-        running.flat_map(of).collect()
+        running.flat_map(rate_queries).collect()
     };
     let traffic = ["sum(rate(etcd_network_peer_sent_bytes_total[10s]))".to_owned()];
     both.expect_rates(&rates(&members));
@@ -309,9 +309,9 @@ fn alerts_and_rates_match_prometheus_through_a_leader_kill_quorum_loss_and_resta
 
     // Stop short of now, because a scrape may arrive between the query's two selections.
     let to = now() - 2.0 * INTERVAL;
-    let outlived = "count(etcd_server_is_leader and on (instance) up == 0)";
+    let stale_series = "count(etcd_server_is_leader and on (instance) up == 0)";
     assert_eq!(
-        ours.range(outlived, killed.max(to - 500.0), to.max(killed)),
+        ours.range(stale_series, killed.max(to - 500.0), to.max(killed)),
         [Value::Null; 0],
         "a dead member had series"
     );

@@ -2,8 +2,8 @@
 
 mod backend;
 mod etcd;
+mod fixtures;
 mod process;
-mod stand;
 
 use std::fs;
 use std::io::{Read, Write};
@@ -11,17 +11,17 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
 use test_support::loopback::{free_address, hang, wait, wait_until};
 
-use stand::{Node, args, get, number, wait_for_number};
+use fixtures::{Node, args, get, number, wait_for_number};
 use tacho::fleet::Fleet;
 
-/// Starts a server that handles each connection with `answer` on a new thread.
-fn server(answer: impl Fn(TcpStream) + Clone + Send + 'static) -> SocketAddr {
+/// Starts a server that handles each connection with `respond` on a new thread.
+fn server(respond: impl Fn(TcpStream) + Clone + Send + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("an address");
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
-            let answer = answer.clone();
-            thread::spawn(move || answer(stream));
+            let respond = respond.clone();
+            thread::spawn(move || respond(stream));
         }
     });
     address
@@ -31,17 +31,17 @@ fn server(answer: impl Fn(TcpStream) + Clone + Send + 'static) -> SocketAddr {
 fn fleet_p99_merges_histograms_instead_of_averaging() {
     let nodes = [Node::start(), Node::start(), Node::start()];
     let targets: Vec<_> = (0..3).map(|at| nodes[at].target(&format!("n{at}"))).collect();
-    let fleet = Fleet::start(&args(&targets)).expect("it starts");
+    let fleet = Fleet::start(&args(&targets)).expect("the fleet starts");
     wait_for_number(&fleet, "sum(fleet_target_up)", 3.0);
     // Wait until the empty histograms are scraped, so that the rates cover all later values.
     wait_for_number(&fleet, "count(raft_commit_latency_seconds)", 3.0);
     // One node is busy and fast, one is slower, and one is nearly idle and very slow.
     let mut all = Vec::new();
     let mut p99s = Vec::new();
-    for (node, (count, least)) in
+    for (node, (count, minimum)) in
         nodes.iter().zip([(20_000u64, 500_000u64), (10_000, 2_000_000), (90, 700_000_000)])
     {
-        let mut values: Vec<u64> = (0..count).map(|at| least + least * at / count).collect();
+        let mut values: Vec<u64> = (0..count).map(|at| minimum + minimum * at / count).collect();
         for value in &values {
             node.raft.commit_latency.record(*value);
         }
@@ -61,7 +61,7 @@ fn fleet_p99_merges_histograms_instead_of_averaging() {
         // On a busy machine a scrape can time out, which removes that node until the next one.
         wait(|| match number(&fleet, query) {
             Some(p99) if (p99 / exact - 1.0).abs() < 0.02 => Ok(()),
-            p99 => Err(format!("{query} is {p99:?}, of all values it is {exact}")),
+            p99 => Err(format!("{query} is {p99:?}, but the p99 of all values is {exact}")),
         });
     }
     fleet.stop();
@@ -73,7 +73,7 @@ fn the_alert_for_a_dead_target_does_not_wait_for_the_next_poll() {
     let mut args = args(&[alive.target("n1"), format!("n2={}", free_address())]);
     // There is no second poll, so the alert fires only if rules are evaluated between polls.
     args.interval = test_support::loopback::NEVER;
-    let fleet = Fleet::start(&args).expect("it starts");
+    let fleet = Fleet::start(&args).expect("the fleet starts");
     wait_until("its alert fires", || {
         let (_, answer) = get(&fleet, "/api/v1/alerts");
         let alerts = answer["data"]["alerts"].as_array().expect("a list").clone();
@@ -90,12 +90,12 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
     one.raft.follower_lag_seconds.at(["2"]).set(0.01);
     one.raft.follower_lag_seconds.at(["3"]).set(0.5);
     one.raft.follower_lag_seconds.at(["4"]).set(0.01);
-    let hangs = server(|stream| {
+    let hanging = server(|stream| {
         hang();
         drop(stream);
     });
     let head = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\n\r\n";
-    let floods = server(move |mut stream| {
+    let flooding = server(move |mut stream| {
         let _ = stream.write_all(head.as_bytes());
         let line = [b'#'; 1 << 16];
         // Send 100 MB, or as much as the client accepts.
@@ -105,7 +105,7 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
             }
         }
     });
-    let lies = server(move |mut stream| {
+    let mistyped = server(move |mut stream| {
         let mut request = [0; 4_096];
         let _ = stream.read(&mut request);
         let page =
@@ -115,23 +115,23 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
     // Give the healthy targets long timeouts, so that a busy machine does not fail their scrapes.
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("fleet.toml");
-    let patient = |name: &str, node: &Node| {
+    let source_with_long_timeouts = |name: &str, node: &Node| {
         let address = node.listener.local_addr();
         format!(
             "[sources.{name}]\ntype = \"page\"\nurl = \"http://{address}/metrics\"\ntime_limit = \"10s\"\nstale_after = \"60s\"\n"
         )
     };
-    let text = patient("one", &one) + &patient("two", &two);
-    fs::write(&file, text).expect("it can be written");
+    let text = source_with_long_timeouts("one", &one) + &source_with_long_timeouts("two", &two);
+    fs::write(&file, text).expect("the file is written");
     let targets = [
         killed.target("killed"),
-        format!("hangs={hangs}"),
-        format!("floods={floods}"),
-        format!("lies={lies}"),
+        format!("hangs={hanging}"),
+        format!("floods={flooding}"),
+        format!("lies={mistyped}"),
     ];
     let mut args = args(&targets);
     args.config = Some(file);
-    let fleet = Fleet::start(&args).expect("it starts");
+    let fleet = Fleet::start(&args).expect("the fleet starts");
     wait_for_number(
         &fleet,
         "count(raft_commit_latency_seconds{instance=~\"one|two|killed\"})",
@@ -140,13 +140,13 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
     wait_for_number(&fleet, "fleet_target_up{instance=\"killed\"}", 1.0);
     for bad in ["hangs", "floods"] {
         wait_for_number(&fleet, &format!("fleet_target_up{{instance=\"{bad}\"}}"), 0.0);
-        wait_until("polls of it have failed", || {
+        wait_until("polls of the target have failed", || {
             let status = fleet.sources().status();
             status.iter().any(|one| one.name == bad && one.failures > 1)
         });
     }
     wait_for_number(&fleet, "fine{instance=\"lies\"}", 1.0);
-    wait_until("its contradiction is counted", || {
+    wait_until("the type conflict is counted", || {
         let query = "fleet_target_contradicting_series_total{instance=\"lies\"}";
         number(&fleet, query).is_some_and(|series| series >= 1.0)
     });
@@ -169,8 +169,8 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
         let bundles = fleet.engine().registry().bundles();
         bundles.iter().any(|bundle| bundle.name() == "RaftMetrics")
     });
-    let of_hotstuff = |title: &str| title.starts_with("HotStuff");
-    assert!(!fleet.engine().registry().bundles().iter().any(|bundle| of_hotstuff(bundle.title())));
+    let is_hotstuff = |title: &str| title.starts_with("HotStuff");
+    assert!(!fleet.engine().registry().bundles().iter().any(|bundle| is_hotstuff(bundle.title())));
     let (_, rules) = get(&fleet, "/api/v1/rules");
     assert!(rules.to_string().contains("FleetTargetDown"), "{rules}");
     fleet.stop();
@@ -185,10 +185,12 @@ fn the_dashboards_numbers_add_up() {
         node.store.wal_segments.set(2.0);
     }
     let targets = [nodes[0].target("a"), nodes[1].target("b")];
-    let fleet = Fleet::start(&args(&targets)).expect("it starts");
+    let fleet = Fleet::start(&args(&targets)).expect("the fleet starts");
     let overview = || get(&fleet, "/api/v1/dashboard/overview").1;
     wait_until("both nodes are known", || overview()["cluster"]["healthy_nodes"] == 2);
-    wait_until("both have given events", || overview()["cluster"]["total_events"] == 1_234.0);
+    wait_until("both nodes have reported events", || {
+        overview()["cluster"]["total_events"] == 1_234.0
+    });
     wait_for_number(&fleet, "sum(allsource_control_plane_core_health_status)", 2.0);
     wait_for_number(&fleet, "sum(allsource_control_plane_core_events_total)", 1_234.0);
     wait_until("latencies and rates are known", || {
@@ -201,7 +203,7 @@ fn the_dashboards_numbers_add_up() {
 
         let performance = overview()["performance"].clone();
         let near = |name: &str, value: f64| {
-            performance[name].as_f64().is_some_and(|seen| (seen / value - 1.0).abs() < 0.02)
+            performance[name].as_f64().is_some_and(|actual| (actual / value - 1.0).abs() < 0.02)
         };
         near("avg_ingestion_latency_ms", 2.0)
             && near("p95_query_latency_ms", 5.0)
@@ -259,12 +261,14 @@ fn targets_are_added_and_removed_on_reload() {
     // The fleet must not see the empty file that a plain write starts with.
     let write = |text: &str| {
         let next = folder.path().join("next.toml");
-        fs::write(&next, text).and_then(|()| fs::rename(&next, &file)).expect("it can be written");
+        fs::write(&next, text)
+            .and_then(|()| fs::rename(&next, &file))
+            .expect("the file is written");
     };
     write("");
     let mut args = args(&[fixed.target("fixed")]);
     args.config = Some(file.clone());
-    let fleet = Fleet::start(&args).expect("it starts");
+    let fleet = Fleet::start(&args).expect("the fleet starts");
     wait_for_number(&fleet, "fleet_targets", 1.0);
     let polls = |name: &str| {
         let status = fleet.sources().status();
@@ -282,7 +286,7 @@ fn targets_are_added_and_removed_on_reload() {
     assert_eq!(fleet.sources().names(), ["fixed", "comes"]);
     wait_until("several polls", || polls("fixed") > Some(3));
     write("");
-    wait_until("it is gone", || fleet.sources().names() == ["fixed"]);
+    wait_until("the target is removed", || fleet.sources().names() == ["fixed"]);
     assert!(polls("fixed") > Some(3), "a source that did not change was restarted");
     wait_until("its series have ended", || {
         number(&fleet, "count(raft_commit_latency_seconds)") == Some(1.0)
@@ -304,7 +308,8 @@ fn series_that_are_left_out_degrade_health_and_consensus_is_unknown() {
     let page = format!(
         "long{{statement=\"{long}\"}} 1\n# TYPE process_open_fds counter\nprocess_open_fds 1\n"
     );
-    let fleet = Fleet::start(&args(&[format!("orders={}", target(page))])).expect("it starts");
+    let fleet =
+        Fleet::start(&args(&[format!("orders={}", target(page))])).expect("the fleet starts");
     wait(|| {
         let health = get(&fleet, "/health").1.to_string();
         let expected =
@@ -320,11 +325,11 @@ fn series_that_are_left_out_degrade_health_and_consensus_is_unknown() {
 }
 
 #[test]
-fn shipped_rules_follow_the_scrape_interval() {
+fn built_in_rules_follow_the_scrape_interval() {
     let node = Node::start();
     let mut args = args(&[node.target("n1")]);
     args.interval = std::time::Duration::from_secs(30);
-    let fleet = Fleet::start(&args).expect("it starts");
+    let fleet = Fleet::start(&args).expect("the fleet starts");
     wait(|| {
         let rules = get(&fleet, "/api/v1/rules?rule_name%5B%5D=RaftDataStale").1.to_string();
         rules.contains("> 90").then_some(()).ok_or(rules)
@@ -338,12 +343,12 @@ fn rule_files_of_the_command_line_are_reloaded() {
     let file = folder.path().join("rules.yml");
     let write = |name: &str| {
         let text = format!("groups: [{{name: g, rules: [{{record: {name}, expr: vector(1)}}]}}]");
-        fs::write(&file, text).expect("it can be written");
+        fs::write(&file, text).expect("the file is written");
     };
     write("before");
     let mut args = args(&[format!("n1={}", target("fine 1\n".to_owned()))]);
     args.rules = vec![file.clone()];
-    let fleet = Fleet::start(&args).expect("it starts");
+    let fleet = Fleet::start(&args).expect("the fleet starts");
     wait_for_number(&fleet, "before", 1.0);
     write("after");
     wait_for_number(&fleet, "after", 1.0);
@@ -353,9 +358,9 @@ fn rule_files_of_the_command_line_are_reloaded() {
 #[test]
 fn no_series_of_a_monitored_process_is_left_out() {
     let builder = tachometer::Monitor::builder().registry(&tachometer::Registry::new());
-    let process = builder.listen("127.0.0.1:0").start().expect("it starts");
-    let address = process.listener().expect("it listens").local_addr();
-    let fleet = Fleet::start(&args(&[format!("n1={address}")])).expect("it starts");
+    let process = builder.listen("127.0.0.1:0").start().expect("the monitor starts");
+    let address = process.listener().expect("the listener is running").local_addr();
+    let fleet = Fleet::start(&args(&[format!("n1={address}")])).expect("the fleet starts");
     wait_for_number(&fleet, "count(tachometer_arena_bytes{instance=\"n1\"})", 1.0);
     assert_eq!(fleet.sources().status()[0].left_out, []);
     fleet.stop();

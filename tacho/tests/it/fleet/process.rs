@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use test_support::loopback::wait_until;
 
-use crate::fleet::stand::{Node, PATIENCE, Served, get, page, wait_for_number};
+use crate::fleet::fixtures::{Listening, Node, TIMEOUT, get, page, wait_for_number};
 
 /// A `tacho fleet` process, which is killed on drop.
 struct Process {
@@ -24,8 +24,8 @@ impl Process {
         let mut child = spawned.expect("the command runs");
         let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
         let first = lines.next().expect("a line").expect("text");
-        let place = first.split("http://").nth(1).and_then(|rest| rest.split('/').next());
-        let address = place.and_then(|place| place.parse().ok());
+        let authority = first.split("http://").nth(1).and_then(|rest| rest.split('/').next());
+        let address = authority.and_then(|authority| authority.parse().ok());
         let address = address.unwrap_or_else(|| panic!("no address was printed: {first}"));
         let (log_tx, log) = mpsc::channel();
         std::thread::spawn(move || {
@@ -38,7 +38,7 @@ impl Process {
     fn wait_for_line(&self, text: &str) {
         let mut seen = Vec::new();
         while !seen.last().is_some_and(|line: &String| line.contains(text)) {
-            let line = self.log.recv_timeout(PATIENCE);
+            let line = self.log.recv_timeout(TIMEOUT);
             seen.push(line.unwrap_or_else(|_| panic!("{text:?} is not in {seen:?}")));
         }
     }
@@ -48,8 +48,8 @@ impl Process {
     }
 }
 
-impl Served for Process {
-    fn served(&self) -> SocketAddr {
+impl Listening for Process {
+    fn listen_address(&self) -> SocketAddr {
         self.address
     }
 }
@@ -66,7 +66,7 @@ fn configuration_is_reloaded_until_sigterm() {
     let (one, two, added) = (Node::start(), Node::start(), Node::start());
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("fleet.toml");
-    let write = |text: &str| std::fs::write(&file, text).expect("it can be written");
+    let write = |text: &str| std::fs::write(&file, text).expect("the file is written");
     let source = |node: &Node, labels: &str| {
         let address = node.listener.local_addr();
         format!("[sources.comes]\ntype = \"page\"\nurl = \"http://{address}/metrics\"\n{labels}")
@@ -79,13 +79,13 @@ fn configuration_is_reloaded_until_sigterm() {
     let series = "count(raft_commit_latency_seconds)";
     wait_for_number(&fleet, "sum(fleet_target_up)", 2.0);
     wait_for_number(&fleet, series, 2.0);
-    wait_until("it has the rules of what targets record", || {
+    wait_until("the rules of the targets' bundles are loaded", || {
         let rules = get(&fleet, "/api/v1/rules").1.to_string();
         ["RaftNoLeader", "FleetTargetDown"].iter().all(|name| rules.contains(name))
     });
     let rules = get(&fleet, "/api/v1/rules").1.to_string();
     assert!(!rules.contains("HotStuff"), "rules for unused bundles must not be loaded");
-    assert!(page(&fleet, "/").1.contains("<html"), "it serves the live page");
+    assert!(page(&fleet, "/").1.contains("<html"), "the fleet serves the dashboard");
 
     // Add a target, change it, break the file, and remove the target.
     write(&source(&added, ""));
@@ -110,8 +110,8 @@ fn configuration_is_reloaded_until_sigterm() {
     wait_for_number(&fleet, "fleet_target_up{instance=\"one\"}", 1.0);
     fleet.signal(libc::SIGTERM);
     let mut status = None;
-    wait_until("it ends", || {
-        status = fleet.child.try_wait().expect("it is ours");
+    wait_until("the fleet exits", || {
+        status = fleet.child.try_wait().expect("the child can be polled");
         status.is_some()
     });
     assert!(status.is_some_and(|status| status.success()), "{status:?}");
@@ -122,7 +122,7 @@ fn configuration_is_reloaded_until_sigterm() {
 #[test]
 fn invalid_lines_are_reported_and_valid_ones_stored() {
     let server = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let target = format!("pages={}", server.local_addr().expect("it has one"));
+    let target = format!("pages={}", server.local_addr().expect("an address"));
     std::thread::spawn(move || {
         for mut stream in server.incoming().map_while(Result::ok) {
             let _ = stream.read(&mut [0; 4096]);
@@ -152,7 +152,7 @@ fn an_invalid_command_line_is_reported() {
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
         command.args(["fleet", "--listen", "127.0.0.1:0"]).args(line.split_whitespace());
-        let output = command.output().expect("it runs");
+        let output = command.output().expect("the command runs");
         let text = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(!output.status.success() && text.contains(word), "{line}: {text}");
         assert!(!text.contains("panicked"), "{line}: {text}");

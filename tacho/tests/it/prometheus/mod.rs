@@ -22,12 +22,12 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const WINDOW: &str = "10s";
 
 /// Alerts that never fire or queries that have no data, each with the reason.
-type Silent = &'static [(&'static str, &'static str)];
+type Exceptions = &'static [(&'static str, &'static str)];
 
-async fn until(what: &str, mut look: impl AsyncFnMut() -> Result<(), String>) {
+async fn until(what: &str, mut probe: impl AsyncFnMut() -> Result<(), String>) {
     let began = Instant::now();
-    while let Err(seen) = look().await {
-        assert!(began.elapsed() < TIMEOUT, "timed out waiting until {what}: {seen}");
+    while let Err(state) = probe().await {
+        assert!(began.elapsed() < TIMEOUT, "timed out waiting until {what}: {state}");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }
@@ -40,7 +40,7 @@ fn fired(server: SocketAddr) -> BTreeSet<String> {
 }
 
 /// Waits until all of `alerts` have fired.
-async fn fire(server: SocketAddr, alerts: &[&str]) {
+async fn wait_for_alerts(server: SocketAddr, alerts: &[&str]) {
     let began = Instant::now();
     until(&format!("{alerts:?} fire"), async || {
         let fired = fired(server);
@@ -57,7 +57,7 @@ async fn fire(server: SocketAddr, alerts: &[&str]) {
 
 /// Waits until an absence alert is firing now. It may also have fired before the first scrape, so
 /// its history proves nothing.
-async fn absence_fires(server: SocketAddr, alert: &str) {
+async fn wait_for_absence_alert(server: SocketAddr, alert: &str) {
     let query = format!("ALERTS{{alertname=\"{alert}\",alertstate=\"firing\"}}");
     until(&format!("{alert} fires"), async || match results(server, &query) {
         Ok(found) if !found.is_empty() => Ok(()),
@@ -68,7 +68,7 @@ async fn absence_fires(server: SocketAddr, alert: &str) {
 
 /// Waits until every panel query of `bundles` has returned data, except those that mention a metric
 /// in `silent`.
-async fn panels_return_data(server: SocketAddr, bundles: &[Bundle], silent: Silent) {
+async fn wait_for_panel_data(server: SocketAddr, bundles: &[Bundle], silent: Exceptions) {
     let dashboards: Vec<Value> =
         generate::grafana(bundles).iter().map(Dashboard::to_json).collect();
     let mut open = Open::of(&dashboards, WINDOW);
@@ -79,11 +79,12 @@ async fn panels_return_data(server: SocketAddr, bundles: &[Bundle], silent: Sile
         assert!(wanted.iter().any(|query| query.contains(name)), "{name} is on no panel: {reason}");
     }
     until("every panel has data", async || match open.ask(server) {
-        left if *left == wanted => Ok(()),
-        left => {
-            let [nothing, something] = [left.difference(&wanted), wanted.difference(left)]
-                .map(|queries| queries.cloned().collect::<Vec<_>>());
-            Err(format!("nothing comes of {nothing:#?}; and listed as silent are {something:#?}"))
+        remaining if *remaining == wanted => Ok(()),
+        remaining => {
+            let [without_data, with_data] =
+                [remaining.difference(&wanted), wanted.difference(remaining)]
+                    .map(|queries| queries.cloned().collect::<Vec<_>>());
+            Err(format!("no data: {without_data:#?}; unexpected data: {with_data:#?}"))
         }
     })
     .await;
@@ -92,7 +93,7 @@ async fn panels_return_data(server: SocketAddr, bundles: &[Bundle], silent: Sile
 /// Asserts that every alert of `bundles` has fired, except those in `silent`. Stale data alerts are
 /// ignored: Prometheus ends the series of an unresponsive target, so they only fire if the whole
 /// machine pauses.
-fn all_but_silent_fired(server: SocketAddr, bundles: &[Bundle], silent: Silent) {
+fn assert_alerts_fired(server: SocketAddr, bundles: &[Bundle], silent: Exceptions) {
     let is_checked = |name: &String| !name.ends_with("DataStale");
     let fired = fired(server);
     let alerts: BTreeSet<String> =
@@ -100,5 +101,5 @@ fn all_but_silent_fired(server: SocketAddr, bundles: &[Bundle], silent: Silent) 
     let silent: BTreeSet<String> = silent.iter().map(|(name, _)| (*name).to_owned()).collect();
     let never = alerts.difference(&fired).filter(|name| is_checked(name));
     let never: BTreeSet<String> = never.cloned().collect();
-    assert_eq!(never, silent, "never fired, and listed as such");
+    assert_eq!(never, silent, "the alerts that never fired must be those listed as silent");
 }

@@ -12,7 +12,9 @@ use tachometer::catalogue::raft::RaftMetrics;
 
 use crate::common;
 use crate::prometheus::server::Prometheus;
-use crate::prometheus::{absence_fires, all_but_silent_fired, fire, panels_return_data};
+use crate::prometheus::{
+    assert_alerts_fired, wait_for_absence_alert, wait_for_alerts, wait_for_panel_data,
+};
 
 /// Just above the lag alert's 10,000 entries, so that a lagging follower soon needs a snapshot.
 const SNAPSHOT_AFTER: u64 = 12_000;
@@ -25,15 +27,15 @@ const PROPOSAL_DELAY: Duration = Duration::from_millis(300);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs Prometheus"]
-async fn every_panel_has_data_and_every_alert_a_fault() {
-    let (monitor, address) = common::served(|| Ok(Vec::new()));
+async fn every_panel_has_data_and_every_alert_fires() {
+    let (monitor, address) = common::start_served_monitor(|| Ok(Vec::new()));
     let config = ClusterConfig {
         snapshot_after_entries: SNAPSHOT_AFTER,
         metrics: Some(monitor.registry().clone()),
         ..ClusterConfig::new(LogKind::Memory)
     };
     let cluster = Cluster::start(config).await.expect("the cluster starts");
-    let prometheus = Prometheus::of("raft", INTERVAL, address);
+    let prometheus = Prometheus::start("raft", INTERVAL, address);
     let (server, bundles) = (prometheus.address, [RaftMetrics::declaration()]);
     let leader = common::leader(&cluster).await;
     let follower = leader % NODES + 1;
@@ -42,7 +44,7 @@ async fn every_panel_has_data_and_every_alert_a_fault() {
 
     cluster.set_isolated(follower, true);
     let lags = ["RaftFollowerLag", "RaftFollowerLagEntries", "RaftRpcErrors", "RaftNoLeader"];
-    fire(server, &lags).await;
+    wait_for_alerts(server, &lags).await;
     common::until("the leader has purged what the follower lacks", async || {
         common::has_purged(&cluster, leader).await
     })
@@ -52,20 +54,20 @@ async fn every_panel_has_data_and_every_alert_a_fault() {
     // An isolated leader keeps appending entries that no follower receives.
     let leader = common::leader(&cluster).await;
     cluster.set_isolated(leader, true);
-    fire(server, &["RaftCommitsStalled", "RaftLeaderIsolated"]).await;
+    wait_for_alerts(server, &["RaftCommitsStalled", "RaftLeaderIsolated"]).await;
     cluster.set_isolated(leader, false);
     let timeline = Timeline::begin();
     for _ in 0..4 {
         kills::kill_leader(&cluster, &timeline).await.expect("another node leads");
     }
-    fire(server, &["RaftLeaderFlapping"]).await;
-    panels_return_data(server, &bundles, &[]).await;
+    wait_for_alerts(server, &["RaftLeaderFlapping"]).await;
+    wait_for_panel_data(server, &bundles, &[]).await;
 
     cluster.router().delay_proposals(PROPOSAL_DELAY);
-    fire(server, &["RaftCommitLatencyHigh"]).await;
+    wait_for_alerts(server, &["RaftCommitLatencyHigh"]).await;
     load.stop().await;
     cluster.shutdown().await.expect("the cluster stops");
     monitor.finish(&[]);
-    absence_fires(server, "RaftDataAbsent").await;
-    all_but_silent_fired(server, &bundles, &[]);
+    wait_for_absence_alert(server, "RaftDataAbsent").await;
+    assert_alerts_fired(server, &bundles, &[]);
 }

@@ -30,7 +30,7 @@ impl Drop for Prometheus {
 impl Prometheus {
     /// Starts a server that scrapes `target` and evaluates rules every `interval`. It loads the
     /// rules of all bundles whose names start with `bundle`.
-    pub fn of(bundle: &str, interval: &str, target: SocketAddr) -> Prometheus {
+    pub fn start(bundle: &str, interval: &str, target: SocketAddr) -> Prometheus {
         let folder = tempfile::tempdir().expect("a folder");
         let out = folder.path();
         let line = format!(
@@ -38,12 +38,12 @@ impl Prometheus {
         );
         let mut tacho = Command::new(env!("CARGO_BIN_EXE_tacho"));
         let result = tacho.args(line.split_whitespace()).arg("--out").arg(out).output();
-        let result = result.expect("it runs");
+        let result = result.expect("the command runs");
         assert!(result.status.success(), "{}", String::from_utf8_lossy(&result.stderr));
         for file in fs::read_dir(out.join("rules")).expect("rules") {
             let path = file.expect("a file").path();
             let rules = fs::read_to_string(&path).expect("text");
-            fs::write(&path, accelerate(&rules)).expect("it is written");
+            fs::write(&path, accelerate(&rules)).expect("the file is written");
         }
         let address = free_address();
         let child = start(out, address);
@@ -59,7 +59,7 @@ fn start(folder: &Path, address: SocketAddr) -> Child {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn();
-    child.expect("it starts")
+    child.expect("Prometheus starts")
 }
 
 /// Divides each duration in `rules` by [`SPEEDUP`].

@@ -42,10 +42,10 @@ fn take_picture(terminal: &mut Terminal) {
     terminal.wait_for_row(&["firing", "ElectionHeld"]);
     // Wait until the screen is no longer being redrawn.
     let (mut last, mut since) = (String::new(), std::time::Instant::now());
-    terminal.wait("a screen that stands still", |screen| {
-        let seen = screen.contents_formatted();
-        if seen != last {
-            (last, since) = (seen, std::time::Instant::now());
+    terminal.wait("an unchanged screen", |screen| {
+        let contents = screen.contents_formatted();
+        if contents != last {
+            (last, since) = (contents, std::time::Instant::now());
         }
         (since.elapsed().as_millis() > 300).then_some(())
     });
@@ -75,17 +75,17 @@ fn top_follows_a_cluster_through_a_restart() {
 
     // The values must keep changing.
     let first = terminal.wait("a generation", generation);
-    terminal.wait("a later one", |screen| generation(screen).filter(|at| *at > first + 1));
-    let shown = |screen: &Screen| {
+    terminal.wait("a later generation", |screen| generation(screen).filter(|at| *at > first + 1));
+    let commit_line = |screen: &Screen| {
         line_of(screen, "Entries committed per second")
             .filter(|line| line.contains("/s") && line.contains('▇'))
     };
-    let before = terminal.wait("commits", shown);
-    terminal.wait("other commits", |screen| shown(screen).filter(|now| *now != before));
+    let before = terminal.wait("commits", commit_line);
+    terminal.wait("other commits", |screen| commit_line(screen).filter(|now| *now != before));
 
     // Killing a leader makes the election alert fire and resolve.
     terminal.wait_for_row(&["firing", "warning", "ElectionHeld", "An election was held"]);
-    terminal.wait("its end", |screen| {
+    terminal.wait("the alert to resolve", |screen| {
         row_with(screen, &["firing", "ElectionHeld"]).is_none().then_some(())
     });
     take_picture(&mut terminal);
@@ -134,7 +134,7 @@ fn top_follows_a_cluster_through_a_restart() {
     terminal.press("q");
     assert!(terminal.wait_for_end().success());
     // Its last output may not have been read yet.
-    terminal.wait("the screen as it was", |screen| (!screen.alternate_screen()).then_some(()));
+    terminal.wait("the main screen", |screen| (!screen.alternate_screen()).then_some(()));
     assert!(terminal.is_cooked());
 }
 

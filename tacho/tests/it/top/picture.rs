@@ -42,25 +42,25 @@ const COLOURS: [(&str, &str, &str); 18] = [
 #[derive(Clone, Debug, PartialEq)]
 struct Style {
     text: String,
-    ground: String,
+    background: String,
     bold: bool,
     dim: bool,
 }
 
 impl Style {
     fn of(cell: &Cell) -> Style {
-        let named = |colour: Color, default: &str| match colour {
+        let colour_class = |colour: Color, default: &str| match colour {
             Color::Idx(number @ 0..16) => format!("c{number}"),
             _ => default.to_owned(),
         };
         let mut style = Style {
-            text: named(cell.fgcolor(), "text"),
-            ground: named(cell.bgcolor(), "ground"),
+            text: colour_class(cell.fgcolor(), "text"),
+            background: colour_class(cell.bgcolor(), "ground"),
             bold: cell.bold(),
             dim: cell.dim(),
         };
         if cell.inverse() {
-            std::mem::swap(&mut style.text, &mut style.ground);
+            std::mem::swap(&mut style.text, &mut style.background);
         }
         style
     }
@@ -107,22 +107,31 @@ impl Shapes {
     /// Draws a cell as a shape. Returns `false` if it holds text instead.
     fn draw(&mut self, cell: &Cell, x: f64, y: f64) -> bool {
         let (w, h, r) = (WIDTH / 2.0, HEIGHT / 2.0, 4.0);
-        let (middle, centre, right, low) = (x + w, y + h, x + WIDTH, y + HEIGHT);
+        let (middle, centre, right, bottom) = (x + w, y + h, x + WIDTH, y + HEIGHT);
         let path = match cell.contents() {
             "─" => format!("M{x:.1} {centre:.1}H{right:.1}"),
-            "│" => format!("M{middle:.1} {y:.1}V{low:.1}"),
+            "│" => format!("M{middle:.1} {y:.1}V{bottom:.1}"),
             "╭" => {
-                format!("M{middle:.1} {low:.1}v{:.1}q0 {:.1} {r} {:.1}H{right:.1}", r - h, -r, -r)
+                format!(
+                    "M{middle:.1} {bottom:.1}v{:.1}q0 {:.1} {r} {:.1}H{right:.1}",
+                    r - h,
+                    -r,
+                    -r
+                )
             }
-            "╮" => format!("M{x:.1} {centre:.1}h{:.1}q{r} 0 {r} {r}V{low:.1}", w - r),
+            "╮" => format!("M{x:.1} {centre:.1}h{:.1}q{r} 0 {r} {r}V{bottom:.1}", w - r),
             "╰" => format!("M{middle:.1} {y:.1}v{:.1}q0 {r} {r} {r}H{right:.1}", h - r),
             "╯" => format!("M{x:.1} {centre:.1}h{:.1}q{r} 0 {r} {:.1}V{y:.1}", w - r, -r),
             text => {
                 let nth = text.chars().next().map_or(0, u32::from).checked_sub(0x2580);
                 let Some(eighths) = nth.filter(|nth| (1..=8).contains(nth)) else { return false };
-                let high = HEIGHT * f64::from(eighths) / 8.0;
+                let bar_height = HEIGHT * f64::from(eighths) / 8.0;
                 // Leave a small gap, so that adjacent bars stay distinct.
-                let path = format!("M{x:.1} {low:.1}v{:.1}h{:.1}v{high:.1}z", -high, WIDTH - 0.6);
+                let path = format!(
+                    "M{x:.1} {bottom:.1}v{:.1}h{:.1}v{bar_height:.1}z",
+                    -bar_height,
+                    WIDTH - 0.6
+                );
                 self.add(&Style::of(cell), "s", &path);
                 return true;
             }
@@ -143,10 +152,11 @@ fn draw_row(out: &mut String, shapes: &mut Shapes, screen: &Screen, row: u16, co
     // Draw backgrounds first, so that they do not cover any text.
     while column < columns {
         let style = Style::of(cell(column));
-        let end = (column..columns).find(|next| Style::of(cell(*next)).ground != style.ground);
+        let end =
+            (column..columns).find(|next| Style::of(cell(*next)).background != style.background);
         let end = end.unwrap_or(columns);
-        if style.ground != "ground" {
-            rect(out, &style.ground, x_of(column), y, f64::from(end - column) * WIDTH, HEIGHT);
+        if style.background != "ground" {
+            rect(out, &style.background, x_of(column), y, f64::from(end - column) * WIDTH, HEIGHT);
         }
         column = end;
     }

@@ -32,12 +32,16 @@ impl Terminal {
     pub fn start(program: &str, arguments: &[&str], (columns, rows): (u16, u16)) -> Terminal {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let controller = openpt(flags).expect("a pseudo-terminal");
-        grantpt(&controller).and_then(|()| unlockpt(&controller)).expect("it is ours");
-        tcsetwinsize(&controller, size(columns, rows)).expect("it has a size");
-        let name = ptsname(&controller, Vec::new()).expect("it has a name");
+        grantpt(&controller)
+            .and_then(|()| unlockpt(&controller))
+            .expect("the terminal is unlocked");
+        tcsetwinsize(&controller, size(columns, rows)).expect("the size is set");
+        let name = ptsname(&controller, Vec::new()).expect("the terminal has a name");
         let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
-        let user = File::from(rustix::fs::open(&*name, flags, Mode::empty()).expect("its side"));
-        let copy = || Stdio::from(user.try_clone().expect("a copy"));
+        let program_side = File::from(
+            rustix::fs::open(&*name, flags, Mode::empty()).expect("the program's side opens"),
+        );
+        let copy = || Stdio::from(program_side.try_clone().expect("a copy"));
         // Use a new session, so that the program cannot reach the test's own terminal.
         let mut command = Command::new(program);
         let take_terminal = || {
@@ -48,16 +52,17 @@ impl Terminal {
         unsafe { command.pre_exec(take_terminal) };
         command.args(arguments).env("TERM", "xterm-256color");
         command.env_remove("NO_COLOR").env_remove("TACHO_TOKEN");
-        let child = command.stdin(copy()).stdout(copy()).stderr(copy()).spawn().expect("it runs");
+        let child =
+            command.stdin(copy()).stdout(copy()).stderr(copy()).spawn().expect("the command runs");
         let controller = File::from(controller);
-        let (rows, columns) = (number(rows), number(columns));
+        let (rows, columns) = (non_zero(rows), non_zero(columns));
         let parser = Arc::new(Mutex::new(Parser::new(rows, columns, 0)));
-        let (mut output, seen) = (controller.try_clone().expect("a copy"), parser.clone());
+        let (mut output, shared_parser) = (controller.try_clone().expect("a copy"), parser.clone());
         std::thread::spawn(move || {
             let mut bytes = [0; 4096];
             // Reading fails once the program has closed the other side.
             while let Ok(read @ 1..) = output.read(&mut bytes) {
-                seen.lock().expect("no panic").process(&bytes[..read]);
+                shared_parser.lock().expect("no panic").process(&bytes[..read]);
             }
         });
         Terminal { child, controller, parser }
@@ -69,23 +74,23 @@ impl Terminal {
 
     /// Sends key presses, given as terminal input bytes.
     pub fn press(&mut self, keys: &str) {
-        self.controller.write_all(keys.as_bytes()).expect("the keys are taken");
+        self.controller.write_all(keys.as_bytes()).expect("the keys are written");
     }
 
     pub fn resize(&self, columns: u16, rows: u16) {
-        self.parser().screen_mut().set_size(number(rows), number(columns));
-        tcsetwinsize(&self.controller, size(columns, rows)).expect("it has another size");
+        self.parser().screen_mut().set_size(non_zero(rows), non_zero(columns));
+        tcsetwinsize(&self.controller, size(columns, rows)).expect("the size is set");
     }
 
-    /// Polls the screen until `look` returns a value.
-    pub fn wait<T>(&self, what: &str, mut look: impl FnMut(&Screen) -> Option<T>) -> T {
+    /// Polls the screen until `probe` returns a value.
+    pub fn wait<T>(&self, what: &str, mut probe: impl FnMut(&Screen) -> Option<T>) -> T {
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            if let Some(found) = look(self.parser().screen()) {
+            if let Some(found) = probe(self.parser().screen()) {
                 return found;
             }
-            let seen = || self.parser().screen().contents();
-            assert!(Instant::now() < deadline, "timed out waiting for {what}:\n{}", seen());
+            let screen_text = || self.parser().screen().contents();
+            assert!(Instant::now() < deadline, "timed out waiting for {what}:\n{}", screen_text());
             std::thread::sleep(Duration::from_millis(20));
         }
     }
@@ -106,7 +111,7 @@ impl Terminal {
     pub fn wait_for_end(&mut self) -> ExitStatus {
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            if let Some(status) = self.child.try_wait().expect("it is ours") {
+            if let Some(status) = self.child.try_wait().expect("the child can be polled") {
                 return status;
             }
             assert!(Instant::now() < deadline, "the program does not end");
@@ -116,7 +121,7 @@ impl Terminal {
 
     /// Returns whether the terminal is in canonical mode with echo, as a shell expects.
     pub fn is_cooked(&self) -> bool {
-        let modes = tcgetattr(&self.controller).expect("it is a terminal").local_modes;
+        let modes = tcgetattr(&self.controller).expect("the terminal has attributes").local_modes;
         modes.contains(LocalModes::ICANON | LocalModes::ECHO)
     }
 
@@ -147,6 +152,6 @@ fn size(columns: u16, rows: u16) -> Winsize {
     Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 }
 }
 
-fn number(number: u16) -> NonZeroU16 {
-    NonZeroU16::new(number).expect("a terminal has rows and columns")
+fn non_zero(non_zero: u16) -> NonZeroU16 {
+    NonZeroU16::new(non_zero).expect("a terminal has rows and columns")
 }

@@ -22,12 +22,13 @@ pub struct Bank {
     buckets: [AtomicU64; BUCKETS],
     sum: AtomicU64,
     lowest: AtomicU64,
+    /// The maximum minus the minimum, plus one. Zero if no value has been recorded.
     width: AtomicU64,
 }
 
 struct Cells {
     state: AtomicUsize,
-    banks: [Bank; 2],
+    buffers: [Bank; 2],
 }
 
 /// Selects the active buffer.
@@ -44,8 +45,8 @@ pub fn with_cells(work: impl FnOnce()) -> u64 {
     CELLS.set(&raw const *cells);
     work();
     CELLS.set(ptr::null());
-    let counted = cells.banks.iter().flat_map(|bank| bank.slots.iter().chain(&bank.buckets));
-    counted.map(|cell| cell.load(Relaxed)).sum()
+    let counts = cells.buffers.iter().flat_map(|bank| bank.slots.iter().chain(&bank.buckets));
+    counts.map(|cell| cell.load(Relaxed)).sum()
 }
 
 #[cold]
@@ -62,7 +63,7 @@ pub fn announced(record: impl FnOnce(&Bank)) {
     cells.state.store(usize::MAX, Relaxed);
     compiler_fence(SeqCst);
     let bank = EPOCH.load(Acquire);
-    record(&cells.banks[bank & 1]);
+    record(&cells.buffers[bank & 1]);
     cells.state.store(bank, Release);
 }
 
@@ -70,7 +71,7 @@ pub fn announced(record: impl FnOnce(&Bank)) {
 #[inline(always)]
 pub fn unannounced(record: impl FnOnce(&Bank)) {
     // SAFETY: as above.
-    record(&unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells()).banks[0]);
+    record(&unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells()).buffers[0]);
 }
 
 #[inline(always)]

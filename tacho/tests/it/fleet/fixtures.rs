@@ -11,8 +11,8 @@ use tachometer::catalogue::event_store::EventStoreMetrics;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::{Engine, Listener, Registry};
 
-pub const PATIENCE: Duration = Duration::from_secs(60);
-/// Also the timeout of a poll.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
+/// The scrape interval, which is also the timeout of a poll.
 pub const INTERVAL: Duration = Duration::from_secs(1);
 
 /// An engine with a listener, which stands in for a separate process.
@@ -51,28 +51,28 @@ pub fn args(targets: &[String]) -> FleetArgs {
 }
 
 /// A fleet with a listener.
-pub trait Served {
-    fn served(&self) -> SocketAddr;
+pub trait Listening {
+    fn listen_address(&self) -> SocketAddr;
 }
 
-impl Served for Fleet {
-    fn served(&self) -> SocketAddr {
-        self.address().expect("it is served")
+impl Listening for Fleet {
+    fn listen_address(&self) -> SocketAddr {
+        self.address().expect("the listener is running")
     }
 }
 
 /// Sends a GET request and returns the status and body.
-pub fn page(fleet: &impl Served, path: &str) -> (u16, String) {
-    let mut stream = TcpStream::connect(fleet.served()).expect("the fleet listens");
+pub fn page(fleet: &impl Listening, path: &str) -> (u16, String) {
+    let mut stream = TcpStream::connect(fleet.listen_address()).expect("the fleet listens");
     write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("the request is sent");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("the answer is text");
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head and a body");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("the answer is text");
+    let (head, body) = response.split_once("\r\n\r\n").expect("a head and a body");
     let status = head.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("a status");
     (status, body.to_owned())
 }
 
-pub fn get(fleet: &impl Served, path: &str) -> (u16, Value) {
+pub fn get(fleet: &impl Listening, path: &str) -> (u16, Value) {
     let (status, body) = page(fleet, path);
     (status, serde_json::from_str(&body).unwrap_or_else(|_| panic!("{path}: {body}")))
 }
@@ -83,15 +83,15 @@ pub fn encoded(text: &str) -> String {
 }
 
 /// Returns the first value of an instant query, or `None` if the result is empty.
-pub fn number(fleet: &impl Served, query: &str) -> Option<f64> {
-    let (status, answer) = get(fleet, &format!("/api/v1/query?query={}", encoded(query)));
-    assert_eq!(status, 200, "{query}: {answer}");
-    answer["data"]["result"][0]["value"][1].as_str()?.parse().ok()
+pub fn number(fleet: &impl Listening, query: &str) -> Option<f64> {
+    let (status, response) = get(fleet, &format!("/api/v1/query?query={}", encoded(query)));
+    assert_eq!(status, 200, "{query}: {response}");
+    response["data"]["result"][0]["value"][1].as_str()?.parse().ok()
 }
 
-pub fn wait_for_number(fleet: &impl Served, query: &str, expected: f64) {
+pub fn wait_for_number(fleet: &impl Listening, query: &str, expected: f64) {
     wait(|| match number(fleet, query) {
-        seen if seen == Some(expected) => Ok(()),
-        seen => Err(format!("{query} is {seen:?}, not {expected}")),
+        actual if actual == Some(expected) => Ok(()),
+        actual => Err(format!("{query} is {actual:?}, not {expected}")),
     });
 }
