@@ -1,4 +1,5 @@
-//! What the README and the pages under docs/ show is in examples, which are compiled and run; and what they link to is there.
+//! Checks the README and the pages under docs/: uncompiled snippets must come from examples, links
+//! must resolve, and the chart must match the raw results.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -9,52 +10,56 @@ fn read(path: impl AsRef<Path>) -> String {
 }
 
 #[test]
-fn lines_that_are_not_compiled_are_those_of_examples() {
+fn ignored_snippets_are_copied_from_examples() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut examples: Vec<String> =
         ["ways_in.rs", "openraft/main.rs", "other_libraries.rs", "raft/cluster.rs", "ways_out.rs"]
             .map(|name| read(root.join("examples").join(name)))
             .into();
     examples.push(read(root.join("crates/monitor/src/lib.rs")).replace("///", ""));
-    let known: HashSet<&str> =
+    let example_lines: HashSet<&str> =
         examples.iter().flat_map(|text| text.lines()).map(str::trim).collect();
-    let (mut shown, mut ignored) = (0, false);
+    let (mut snippet_lines, mut ignored) = (0, false);
     for (page, text) in pages(root) {
         for line in text.lines() {
             if let Some(language) = line.strip_prefix("```") {
                 ignored = language == "rust,ignore";
             } else if ignored && !line.trim().is_empty() {
                 let page = page.display();
-                assert!(known.contains(line.trim()), "no example has this line of {page}: {line}");
-                shown += 1;
+                assert!(
+                    example_lines.contains(line.trim()),
+                    "no example has this line of {page}: {line}"
+                );
+                snippet_lines += 1;
             }
         }
     }
-    assert!(shown > 50, "the pages show {shown} lines");
+    assert!(snippet_lines > 50, "the pages show {snippet_lines} lines");
 }
 
 #[test]
-fn links_lead_somewhere() {
-    let (root, mut followed) = (Path::new(env!("CARGO_MANIFEST_DIR")), 0);
+fn relative_links_resolve() {
+    let (root, mut link_count) = (Path::new(env!("CARGO_MANIFEST_DIR")), 0);
     for (page, text) in pages(root) {
         let folder = page.parent().expect("a page is in a folder");
         for target in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-            let (path, part) = target.split_once('#').unwrap_or((target, ""));
+            let (path, fragment) = target.split_once('#').unwrap_or((target, ""));
             if path.contains("://") {
                 continue;
             }
             let file = if path.is_empty() { page.clone() } else { folder.join(path) };
-            assert!(file.exists(), "{} links to {target}, which is not there", page.display());
+            assert!(file.exists(), "{} links to {target}, which does not exist", page.display());
             let heading = |line: &str| {
                 let words = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
                 words.replace(|letter: char| !letter.is_alphanumeric() && letter != '-', "")
             };
-            let found = part.is_empty() || read(&file).lines().any(|line| heading(line) == part);
-            assert!(found, "{} links to {target}, a heading that is not there", page.display());
-            followed += 1;
+            let found =
+                fragment.is_empty() || read(&file).lines().any(|line| heading(line) == fragment);
+            assert!(found, "{} links to {target}, a heading that does not exist", page.display());
+            link_count += 1;
         }
     }
-    assert!(followed > 40, "{followed} links");
+    assert!(link_count > 40, "{link_count} links");
 }
 
 /// The median time of a step in nanoseconds, without the timing overhead, from a file of raw results.
@@ -104,7 +109,7 @@ fn the_chart_shows_the_raw_results() {
     );
 }
 
-/// The README and all pages under docs/, with where they are.
+/// The README and all pages under docs/, with their paths.
 fn pages(root: &Path) -> Vec<(PathBuf, String)> {
     let mut pages = vec![root.join("README.md")];
     let mut folders = vec![root.join("docs")];

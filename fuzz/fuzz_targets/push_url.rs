@@ -3,6 +3,6 @@
 #![cfg_attr(fuzzing, no_main)]
 
 use tachometer_fuzz::fuzz_target;
-use tachometer_fuzz::push::{Link, url};
+use tachometer_fuzz::push::{UrlInput, url};
 
-fuzz_target!(|plan: Link| url(&plan));
+fuzz_target!(|plan: UrlInput| url(&plan));

@@ -34,35 +34,35 @@ struct RecipeOptions {
     component: Option<String>,
     label: Option<(String, String)>,
     annotation: Option<(String, String)>,
-    hold: Length,
-    keep_firing: Length,
-    interval: Option<Length>,
+    hold: DurationInput,
+    keep_firing: DurationInput,
+    interval: Option<DurationInput>,
 }
 
 #[derive(Arbitrary, Clone, Debug)]
 enum Kind {
     Threshold(Text, Side, f64),
-    RateOfChange(Text, Length, f64),
-    Drift(Text, Length, f64),
+    RateOfChange(Text, DurationInput, f64),
+    Drift(Text, DurationInput, f64),
     Anomaly {
         of: Text,
-        window: Length,
-        offset: Length,
+        window: DurationInput,
+        offset: DurationInput,
         z: f64,
         side: Side,
         floor: Option<f64>,
     },
-    Absence(Text, Length),
-    Vanished(Text, Length),
+    Absence(Text, DurationInput),
+    Vanished(Text, DurationInput),
     DeadMansSwitch,
     BurnRate {
         errors: Text,
         total: Text,
         objective: f64,
         by: Vec<Text>,
-        pairs: Vec<(f64, Length, Length)>,
+        pairs: Vec<(f64, DurationInput, DurationInput)>,
     },
-    StaleData(Text, Length),
+    StaleData(Text, DurationInput),
 }
 
 #[derive(Arbitrary, Clone, Copy, Debug)]
@@ -85,7 +85,7 @@ enum Text {
 }
 
 #[derive(Arbitrary, Clone, Copy, Debug)]
-enum Length {
+enum DurationInput {
     Seconds(u32),
     Nanos(u64),
     Zero,
@@ -104,13 +104,13 @@ impl Text {
     }
 }
 
-impl Length {
+impl DurationInput {
     fn get(self) -> Duration {
         match self {
-            Length::Seconds(seconds) => Duration::from_secs(seconds.into()),
-            Length::Nanos(nanos) => Duration::from_nanos(nanos),
-            Length::Zero => Duration::ZERO,
-            Length::Longest => Duration::MAX,
+            DurationInput::Seconds(seconds) => Duration::from_secs(seconds.into()),
+            DurationInput::Nanos(nanos) => Duration::from_nanos(nanos),
+            DurationInput::Zero => Duration::ZERO,
+            DurationInput::Longest => Duration::MAX,
         }
     }
 }

@@ -102,14 +102,14 @@ fn responder() -> &'static (Engine, Responder, RuleManager) {
         let manager = RuleManager::builder().file(file).start(&engine, &history);
         let manager = manager.expect("rules");
         engine.refresh();
-        let of = |stale: i64| -> Vec<(i64, f64)> {
+        let samples_stale_at = |stale: i64| -> Vec<(i64, f64)> {
             let value = |i| if i == stale { STALE } else { i as f64 / 3.0 };
             (0..40).map(|i| ((END - 600 + i * 15) * 1_000, value(i))).collect()
         };
         let memory = Memory::default()
-            .with(&[("__name__", "a"), ("x", "1"), ("y", "p")], &of(7))
-            .with(&[("__name__", "a"), ("x", "2 \"\\\n ü")], &of(39))
-            .with(&[("__name__", "b_total"), ("x", "1")], &of(-1));
+            .with(&[("__name__", "a"), ("x", "1"), ("y", "p")], &samples_stale_at(7))
+            .with(&[("__name__", "a"), ("x", "2 \"\\\n ü")], &samples_stale_at(39))
+            .with(&[("__name__", "b_total"), ("x", "1")], &samples_stale_at(-1));
         let settings = Settings {
             time_limit: Duration::from_secs(2),
             max_samples: 200_000,
@@ -181,11 +181,11 @@ pub fn run(input: &Input) {
 
 /// Checks the returned rules against an independent implementation of the filters.
 fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
-    let all = |name: &str| -> Vec<String> {
+    let values_of = |name: &str| -> Vec<String> {
         let named = |(at, _): &&(u8, Text)| NAMES[usize::from(*at) % NAMES.len()] == name;
         input.parameters.iter().filter(named).map(|(_, text)| value(text)).collect()
     };
-    let kind = all("type").first().map(|kind| kind.to_ascii_lowercase()).unwrap_or_default();
+    let kind = values_of("type").first().map(|kind| kind.to_ascii_lowercase()).unwrap_or_default();
     let is_known = ["", "alert", "record"].contains(&kind.as_str());
     // A known type can also get a 400, if there are too many parameters.
     assert!(is_known || status == 400);
@@ -197,16 +197,18 @@ fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
     let rules = groups.flat_map(|group| group["rules"].as_array().expect("rules").clone());
     let returned: Vec<_> =
         rules.map(|rule| rule["name"].as_str().expect("a name").to_owned()).collect();
-    let among = |asked: Vec<String>, one: &str| asked.is_empty() || asked.iter().any(|a| a == one);
+    let is_selected = |filter_values: Vec<String>, one: &str| {
+        filter_values.is_empty() || filter_values.iter().any(|a| a == one)
+    };
     let wanted = RULES.iter().filter(|(name, is_alert)| {
         let group = if *name == "0" { "x" } else { "a" };
         (kind.is_empty() || (kind == "alert") == *is_alert)
-            && among(all("rule_name[]"), name)
-            && among(all("rule_group[]"), group)
-            && among(all("file[]"), "rules.yml")
+            && is_selected(values_of("rule_name[]"), name)
+            && is_selected(values_of("rule_group[]"), group)
+            && is_selected(values_of("file[]"), "rules.yml")
     });
     let wanted: Vec<_> = wanted.map(|(name, _)| (*name).to_owned()).collect();
-    if all("match[]").is_empty() {
+    if values_of("match[]").is_empty() {
         assert_eq!(returned, wanted);
     } else {
         // `match[]` also filters by label, and these rules have no labels.
@@ -226,12 +228,12 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
     let (mut day, rest) = (local.div_euclid(86_400_000) + 719_162, local.rem_euclid(86_400_000));
     let mut year = 1 + day / 146_097 * 400;
     day %= 146_097;
-    let leap = |year: i64| (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
-    while day >= 365 + i64::from(leap(year)) {
-        day -= 365 + i64::from(leap(year));
+    let is_leap = |year: i64| (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
+    while day >= 365 + i64::from(is_leap(year)) {
+        day -= 365 + i64::from(is_leap(year));
         year += 1;
     }
-    let lengths = [31, 28 + i64::from(leap(year)), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+    let lengths = [31, 28 + i64::from(is_leap(year)), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
     let mut month = 0;
     while day >= lengths[month] {
         day -= lengths[month];
@@ -246,12 +248,12 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
     );
     let sign = if offset < 0 { '-' } else { '+' };
     let zone = format!("{sign}{:02}:{:02}", offset.abs() / 60, offset.abs() % 60);
-    let written = format!("{year:04}-{:02}-{:02}T{clock}{zone}", month + 1, day + 1);
-    let at = |time: &str| {
+    let rfc3339 = format!("{year:04}-{:02}-{:02}T{clock}{zone}", month + 1, day + 1);
+    let query_time = |time: &str| {
         request("GET", &format!("/api/v1/query?query=time()&time={}", encoded(time)), Vec::new())
     };
     let sign = if time < 0 { "-" } else { "" };
     let seconds = format!("{sign}{}.{:03}", time.abs() / 1_000, time.abs() % 1_000);
-    let (of_seconds, of_written) = (at(&seconds), at(&written));
-    assert!(of_seconds.0 == 200 && of_seconds == of_written, "{seconds}, {written}");
+    let (from_seconds, from_rfc3339) = (query_time(&seconds), query_time(&rfc3339));
+    assert!(from_seconds.0 == 200 && from_seconds == from_rfc3339, "{seconds}, {rfc3339}");
 }

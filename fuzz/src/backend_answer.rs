@@ -22,7 +22,7 @@ pub fn run(text: &str) {
                 Answer::Matrix(_) => "matrix",
             };
             assert_eq!(tree["data"]["resultType"], kind);
-            assert_eq!(flat(&answer), naive(&tree["data"]), "{text}");
+            assert_eq!(flatten_answer(&answer), flatten_json(&tree["data"]), "{text}");
         }
         Err(reason) => assert!(!reason.is_empty()),
     }
@@ -33,7 +33,7 @@ fn bits(value: f64) -> u64 {
     if value.is_nan() { f64::NAN.to_bits() } else { value.to_bits() }
 }
 
-fn flat(answer: &Answer) -> FlatSeries {
+fn flatten_answer(answer: &Answer) -> FlatSeries {
     match answer {
         Answer::Scalar { time_ms, value } => {
             vec![(Labels::empty(), vec![(*time_ms, bits(*value))], 0)]
@@ -65,7 +65,7 @@ fn point(value: &Value) -> (i64, u64) {
     (time, bits(value[1].as_str().expect("a text").parse().expect("a number")))
 }
 
-fn naive(data: &Value) -> FlatSeries {
+fn flatten_json(data: &Value) -> FlatSeries {
     let result = &data["result"];
     let all = result.as_array().expect("a list");
     match data["resultType"].as_str() {

@@ -164,7 +164,7 @@ fn sanitize(text: &str) -> String {
 }
 
 impl Value {
-    fn written(&self) -> String {
+    fn render(&self) -> String {
         match self {
             Value::Number(number) => number.to_string(),
             Value::Bool(truth) => truth.to_string(),
@@ -182,12 +182,12 @@ impl Value {
 }
 
 impl Line {
-    fn written(&self) -> String {
+    fn render(&self) -> String {
         match self {
             Line::Table(table) => format!("[{}]", pick(TABLES, *table)),
-            Line::Key(key, value) => format!("{} = {}", pick(KEYS, *key), value.written()),
+            Line::Key(key, value) => format!("{} = {}", pick(KEYS, *key), value.render()),
             Line::Secret(key, syntax) => {
-                format!("{} = {}", pick(SECRETS, *key), syntax.written())
+                format!("{} = {}", pick(SECRETS, *key), syntax.render())
             }
             Line::Raw(text) => sanitize(text),
         }
@@ -195,7 +195,7 @@ impl Line {
 }
 
 impl SecretSyntax {
-    fn written(&self) -> String {
+    fn render(&self) -> String {
         match self {
             SecretSyntax::Text => format!("\"{SECRET}\""),
             SecretSyntax::List => format!("[\"{SECRET}\"]"),
@@ -210,7 +210,7 @@ impl SecretSyntax {
 }
 
 impl Variable {
-    fn written(&self) -> (String, String) {
+    fn render(&self) -> (String, String) {
         match self {
             Variable::Plain(key, value) => {
                 let table = pick(TABLES, *key).replace('.', "_");
@@ -253,23 +253,26 @@ fn assert_no_secret(output: &str) {
 /// Returns whether a secret ended up as a label value.
 fn has_secret_label(config: &Config) -> bool {
     let targets = config.targets.values();
-    let of_targets = targets.flat_map(|target| target.grouping.iter().chain(&target.resource));
-    config.engine.labels.iter().chain(of_targets).any(|(_, value)| value.contains(SECRET))
+    let target_labels = targets.flat_map(|target| target.grouping.iter().chain(&target.resource));
+    config.engine.labels.iter().chain(target_labels).any(|(_, value)| value.contains(SECRET))
 }
 
 /// Runs one input.
 pub fn run(plan: &Plan) {
-    let text: String = plan.lines.iter().map(|line| line.written() + "\n").collect();
+    let text: String = plan.lines.iter().map(|line| line.render() + "\n").collect();
     match Config::parse(&text) {
         // Label values are never redacted, whatever the label's name.
         Ok(config) if has_secret_label(&config) => return,
         Ok(config) => {
-            let written = toml::to_string(&config).expect("what was read can be written");
-            for output in [&written, &config.description(), &format!("{config:?}")] {
+            let serialized = toml::to_string(&config).expect("a parsed configuration serializes");
+            for output in [&serialized, &config.description(), &format!("{config:?}")] {
                 assert_no_secret(output);
             }
-            let again = Config::parse(&written).expect(&written);
-            assert_eq!(toml::to_string(&again).expect("as before"), written);
+            let again = Config::parse(&serialized).expect(&serialized);
+            assert_eq!(
+                toml::to_string(&again).expect("a parsed configuration serializes"),
+                serialized
+            );
             // The output omits secrets, including a URL's query and user information. Otherwise the
             // round trip must lose nothing.
             if !text.contains('?') && !text.contains('@') {
@@ -284,7 +287,7 @@ pub fn run(plan: &Plan) {
         }
     }
     let variables =
-        plan.variables.iter().map(Variable::written).filter(|(name, _)| !name.contains('\0'));
+        plan.variables.iter().map(Variable::render).filter(|(name, _)| !name.contains('\0'));
     match Config::parse_with(&text, variables) {
         Ok((config, _)) => assert_no_secret(&format!("{config:?}")),
         Err(error) => {

@@ -20,7 +20,7 @@ static REACHED: [AtomicU8; COUNTERS] = [const { AtomicU8::new(0) }; COUNTERS];
 pub enum Event {
     Recorded = 1,
     RecordedInGroup,
-    Taken,
+    Retained,
     Released,
     Cut,
     IncompleteCut,
@@ -43,7 +43,8 @@ impl History {
         self.0 = (self.0 << 4 | event) & 0xFFF;
         let feature = (class * 0x1000 + usize::from(self.0)).wrapping_mul(0x9E37_79B1) >> 8;
         let reached = &REACHED[feature % COUNTERS];
-        // Relaxed: one thread counts, and libFuzzer reads after the input.
+        // Relaxed: only one thread counts, and libFuzzer reads the counters after the input has
+        // run.
         reached.store(reached.load(Ordering::Relaxed).saturating_add(1), Ordering::Relaxed);
     }
 }

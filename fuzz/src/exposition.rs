@@ -21,7 +21,8 @@ use tachometer::{
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
-    /// The engine's constant labels. `scope` has those of the view that registers every metric.
+    /// The engine's constant labels. `scope` has the labels of the scope that registers every
+    /// metric.
     engine: Vec<(LabelName, Text)>,
     scope: Vec<(LabelName, Text)>,
     metrics: Vec<Metric>,
@@ -167,10 +168,10 @@ fn without_empty(mut labels: Labels) -> Labels {
 /// `[a-zA-Z_][a-zA-Z0-9_]*`, with colons too for a metric.
 fn name_is_valid(name: &str, metric: bool) -> bool {
     let bytes = name.as_bytes();
-    let fits = |b: &u8| b.is_ascii_alphanumeric() || *b == b'_' || (metric && *b == b':');
+    let is_allowed = |b: &u8| b.is_ascii_alphanumeric() || *b == b'_' || (metric && *b == b':');
     (1..=limits::MAX_NAME_BYTES).contains(&bytes.len())
         && !bytes[0].is_ascii_digit()
-        && bytes.iter().all(fits)
+        && bytes.iter().all(is_allowed)
 }
 
 /// Returns whether a series may have all of these labels. Histograms reserve `le`.
@@ -302,10 +303,10 @@ impl Model {
         let other_units = "ns nanos nanoseconds us micros microseconds ms millis milliseconds minutes hours days bytes ratio";
         let last_word = |name: &str| name.rsplit('_').next().unwrap_or_default().to_owned();
         let stem = last_word(name.strip_suffix("_total").unwrap_or(name));
-        let names_no_unit = other_units.split(' ').all(|unit| unit != stem);
+        let has_no_unit_suffix = other_units.split(' ').all(|unit| unit != stem);
         let suffix = match metric.unit() {
             Unit::None => "",
-            Unit::Nanoseconds if histogram && names_no_unit => "",
+            Unit::Nanoseconds if histogram && has_no_unit_suffix => "",
             Unit::Nanoseconds | Unit::Seconds => "_seconds",
             Unit::Bytes => "_bytes",
             _ => "_ratio",
@@ -347,10 +348,10 @@ impl Model {
             };
             suffixes.iter().map(|suffix| format!("{name}{suffix}")).collect()
         };
-        let mine = sample_names(&metric.name.0, metric.kind());
-        let theirs =
+        let new_names = sample_names(&metric.name.0, metric.kind());
+        let existing_names =
             self.families.iter().flat_map(|(name, family)| sample_names(name, family.kind));
-        theirs.into_iter().all(|name| !mine.contains(&name))
+        existing_names.into_iter().all(|name| !new_names.contains(&name))
     }
 
     fn labels_of(&self, own: Labels) -> Labels {
@@ -402,8 +403,8 @@ impl Model {
         let expected = self.families.iter().filter(|(_, family)| !family.series.is_empty());
         let names: Vec<_> = expected.clone().map(|(name, _)| name).collect();
         assert!(names.iter().copied().eq(families.iter().map(|f| &f.name)), "{names:?}");
-        for ((_, expected), seen) in expected.zip(&families) {
-            expected.check(seen, constant);
+        for ((_, expected), actual) in expected.zip(&families) {
+            expected.check(actual, constant);
         }
     }
 }
@@ -433,7 +434,9 @@ impl Expected {
                 }
                 Expected::Integer(sum, _) => *sum += i128::from(amount.count()),
                 Expected::Float(level) => *level = amount.level().1,
-                Expected::Histogram(spread) => spread.record(amount.value, amount.times.into()),
+                Expected::Histogram(naive_histogram) => {
+                    naive_histogram.record(amount.value, amount.times.into())
+                }
             }
         }
     }
@@ -445,8 +448,11 @@ impl Expected {
             }
             Expected::Float(value) => {
                 let value = value / unit.divisor() as f64;
-                let seen: f64 = sample.value.parse().expect("the reader has looked at it");
-                assert!(seen == value || (seen.is_nan() && value.is_nan()), "{seen}, not {value}");
+                let actual: f64 = sample.value.parse().expect("the parser validated the number");
+                assert!(
+                    actual == value || (actual.is_nan() && value.is_nan()),
+                    "{actual}, not {value}"
+                );
             }
             Expected::Histogram(_) => panic!("a histogram among the scalars"),
         }
@@ -454,16 +460,16 @@ impl Expected {
 }
 
 impl ModelFamily {
-    fn check(&self, seen: &page::Family, constant: &Labels) {
+    fn check(&self, actual: &page::Family, constant: &Labels) {
         let kind = match self.kind {
             Kind::Counter => "counter",
             Kind::Histogram => "histogram",
             _ => "gauge",
         };
-        assert_eq!(seen.kind.as_deref(), Some(kind), "{}", seen.name);
+        assert_eq!(actual.kind.as_deref(), Some(kind), "{}", actual.name);
         // The parser treats leading blanks as part of the separator.
         let help = self.help.trim_start_matches([' ', '\t']);
-        assert_eq!(seen.help.as_deref(), Some(help), "{}", seen.name);
+        assert_eq!(actual.help.as_deref(), Some(help), "{}", actual.name);
         // Constant labels can change the order.
         let mut expected: Vec<(Labels, &Expected)> = self
             .series
@@ -472,30 +478,36 @@ impl ModelFamily {
             .collect();
         expected.sort_by(|a, b| a.0.cmp(&b.0));
         if self.kind == Kind::Histogram {
-            return self.check_histograms(seen, &expected);
+            return self.check_histograms(actual, &expected);
         }
-        assert_eq!(seen.samples.len(), expected.len());
-        for ((labels, value), sample) in expected.iter().zip(&seen.samples) {
-            assert_eq!((&sample.name, &sample.labels), (&seen.name, labels));
+        assert_eq!(actual.samples.len(), expected.len());
+        for ((labels, value), sample) in expected.iter().zip(&actual.samples) {
+            assert_eq!((&sample.name, &sample.labels), (&actual.name, labels));
             value.check_scalar(sample, self.unit);
         }
     }
 
-    fn check_histograms(&self, seen: &page::Family, expected: &[(Labels, &Expected)]) {
-        let histograms = page::histograms(seen).expect("the reader has looked at them");
+    fn check_histograms(&self, actual: &page::Family, expected: &[(Labels, &Expected)]) {
+        let histograms = page::histograms(actual).expect("the parser validated the histograms");
         assert_eq!(histograms.len(), expected.len());
         let bounds = self.buckets.bounds(self.unit).iter().copied().chain([f64::INFINITY]);
-        for ((labels, spread), seen) in expected.iter().zip(&histograms) {
-            let Expected::Histogram(spread) = spread else { panic!("{spread:?} in a histogram") };
-            assert_eq!(&seen.labels, labels);
-            assert!(bounds.clone().eq(seen.buckets.iter().map(|bucket| bucket.0)), "bounds");
-            assert_eq!(seen.count, spread.count, "count");
-            for &(bound, count) in &seen.buckets {
-                assert_eq!(count, expected_below(spread, bound, self.unit.divisor()), "{bound}");
+        for ((labels, naive_histogram), actual) in expected.iter().zip(&histograms) {
+            let Expected::Histogram(naive_histogram) = naive_histogram else {
+                panic!("{naive_histogram:?} in a histogram")
+            };
+            assert_eq!(&actual.labels, labels);
+            assert!(bounds.clone().eq(actual.buckets.iter().map(|bucket| bucket.0)), "bounds");
+            assert_eq!(actual.count, naive_histogram.count, "count");
+            for &(bound, count) in &actual.buckets {
+                assert_eq!(
+                    count,
+                    expected_below(naive_histogram, bound, self.unit.divisor()),
+                    "{bound}"
+                );
             }
-            if spread.is_sum_exact() {
-                let sum = page::in_units(&seen.sum, self.unit.divisor());
-                assert_eq!(sum, i128::try_from(spread.sum()).ok(), "sum");
+            if naive_histogram.is_sum_exact() {
+                let sum = page::in_units(&actual.sum, self.unit.divisor());
+                assert_eq!(sum, i128::try_from(naive_histogram.sum()).ok(), "sum");
             }
         }
     }

@@ -170,13 +170,13 @@ pub fn run(plan: &Plan) {
 }
 
 fn check(plan: &Plan, registry: &Registry, facade: &dyn Adapter) {
-    let mut known: BTreeMap<String, ModelMetric> = BTreeMap::new();
+    let mut models: BTreeMap<String, ModelMetric> = BTreeMap::new();
     let mut conflicts = 0;
     for record in &plan.records {
         let name = record.name.text();
         let key = facade.key(&name);
-        if !known.contains_key(&key) {
-            if known.len() == MAX_NAMES {
+        if !models.contains_key(&key) {
+            if models.len() == MAX_NAMES {
                 continue;
             }
             facade.describe(&name, record);
@@ -184,10 +184,11 @@ fn check(plan: &Plan, registry: &Registry, facade: &dyn Adapter) {
                 Kind::Histogram => UNITS[usize::from(record.unit) % UNITS.len()].2,
                 _ => 1.0,
             };
-            let weight = 1 << (3 * known.len());
-            known.insert(key.clone(), ModelMetric { kind: record.kind, weight, scale, records: 0 });
+            let weight = 1 << (3 * models.len());
+            models
+                .insert(key.clone(), ModelMetric { kind: record.kind, weight, scale, records: 0 });
         }
-        let entry = known.get_mut(&key).expect("inserted above");
+        let entry = models.get_mut(&key).expect("inserted above");
         if entry.kind != record.kind {
             facade.record(&name, record, record.kind, entry.weight);
             conflicts += 1;
@@ -208,20 +209,22 @@ fn check(plan: &Plan, registry: &Registry, facade: &dyn Adapter) {
     for family in &families {
         let value = |sample: &page::Sample| sample.value.parse::<f64>().expect("a number");
         if family.name == REFUSED {
-            let is = |sample: &&page::Sample| sample.labels.contains(&pair("reason", "conflict"));
-            refused = family.samples.iter().filter(is).map(value).sum::<f64>() as u32;
+            let is_conflict =
+                |sample: &&page::Sample| sample.labels.contains(&pair("reason", "conflict"));
+            refused = family.samples.iter().filter(is_conflict).map(value).sum::<f64>() as u32;
             continue;
         }
         let sum = format!("{}_sum", family.name);
         let is_histogram = family.kind.as_deref() == Some("histogram");
-        let counts = |sample: &&page::Sample| !is_histogram || sample.name == sum;
-        totals.push((family.samples.iter().filter(counts).map(value).sum(), family.name.clone()));
+        let is_total = |sample: &&page::Sample| !is_histogram || sample.name == sum;
+        totals.push((family.samples.iter().filter(is_total).map(value).sum(), family.name.clone()));
     }
     // Each metric is either exported separately, or absent with all its updates refused.
-    for (name, entry) in &known {
+    for (name, entry) in &models {
         let expected = (entry.weight * u64::from(entry.records)) as f64 * entry.scale;
-        let is = |(total, _): &(f64, String)| (total - expected).abs() <= expected * 1e-12;
-        match totals.iter().position(is) {
+        let is_expected_total =
+            |(total, _): &(f64, String)| (total - expected).abs() <= expected * 1e-12;
+        match totals.iter().position(is_expected_total) {
             Some(at) => drop(totals.swap_remove(at)),
             None => {
                 assert!(

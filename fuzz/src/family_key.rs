@@ -55,7 +55,7 @@ pub fn run(plan: &Plan) {
     }
     let worker = worker.get_or_insert_with(spawn_worker);
     worker.inputs += 1;
-    worker.plans.send(plan.clone()).expect("the worker is there");
+    worker.plans.send(plan.clone()).expect("the worker is running");
     worker.done.recv().expect("the worker did not panic");
 }
 
@@ -105,7 +105,11 @@ fn check(plan: &Plan) {
     let limit = usize::from(plan.limit);
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::ZERO);
-    let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("no other");
+    let engine = Engine::builder()
+        .registry(&registry)
+        .manual(&clock)
+        .start()
+        .expect("the registry has no engine");
     let families = Families::register(&registry, limit);
     let mut model: [BTreeMap<Labels, u64>; 3] = Default::default();
     for record in plan.records.iter().take(MAX_RECORDS) {
@@ -121,14 +125,14 @@ fn check(plan: &Plan) {
     let expected = model.iter().enumerate().flat_map(|(index, series)| {
         series.iter().map(move |(labels, count)| (format!("f{}", index + 1), labels, *count))
     });
-    let seen = snapshot.series().map(|series| match series.value {
+    let actual = snapshot.series().map(|series| match series.value {
         Value::Counter(count) => (series.definition.name.clone(), series.labels, count),
         other => panic!("{other:?} of a counter"),
     });
-    let (expected, seen): (Vec<_>, Vec<_>) = (expected.collect(), seen.collect());
-    assert_eq!(expected.len(), seen.len(), "{expected:?}, not {seen:?}");
-    for (expected, seen) in expected.iter().zip(&seen) {
-        assert_eq!((&expected.0, &expected.1[..], expected.2), (&seen.0, seen.1, seen.2));
+    let (expected, actual): (Vec<_>, Vec<_>) = (expected.collect(), actual.collect());
+    assert_eq!(expected.len(), actual.len(), "{expected:?}, not {actual:?}");
+    for (expected, actual) in expected.iter().zip(&actual) {
+        assert_eq!((&expected.0, &expected.1[..], expected.2), (&actual.0, actual.1, actual.2));
     }
 }
 
@@ -139,6 +143,6 @@ fn series<'a>(model: &'a mut BTreeMap<Labels, u64>, values: &[&str], limit: usiz
     let overflow = vec![("overflow".to_owned(), "true".to_owned())];
     let members = model.len() - usize::from(model.contains_key(&overflow));
     let too_long = values.iter().any(|value| value.len() > limits::MAX_LABEL_VALUE_BYTES);
-    let joins = model.contains_key(&labels) || (!too_long && members < limit);
-    model.entry(if joins { labels } else { overflow }).or_default()
+    let has_own_series = model.contains_key(&labels) || (!too_long && members < limit);
+    model.entry(if has_own_series { labels } else { overflow }).or_default()
 }

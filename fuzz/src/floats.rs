@@ -3,7 +3,7 @@
 //! OpenMetrics output. Arbitrary fields in a version 2 JSON snapshot must give an error or a
 //! consistent histogram.
 
-use crate::{metrics_page, page};
+use crate::{openmetrics_parser, page};
 use arbitrary::Arbitrary;
 use tachometer::{
     Encoder, HistogramSnapshot, JsonSnapshot, JsonValue, OpenMetricsEncoder, Precision,
@@ -46,7 +46,7 @@ pub fn run(plan: &Plan) {
     let (mut text, mut openmetrics) = (TextEncoder::new(), OpenMetricsEncoder::new());
     floats::run(BOUNDS[usize::from(plan.bounds) % BOUNDS.len()], &operations, |snapshot| {
         page::read(&text.to_vec(snapshot)).expect("valid text");
-        metrics_page::read(&openmetrics.to_vec(snapshot)).expect("valid OpenMetrics");
+        openmetrics_parser::read(&openmetrics.to_vec(snapshot)).expect("valid OpenMetrics");
     });
     plan.document.check();
 }

@@ -55,7 +55,11 @@ pub fn run(plan: &Plan) {
         if plan.nanoseconds { (Unit::Nanoseconds, "all_seconds") } else { (Unit::None, "all") };
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::ZERO);
-    let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("no other");
+    let engine = Engine::builder()
+        .registry(&registry)
+        .manual(&clock)
+        .start()
+        .expect("the registry has no engine");
     let register = |name: &str, unit| {
         let metric = registry.metric(name, "Values.").precision(precision(figures)).unit(unit);
         let bounds = BOUNDS[usize::from(plan.bounds) % BOUNDS.len()];
@@ -75,7 +79,7 @@ pub fn run(plan: &Plan) {
     check_parts(&late, name, [&before, &since]);
     check_since(&early, &late, name, &since);
     check_conversions(&find(&late, name), plan, figures);
-    check_page(&late, name, &total, plan.nanoseconds);
+    check_text_format(&late, name, &total, plan.nanoseconds);
 }
 
 fn find(snapshot: &Snapshot, name: &str) -> HistogramSnapshot {
@@ -83,39 +87,39 @@ fn find(snapshot: &Snapshot, name: &str) -> HistogramSnapshot {
 }
 
 fn record(entries: &[Entry], into: [&Histogram; 2], figures: u8) -> NaiveHistogram {
-    let mut spread = NaiveHistogram::new(figures);
+    let mut expected = NaiveHistogram::new(figures);
     for entry in entries {
-        spread.record(entry.amount.value, entry.times());
+        expected.record(entry.amount.value, entry.times());
         for histogram in into {
             histogram.record_n(entry.amount.value, entry.times());
         }
     }
-    spread
+    expected
 }
 
 /// The sum is exact if each snapshot's increment is exact, even when their total would not be.
 fn check_total(
     total: &NaiveHistogram,
     generations: [&NaiveHistogram; 2],
-    seen: &HistogramSnapshot,
+    actual: &HistogramSnapshot,
 ) {
-    total.check(seen);
+    total.check(actual);
     if generations.iter().all(|generation| generation.is_sum_exact()) {
-        assert_eq!(seen.sum(), total.sum(), "sum over two generations");
+        assert_eq!(actual.sum(), total.sum(), "sum over two generations");
     }
 }
 
 /// Merging two histograms must equal recording all their values in one.
-fn check_parts(snapshot: &Snapshot, name: &str, spreads: [&NaiveHistogram; 2]) {
+fn check_parts(snapshot: &Snapshot, name: &str, expected_parts: [&NaiveHistogram; 2]) {
     let [first, second] = ["first", "second"].map(|name| find(snapshot, name));
-    spreads[0].check(&first);
-    spreads[1].check(&second);
+    expected_parts[0].check(&first);
+    expected_parts[1].check(&second);
     let mut merged = first;
-    merged.merge(&second).expect("of one precision");
+    merged.merge(&second).expect("the same precision");
     let all = find(snapshot, name);
     assert!(merged.buckets().eq(all.buckets()), "merged buckets");
     assert_eq!((merged.min(), merged.max()), (all.min(), all.max()), "merged extremes");
-    if spreads.iter().all(|spread| spread.is_sum_exact()) {
+    if expected_parts.iter().all(|spread| spread.is_sum_exact()) {
         assert_eq!(merged.sum(), all.sum(), "merged sums");
     }
 }
@@ -123,7 +127,7 @@ fn check_parts(snapshot: &Snapshot, name: &str, spreads: [&NaiveHistogram; 2]) {
 /// Subtracting the earlier snapshot must leave the values recorded after it.
 fn check_since(early: &Snapshot, late: &Snapshot, name: &str, since: &NaiveHistogram) {
     let whole = find(late, name);
-    let difference = whole.since(&find(early, name)).expect("of one precision");
+    let difference = whole.since(&find(early, name)).expect("the same precision");
     let second = find(late, "second");
     assert!(difference.buckets().eq(second.buckets()), "the difference's buckets");
     assert_eq!(difference.count(), since.count);
@@ -145,10 +149,13 @@ fn check_since(early: &Snapshot, late: &Snapshot, name: &str, since: &NaiveHisto
     let delta = late.since(early).histogram(name).expect("in both");
     assert!(delta.buckets().eq(difference.buckets()), "the delta's buckets");
     assert_eq!(delta.sum(), difference.sum(), "the delta's sum");
-    assert!(whole.since(&whole).expect("of one precision").is_empty(), "nothing since itself");
+    assert!(
+        whole.since(&whole).expect("the same precision").is_empty(),
+        "the difference with itself is empty"
+    );
 }
 
-fn check_conversions(seen: &HistogramSnapshot, plan: &Plan, figures: u8) {
+fn check_conversions(actual: &HistogramSnapshot, plan: &Plan, figures: u8) {
     let mut direct = hdr(figures);
     for entry in plan.first.iter().chain(&plan.second) {
         direct.record_n(entry.amount.value, entry.times()).expect("in range");
@@ -159,54 +166,54 @@ fn check_conversions(seen: &HistogramSnapshot, plan: &Plan, figures: u8) {
             .map(|v| (hdr.lowest_equivalent(v.value_iterated_to()), v.count_at_value()))
             .collect()
     };
-    assert_eq!(counts(&seen.to_hdr()), counts(&direct), "to_hdr");
-    for hdr in [&direct, &seen.to_hdr()] {
-        let back = HistogramSnapshot::from_hdr(hdr, seen.unit()).expect("of our precision");
-        assert!(back.buckets().eq(seen.buckets()), "from_hdr");
-        assert_eq!(back.count(), seen.count());
-        assert_eq!(back.is_empty(), seen.is_empty());
+    assert_eq!(counts(&actual.to_hdr()), counts(&direct), "to_hdr");
+    for hdr in [&direct, &actual.to_hdr()] {
+        let back = HistogramSnapshot::from_hdr(hdr, actual.unit()).expect("a supported precision");
+        assert!(back.buckets().eq(actual.buckets()), "from_hdr");
+        assert_eq!(back.count(), actual.count());
+        assert_eq!(back.is_empty(), actual.is_empty());
         let middles = counts(hdr)
             .into_iter()
             .map(|(low, count)| u128::from(hdr.median_equivalent(low)) * u128::from(count));
-        assert_eq!(back.sum(), middles.sum::<u128>(), "each value counts with its bucket's middle");
+        assert_eq!(back.sum(), middles.sum::<u128>(), "each value counts as its bucket's midpoint");
     }
-    let other = HistogramSnapshot::empty(precision(figures % 3 + 1), seen.unit());
-    let refused = seen.clone().merge(&other);
+    let other = HistogramSnapshot::empty(precision(figures % 3 + 1), actual.unit());
+    let refused = actual.clone().merge(&other);
     assert!(matches!(refused, Err(Error::ShapeMismatch { .. })), "another precision");
-    check_quantiles(seen, &direct, &plan.quantiles);
+    check_quantiles(actual, &direct, &plan.quantiles);
 }
 
 /// A quantile is the upper end of the bucket that `hdrhistogram` returns, clamped to the exact
 /// extremes.
 fn check_quantiles(
-    seen: &HistogramSnapshot,
+    actual: &HistogramSnapshot,
     hdr: &hdrhistogram::Histogram<u64>,
     quantiles: &[u16],
 ) {
-    assert_eq!(seen.quantile(f64::NAN), None);
+    assert_eq!(actual.quantile(f64::NAN), None);
     let fractions = quantiles.iter().map(|&q| f64::from(q) / f64::from(u16::MAX));
     for q in fractions.chain([-1.0, 0.0, 0.5, 0.99, 0.999, 1.0, 2.0]) {
-        let expected = seen.min().zip(seen.max()).map(|(min, max)| {
+        let expected = actual.min().zip(actual.max()).map(|(min, max)| {
             let low = hdr.lowest_equivalent(hdr.value_at_quantile(q.max(0.0)));
             let end = if q <= 0.0 { low } else { bucket(hdr.sigfig(), low).1 };
             end.clamp(min, max)
         });
-        assert_eq!(seen.quantile(q), expected, "quantile {q}");
-        assert_eq!(seen.quantile_duration(q), expected.map(Duration::from_nanos));
+        assert_eq!(actual.quantile(q), expected, "quantile {q}");
+        assert_eq!(actual.quantile_duration(q), expected.map(Duration::from_nanos));
     }
 }
 
 /// Each exported bucket counts all HDR buckets up to the one that contains its bound.
-fn check_page(snapshot: &Snapshot, name: &str, total: &NaiveHistogram, nanoseconds: bool) {
+fn check_text_format(snapshot: &Snapshot, name: &str, total: &NaiveHistogram, nanoseconds: bool) {
     let mut text = Vec::new();
     TextEncoder::new().encode(snapshot, &mut text);
     let families = page::read(&text).expect("a valid page");
     let family = families.iter().find(|family| family.name == name).expect("on the page");
     let histogram = page::histograms(family).expect("a histogram").remove(0);
     let unit = if nanoseconds { 1_000_000_000 } else { 1 };
-    let seen = find(snapshot, name);
+    let actual = find(snapshot, name);
     assert_eq!(histogram.count, total.count);
-    assert_eq!(page::in_units(&histogram.sum, unit), i128::try_from(seen.sum()).ok(), "sum");
+    assert_eq!(page::in_units(&histogram.sum, unit), i128::try_from(actual.sum()).ok(), "sum");
     for (bound, count) in histogram.buckets {
         assert_eq!(count, expected_below(total, bound, unit), "up to {bound}");
     }

@@ -21,22 +21,22 @@ pub enum Plan {
     /// Arbitrary bytes.
     Raw(Vec<Vec<u8>>),
     /// Arbitrary rows with valid checksums. The flag selects the finest tier.
-    Sealed(Vec<(bool, Vec<Vec<u8>>)>),
+    Checksummed(Vec<(bool, Vec<Vec<u8>>)>),
     /// A valid log with modified rows and recomputed checksums.
-    Forged(Vec<Forgery>),
+    Edited(Vec<RowEdit>),
     /// A valid log with one corrupted segment.
     Corrupted(u8, Corruption),
 }
 
 /// A change to one byte of a row.
 #[derive(Arbitrary, Debug)]
-pub struct Forgery {
+pub struct RowEdit {
     segment: u8,
     row: u8,
     at: u16,
     flip: u8,
     /// Bytes to insert at that offset.
-    more: Vec<u8>,
+    inserted: Vec<u8>,
 }
 
 #[derive(Arbitrary, Debug)]
@@ -98,7 +98,7 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
                 truth.insert(second, (counted, generation as f64 / 4.0));
             }
         }
-        let entries = std::fs::read_dir(&folder).expect("it was made");
+        let entries = std::fs::read_dir(&folder).expect("the directory exists");
         let mut paths: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "history"));
         paths.sort();
@@ -114,9 +114,11 @@ fn read(segments: &[Vec<u8>]) -> (History, usize) {
 }
 
 /// Formats every series with its samples, for comparison.
-fn all(history: &History) -> Vec<String> {
+fn dump(history: &History) -> Vec<String> {
     let select = |matchers: &[Matcher]| {
-        history.select(matchers, i64::MIN / 4, i64::MAX / 4).expect("it is in memory")
+        history
+            .select(matchers, i64::MIN / 4, i64::MAX / 4)
+            .expect("an in-memory history is readable")
     };
     let mut series = select(&[]);
     for part in ["score_bucket", "score_sum"] {
@@ -126,24 +128,26 @@ fn all(history: &History) -> Vec<String> {
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         series.floats(i64::MIN / 4, i64::MAX / 4, &mut floats);
         series.histograms(i64::MIN / 4, i64::MAX / 4, &mut histograms);
-        let rose = series.increase(i64::MIN / 4, i64::MAX / 4).map(|rose| rose.samples);
-        format!("{:?} {floats:?} {} {rose:?}", series.labels(), histograms.len())
+        let sample_count =
+            series.increase(i64::MIN / 4, i64::MAX / 4).map(|sample_count| sample_count.samples);
+        format!("{:?} {floats:?} {} {sample_count:?}", series.labels(), histograms.len())
     };
-    let mut all: Vec<String> = series.iter().map(show).collect();
-    all.sort();
-    all
+    let mut dump: Vec<String> = series.iter().map(show).collect();
+    dump.sort();
+    dump
 }
 
 /// Checks that arbitrary segments load deterministically and within the memory limit.
 fn check_arbitrary(segments: &[Vec<u8>]) {
     let (history, damaged) = read(segments);
     assert!(history.bytes() <= MEMORY_LIMIT, "{} bytes", history.bytes());
-    let (again, still) = read(segments);
-    assert_eq!((all(&history), damaged), (all(&again), still));
+    let (again, damaged_again) = read(segments);
+    assert_eq!((dump(&history), damaged), (dump(&again), damaged_again));
 }
 
 /// Returns whether a segment ends at a row boundary.
 fn is_intact(segment: &[u8]) -> bool {
+    // A segment has a header of 53 bytes, and each row a header of 8.
     let rows = formats::payloads(segment);
     segment.len() >= 53 && 53 + rows.iter().map(|row| 8 + row.len()).sum::<usize>() == segment.len()
 }
@@ -164,8 +168,8 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
             segments[at][usize::from(*byte) % length] ^= flip;
             expect_damage = Some(*flip != 0);
         }
-        Corruption::Grow(more) => {
-            segments[at].extend_from_slice(more);
+        Corruption::Grow(inserted) => {
+            segments[at].extend_from_slice(inserted);
             expect_damage = Some(!is_intact(&segments[at]));
         }
         Corruption::Missing => drop(segments.remove(at)),
@@ -181,14 +185,16 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
     for (name, value) in [("work_total", 0), ("level", 1), ("spent_total", 1)] {
         let from_to = (Duration::ZERO, Duration::from_secs(2 * START));
         let Ok(window) = history.between(name, &[], from_to.0, from_to.1) else { continue };
-        let points = window.series().next().expect("it has one").points();
+        let points = window.series().next().expect("a series").points();
         for (time, actual) in points.into_iter().filter_map(|(time, actual)| Some((time, actual?)))
         {
-            let truth = truth.get(&(time.as_millis() as i64)).expect("a generation was made then");
+            let truth =
+                truth.get(&(time.as_millis() as i64)).expect("a snapshot was taken at this time");
             assert_eq!(actual, if value == 0 { truth.0 } else { truth.1 }, "{name} at {time:?}");
         }
         if value == 0 {
-            // Two runs of twelve snapshots, none of which may be counted twice.
+            // Two runs of twelve snapshots, whose increments add up to 78 and none of which may be
+            // counted twice.
             assert!(window.increase().expect("a counter") <= 2 * 78);
         }
     }
@@ -211,23 +217,23 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
 pub fn run(plan: &Plan) {
     match plan {
         Plan::Raw(segments) => check_arbitrary(segments),
-        Plan::Sealed(tiers) => {
+        Plan::Checksummed(tiers) => {
             let segments = tiers.iter().zip(1..).map(|((finest, rows), number)| {
                 let rows: Vec<_> = rows.iter().filter(|row| !row.is_empty()).cloned().collect();
                 formats::segment(if *finest { 1_000 } else { 5_000 }, *finest, number, &rows)
             });
             check_arbitrary(&segments.collect::<Vec<_>>());
         }
-        Plan::Forged(forgeries) => {
+        Plan::Edited(edits) => {
             let mut logs: Vec<_> = valid_log().0.iter().map(|one| formats::payloads(one)).collect();
-            for Forgery { segment, row, at, flip, more } in forgeries {
+            for RowEdit { segment, row, at, flip, inserted } in edits {
                 let count = logs.len();
                 let rows = &mut logs[usize::from(*segment) % count];
                 let count = rows.len();
                 let row = &mut rows[usize::from(*row) % count];
                 let at = usize::from(*at) % row.len();
                 row[at] ^= flip;
-                row.splice(at..at, more.iter().copied());
+                row.splice(at..at, inserted.iter().copied());
             }
             let segments =
                 logs.iter().zip(&valid_log().0).zip(1..).map(|((rows, original), number)| {

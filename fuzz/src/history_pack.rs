@@ -44,41 +44,44 @@ pub fn run(plan: &Plan) {
         Plan::Histograms { figures, base, rows, dense, damage } => {
             let part = |gained: &Increment| part(*figures, gained);
             let (base, mut next) = (base.as_ref().filter(|_| *dense).map(part), 0);
-            let mut placed = Vec::new();
+            let mut numbered_rows = Vec::new();
             for (gap, gained) in rows {
                 next += u32::from(gap % 8);
                 if next as usize >= HISTORY_BLOCK_ROWS {
                     break;
                 }
-                placed.push((next, part(gained)));
+                numbered_rows.push((next, part(gained)));
                 next += 1;
             }
-            let packed = formats::pack(*figures, base.as_ref(), &placed, *dense);
+            let packed = formats::pack(*figures, base.as_ref(), &numbered_rows, *dense);
             let Some(mut bytes) = packed else {
-                let many = |part: &Part| part.0.iter().any(|bucket| bucket.1 > 1 << 30);
-                assert!(base.iter().chain(placed.iter().map(|row| &row.1)).any(many));
+                let has_huge_count = |part: &Part| part.0.iter().any(|bucket| bucket.1 > 1 << 30);
+                assert!(
+                    base.iter().chain(numbered_rows.iter().map(|row| &row.1)).any(has_huge_count)
+                );
                 return;
             };
             if *dense {
                 // Derive the window edges from the input, so that they vary.
                 let edge = |row: Option<&(u32, Part)>| row.map_or(0, |row| row.0);
-                let (lo, hi) = (edge(placed.first()), edge(placed.get(placed.len() / 2)));
+                let (lo, hi) =
+                    (edge(numbered_rows.first()), edge(numbered_rows.get(numbered_rows.len() / 2)));
                 for rows in [lo..hi, hi..HISTORY_BLOCK_ROWS as u32, lo + 1..hi + 1] {
-                    let within = placed.iter().filter(|row| rows.contains(&row.0));
+                    let within = numbered_rows.iter().filter(|row| rows.contains(&row.0));
                     assert_eq!(formats::gained(*figures, &bytes, rows.clone()), sum_rows(within));
                 }
             }
-            assert_eq!(formats::unpack(*figures, &bytes, *dense), (base, placed));
+            assert_eq!(formats::unpack(*figures, &bytes, *dense), (base, numbered_rows));
             if let Some((at, by)) = *damage
                 && *dense
                 && !bytes.is_empty()
             {
                 let at = usize::from(at) % bytes.len();
                 bytes[at] ^= by;
-                read(*figures, &bytes);
+                check_decodes(*figures, &bytes);
             }
         }
-        Plan::Bytes { figures, bytes } => read(*figures, bytes),
+        Plan::Bytes { figures, bytes } => check_decodes(*figures, bytes),
         Plan::Numbers { values, floats } => {
             let values = &values[..values.len().min(HISTORY_BLOCK_ROWS)];
             let bytes = formats::pack_numbers(values, *floats);
@@ -111,7 +114,7 @@ fn part(figures: u8, gained: &Increment) -> Part {
     (valid.collect(), gained.sum)
 }
 
-fn read(figures: u8, bytes: &[u8]) {
+fn check_decodes(figures: u8, bytes: &[u8]) {
     let (_, rows) = formats::unpack(figures, bytes, true);
     assert!(rows.iter().all(|row| (row.0 as usize) < HISTORY_BLOCK_ROWS));
     assert!(rows.is_sorted_by_key(|row| row.0));

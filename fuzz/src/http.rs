@@ -86,7 +86,7 @@ fn fixture() -> &'static (Registry, Engine, Responder, RuleManager) {
         let history = History::builder().start(&engine).expect("a history");
         let manager = RuleManager::builder().start(&engine, &history).expect("rules");
         let builder = Listener::builder().format(CUSTOM_TYPE, || Box::new(Plain)).rules(&manager);
-        let responder = builder.responder(&engine).expect("settings that are right");
+        let responder = builder.responder(&engine).expect("valid settings");
         (registry, engine, responder, manager)
     })
 }
@@ -150,7 +150,7 @@ fn check_filter(filter: &Filter) {
     }
     let answer = get(&format!("/metrics?{query}"), &[("accept", CUSTOM_TYPE.as_bytes())]);
     assert_eq!(answer.status(), 200, "{query}");
-    let good = |key: &str, has: Option<&str>| {
+    let passes_label_filter = |key: &str, has: Option<&str>| {
         let mut wanted = labels.iter().filter(|(wanted, _)| *wanted == key).peekable();
         wanted.peek().is_none() || wanted.any(|(_, value)| *value == has.unwrap_or_default())
     };
@@ -158,7 +158,7 @@ fn check_filter(filter: &Filter) {
     for series in fixture().1.snapshot().series() {
         let (name, labels) = (&*series.definition.name, series.labels);
         let named = names.is_empty() || names.contains(&name);
-        if named && KEYS.iter().all(|key| good(key, series.label(key))) {
+        if named && KEYS.iter().all(|key| passes_label_filter(key, series.label(key))) {
             page += &format!("{name} {labels:?}\n");
         }
     }
@@ -194,9 +194,10 @@ fn check_content_type(ranges: &[Range]) {
     }
     // A wildcard can also select one of the other formats.
     let answer = get("/metrics?refresh=0", &[("Accept", accept.join(", ").as_bytes())]);
-    let got = answer.headers().find(|(name, _)| *name == "Content-Type").expect("one").1;
+    let content_type_header =
+        answer.headers().find(|(name, _)| *name == "Content-Type").expect("one").1;
     let weights = best.map(|(_, weight)| weight);
-    match got {
+    match content_type_header {
         CUSTOM_TYPE => assert!(weights[1] > 0 && weights[1] >= weights[0], "{accept:?}"),
         text if text.starts_with("text/plain") => assert!(weights[0] >= weights[1], "{accept:?}"),
         _ => {}
@@ -221,14 +222,14 @@ fn check_content_encoding(codings: &[(u8, u16)]) {
     let best = compressed.into_iter().max().unwrap_or(0);
     let plain = identity.or(others);
     let coding = answer.headers().find(|(name, _)| *name == "Content-Encoding");
-    let right = match (answer.status(), coding.map(|header| header.1)) {
+    let is_correct = match (answer.status(), coding.map(|header| header.1)) {
         (406, _) => best == 0 && plain == Some(0),
         (200, None) => plain != Some(0) && plain.unwrap_or(0) >= best,
         (200, Some("gzip")) => compressed[0] > 0 && compressed[0] >= best.max(plain.unwrap_or(0)),
         (200, Some("zstd")) => compressed[1] > 0 && compressed[1] >= best.max(plain.unwrap_or(0)),
         _ => false,
     };
-    assert!(right, "{} {coding:?} for {accept:?}", answer.status());
+    assert!(is_correct, "{} {coding:?} for {accept:?}", answer.status());
 }
 
 fn check_network(&(is_ipv6, address, prefix, probe): &(bool, u128, u8, u128)) {
@@ -256,9 +257,9 @@ fn check_network(&(is_ipv6, address, prefix, probe): &(bool, u128, u8, u128)) {
     let parsed = format!("{address}/{prefix}").parse::<Network>();
     if bits(address)[prefix..].contains(&true) {
         // The error suggests the intended network.
-        let error = parsed.expect_err("bits behind the prefix").to_string();
-        let meant = error.rsplit(' ').next().expect("a word").parse::<Network>();
-        let contained = meant.expect("what the error says").contains(address);
+        let error = parsed.expect_err("bits after the prefix").to_string();
+        let suggested = error.rsplit(' ').next().expect("a word").parse::<Network>();
+        let contained = suggested.expect("the suggestion is a network").contains(address);
         return assert!(contained, "{error}");
     }
     let contained = bits(probe)[..prefix] == bits(address)[..prefix];

@@ -49,9 +49,9 @@ impl Payload {
         let bounds = [self.low.unwrap_or(1), u64::MAX, 1f64.to_bits()].map(u64::to_be_bytes);
         let mut zlib = ZlibEncoder::new(Vec::new(), Compression::fast());
         for part in [&header[..], &bounds.concat(), &self.counts] {
-            zlib.write_all(part).expect("memory takes all");
+            zlib.write_all(part).expect("writing to memory cannot fail");
         }
-        let zlib = zlib.finish().expect("memory takes all");
+        let zlib = zlib.finish().expect("writing to memory cannot fail");
         let head = [0x1C84_9314u32, zlib.len() as u32].map(u32::to_be_bytes).concat();
         [head, zlib].concat()
     }
@@ -134,10 +134,11 @@ fn check_operations(histogram: &HistogramSnapshot) {
 fn check_histogram(bytes: &[u8]) {
     let Ok(read) = HistogramSnapshot::from_hdr_v2(bytes, Unit::None) else { return };
     check_operations(&read);
-    let again = HistogramSnapshot::from_hdr_v2(&read.to_hdr_v2(), Unit::None).expect("ours");
+    let again = HistogramSnapshot::from_hdr_v2(&read.to_hdr_v2(), Unit::None)
+        .expect("our own encoding decodes");
     assert_eq!(again, read);
     let theirs = Deserializer::new().deserialize::<u64, _>(&mut &read.to_hdr_v2()[..]);
-    assert_eq!(theirs.expect("ours is theirs"), read.to_hdr());
+    assert_eq!(theirs.expect("hdrhistogram decodes our encoding"), read.to_hdr());
     if let Ok(theirs) = Deserializer::new().deserialize::<u64, _>(&mut &bytes[..]) {
         assert_eq!(read.count(), theirs.len());
         assert!(theirs.low() > 1 || read.to_hdr() == theirs, "{read:?}");

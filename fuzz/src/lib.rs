@@ -66,8 +66,8 @@ pub mod source_page;
 pub mod traceparent;
 
 mod coverage;
-mod metrics_page;
 mod naive;
+mod openmetrics_parser;
 mod page;
 #[cfg(test)]
 mod replay;

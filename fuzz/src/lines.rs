@@ -84,7 +84,11 @@ pub fn run(plan: &Plan) {
         let _ = metric.register(&registry);
     }
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-    let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("no other");
+    let engine = Engine::builder()
+        .registry(&registry)
+        .manual(&clock)
+        .start()
+        .expect("the registry has no engine");
     let snapshot = engine.refresh();
     check_influx(&snapshot);
     check_graphite(&snapshot);
@@ -127,8 +131,8 @@ fn numbers(snapshot: &Snapshot, finite: bool) -> Numbers {
         let name = &series.definition.name;
         match series.value {
             Value::Histogram(histogram) => {
-                let all_of = statistics(histogram).into_iter();
-                all.extend(all_of.map(|(statistic, value)| (format!("{name}.{statistic}"), value)));
+                let pairs = statistics(histogram).into_iter();
+                all.extend(pairs.map(|(statistic, value)| (format!("{name}.{statistic}"), value)));
             }
             value => {
                 let value = scalar(value, series.definition.unit).expect("a scalar");
@@ -179,7 +183,7 @@ fn check_influx(snapshot: &Snapshot) {
         let parts = split(line, ' ');
         let [key, fields, time] = parts[..] else { panic!("{line:?}") };
         assert_eq!(time, "1700000000000000000");
-        assert!(keys.insert(key), "{key} is there twice");
+        assert!(keys.insert(key), "{key} appears twice");
         let key = split(key, ',');
         let tags: Vec<_> = key[1..].iter().map(|tag| split(tag, '=')).collect();
         assert!(tags.iter().all(|tag| tag.len() == 2 && tag.iter().all(|part| !part.is_empty())));
@@ -204,7 +208,7 @@ fn check_graphite(snapshot: &Snapshot) {
         // Split at any whitespace, as Carbon does.
         let parts: Vec<_> = line.split_whitespace().collect();
         let [path, value, "1700000000"] = parts[..] else { panic!("{line:?}") };
-        assert!(path.is_ascii() && paths.insert(path), "{path} is there twice");
+        assert!(path.is_ascii() && paths.insert(path), "{path} appears twice");
         let mut parts = path.split(';');
         let name = parts.next().expect("a name");
         for (label, value) in parts.map(|part| part.split_once('=').expect("a tag")) {
@@ -237,7 +241,7 @@ fn records(page: &str) -> Vec<Vec<String>> {
                 row.push(std::mem::take(&mut field));
                 rows.push(std::mem::take(&mut row));
             }
-            '\n' => panic!("half a line's end"),
+            '\n' => panic!("a line feed without a carriage return"),
             c => field.push(c),
         }
     }
@@ -250,7 +254,7 @@ fn check_csv(snapshot: &Snapshot) {
     let (mut found, mut keys) = (Numbers::new(), BTreeSet::new());
     for row in &records(text(&page))[1..] {
         assert_eq!(row.len(), 7);
-        assert!(keys.insert(&row[1..6]), "{row:?} is there twice");
+        assert!(keys.insert(&row[1..6]), "{row:?} appears twice");
         found.push((format!("{}.{}", row[1], row[5]), row[6].parse().expect("a number")));
     }
     assert_same_numbers(found, numbers(snapshot, false), &page);
@@ -258,7 +262,7 @@ fn check_csv(snapshot: &Snapshot) {
 
 fn check_json(snapshot: &Snapshot) {
     let page = JsonEncoder::new().to_vec(snapshot);
-    let read = JsonSnapshot::parse(&page).expect("a page of ours");
+    let read = JsonSnapshot::parse(&page).expect("our own JSON parses");
     let series = read.families.iter().flat_map(|f| f.series.iter().map(move |series| (f, series)));
     assert_eq!(series.clone().count(), snapshot.len());
     for ((family, read), series) in series.zip(snapshot.series()) {
@@ -300,7 +304,7 @@ fn statsd_line(line: &str) -> (String, f64, &str, f64) {
 
 fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
     let encoder = if plain { StatsdEncoder::plain() } else { StatsdEncoder::new() };
-    let mut encoder = encoder.datagram_bytes(limit).expect("not less than the least");
+    let mut encoder = encoder.datagram_bytes(limit).expect("the limit is at least the minimum");
     let page = encoder.to_vec(snapshot);
     let datagrams: Vec<_> = encoder.datagrams(&page).collect();
     assert!(datagrams.iter().all(|datagram| datagram.len() <= limit));
@@ -311,10 +315,10 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
         for line in std::str::from_utf8(datagram).expect("UTF-8").split('\n') {
             let (key, value, kind, rate) = statsd_line(line);
             match kind {
-                "c" => assert!(counters.insert(key, value).is_none(), "{line:?} is there twice"),
+                "c" => assert!(counters.insert(key, value).is_none(), "{line:?} appears twice"),
                 "g" if value < 0.0 => *gauges.get_mut(&key).expect("a zero") += value,
                 "g" if plain => _ = gauges.insert(key, value),
-                "g" => assert!(gauges.insert(key, value).is_none(), "{line:?} is there twice"),
+                "g" => assert!(gauges.insert(key, value).is_none(), "{line:?} appears twice"),
                 _ => {
                     let (count, lines) = histograms.entry(key).or_default();
                     *count += (1.0 / rate) as u64;

@@ -43,8 +43,8 @@ pub struct NaiveHistogram {
     /// The total by which values exceed their buckets' lower bounds. The engine's sum is exact
     /// while this is below 2⁶⁴.
     residual_sum: u128,
-    /// The extremes since [`Spread::end_generation`].
-    fresh: Option<(u64, u64)>,
+    /// The extremes since [`NaiveHistogram::end_generation`].
+    generation_extremes: Option<(u64, u64)>,
 }
 
 fn widen(extremes: Option<(u64, u64)>, (min, max): (u64, u64)) -> Option<(u64, u64)> {
@@ -60,7 +60,7 @@ impl NaiveHistogram {
             sum: 0,
             extremes: None,
             residual_sum: 0,
-            fresh: None,
+            generation_extremes: None,
         }
     }
 
@@ -80,7 +80,7 @@ impl NaiveHistogram {
         self.sum += u128::from(value) * u128::from(times);
         self.residual_sum += u128::from(value - low) * u128::from(times);
         self.extremes = widen(self.extremes, (value, value));
-        self.fresh = widen(self.fresh, (value, value));
+        self.generation_extremes = widen(self.generation_extremes, (value, value));
     }
 
     /// Merges `other` into this histogram.
@@ -93,17 +93,17 @@ impl NaiveHistogram {
         self.residual_sum += other.residual_sum;
         if let Some(extremes) = other.extremes {
             self.extremes = widen(self.extremes, extremes);
-            self.fresh = widen(self.fresh, extremes);
+            self.generation_extremes = widen(self.generation_extremes, extremes);
         }
     }
 
     pub fn end_generation(&mut self) {
-        self.fresh = None;
+        self.generation_extremes = None;
     }
 
     /// The extremes of the values since the last snapshot.
-    pub fn fresh(&self) -> Option<(u64, u64)> {
-        self.fresh
+    pub fn generation_extremes(&self) -> Option<(u64, u64)> {
+        self.generation_extremes
     }
 
     /// How many values lie in the buckets up to the one that holds `bound`.
@@ -121,52 +121,52 @@ impl NaiveHistogram {
         self.residual_sum < 1 << 64
     }
 
-    /// Panics unless `seen` has exactly these values.
-    pub fn check(&self, seen: &HistogramSnapshot) {
-        assert_eq!(seen.precision(), precision(self.figures));
-        assert_eq!(seen.count(), self.count, "count");
-        assert_eq!(seen.is_empty(), self.count == 0, "emptiness");
-        let buckets: Vec<_> = seen.buckets().collect();
+    /// Panics unless `actual` has exactly these values.
+    pub fn check(&self, actual: &HistogramSnapshot) {
+        assert_eq!(actual.precision(), precision(self.figures));
+        assert_eq!(actual.count(), self.count, "count");
+        assert_eq!(actual.is_empty(), self.count == 0, "emptiness");
+        let buckets: Vec<_> = actual.buckets().collect();
         let expected = self.buckets.iter().map(|(&low, &count)| {
             let (low, high) = bucket(self.figures, low);
             (low, high, count)
         });
         assert!(expected.clone().eq(buckets.iter().copied()), "buckets {buckets:?}, not {self:?}");
-        self.check_sum(seen);
-        assert_eq!(seen.min().zip(seen.max()), self.extremes, "extremes");
+        self.check_sum(actual);
+        assert_eq!(actual.min().zip(actual.max()), self.extremes, "extremes");
     }
 
-    fn check_sum(&self, seen: &HistogramSnapshot) {
+    fn check_sum(&self, actual: &HistogramSnapshot) {
         if self.is_sum_exact() {
-            assert_eq!(seen.sum(), self.sum, "sum");
+            assert_eq!(actual.sum(), self.sum, "sum");
         } else {
-            assert!(seen.sum() <= self.sum, "a sum is a lower bound");
-            assert_eq!((self.sum - seen.sum()) % (1 << 64), 0, "a sum is right modulo 2⁶⁴");
+            assert!(actual.sum() <= self.sum, "a sum is a lower bound");
+            assert_eq!((self.sum - actual.sum()) % (1 << 64), 0, "a sum is right modulo 2⁶⁴");
         }
     }
 
-    /// Panics unless `seen` has at least these values and at most those of `all`.
-    pub fn check_between(&self, all: &NaiveHistogram, seen: &HistogramSnapshot) {
-        assert!((self.count..=all.count).contains(&seen.count()), "count between");
+    /// Panics unless `actual` has at least these values and at most those of `all`.
+    pub fn check_between(&self, all: &NaiveHistogram, actual: &HistogramSnapshot) {
+        assert!((self.count..=all.count).contains(&actual.count()), "count between");
         let mut total = 0;
-        for (low, _, count) in seen.buckets() {
+        for (low, _, count) in actual.buckets() {
             let least = self.buckets.get(&low).copied().unwrap_or(0);
             let most = all.buckets.get(&low).copied().unwrap_or(0);
             assert!((least..=most).contains(&count), "bucket {low} between: {count}");
             total += count;
         }
-        assert_eq!(total, seen.count(), "count and buckets belong together");
+        assert_eq!(total, actual.count(), "the count equals the sum of the buckets");
         // In an incomplete snapshot, the upper half of the range denotes a sum that lags behind its
         // buckets.
         if all.residual_sum < 1 << 63 {
-            assert!((self.sum..=all.sum).contains(&seen.sum()), "sum between");
+            assert!((self.sum..=all.sum).contains(&actual.sum()), "sum between");
         }
-        let bounds = seen.min().zip(seen.max()).zip(all.extremes);
-        assert_eq!(bounds.is_some(), seen.count() > 0, "extremes exist with values");
+        let bounds = actual.min().zip(actual.max()).zip(all.extremes);
+        assert_eq!(bounds.is_some(), actual.count() > 0, "extremes exist with values");
         if let Some(((min, max), (least, most))) = bounds {
             assert!(least <= min && max <= most, "extremes between");
             let (low, high) = self.extremes.unwrap_or((u64::MAX, 0));
-            assert!(min <= low && max >= high, "extremes of what is surely there");
+            assert!(min <= low && max >= high, "the extremes cover the required values");
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Fuzzes OpenMetrics with arbitrary definitions, labels, values and exemplars. A strict parser
-//! ([`crate::metrics_page`]) must accept the output even if names collide. It must find every
+//! ([`crate::openmetrics_parser`]) must accept the output even if names collide. It must find every
 //! series with its value, and only exemplars that were recorded.
 
-use crate::metrics_page::{self, Family, Labels, Sample};
+use crate::openmetrics_parser::{self, Family, Labels, Sample};
 use crate::text::{LabelName, MetricName, Text};
 use arbitrary::Arbitrary;
 use std::collections::BTreeSet;
@@ -70,7 +70,7 @@ pub fn run(plan: &Plan) {
         clock.advance(Duration::from_millis(1_500));
         let now = engine.refresh();
         let page = encoder.to_vec(&now);
-        let families = metrics_page::read(&page).unwrap_or_else(|error| {
+        let families = openmetrics_parser::read(&page).unwrap_or_else(|error| {
             panic!("{error}, on the page {}", String::from_utf8_lossy(&page));
         });
         check(&now, &families, plan.created);
@@ -196,21 +196,21 @@ fn check_type(definition: &Definition, family: &Family, all: &[Family]) {
         Kind::StateSet => (name, "stateset"),
         _ => (name, "gauge"),
     };
-    let seen = (family.name.as_str(), family.kind.as_str());
-    if seen == natural {
+    let actual = (family.name.as_str(), family.kind.as_str());
+    if actual == natural {
         return;
     }
     let suffixes: &[&str] =
         if natural.1 == "histogram" { &["_bucket", "_count", "_sum"] } else { &[""] };
     let own = Vec::from_iter(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
-    assert_eq!(seen, (own[0].as_str(), "unknown"), "{definition}");
+    assert_eq!(actual, (own[0].as_str(), "unknown"), "{definition}");
     let others = all.iter().filter(|other| !own.contains(&other.name));
     let mut taken: BTreeSet<String> =
         others.flat_map(|other| names(&other.name, &other.kind)).collect();
     // The engine reserves this name even when it does not export it.
     taken.extend(names("tachometer_rejected_records", "counter"));
     let is_free = names(natural.0, natural.1).is_disjoint(&taken);
-    assert!(!is_free, "{definition} has no type for no reason");
+    assert!(!is_free, "{definition} lost its type without a name conflict");
 }
 
 fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exemplars: bool) {
@@ -218,23 +218,23 @@ fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exe
     let sample = samples.iter().find(|sample| sample.name == name && sample.labels == labels);
     let sample = sample.unwrap_or_else(|| panic!("{name} {labels:?} is not on the page"));
     let divisor = series.definition.unit.divisor() as f64;
-    let near = |seen: f64, wanted: f64| {
-        let same = seen == wanted || seen.is_nan() && wanted.is_nan();
-        assert!(same || (seen - wanted).abs() <= 1e-12 * wanted.abs(), "{seen}, not {wanted}");
+    let assert_near = |actual: f64, wanted: f64| {
+        let same = actual == wanted || actual.is_nan() && wanted.is_nan();
+        assert!(same || (actual - wanted).abs() <= 1e-12 * wanted.abs(), "{actual}, not {wanted}");
     };
     match series.value {
-        Value::Counter(count) => near(sample.value, count as f64 / divisor),
-        Value::UpDownCounter(count) => near(sample.value, count as f64 / divisor),
-        Value::Gauge(level) => near(sample.value, level / divisor),
+        Value::Counter(count) => assert_near(sample.value, count as f64 / divisor),
+        Value::UpDownCounter(count) => assert_near(sample.value, count as f64 / divisor),
+        Value::Gauge(level) => assert_near(sample.value, level / divisor),
         Value::Histogram(histogram) => {
-            near(sample.value, histogram.count() as f64);
-            let mine = |s: &&Sample| {
+            assert_near(sample.value, histogram.count() as f64);
+            let is_same_series = |s: &&Sample| {
                 let mut labels = s.labels.clone();
                 labels.remove("le");
                 labels == sample.labels
             };
             let exported: Vec<_> =
-                samples.iter().filter(mine).filter_map(|s| s.exemplar.as_ref()).collect();
+                samples.iter().filter(is_same_series).filter_map(|s| s.exemplar.as_ref()).collect();
             assert_eq!(exported.is_empty(), series.exemplars().is_empty() || !has_exemplars);
             for exemplar in exported {
                 check_exemplar(series, exemplar, divisor);
@@ -244,7 +244,7 @@ fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exe
     }
 }
 
-fn check_exemplar(series: &SeriesView<'_>, exported: &metrics_page::Exemplar, divisor: f64) {
+fn check_exemplar(series: &SeriesView<'_>, exported: &openmetrics_parser::Exemplar, divisor: f64) {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let found = series.exemplars().iter().any(|known| {
         let (trace, span) = ids(known.value);

@@ -38,7 +38,7 @@ struct Round {
     milliseconds: u16,
     records: Vec<(u8, Amount, Option<u8>)>,
     /// Whether to add a series, which changes the layout.
-    late: bool,
+    adds_series: bool,
     /// A bit mask of the series to omit.
     omitted: u16,
     outcome: Outcome,
@@ -46,9 +46,9 @@ struct Round {
 
 #[derive(Arbitrary, Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
-    Arrives,
-    IsLost,
-    IsRolledBack,
+    Delivered,
+    Lost,
+    RolledBack,
 }
 
 /// The handle of a registered metric.
@@ -91,9 +91,9 @@ pub fn run(plan: &Plan) {
     ));
     let mut pairs = [OtlpEncoder::protobuf(), OtlpEncoder::json()].map(|encoder| {
         let encoder = encoder.temporality(temporality).max_buckets(buckets).expect("enough");
-        let encoder = attributes
-            .iter()
-            .fold(encoder, |encoder, (key, value)| encoder.resource(key, value).expect("it fits"));
+        let encoder = attributes.iter().fold(encoder, |encoder, (key, value)| {
+            encoder.resource(key, value).expect("a valid attribute")
+        });
         (encoder, Receiver::new(temporality, buckets, &attributes))
     });
     for (index, round) in plan.rounds.iter().take(MAX_ROUNDS).enumerate() {
@@ -103,28 +103,28 @@ pub fn run(plan: &Plan) {
                 handles[usize::from(at) % handles.len()].record(amount, trace);
             }
         }
-        if round.late {
+        if round.adds_series {
             registry.counter(&format!("late{index}"), "").expect("a name of its own").inc();
         }
         let whole = engine.refresh();
         let mut series = 0..;
         let mut is_included = || round.omitted >> (series.next().unwrap_or(0) % 16) & 1 == 0;
-        let some = (round.omitted != 0).then(|| whole.filtered(|_, _| is_included()));
-        let snapshot = some.as_ref().unwrap_or(&whole);
+        let filtered_snapshot = (round.omitted != 0).then(|| whole.filtered(|_, _| is_included()));
+        let snapshot = filtered_snapshot.as_ref().unwrap_or(&whole);
         for (encoder, receiver) in &mut pairs {
             let body = encoder.to_vec(snapshot);
             let mut next = receiver.clone();
             next.receive(&decode(encoder.content_type(), &body), snapshot);
             match round.outcome {
-                Outcome::Arrives => {
+                Outcome::Delivered => {
                     encoder.commit();
                     *receiver = next;
                 }
-                Outcome::IsLost if plan.delta => {}
+                Outcome::Lost if plan.delta => {}
                 // Without acknowledgements, a loss needs a rollback, or the end of a series is not
                 // resent.
-                Outcome::IsLost => encoder.rollback(),
-                Outcome::IsRolledBack => {
+                Outcome::Lost => encoder.rollback(),
+                Outcome::RolledBack => {
                     encoder.rollback();
                     encoder.commit();
                 }

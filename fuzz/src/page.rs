@@ -50,7 +50,7 @@ fn read_line(text: &str, families: &mut Vec<Family>) -> Result<()> {
     if line.0.is_empty() {
         return Ok(());
     }
-    if line.take('#') {
+    if line.consume('#') {
         return read_comment(line, families);
     }
     let sample = read_sample(line)?;
@@ -81,11 +81,11 @@ fn read_comment(mut line: Line<'_>, families: &mut Vec<Family>) -> Result<()> {
         return Err(format!("a {keyword} line after the first sample"));
     }
     line.blanks()?;
-    let (place, text) = match keyword {
+    let (field, text) = match keyword {
         "HELP" => (&mut family.help, line.unescape(None)?),
         _ => (&mut family.kind, line.kind()?),
     };
-    match place.replace(text) {
+    match field.replace(text) {
         Some(_) => Err(format!("a second {keyword} line")),
         None => Ok(()),
     }
@@ -95,7 +95,7 @@ fn read_sample(mut line: Line<'_>) -> Result<Sample> {
     let name = line.name(':')?;
     line.skip_blanks();
     let mut labels = Vec::new();
-    if line.take('{') {
+    if line.consume('{') {
         line.labels(&mut labels)?;
         line.skip_blanks();
     }
@@ -107,7 +107,7 @@ fn read_sample(mut line: Line<'_>) -> Result<Sample> {
         line.skip_blanks();
     }
     if !line.0.is_empty() {
-        return Err(format!("{:?} behind the sample", line.0));
+        return Err(format!("{:?} after the sample", line.0));
     }
     Ok(Sample { name, labels, value })
 }
@@ -121,7 +121,7 @@ fn check_number(text: &str) -> Result<()> {
     if plain || ["NaN", "+Inf", "-Inf"].contains(&text) {
         return Ok(());
     }
-    Err(format!("{text:?} is no number"))
+    Err(format!("{text:?} is not a number"))
 }
 
 fn is_blank(c: char) -> bool {
@@ -142,7 +142,7 @@ impl<'a> Line<'a> {
         Ok(())
     }
 
-    fn take(&mut self, c: char) -> bool {
+    fn consume(&mut self, c: char) -> bool {
         let rest = self.0.strip_prefix(c);
         self.0 = rest.unwrap_or(self.0);
         rest.is_some()
@@ -154,9 +154,9 @@ impl<'a> Line<'a> {
         token
     }
 
-    /// Parses a metric name (if `also` is a colon) or a label name.
-    fn name(&mut self, also: char) -> Result<String> {
-        let fits = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == also;
+    /// Parses a metric name (if `extra_char` is a colon) or a label name.
+    fn name(&mut self, extra_char: char) -> Result<String> {
+        let fits = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == extra_char;
         let (name, rest) = self.0.split_at(self.0.find(|c| !fits(c)).unwrap_or(self.0.len()));
         if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) {
             return Err(format!("no name at {:?}", self.0));
@@ -186,7 +186,7 @@ impl<'a> Line<'a> {
                     Some('\\') => '\\',
                     Some('n') => '\n',
                     Some('"') if end.is_some() => '"',
-                    other => return Err(format!("{other:?} behind a backslash")),
+                    other => return Err(format!("{other:?} after a backslash")),
                 }),
                 (c, _) => text.push(c),
             }
@@ -201,16 +201,16 @@ impl<'a> Line<'a> {
     fn labels(&mut self, labels: &mut Vec<(String, String)>) -> Result<()> {
         loop {
             self.skip_blanks();
-            if self.take('}') {
+            if self.consume('}') {
                 return Ok(());
             }
             let name = self.name('_')?;
             self.skip_blanks();
-            if !self.take('=') {
-                return Err("no = behind a label's name".to_owned());
+            if !self.consume('=') {
+                return Err("no = after a label's name".to_owned());
             }
             self.skip_blanks();
-            if !self.take('"') {
+            if !self.consume('"') {
                 return Err("no \" before a label's value".to_owned());
             }
             let value = self.unescape(Some('"'))?;
@@ -219,7 +219,7 @@ impl<'a> Line<'a> {
             }
             labels.push((name, value));
             self.skip_blanks();
-            if !self.take(',') && !self.0.starts_with('}') {
+            if !self.consume(',') && !self.0.starts_with('}') {
                 return Err("no comma between labels".to_owned());
             }
         }
@@ -244,7 +244,7 @@ fn check_unique(families: &[Family]) -> Result<()> {
     let mut series = HashSet::new();
     for family in families {
         if !names.insert(&family.name) {
-            return Err(format!("the lines of {} do not stand together", family.name));
+            return Err(format!("the lines of {} are not contiguous", family.name));
         }
         for Sample { name, labels, .. } in &family.samples {
             let mut labels = labels.clone();
@@ -277,7 +277,7 @@ fn check_histogram(family: &Family) -> Result<()> {
             return Err(format!("counts fall: {counts:?}"));
         }
         if histogram.buckets.last() != Some(&(f64::INFINITY, histogram.count)) {
-            return Err("the bucket +Inf does not have all".to_owned());
+            return Err("the +Inf bucket differs from the count".to_owned());
         }
     }
     Ok(())
@@ -295,7 +295,7 @@ pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
             all.len() - 1
         });
         if at + 1 != all.len() {
-            return Err("the lines of a histogram do not stand together".to_owned());
+            return Err("the lines of a histogram are not contiguous".to_owned());
         }
         match (&name[family.name.len()..], &le[..]) {
             ("_bucket", [(_, bound)]) => {
@@ -305,7 +305,7 @@ pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
             }
             ("_sum", []) if has_sum.insert(at) => all[at].sum.clone_from(value),
             ("_count", []) if has_count.insert(at) => all[at].count = whole(value)?,
-            _ => return Err(format!("{name}{labels:?} is no line of a histogram")),
+            _ => return Err(format!("{name}{labels:?} is not a line of a histogram")),
         }
     }
     if has_sum.len() == all.len() && has_count.len() == all.len() {

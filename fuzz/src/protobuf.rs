@@ -41,7 +41,7 @@ pub fn run(plan: &Plan) {
     let second = snapshot(metrics().enumerate().filter_map(if_retained), &clock);
     let mut page = ProtobufEncoder::new();
     for snapshot in [&first, &second, &first] {
-        check_page(&page.to_vec(snapshot), snapshot);
+        check_scrape(&page.to_vec(snapshot), snapshot);
     }
     for version in [RemoteWriteVersion::V1, RemoteWriteVersion::V2] {
         for classic in [false, true] {
@@ -73,12 +73,12 @@ fn scalar(series: &SeriesView<'_>) -> Option<f64> {
     }
 }
 
-fn assert_same(seen: f64, wanted: f64) {
-    assert!(seen == wanted || seen.is_nan() && wanted.is_nan(), "{seen}, not {wanted}");
-    assert_ne!(seen.to_bits(), STALE);
+fn assert_same(actual: f64, wanted: f64) {
+    assert!(actual == wanted || actual.is_nan() && wanted.is_nan(), "{actual}, not {wanted}");
+    assert_ne!(actual.to_bits(), STALE);
 }
 
-fn check_page(page: &[u8], snapshot: &Snapshot) {
+fn check_scrape(page: &[u8], snapshot: &Snapshot) {
     let families = protobuf::families(page).expect("a page that can be read");
     let mut metrics = families.iter().flat_map(|f| f.metrics.iter().map(move |m| (f, m)));
     for series in snapshot.series() {
@@ -102,7 +102,7 @@ fn check_page(page: &[u8], snapshot: &Snapshot) {
                     assert!(histogram.exemplars.contains(shown), "{shown:?}");
                     check_bound(*bound, shown.value);
                 }
-                assert!(classic.is_sorted_by(|a, b| a.0 < b.0), "one a bucket: {classic:?}");
+                assert!(classic.is_sorted_by(|a, b| a.0 < b.0), "one per bucket: {classic:?}");
             }
             (_, Kind::Counter) => {
                 assert_same(metric.counter.expect("one"), scalar(&series).expect("one"))
@@ -113,23 +113,23 @@ fn check_page(page: &[u8], snapshot: &Snapshot) {
     assert!(metrics.next().is_none());
 }
 
-/// Checks that `seen`, sorted by value, are the series' exemplars with the given timestamps.
+/// Checks that `actual`, sorted by value, are the series' exemplars with the given timestamps.
 fn check_exemplars(
-    seen: &[protobuf::Exemplar],
+    actual: &[protobuf::Exemplar],
     series: &SeriesView<'_>,
     times: impl Iterator<Item = u64>,
 ) {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    assert_eq!(seen.len(), series.exemplars().len());
-    let mut sorted = seen.to_vec();
+    assert_eq!(actual.len(), series.exemplars().len());
+    let mut sorted = actual.to_vec();
     sorted.sort_by(|a, b| a.value.total_cmp(&b.value));
-    for ((seen, known), time) in sorted.iter_mut().zip(series.exemplars()).zip(times) {
-        seen.labels.sort();
+    for ((actual, known), time) in sorted.iter_mut().zip(series.exemplars()).zip(times) {
+        actual.labels.sort();
         let (trace, span) = ids(known.value);
         let label = |name: &str, bytes: &[u8]| (name.to_owned(), hex(bytes));
-        assert_eq!(seen.labels, [label("span_id", &span), label("trace_id", &trace)]);
-        assert_eq!(seen.value, known.value as f64 / series.definition.unit.divisor() as f64);
-        assert_eq!(seen.time, time);
+        assert_eq!(actual.labels, [label("span_id", &span), label("trace_id", &trace)]);
+        assert_eq!(actual.value, known.value as f64 / series.definition.unit.divisor() as f64);
+        assert_eq!(actual.time, time);
     }
 }
 
@@ -139,18 +139,18 @@ fn check_bound(bound: f64, value: f64) {
 }
 
 /// Every value must be counted once, within one bucket of its true position.
-fn check_histogram(seen: &protobuf::Histogram, values: &HistogramSnapshot) {
-    assert_eq!(seen.count, values.count());
-    assert_same(seen.sum, values.sum_exported());
-    let counted: u64 = seen.native.iter().map(|bucket| bucket.1).sum();
-    assert_eq!(counted + seen.zero_count, seen.count);
-    assert!(seen.native.is_sorted_by(|a, b| a.0 < b.0));
-    let width = 2f64.powi(seen.schema as i32);
-    let mut native = seen.native.iter().copied();
+fn check_histogram(actual: &protobuf::Histogram, values: &HistogramSnapshot) {
+    assert_eq!(actual.count, values.count());
+    assert_same(actual.sum, values.sum_exported());
+    let counted: u64 = actual.native.iter().map(|bucket| bucket.1).sum();
+    assert_eq!(counted + actual.zero_count, actual.count);
+    assert!(actual.native.is_sorted_by(|a, b| a.0 < b.0));
+    let width = 2f64.powi(actual.schema as i32);
+    let mut native = actual.native.iter().copied();
     let mut current = native.next();
     for (low, high, mut count) in values.buckets() {
         if high == 0 {
-            assert_eq!(seen.zero_count, count);
+            assert_eq!(actual.zero_count, count);
             continue;
         }
         while count > 0 {
@@ -171,7 +171,7 @@ fn check_histogram(seen: &protobuf::Histogram, values: &HistogramSnapshot) {
 }
 
 /// The labels of a series as Prometheus stores them.
-fn wire(series: &SeriesView<'_>, suffix: &str, le: Option<f64>) -> Labels {
+fn stored_labels(series: &SeriesView<'_>, suffix: &str, le: Option<f64>) -> Labels {
     let name = format!("{}{suffix}", series.definition.name);
     let mut labels = vec![("__name__".to_owned(), name)];
     labels.extend(series.labels.iter().filter(|label| !label.1.is_empty()).cloned());
@@ -181,7 +181,7 @@ fn wire(series: &SeriesView<'_>, suffix: &str, le: Option<f64>) -> Labels {
     labels
 }
 
-/// Labels with the bound as [`wire`] writes it.
+/// Labels with the bound as [`stored_labels`] writes it.
 fn with_plain_bound(labels: &[(String, String)]) -> Labels {
     let plain = |(name, value): &(String, String)| {
         let bound = value.parse::<f64>().ok().filter(|bound| name == "le" && bound.is_finite());
@@ -200,22 +200,22 @@ fn expected(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels), Opti
             Value::Histogram(values) if classic => {
                 let bounds = series.definition.buckets.bounds(series.definition.unit);
                 for &bound in bounds {
-                    add(false, wire(&series, "_bucket", Some(bound)), None);
+                    add(false, stored_labels(&series, "_bucket", Some(bound)), None);
                 }
                 let count = Some(values.count() as f64);
-                add(false, wire(&series, "_bucket", Some(f64::INFINITY)), count);
-                add(false, wire(&series, "_count", None), count);
-                add(false, wire(&series, "_sum", None), Some(values.sum_exported()));
+                add(false, stored_labels(&series, "_bucket", Some(f64::INFINITY)), count);
+                add(false, stored_labels(&series, "_count", None), count);
+                add(false, stored_labels(&series, "_sum", None), Some(values.sum_exported()));
             }
-            Value::Histogram(_) => add(true, wire(&series, "", None), None),
-            _ => add(false, wire(&series, "", None), scalar(&series)),
+            Value::Histogram(_) => add(true, stored_labels(&series, "", None), None),
+            _ => add(false, stored_labels(&series, "", None), scalar(&series)),
         }
     }
     all
 }
 
 /// Checks that a 2.0 request keeps its contents when converted to 1.0.
-fn check_older(newer: &Request, body: &[u8]) {
+fn check_downgrade(newer: &Request, body: &[u8]) {
     let older = downgrade::body(body).expect("a request");
     let message = snap::raw::Decoder::new().decompress_vec(&older).expect("snappy");
     let older = read(RemoteWriteVersion::V1, &message);
@@ -261,14 +261,14 @@ fn check_remote_write(
             let message = snap::raw::Decoder::new().decompress_vec(body).expect("snappy");
             again.extend(read(version, &message).series);
             if version == RemoteWriteVersion::V2 {
-                check_older(&read(version, &message), body);
+                check_downgrade(&read(version, &message), body);
             }
         }
         assert_eq!(format!("{again:?}"), format!("{series:?}"));
         let mut ended: BTreeSet<_> = before.difference(&now).cloned().collect();
         let mut histograms_by_labels = BTreeMap::new();
         for view in snapshot.series() {
-            histograms_by_labels.entry(wire(&view, "", None)).or_insert(view);
+            histograms_by_labels.entry(stored_labels(&view, "", None)).or_insert(view);
         }
         for one in series {
             let (samples, histograms) = (&one.samples[..], &one.histograms[..]);

@@ -8,7 +8,7 @@ use test_support::spool;
 
 /// Arbitrary text, or the parts of a URL.
 #[derive(Arbitrary, Debug)]
-pub enum Link {
+pub enum UrlInput {
     /// Arbitrary text.
     Raw(String),
     /// Arbitrary text after `http://`.
@@ -26,14 +26,14 @@ fn normalized(text: &str) -> Result<String, String> {
 }
 
 /// Parses a URL, and checks that its normalized form is safe to send and parses to itself.
-pub fn url(plan: &Link) {
+pub fn url(plan: &UrlInput) {
     let letters = |bytes: &[u8]| -> String {
         bytes.iter().map(|at| char::from(LETTERS[usize::from(*at) % LETTERS.len()])).collect()
     };
     let (text, is_valid) = match plan {
-        Link::Raw(text) => (text.clone(), false),
-        Link::AfterScheme(text) => (format!("http://{text}"), false),
-        Link::Parts(encrypted, host, port, path, query) => {
+        UrlInput::Raw(text) => (text.clone(), false),
+        UrlInput::AfterScheme(text) => (format!("http://{text}"), false),
+        UrlInput::Parts(encrypted, host, port, path, query) => {
             let scheme = if *encrypted { "https" } else { "http" };
             let host = HOSTS[usize::from(*host) % HOSTS.len()];
             let query =
@@ -139,7 +139,7 @@ pub fn spool(plan: &Spool) {
         // The header was truncated, or its magic number was damaged.
         (None, Some((seen, valid_len))) => assert!(seen.is_empty() && valid_len == 0),
         (None, None) => assert!(matches!(plan.corruption, Corruption::Flip(..))),
-        (Some(_), None) => panic!("the magic number is whole"),
+        (Some(_), None) => panic!("a file with an intact magic number was rejected"),
     }
 }
 

@@ -14,7 +14,7 @@ fn memory() -> &'static Memory {
     static MEMORY: OnceLock<Memory> = OnceLock::new();
     MEMORY.get_or_init(|| {
         let times = || (0..40).map(|index| END - 600_000 + index * 15_000);
-        let of =
+        let samples_from =
             |value: fn(i64) -> f64| -> Vec<_> { times().map(|t| (t, value(t / 15_000))).collect() };
         let histogram = |count: f64| {
             let bucket = |lower, upper| Bucket { lower, upper, count };
@@ -24,21 +24,21 @@ fn memory() -> &'static Memory {
             times().map(|t| (t, histogram((t / 15_000 % 20) as f64))).collect();
         let bucket = |le| [("__name__", "l_bucket"), ("le", le)];
         Memory::default()
-            .with(&[("__name__", "a"), ("x", "1"), ("y", "p")], &of(|t| (t % 17) as f64))
+            .with(&[("__name__", "a"), ("x", "1"), ("y", "p")], &samples_from(|t| (t % 17) as f64))
             .with(
                 &[("__name__", "a"), ("x", "2"), ("y", "p")],
-                &of(|t| if t % 5 == 0 { STALE } else { t as f64 }),
+                &samples_from(|t| if t % 5 == 0 { STALE } else { t as f64 }),
             )
             .with(
                 &[("__name__", "b"), ("x", "1")],
-                &of(|t| if t % 7 == 0 { f64::NAN } else { -(t as f64) }),
+                &samples_from(|t| if t % 7 == 0 { f64::NAN } else { -(t as f64) }),
             )
             .with(
                 &[("__name__", "b"), ("x", "3")],
-                &of(|t| if t % 3 == 0 { f64::INFINITY } else { 0.5 }),
+                &samples_from(|t| if t % 3 == 0 { f64::INFINITY } else { 0.5 }),
             )
-            .with(&bucket("1"), &of(|t| (t % 100) as f64))
-            .with(&bucket("+Inf"), &of(|t| (t % 100 * 2) as f64))
+            .with(&bucket("1"), &samples_from(|t| (t % 100) as f64))
+            .with(&bucket("+Inf"), &samples_from(|t| (t % 100 * 2) as f64))
             .with_histograms(&[("__name__", "h"), ("x", "1")], &histograms)
     })
 }
@@ -52,7 +52,7 @@ fn settings() -> Settings {
     }
 }
 
-fn same(a: &Sample, b: &Sample) -> bool {
+fn is_same(a: &Sample, b: &Sample) -> bool {
     match (a, b) {
         (Sample::Float(a), Sample::Float(b)) => {
             a.to_bits() == b.to_bits() || (a.is_nan() && b.is_nan())
@@ -86,7 +86,10 @@ pub fn run(text: &str) {
             let floats = range.floats.iter().map(|(_, value)| Sample::Float(*value));
             let histograms = range.histograms.iter().map(|(_, h)| Sample::Histogram(h.clone()));
             let all: Vec<_> = floats.chain(histograms).collect();
-            assert!(all.len() == 1 && same(&all[0], &sample.value), "{text}: {all:?}, {sample:?}");
+            assert!(
+                all.len() == 1 && is_same(&all[0], &sample.value),
+                "{text}: {all:?}, {sample:?}"
+            );
         }
     }
     // Evaluate several steps, some of which fall between samples.

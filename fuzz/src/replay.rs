@@ -12,7 +12,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// Runs each input of a target, and returns its name.
+/// Runs each input of a target, and returns the target's name.
 fn replay<P: for<'a> Arbitrary<'a>>(target: &str, run: impl Fn(&P)) -> String {
     let run = |name: &dyn std::fmt::Display, bytes: &[u8]| {
         // Decode the input in the same way as libFuzzer's harness.
@@ -38,7 +38,7 @@ fn replay<P: for<'a> Arbitrary<'a>>(target: &str, run: impl Fn(&P)) -> String {
 }
 
 #[test]
-fn every_input_that_was_kept_agrees_with_its_oracle() {
+fn every_saved_input_agrees_with_its_oracle() {
     // `operations` applies process-wide settings, which must come before the first record.
     test_support::own_process(replay_all);
 }

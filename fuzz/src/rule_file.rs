@@ -12,15 +12,18 @@ use test_support::promql::memory::Memory;
 fn memory() -> &'static Memory {
     static MEMORY: OnceLock<Memory> = OnceLock::new();
     MEMORY.get_or_init(|| {
-        let of =
+        let samples_from =
             |value: fn(i64) -> f64| -> Vec<_> { (0..6).map(|t| (t * 60_000, value(t))).collect() };
         Memory::default()
             .with(
                 &[("__name__", "up"), ("i", "a.b:80")],
-                &of(|t| if t % 3 == 0 { 0.0 } else { 1.0 }),
+                &samples_from(|t| if t % 3 == 0 { 0.0 } else { 1.0 }),
             )
-            .with(&[("__name__", "up"), ("i", "<&\"é\n")], &of(|t| t as f64 * 1e7))
-            .with(&[("__name__", "x"), ("i", "")], &of(|t| if t == 2 { f64::NAN } else { -0.001 }))
+            .with(&[("__name__", "up"), ("i", "<&\"é\n")], &samples_from(|t| t as f64 * 1e7))
+            .with(
+                &[("__name__", "x"), ("i", "")],
+                &samples_from(|t| if t == 2 { f64::NAN } else { -0.001 }),
+            )
     })
 }
 
@@ -35,7 +38,7 @@ fn settings() -> RuleSettings {
 }
 
 /// Reads and evaluates one file.
-fn file(text: &str) {
+fn check_file(text: &str) {
     let file = match RuleFile::parse("fuzz.yml", text) {
         Ok(file) => file,
         Err(errors) => {
@@ -66,10 +69,10 @@ fn file(text: &str) {
 
 /// Runs one input.
 pub fn run(text: &str) {
-    file(text);
+    check_file(text);
     // Also use the text as a template, escaped for YAML's single quotes.
     let quoted = text.replace('\'', "''").replace(['\0', '\r'], " ");
-    file(&format!(
+    check_file(&format!(
         "groups: [{{name: g, rules: [{{alert: A, expr: up, labels: {{l: '{quoted}'}}, annotations: {{a: '{quoted}'}}}}]}}]"
     ));
 }

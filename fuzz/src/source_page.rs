@@ -51,14 +51,14 @@ pub fn run(plan: &Plan) {
 
 /// The numeric samples that the text format can represent: those without empty names.
 fn numbers(samples: &Samples) -> impl Iterator<Item = (&str, &[(String, String)], f64)> {
-    fn named(labels: &[(String, String)]) -> bool {
+    fn has_label_names(labels: &[(String, String)]) -> bool {
         labels.iter().all(|label| !label.0.is_empty())
     }
     let families = samples.families.iter().filter(|family| !family.name.is_empty());
     families.flat_map(move |family| {
-        family.series.iter().filter_map(|one| match one.value {
-            SampleValue::Number(value) if named(&one.labels) => {
-                Some((&*family.name, &one.labels[..], value))
+        family.series.iter().filter_map(|item| match item.value {
+            SampleValue::Number(value) if has_label_names(&item.labels) => {
+                Some((&*family.name, &item.labels[..], value))
             }
             _ => None,
         })
@@ -110,20 +110,21 @@ fn check_mapping(bytes: &[u8]) {
         Value::Object(all) => all.values().collect(),
         _ => Vec::new(),
     };
-    let present = elements.iter().filter(|one| one.get("b").is_some_and(|value| !value.is_null()));
+    let present =
+        elements.iter().filter(|item| item.get("b").is_some_and(|value| !value.is_null()));
     let found = &samples.families[0].series;
     assert_eq!(found.len(), present.clone().count());
-    for (one, element) in found.iter().zip(present) {
-        if let (Some(number), SampleValue::Number(value)) = (element["b"].as_f64(), &one.value) {
+    for (item, element) in found.iter().zip(present) {
+        if let (Some(number), SampleValue::Number(value)) = (element["b"].as_f64(), &item.value) {
             assert_eq!(number, *value);
         }
         if let Some(text) = element["id"].as_str() {
-            assert_eq!(one.label("of").unwrap_or_default(), text);
+            assert_eq!(item.label("of").unwrap_or_default(), text);
         }
     }
     for family in &samples.families[1..] {
-        for one in &family.series {
-            if let SampleValue::Classic(histogram) = &one.value {
+        for item in &family.series {
+            if let SampleValue::Classic(histogram) = &item.value {
                 assert!(histogram.buckets.is_sorted_by(|a, b| a.0 < b.0));
                 assert!(histogram.buckets.last().is_none_or(|last| last.0 == f64::INFINITY));
             }

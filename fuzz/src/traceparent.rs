@@ -65,12 +65,12 @@ pub fn run(plan: &Plan) {
     if let Ok(value) = HeaderValue::from_bytes(&header) {
         let mut headers = HeaderMap::new();
         headers.append("traceparent", value.clone());
-        let of = |headers: &HeaderMap| {
+        let parse_headers = |headers: &HeaderMap| {
             tachometer::facade::tower::traceparent(headers, &http::Extensions::new())
         };
-        assert_eq!(of(&headers), read);
+        assert_eq!(parse_headers(&headers), read);
         headers.append("traceparent", value);
-        assert_eq!(of(&headers), None, "duplicate headers are ignored");
+        assert_eq!(parse_headers(&headers), None, "duplicate headers are ignored");
     }
 }
 

@@ -28,7 +28,7 @@ fn main() -> io::Result<()> {
                 let is_root = file == program || file.ends_with("main.rs");
                 let copy = if is_root { Path::new("mod.rs") } else { &file };
                 let copy = folder.join(copy.file_name().unwrap_or_default());
-                fs::write(copy, adapted(&file, &module, is_root)?)?;
+                fs::write(copy, adapt_source(&file, &module, is_root)?)?;
             }
             modules += &format!("pub mod {module};\n");
             list += &format!("(\"{release}/{name}\", {module}::start),\n");
@@ -45,7 +45,7 @@ fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-fn adapted(file: &Path, module: &str, is_root: bool) -> io::Result<String> {
+fn adapt_source(file: &Path, module: &str, is_root: bool) -> io::Result<String> {
     let text = fs::read_to_string(file)?;
     let mut text = text.replace("crate::", &format!("crate::programs::{module}::"));
     if is_root {

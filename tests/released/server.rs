@@ -1,14 +1,14 @@
-//! A server for programs that ask, or push to, others: on a port of this machine, for as long as the value lives.
+//! A loopback HTTP server and client for the frozen programs that poll or push to other processes.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// What came over one connection.
+/// One received request.
 #[derive(Clone, Debug, Default)]
 pub struct Request {
-    /// Method, target and headers, in lines.
+    /// The request line and the headers.
     pub head: String,
     pub body: Vec<u8>,
 }
@@ -20,7 +20,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Answers each request with a status, further headers (each with its line's end) and a body.
+    /// Responds to each request with the status, extra headers (each ending in CRLF) and body that
+    /// `answer` returns.
     pub fn start(
         answer: impl Fn(&Request) -> (u16, &'static str, Vec<u8>) + Send + 'static,
     ) -> std::io::Result<Server> {
@@ -38,7 +39,7 @@ impl Server {
                 let head = format!(
                     "HTTP/1.1 {status} Told\r\n{headers}Content-Length: {length}\r\nConnection: close\r\n\r\n"
                 );
-                // Who asked may be gone.
+                // The client may have disconnected.
                 let _ = stream.write_all(&[head.into_bytes(), body].concat());
             }
         });
@@ -49,7 +50,7 @@ impl Server {
         format!("http://{}{path}", self.address)
     }
 
-    /// What came so far, in this order.
+    /// Returns the requests received so far, in order.
     pub fn requests(&self) -> Vec<Request> {
         self.requests.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -87,17 +88,17 @@ fn read(stream: &mut TcpStream) -> Option<Request> {
     }
 }
 
-/// Waits until something holds; panics after a minute.
+/// Waits until `condition` is true. Panics after a minute.
 #[track_caller]
-pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
+pub fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < Duration::from_secs(60), "waited in vain for {what}");
+    while !condition() {
+        assert!(began.elapsed() < Duration::from_secs(60), "timed out waiting for {what}");
         std::thread::sleep(Duration::from_millis(2));
     }
 }
 
-/// Asks for a page; `headers` each have their line's end. Status and body.
+/// Sends a GET request and returns the status and body. Each line of `headers` must end in CRLF.
 pub fn ask(address: SocketAddr, target: &str, headers: &str) -> std::io::Result<(u16, String)> {
     let mut stream = TcpStream::connect(address)?;
     stream.set_read_timeout(Some(Duration::from_secs(60)))?;

@@ -2,9 +2,9 @@
 //!
 //! A member joins on its first lookup, if the family has capacity. It is idle while its value is
 //! unchanged between snapshots and no handle to it exists. After the expiry time it is marked as
-//! leaving. A lookup then revives it; otherwise it is removed after the next cut.
+//! expiring. A lookup then revives it; otherwise it is removed after the next cut.
 
-use super::metrics::FamilyRule;
+use super::metrics::FamilySpec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -23,12 +23,12 @@ pub struct FamilyModel {
 struct Member {
     handles: usize,
     /// The number of lookups, which is the only sign that a gauge is in use.
-    touched: u64,
+    lookups: u64,
     /// Its activity value in the last snapshot.
-    seen: u64,
+    last_activity: u64,
     /// When a snapshot last found it active, or `None` before the first snapshot.
-    active: Option<Duration>,
-    leaving: bool,
+    active_at: Option<Duration>,
+    is_expiring: bool,
 }
 
 /// The series that a lookup resolves to.
@@ -39,15 +39,15 @@ pub enum Lookup {
 }
 
 impl FamilyModel {
-    pub fn new(rule: &FamilyRule) -> Self {
-        let FamilyRule { limit, expire_after, .. } = *rule;
+    pub fn new(rule: &FamilySpec) -> Self {
+        let FamilySpec { limit, expire_after, .. } = *rule;
         FamilyModel { limit, expire_after, members: BTreeMap::new(), singles: BTreeSet::new() }
     }
 
     /// Looks up the series for `values`, and adds it if there is capacity.
     pub fn look_up(&mut self, values: &Labels) -> Lookup {
         if let Some(member) = self.members.get_mut(values) {
-            member.leaving = false;
+            member.is_expiring = false;
             return Lookup::Member;
         }
         if self.members.len() >= self.limit {
@@ -63,15 +63,15 @@ impl FamilyModel {
     }
 
     pub fn touch(&mut self, values: &Labels) {
-        self.members.get_mut(values).expect("asked for just now").touched += 1;
+        self.members.get_mut(values).expect("the member was just looked up").lookups += 1;
     }
 
     pub fn hold(&mut self, values: &Labels) {
-        self.members.get_mut(values).expect("asked for just now").handles += 1;
+        self.members.get_mut(values).expect("the member was just looked up").handles += 1;
     }
 
     pub fn release(&mut self, values: &Labels) {
-        self.members.get_mut(values).expect("held until now").handles -= 1;
+        self.members.get_mut(values).expect("a held member exists").handles -= 1;
     }
 
     /// Updates the members after a snapshot at `now`, and returns those that expired. `activity`
@@ -86,17 +86,24 @@ impl FamilyModel {
         let now = now.max(Duration::from_nanos(1));
         let mut expired = Vec::new();
         for (values, member) in &mut self.members {
-            let seen = activity(values).unwrap_or(member.touched);
+            let last_activity = activity(values).unwrap_or(member.lookups);
             let held = member.handles > 0 || self.singles.contains(values);
-            match member.active {
-                Some(active) if seen == member.seen && !held => {
-                    if member.leaving {
+            match member.active_at {
+                Some(active_at) if last_activity == member.last_activity && !held => {
+                    if member.is_expiring {
                         expired.push(values.clone());
-                    } else if now.saturating_sub(active) >= idle {
-                        member.leaving = true;
+                    } else if now.saturating_sub(active_at) >= idle {
+                        member.is_expiring = true;
                     }
                 }
-                _ => *member = Member { seen, active: Some(now), leaving: false, ..*member },
+                _ => {
+                    *member = Member {
+                        last_activity,
+                        active_at: Some(now),
+                        is_expiring: false,
+                        ..*member
+                    }
+                }
             }
         }
         self.members.retain(|values, _| !expired.contains(values));

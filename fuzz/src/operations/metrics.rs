@@ -22,7 +22,7 @@ pub const HISTOGRAMS: [&str; 3] = ["h1", "h2", "h3"];
 /// Values of dynamic labels. The first is long, but within the limit.
 pub const PEERS: [&str; 4] = ["node-a/with a \"long\" name\n", "", "a", "ab"];
 /// A family with dynamic labels.
-pub struct FamilyRule {
+pub struct FamilySpec {
     pub name: &'static str,
     pub keys: &'static [&'static str],
     pub limit: usize,
@@ -34,17 +34,17 @@ const fn rule(
     keys: &'static [&'static str],
     limit: usize,
     expire_after: u64,
-) -> FamilyRule {
+) -> FamilySpec {
     let expire_after = match expire_after {
         0 => None,
         seconds => Some(Duration::from_secs(seconds)),
     };
-    FamilyRule { name, keys, limit, expire_after }
+    FamilySpec { name, keys, limit, expire_after }
 }
 
 /// By index, the families hold counters, counters, up-down counters, gauges, histograms and
 /// counters.
-pub const FAMILIES: [FamilyRule; 6] = [
+pub const FAMILIES: [FamilySpec; 6] = [
     rule("f0_total", &["peer"], 3, 0),
     rule("f1_total", &["peer"], 3, 10),
     rule("f2", &["peer", "kind"], 2, 10),
@@ -164,7 +164,7 @@ impl Handle {
 
 impl Dynamic {
     fn register(registry: &Registry, index: usize) -> Dynamic {
-        let FamilyRule { name, limit, expire_after, .. } = FAMILIES[index];
+        let FamilySpec { name, limit, expire_after, .. } = FAMILIES[index];
         let mut metric = registry.metric(name, "A family.").limit(limit);
         if let Some(idle) = expire_after {
             metric = metric.expire_after(idle);
@@ -299,7 +299,7 @@ impl Metrics {
         }
     }
 
-    pub fn ensure(&mut self, metric: Metric) {
+    pub fn ensure_registered(&mut self, metric: Metric) {
         if !self.is_registered(metric) {
             self.register(metric);
         }
@@ -356,8 +356,8 @@ impl Metrics {
             Metric::Single(i, a, b) => self.singles[&single(i, a, b)].record_in(group, amount),
             Metric::EnumCounter(a, b) => {
                 let family = self.enum_counter.as_ref().expect("registered");
-                let place = family.at((*pick(&OUTCOMES, a), *pick(&STAGES, b)));
-                group.add(place, amount.count());
+                let series = family.at((*pick(&OUTCOMES, a), *pick(&STAGES, b)));
+                group.add(series, amount.count());
             }
             _ => self.handle(metric).record_in(group, amount),
         }

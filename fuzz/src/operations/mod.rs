@@ -57,8 +57,8 @@ pub fn run(plan: &Plan) {
     let mut tasks: Vec<_> = steps.iter().flat_map(|step| resolver.resolve(step)).collect();
     tasks.extend(resolver.close_all());
     tasks.extend((0..TENANTS).chain(0..TENANTS).map(|tenant| (0, Task::Cut(tenant))));
-    let together = |a: &(usize, Task), b: &(usize, Task)| a.0 == b.0 && !a.1.ends_thread();
-    for run in tasks.chunk_by(together) {
+    let is_same_batch = |a: &(usize, Task), b: &(usize, Task)| a.0 == b.0 && !a.1.ends_thread();
+    for run in tasks.chunk_by(is_same_batch) {
         let tasks = run.iter().map(|(_, task)| task.clone()).collect();
         perform(workers, &world, &mut model, run[0].0, tasks);
     }
@@ -73,7 +73,7 @@ fn perform(
 ) {
     let outcome = workers.perform(worker, world, tasks.clone());
     for (task, snapshot) in tasks.iter().zip(&outcome) {
-        model.follow(worker, task, snapshot.as_ref());
+        model.apply_task(worker, task, snapshot.as_ref());
     }
 }
 

@@ -49,21 +49,23 @@ impl Model {
     }
 
     /// Applies a task that `worker` performed, and checks the resulting snapshot, if any.
-    pub fn follow(&mut self, worker: usize, task: &Task, snapshot: Option<&Arc<Snapshot>>) {
+    pub fn apply_task(&mut self, worker: usize, task: &Task, snapshot: Option<&Arc<Snapshot>>) {
         match *task {
             Task::Record(tenant, metric, amount) => {
                 self.record(worker, tenant, metric, amount, Route::Plain);
             }
-            Task::InGroup(_, tenant, metric, amount) => {
+            Task::RecordInGroup(_, tenant, metric, amount) => {
                 self.record(worker, tenant, metric, amount, Route::Group);
             }
             Task::Open => self.open[worker] += 1,
             Task::Close(_) => self.open[worker] -= 1,
             Task::Advance(tenant, by) => self.tenants[tenant].elapsed += by,
             Task::Register(tenant, metric) => self.tenants[tenant].register(metric),
-            Task::Take(tenant, metric) => self.take(tenant, metric),
-            Task::Use(at, amount) => self.use_retained(at, amount, Route::Plain),
-            Task::UseInGroup(_, at, amount) => self.use_retained(at, amount, Route::Group),
+            Task::RetainHandle(tenant, metric) => self.retain_handle(tenant, metric),
+            Task::RecordWithHandle(at, amount) => self.record_with_handle(at, amount, Route::Plain),
+            Task::RecordWithHandleInGroup(_, at, amount) => {
+                self.record_with_handle(at, amount, Route::Group)
+            }
             Task::Drop(at) => self.drop_retained(at),
             Task::Exit(tenant, ref exit_updates) => self.exit(worker, tenant, exit_updates),
             Task::RecordInOld(..) => {}
@@ -97,9 +99,9 @@ impl Model {
             tenant.families[family].touch(&labels);
         }
         // Counter 2 takes full 64-bit amounts, but only when selected by exactly that index.
-        let whole = matches!((metric, route), (Metric::Counter(2), Route::Plain));
+        let is_full_width = matches!((metric, route), (Metric::Counter(2), Route::Plain));
         let mut delta = tenant.series[&key].zero();
-        if whole {
+        if is_full_width {
             delta.add(&Value::Counter(amount.value));
         } else {
             delta.record(amount, route == Route::Group && !is_looked_up(metric));
@@ -110,7 +112,7 @@ impl Model {
         self.apply(&Change { incarnation, key, delta });
     }
 
-    fn use_retained(&mut self, at: usize, amount: Amount, route: Route) {
+    fn record_with_handle(&mut self, at: usize, amount: Amount, route: Route) {
         let RetainedHandle { incarnation, key, zero, .. } = &self.retained[at];
         let mut delta = zero.clone();
         delta.record(amount, route == Route::Group);
@@ -120,20 +122,20 @@ impl Model {
 
     fn apply(&mut self, change: &Change) {
         let tenant = self.tenants.iter_mut().find(|t| t.incarnation == change.incarnation);
-        let series = tenant.map(|t| t.series.get_mut(&change.key).expect("it was recorded in"));
+        let series = tenant.map(|t| t.series.get_mut(&change.key).expect("the series exists"));
         if let Some(value) = series {
             value.add(&change.delta);
         }
     }
 
-    fn take(&mut self, index: usize, metric: Metric) {
+    fn retain_handle(&mut self, index: usize, metric: Metric) {
         let tenant = &mut self.tenants[index];
         tenant.register(metric);
         let (key, member) = tenant.resolve(metric);
         if let Some((family, labels)) = &member {
             tenant.families[*family].hold(labels);
         }
-        tenant.add_event(&key, Event::Taken);
+        tenant.add_event(&key, Event::Retained);
         let (incarnation, zero) = (tenant.incarnation, tenant.series[&key].zero());
         self.retained.push(RetainedHandle { incarnation, key, zero, member });
     }

@@ -31,7 +31,7 @@ pub enum Operation {
     /// Records through the metric's own methods.
     Record(Subject, Amount),
     /// Records through any of the worker's open groups.
-    InGroup(u8, Subject, Amount),
+    RecordInGroup(u8, Subject, Amount),
     Open,
     Close(u8),
     Cut,
@@ -42,9 +42,9 @@ pub enum Operation {
     /// Registers a metric, or gets the existing one.
     Register(Subject),
     /// Takes and retains a handle, possibly to a member of a family.
-    Take(Subject),
-    Use(u8, Amount),
-    UseInGroup(u8, u8, Amount),
+    RetainHandle(Subject),
+    RecordWithHandle(u8, Amount),
+    RecordWithHandleInGroup(u8, u8, Amount),
     Drop(u8),
     /// Ends the worker's thread. The worker's next step starts a new one.
     Exit(ExitUpdates<Subject>),
@@ -96,16 +96,18 @@ impl<'a> Arbitrary<'a> for Operation {
     fn arbitrary(u: &mut Unstructured<'a>) -> arbitrary::Result<Self> {
         Ok(match u.arbitrary::<u8>()? % 32 {
             0..=5 => Operation::Record(u.arbitrary()?, u.arbitrary()?),
-            6..=7 => Operation::InGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?),
+            6..=7 => Operation::RecordInGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?),
             8..=9 => Operation::Open,
             10..=13 => Operation::Close(u.arbitrary()?),
             14..=16 => Operation::Cut,
             17 => Operation::Advance(u.arbitrary()?),
             18..=19 => Operation::Expire,
             20 => Operation::Register(u.arbitrary()?),
-            21..=22 => Operation::Take(u.arbitrary()?),
-            23 => Operation::Use(u.arbitrary()?, u.arbitrary()?),
-            24 => Operation::UseInGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?),
+            21..=22 => Operation::RetainHandle(u.arbitrary()?),
+            23 => Operation::RecordWithHandle(u.arbitrary()?, u.arbitrary()?),
+            24 => {
+                Operation::RecordWithHandleInGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?)
+            }
             25..=26 => Operation::Drop(u.arbitrary()?),
             27..=28 => Operation::Exit(u.arbitrary()?),
             29 => Operation::Restart,

@@ -66,18 +66,18 @@ impl Resolver {
                 let metric = select_metric(metric);
                 Task::Record(tenant, metric, amount)
             }
-            Operation::InGroup(group, metric, amount) => {
+            Operation::RecordInGroup(group, metric, amount) => {
                 let metric = select_metric(metric);
-                Task::InGroup(wrap_index(group, open)?, tenant, metric, amount)
+                Task::RecordInGroup(wrap_index(group, open)?, tenant, metric, amount)
             }
             Operation::Register(metric) => {
                 let metric = select_metric(metric);
                 Task::Register(tenant, metric)
             }
-            Operation::Take(metric) => {
+            Operation::RetainHandle(metric) => {
                 let metric = select_metric(metric);
                 self.retained += 1;
-                Task::Take(tenant, metric)
+                Task::RetainHandle(tenant, metric)
             }
             Operation::RecordInOld(metric, amount) => {
                 let metric = select_metric(metric);
@@ -102,10 +102,14 @@ impl Resolver {
             Operation::Advance(seconds) => {
                 Task::Advance(tenant, Duration::from_secs(seconds.into()))
             }
-            Operation::Use(at, amount) => Task::Use(wrap_index(at, self.retained)?, amount),
-            Operation::UseInGroup(group, at, amount) => {
-                Task::UseInGroup(wrap_index(group, open)?, wrap_index(at, self.retained)?, amount)
+            Operation::RecordWithHandle(at, amount) => {
+                Task::RecordWithHandle(wrap_index(at, self.retained)?, amount)
             }
+            Operation::RecordWithHandleInGroup(group, at, amount) => Task::RecordWithHandleInGroup(
+                wrap_index(group, open)?,
+                wrap_index(at, self.retained)?,
+                amount,
+            ),
             Operation::Drop(at) => {
                 let at = wrap_index(at, self.retained)?;
                 self.retained -= 1;

@@ -1,4 +1,5 @@
-//! The model of one registry: its series, and the check of a snapshot against them.
+//! The model of one tenant (a registry with its engine): its series, and the check of a snapshot
+//! against them.
 
 use super::family::{FamilyModel, Lookup};
 use super::metrics::{
@@ -182,8 +183,8 @@ impl Tenant {
             if self.extremes_are_known {
                 assert_eq!(
                     actual.generation_extremes(),
-                    expected.fresh(),
-                    "{key:?}: fresh extremes"
+                    expected.generation_extremes(),
+                    "{key:?}: generation extremes"
                 );
             }
             expected.end_generation();
@@ -198,7 +199,7 @@ impl Tenant {
             let expired = family.expire(self.elapsed, |values| {
                 let pairs: Vec<_> = rule.keys.iter().copied().zip(values.iter().copied()).collect();
                 let mut found = snapshot.select(rule.name, &pairs);
-                Value::activity(found.next().expect("compared before").value)
+                Value::activity(found.next().expect("the snapshot matches the model").value)
             });
             for values in expired {
                 let own = rule.keys.iter().copied().zip(values).chain(constant);

@@ -37,7 +37,9 @@ impl Value {
             Value::Counter(_) => Value::Counter(0),
             Value::UpDown(_) => Value::UpDown(0),
             Value::Gauge(_) | Value::Set(_) | Value::Raise(_) => Value::Gauge(0.0),
-            Value::Histogram(spread) => Value::Histogram(Box::new(spread.empty_like())),
+            Value::Histogram(naive_histogram) => {
+                Value::Histogram(Box::new(naive_histogram.empty_like()))
+            }
         }
     }
 
@@ -47,9 +49,9 @@ impl Value {
         match self {
             Value::Counter(count) => *count = amount.count(),
             Value::UpDown(count) => *count = amount.signed(),
-            Value::Histogram(spread) => {
+            Value::Histogram(naive_histogram) => {
                 let times = if in_group { amount.times % 4 } else { amount.times };
-                spread.record(amount.value, times.into());
+                naive_histogram.record(amount.value, times.into());
             }
             Value::Gauge(_) | Value::Set(_) | Value::Raise(_) => {
                 *self = match amount.level() {
@@ -66,29 +68,31 @@ impl Value {
             (Value::UpDown(count), Value::UpDown(more)) => *count = count.wrapping_add(*more),
             (Value::Gauge(value), Value::Set(new)) => *value = *new,
             (Value::Gauge(value), Value::Raise(by)) => *value += by,
-            (Value::Histogram(spread), Value::Histogram(more)) => spread.add(more),
-            (value, change) => panic!("{change:?} is no change to {value:?}"),
+            (Value::Histogram(naive_histogram), Value::Histogram(more)) => {
+                naive_histogram.add(more)
+            }
+            (value, change) => panic!("{change:?} is not a change to {value:?}"),
         }
     }
 
-    /// Panics unless `seen` equals this value.
-    pub fn check(&self, key: &Key, seen: tachometer::Value<'_>) {
-        match (self, seen) {
-            (Value::Counter(expected), tachometer::Value::Counter(seen)) => {
-                assert_eq!(seen, *expected, "{key:?}");
+    /// Panics unless `actual` equals this value.
+    pub fn check(&self, key: &Key, actual: tachometer::Value<'_>) {
+        match (self, actual) {
+            (Value::Counter(expected), tachometer::Value::Counter(actual)) => {
+                assert_eq!(actual, *expected, "{key:?}");
             }
-            (Value::UpDown(expected), tachometer::Value::UpDownCounter(seen)) => {
-                assert_eq!(seen, *expected, "{key:?}");
+            (Value::UpDown(expected), tachometer::Value::UpDownCounter(actual)) => {
+                assert_eq!(actual, *expected, "{key:?}");
             }
-            (Value::Gauge(expected), tachometer::Value::Gauge(seen)) => {
-                let same =
-                    seen.to_bits() == expected.to_bits() || (seen.is_nan() && expected.is_nan());
-                assert!(same, "{key:?} is {seen}, not {expected}");
+            (Value::Gauge(expected), tachometer::Value::Gauge(actual)) => {
+                let same = actual.to_bits() == expected.to_bits()
+                    || (actual.is_nan() && expected.is_nan());
+                assert!(same, "{key:?} is {actual}, not {expected}");
             }
-            (Value::Histogram(expected), tachometer::Value::Histogram(seen)) => {
-                expected.check(seen)
+            (Value::Histogram(expected), tachometer::Value::Histogram(actual)) => {
+                expected.check(actual)
             }
-            (expected, seen) => panic!("{key:?} is {seen:?}, not {expected:?}"),
+            (expected, actual) => panic!("{key:?} is {actual:?}, not {expected:?}"),
         }
     }
 
@@ -103,16 +107,16 @@ impl Value {
     }
 
     /// The extremes since the last snapshot.
-    pub fn fresh(&self) -> Option<(u64, u64)> {
+    pub fn generation_extremes(&self) -> Option<(u64, u64)> {
         match self {
-            Value::Histogram(spread) => spread.fresh(),
+            Value::Histogram(naive_histogram) => naive_histogram.generation_extremes(),
             _ => None,
         }
     }
 
     pub fn end_generation(&mut self) {
-        if let Value::Histogram(spread) = self {
-            spread.end_generation();
+        if let Value::Histogram(naive_histogram) = self {
+            naive_histogram.end_generation();
         }
     }
 }

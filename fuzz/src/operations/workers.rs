@@ -3,7 +3,7 @@
 //! They are reused across inputs, because starting a thread takes longer than most inputs.
 
 use super::plan::WORKERS;
-use super::world::{EARLY, LATE, OnExit, Task, World};
+use super::world::{DROPPED_AFTER_ENGINE, DROPPED_BEFORE_ENGINE, OnExit, Task, World};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
@@ -37,11 +37,11 @@ impl Workers {
         world: &Arc<Mutex<World>>,
         tasks: Vec<Task>,
     ) -> Outcome {
-        let ends = tasks.last().is_some_and(Task::ends_thread);
-        let alive = self.0[worker].get_or_insert_with(spawn_worker);
-        alive.batches.send((world.clone(), tasks)).expect("the worker is there");
-        let outcome = alive.done.recv().expect("the worker did not panic");
-        if ends {
+        let ends_thread_now = tasks.last().is_some_and(Task::ends_thread);
+        let thread_handle = self.0[worker].get_or_insert_with(spawn_worker);
+        thread_handle.batches.send((world.clone(), tasks)).expect("the worker is running");
+        let outcome = thread_handle.done.recv().expect("the worker did not panic");
+        if ends_thread_now {
             self.end(worker);
         }
         outcome
@@ -66,7 +66,7 @@ fn spawn_worker() -> Worker {
     let (batches, inbox) = channel();
     let (outbox, done) = channel();
     let thread = std::thread::spawn(move || {
-        EARLY.with(|_| ());
+        DROPPED_AFTER_ENGINE.with(|_| ());
         work(&inbox, &outbox);
     });
     Worker { batches, done, thread }
@@ -90,10 +90,11 @@ fn perform(
     groups: &mut Vec<Group>,
 ) -> Option<Arc<Snapshot>> {
     if let Task::Exit(tenant, exit_updates) = task {
-        let place = if exit_updates.after_engine { &EARLY } else { &LATE };
+        let slot =
+            if exit_updates.after_engine { &DROPPED_AFTER_ENGINE } else { &DROPPED_BEFORE_ENGINE };
         let last =
             OnExit { world: world.clone(), tenant, exit_updates, groups: std::mem::take(groups) };
-        place.with(|place| *place.borrow_mut() = Some(last));
+        slot.with(|slot| *slot.borrow_mut() = Some(last));
         return None;
     }
     world.lock().unwrap_or_else(PoisonError::into_inner).perform(task, groups)

@@ -11,28 +11,37 @@ use tachometer::{Engine, Group, ManualClock, Snapshot, group};
 /// The constant label of the second tenant's engine.
 pub const NODE: (&str, &str) = ("node", "n1");
 
+/// Selects a registry with its engine.
+type TenantIndex = usize;
+/// Selects one of the worker's open groups.
+type GroupIndex = usize;
+/// Selects a retained handle.
+type HandleIndex = usize;
+
 /// A step with every index resolved.
 #[derive(Clone, Debug)]
 pub enum Task {
-    Record(usize, Metric, Amount),
-    InGroup(usize, usize, Metric, Amount),
+    Record(TenantIndex, Metric, Amount),
+    RecordInGroup(GroupIndex, TenantIndex, Metric, Amount),
     Open,
-    Close(usize),
-    Cut(usize),
-    Advance(usize, Duration),
-    Register(usize, Metric),
-    Take(usize, Metric),
-    Use(usize, Amount),
-    UseInGroup(usize, usize, Amount),
-    Drop(usize),
-    Exit(usize, ExitUpdates<Metric>),
-    Restart(usize),
-    Recreate(usize, bool),
+    Close(GroupIndex),
+    Cut(TenantIndex),
+    Advance(TenantIndex, Duration),
+    Register(TenantIndex, Metric),
+    RetainHandle(TenantIndex, Metric),
+    RecordWithHandle(HandleIndex, Amount),
+    RecordWithHandleInGroup(GroupIndex, HandleIndex, Amount),
+    Drop(HandleIndex),
+    Exit(TenantIndex, ExitUpdates<Metric>),
+    Restart(TenantIndex),
+    /// The flag keeps the handles of the replaced registry.
+    Recreate(TenantIndex, bool),
+    /// The index selects a replaced registry.
     RecordInOld(usize, Metric, Amount),
 }
 
 impl Task {
-    /// Whether the worker's thread ends with it.
+    /// Whether this task ends the worker's thread.
     pub fn ends_thread(&self) -> bool {
         matches!(self, Task::Exit(..))
     }
@@ -82,11 +91,11 @@ impl World {
     pub fn perform(&mut self, task: Task, groups: &mut Vec<Group>) -> Option<Arc<Snapshot>> {
         match task {
             Task::Record(tenant, metric, amount) => {
-                self.tenants[tenant].metrics.ensure(metric);
+                self.tenants[tenant].metrics.ensure_registered(metric);
                 self.tenants[tenant].metrics.record(metric, amount);
             }
-            Task::InGroup(at, tenant, metric, amount) => {
-                self.tenants[tenant].metrics.ensure(metric);
+            Task::RecordInGroup(at, tenant, metric, amount) => {
+                self.tenants[tenant].metrics.ensure_registered(metric);
                 self.tenants[tenant].metrics.record_in(&groups[at], metric, amount);
             }
             Task::Open => groups.push(group()),
@@ -94,12 +103,12 @@ impl World {
             Task::Cut(tenant) => return Some(self.tenants[tenant].engine.refresh()),
             Task::Advance(tenant, by) => self.tenants[tenant].clock.advance(by),
             Task::Register(tenant, metric) => self.tenants[tenant].metrics.register(metric),
-            Task::Take(tenant, metric) => {
-                self.tenants[tenant].metrics.ensure(metric);
+            Task::RetainHandle(tenant, metric) => {
+                self.tenants[tenant].metrics.ensure_registered(metric);
                 self.retained.push(self.tenants[tenant].metrics.handle(metric));
             }
-            Task::Use(at, amount) => self.retained[at].record(amount),
-            Task::UseInGroup(group, at, amount) => {
+            Task::RecordWithHandle(at, amount) => self.retained[at].record(amount),
+            Task::RecordWithHandleInGroup(group, at, amount) => {
                 self.retained[at].record_in(&groups[group], amount)
             }
             Task::Drop(at) => drop(self.retained.remove(at)),
@@ -148,7 +157,7 @@ impl Drop for OnExit {
         let mut world = self.world.lock().unwrap_or_else(PoisonError::into_inner);
         let metrics = &mut world.tenants[self.tenant].metrics;
         let ExitUpdates { in_group, after_groups, .. } = self.exit_updates;
-        metrics.ensure(in_group.0);
+        metrics.ensure_registered(in_group.0);
         match self.groups.first() {
             Some(group) => metrics.record_in(group, in_group.0, in_group.1),
             None => metrics.record(in_group.0, in_group.1),
@@ -156,7 +165,7 @@ impl Drop for OnExit {
         for group in self.groups.drain(..) {
             drop(group);
         }
-        metrics.ensure(after_groups.0);
+        metrics.ensure_registered(after_groups.0);
         metrics.record(after_groups.0, after_groups.1);
     }
 }
@@ -164,7 +173,7 @@ impl Drop for OnExit {
 thread_local! {
     /// Initialized before the thread's first update, so it is destroyed after the engine's
     /// thread-local.
-    pub static EARLY: RefCell<Option<OnExit>> = const { RefCell::new(None) };
+    pub static DROPPED_AFTER_ENGINE: RefCell<Option<OnExit>> = const { RefCell::new(None) };
     /// Initialized just before the thread exits, so it is destroyed before the engine's.
-    pub static LATE: RefCell<Option<OnExit>> = const { RefCell::new(None) };
+    pub static DROPPED_BEFORE_ENGINE: RefCell<Option<OnExit>> = const { RefCell::new(None) };
 }

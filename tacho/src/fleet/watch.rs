@@ -14,7 +14,7 @@ use tachometer::Snapshot;
 use tachometer::catalogue;
 use tachometer::catalogue::fleet::Reload;
 use tachometer::config::Config;
-use tachometer::declare_bundles::Bundle;
+use tachometer::declare::Bundle;
 use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
 use tachometer::rules::{AlertState, Group, Rules};

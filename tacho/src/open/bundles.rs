@@ -28,7 +28,8 @@ pub(super) fn from_catalogue(
     Ok(catalogue::declarations().into_iter().filter(has_data).map(Bundle::where_present).collect())
 }
 
-/// Groups the metrics that are not in `catalogue_bundles` into bundles, by the first word of their names.
+/// Groups the metrics that are not in `catalogue_bundles` into bundles, by the first word of their
+/// names.
 pub(super) fn from_metadata(source: &dyn Source, catalogue_bundles: &[Bundle]) -> Vec<Bundle> {
     let mut groups: BTreeMap<String, Vec<Metadata>> = BTreeMap::new();
     for metric in source.metadata(None) {

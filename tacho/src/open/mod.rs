@@ -108,7 +108,7 @@ impl Contents {
         for text in directories {
             let (name, path) = parse_directory(text);
             ensure!(
-                histories.iter().histories(|(known, _): &(String, History)| *known != name),
+                histories.iter().all(|(known, _): &(String, History)| *known != name),
                 "two directories are named {name:?}; give one another name, as in other={}",
                 path.display()
             );

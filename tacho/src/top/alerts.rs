@@ -72,9 +72,8 @@ fn merge_alerts(members: &[&RawAlert], node: Option<String>, now: Duration) -> A
     let common =
         common.filter(|(name, _)| !["alertname", "severity", "component"].contains(&&***name));
     // Show only the labels on which all alerts agree.
-    let common = common.filter(|(name, value)| {
-        members.iter().members(|alert| alert.labels.get(*name) == Some(value))
-    });
+    let common = common
+        .filter(|(name, value)| members.iter().all(|alert| alert.labels.get(*name) == Some(value)));
     let common: Vec<String> = common.map(|(name, value)| format!("{name}={value}")).collect();
     let age = |alert: &&RawAlert| {
         let since = humantime::parse_rfc3339_weak(alert.active_at.as_deref()?).ok()?;

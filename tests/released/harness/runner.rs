@@ -14,12 +14,12 @@ pub const PROGRAM: &str = "RELEASED_PROGRAM";
 pub fn run(program: &str) -> Result {
     let mut command = command(program)?;
     match program {
-        "7d59e481/axum" => return axum_serves(command),
+        "7d59e481/axum" => return check_axum(command),
         "7d59e481/files" => {
-            return reads_data(program, &["data", "018ab02/data/files", "7362652c/data/files"]);
+            return check_data(program, &["data", "018ab02/data/files", "7362652c/data/files"]);
         }
-        "018ab02/recorded" => return reads_data(program, &["018ab02/data/recorded"]),
-        "7362652c/kinds" => return reads_data(program, &["7362652c/data/kinds"]),
+        "018ab02/recorded" => return check_data(program, &["018ab02/data/recorded"]),
+        "7362652c/kinds" => return check_data(program, &["7362652c/data/kinds"]),
         "7d59e481/event_store" => command.args(["--for", "0s"]),
         // Any longer soak asserts that a snapshot is made within 250 ms of wall time.
         "7d59e481/history_soak" => command.arg("0"),
@@ -35,7 +35,7 @@ pub fn run(program: &str) -> Result {
         }
         _ => &mut command,
     };
-    succeeds(&mut command)
+    run_to_success(&mut command)
 }
 
 fn command(program: &str) -> Result<Command> {
@@ -44,7 +44,7 @@ fn command(program: &str) -> Result<Command> {
     Ok(command)
 }
 
-fn succeeds(command: &mut Command) -> Result {
+fn run_to_success(command: &mut Command) -> Result {
     let output = command.output()?;
     if output.status.success() {
         return Ok(());
@@ -54,15 +54,18 @@ fn succeeds(command: &mut Command) -> Result {
     Err(format!("{} with the arguments {arguments:?}\n{out}{error}", output.status).into())
 }
 
-/// Has a program check each folder of frozen data, and then data that it writes now.
-fn reads_data(program: &str, folders: &[&str]) -> Result {
+/// Runs a program on each directory of frozen data, and then on data that the program has just
+/// written.
+fn check_data(program: &str, folders: &[&str]) -> Result {
     for folder in folders {
-        succeeds(command(program)?.arg(root().join(folder)))?;
+        run_to_success(command(program)?.arg(root().join(folder)))?;
     }
     let folder = tempfile::tempdir()?;
     // The programs expect pushed series without `instance`: see the README.
-    succeeds(command(program)?.arg("write").arg(folder.path()).env("TACHOMETER_INSTANCE", ""))?;
-    succeeds(command(program)?.arg(folder.path()))
+    run_to_success(
+        command(program)?.arg("write").arg(folder.path()).env("TACHOMETER_INSTANCE", ""),
+    )?;
+    run_to_success(command(program)?.arg(folder.path()))
 }
 
 /// A child process that is killed on drop.
@@ -77,7 +80,7 @@ impl Drop for Running {
 }
 
 /// Sends requests to the `axum` example, which serves until it is killed.
-fn axum_serves(mut command: Command) -> Result {
+fn check_axum(mut command: Command) -> Result {
     let mut server = Running(command.arg("127.0.0.1:0").stdout(Stdio::piped()).spawn()?);
     let mut url = String::new();
     BufReader::new(server.0.stdout.as_mut().ok_or("stdout is not piped")?).read_line(&mut url)?;

@@ -13,7 +13,7 @@ use tachometer::{
 
 /// The number of snapshots that were checked, and the work that was done.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Looked {
+pub struct CheckCounts {
     pub complete: u64,
     pub incomplete: u64,
     /// Tokens or groups that were finished.
@@ -30,9 +30,9 @@ impl Drop for SetOnDrop<'_> {
 }
 
 /// Spins and then yields, because there may be more threads than cores.
-fn back_off(turn: &mut u32) {
-    *turn += 1;
-    if *turn < 50 { std::hint::spin_loop() } else { std::thread::yield_now() }
+fn back_off(spins: &mut u32) {
+    *spins += 1;
+    if *spins < 50 { std::hint::spin_loop() } else { std::thread::yield_now() }
 }
 
 struct TokenMetrics {
@@ -48,7 +48,7 @@ struct TokenMetrics {
 ///
 /// Panics if a complete snapshot is not a causal cut, a count decreases, or the last snapshot
 /// misses an update.
-pub fn tokens(engine: &Engine, registry: &Registry, time: Duration) -> Looked {
+pub fn tokens(engine: &Engine, registry: &Registry, time: Duration) -> CheckCounts {
     let metrics = TokenMetrics {
         started: registry.counter("started_total", "Tokens handed over.").unwrap(),
         finished: registry.counter("finished_total", "Tokens taken.").unwrap(),
@@ -56,16 +56,16 @@ pub fn tokens(engine: &Engine, registry: &Registry, time: Duration) -> Looked {
         sizes: registry.histogram("token_size", "What tokens carry.").unwrap(),
     };
     let (token, taken) = (AtomicU64::new(0), AtomicU64::new(0));
-    let (stop, given) = (AtomicBool::new(false), AtomicBool::new(false));
-    let mut checked = Looked::default();
+    let (stop, is_giver_done) = (AtomicBool::new(false), AtomicBool::new(false));
+    let mut checked = CheckCounts::default();
     std::thread::scope(|scope| {
-        let ended = SetOnDrop(&given);
+        let ended = SetOnDrop(&is_giver_done);
         let giver = scope.spawn(|| give(&metrics, &token, &taken, &stop));
-        scope.spawn(|| take(&metrics, &token, &taken, &given));
+        scope.spawn(|| take(&metrics, &token, &taken, &is_giver_done));
         let stopped = SetOnDrop(&stop);
         checked = watch(engine, time, check_tokens);
         drop(stopped);
-        giver.join().expect("it does not panic");
+        giver.join().expect("the thread does not panic");
         drop(ended);
     });
     let last = engine.refresh();
@@ -80,14 +80,14 @@ pub fn tokens(engine: &Engine, registry: &Registry, time: Duration) -> Looked {
 
 fn give(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, stop: &AtomicBool) {
     for number in 1.. {
-        let mut turn = 0;
+        let mut spins = 0;
         // Stay one to eight tokens ahead: close enough for ordering to matter, and far enough to
         // keep both threads busy.
         while number - taken.load(Ordering::Acquire) > 1 + number % 8 {
             if stop.load(Ordering::Relaxed) {
                 return;
             }
-            back_off(&mut turn);
+            back_off(&mut spins);
         }
         metrics.started.inc();
         metrics.in_flight.inc();
@@ -99,20 +99,20 @@ fn give(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, stop: &Ato
     }
 }
 
-fn take(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, given: &AtomicBool) {
-    let (mut done, mut turn) = (0, 0);
+fn take(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, is_giver_done: &AtomicBool) {
+    let (mut done, mut spins) = (0, 0);
     loop {
-        let last = given.load(Ordering::Acquire);
+        let last = is_giver_done.load(Ordering::Acquire);
         if token.load(Ordering::Acquire) > done {
             metrics.finished.inc();
             metrics.in_flight.dec();
             done += 1;
             taken.store(done, Ordering::Release);
-            turn = 0;
+            spins = 0;
         } else if last {
             return;
         } else {
-            back_off(&mut turn);
+            back_off(&mut spins);
         }
     }
 }
@@ -141,9 +141,9 @@ pub fn check_histogram(histogram: &HistogramSnapshot) {
     let most: u128 = histogram.buckets().map(|(_, high, n)| u128::from(high) * u128::from(n)).sum();
     assert!((least..=most).contains(&histogram.sum()), "sum {} of {counted}", histogram.sum());
     if let (Some(min), Some(max)) = (histogram.min(), histogram.max()) {
-        let (low, high, _) = histogram.buckets().next().expect("it has values");
+        let (low, high, _) = histogram.buckets().next().expect("a non-empty bucket");
         assert!((low..=high).contains(&min), "minimum {min} is not in {low}..={high}");
-        let (low, high, _) = histogram.buckets().last().expect("it has values");
+        let (low, high, _) = histogram.buckets().last().expect("a non-empty bucket");
         assert!((low..=high).contains(&max), "maximum {max} is not in {low}..={high}");
     }
 }
@@ -153,8 +153,8 @@ fn watch<const N: usize>(
     engine: &Engine,
     time: Duration,
     check: impl Fn(&Snapshot) -> [u64; N],
-) -> Looked {
-    let (mut checked, mut before) = (Looked::default(), [0; N]);
+) -> CheckCounts {
+    let (mut checked, mut before) = (CheckCounts::default(), [0; N]);
     let mut generation = engine.snapshot().generation();
     let began = Instant::now();
     // On an overloaded machine, continue until at least one snapshot is complete.
@@ -163,8 +163,8 @@ fn watch<const N: usize>(
         assert!(now.generation() > generation, "each refresh takes a new snapshot");
         generation = now.generation();
         let counts = check(&now);
-        let fell = counts.iter().zip(&before).any(|(now, before)| now < before);
-        assert!(!fell, "{counts:?} after {before:?}");
+        let has_decreased = counts.iter().zip(&before).any(|(now, before)| now < before);
+        assert!(!has_decreased, "{counts:?} after {before:?}");
         before = counts;
         *(if now.is_complete() { &mut checked.complete } else { &mut checked.incomplete }) += 1;
     }
@@ -186,7 +186,7 @@ struct GroupMetrics {
 ///
 /// Panics if a complete snapshot has part of a group, a count decreases, or the last snapshot
 /// misses an update.
-pub fn groups(engine: &Engine, registry: &Registry, threads: usize, time: Duration) -> Looked {
+pub fn groups(engine: &Engine, registry: &Registry, threads: usize, time: Duration) -> CheckCounts {
     let metrics = GroupMetrics {
         ones: registry.counter("ones_total", "One a group.").unwrap(),
         sevens: registry.counter("sevens_total", "Seven a group.").unwrap(),
@@ -194,28 +194,28 @@ pub fn groups(engine: &Engine, registry: &Registry, threads: usize, time: Durati
         balance: registry.up_down_counter("balance", "Up and down in each group.").unwrap(),
         values: registry.histogram("value", "Seven, once a group.").unwrap(),
     };
-    let (stop, made) = (AtomicBool::new(false), AtomicU64::new(0));
-    let mut checked = Looked::default();
+    let (stop, total_groups) = (AtomicBool::new(false), AtomicU64::new(0));
+    let mut checked = CheckCounts::default();
     std::thread::scope(|scope| {
         let _stopped = SetOnDrop(&stop);
         for _ in 0..threads {
             scope.spawn(|| {
-                let mut mine = 0;
-                while !stop.load(Ordering::Relaxed) || mine == 0 {
-                    record_group(&metrics, mine % 4 == 0);
-                    mine += 1;
+                let mut group_count = 0;
+                while !stop.load(Ordering::Relaxed) || group_count == 0 {
+                    record_group(&metrics, group_count % 4 == 0);
+                    group_count += 1;
                     // Spend some time outside groups, as a real program does. Otherwise, with more
                     // threads than cores, no cut could ever be complete.
-                    for _ in 0..mine % 16 {
+                    for _ in 0..group_count % 16 {
                         std::hint::spin_loop();
                     }
                 }
-                made.fetch_add(mine, Ordering::Relaxed);
+                total_groups.fetch_add(group_count, Ordering::Relaxed);
             });
         }
         checked = watch(engine, time, check_groups);
     });
-    checked.finished = made.load(Ordering::Relaxed);
+    checked.finished = total_groups.load(Ordering::Relaxed);
     assert!(checked.complete > 0, "{checked:?}");
     let last = engine.refresh();
     assert!(last.is_complete(), "all threads have exited");

@@ -15,7 +15,7 @@ labels! {
     pub enum Side("side") { Left = "left", Right = "right" }
 }
 labels! {
-    /// Another one.
+    /// A second label with few values.
     pub enum Size("size") { Small = "small", Medium = "medium", Large = "large" }
 }
 
@@ -61,7 +61,7 @@ impl Metrics {
 
 /// The totals recorded by one or more threads, kept independently of the engine.
 #[derive(Clone, Debug, Default)]
-pub struct Books {
+pub struct Totals {
     counters: [u64; 3],
     up_down: [i64; 2],
     histograms: [Distribution; 3],
@@ -100,8 +100,8 @@ impl Distribution {
     }
 }
 
-impl Books {
-    pub fn add(&mut self, other: Books) {
+impl Totals {
+    pub fn add(&mut self, other: Totals) {
         for (total, n) in self.counters.iter_mut().zip(other.counters) {
             *total += n;
         }
@@ -137,29 +137,29 @@ impl Books {
         for (name, value) in UP_DOWN.iter().zip(self.up_down) {
             assert_eq!(now.up_down_counter(name).unwrap(), value, "{name}");
         }
-        for (name, books) in HISTOGRAMS.iter().zip(self.histograms) {
-            check_distribution(name, &now.histogram(name).unwrap(), books);
+        for (name, totals) in HISTOGRAMS.iter().zip(self.histograms) {
+            check_distribution(name, &now.histogram(name).unwrap(), totals);
         }
         for side in SIDES {
             for size in SIZES {
                 let labels = [("side", side.text()), ("size", size.text())];
-                let books = self.sides.get(&(side, size)).copied().unwrap_or(0);
+                let totals = self.sides.get(&(side, size)).copied().unwrap_or(0);
                 let actual = now.counter_with("sides_total", &labels).unwrap();
-                assert_eq!(actual, books, "{labels:?}");
+                assert_eq!(actual, totals, "{labels:?}");
             }
             let actual = now.histogram_with("side_sizes", &[("side", side.text())]).unwrap();
-            let books = self.side_sizes.get(&side).copied().unwrap_or_default();
-            check_distribution("side_sizes", &actual, books);
+            let totals = self.side_sizes.get(&side).copied().unwrap_or_default();
+            check_distribution("side_sizes", &actual, totals);
         }
-        for ((peer, kind), books) in &self.peers {
+        for ((peer, kind), totals) in &self.peers {
             let labels = [("peer", peer.as_str()), ("kind", kind.as_str())];
-            assert_eq!(now.counter_with("peers_total", &labels).unwrap(), *books, "{labels:?}");
+            assert_eq!(now.counter_with("peers_total", &labels).unwrap(), *totals, "{labels:?}");
         }
         let all: u64 = self.peers.values().sum();
         assert_eq!(now.counter("peers_total").unwrap_or(0), all);
-        for (peer, books) in &self.peer_sizes {
+        for (peer, totals) in &self.peer_sizes {
             let actual = now.histogram_with("peer_sizes", &[("peer", peer)]).unwrap();
-            check_distribution(peer, &actual, *books);
+            check_distribution(peer, &actual, *totals);
         }
     }
 }
@@ -174,8 +174,8 @@ impl<L: tachometer::LabelEnum> Text for L {
     }
 }
 
-fn check_distribution(name: &str, actual: &HistogramSnapshot, books: Distribution) {
-    let Distribution { count, sum, min, max } = books;
+fn check_distribution(name: &str, actual: &HistogramSnapshot, totals: Distribution) {
+    let Distribution { count, sum, min, max } = totals;
     let extremes = (count > 0).then_some((min, max));
     assert_eq!((actual.count(), actual.sum()), (count, sum), "{name}");
     assert_eq!(actual.min().zip(actual.max()), extremes, "{name}");
@@ -183,29 +183,29 @@ fn check_distribution(name: &str, actual: &HistogramSnapshot, books: Distributio
 }
 
 /// Makes `rounds` random updates and returns their totals.
-pub fn record(metrics: &Metrics, random: &mut Random, rounds: usize) -> Books {
-    let mut books = Books::default();
+pub fn record(metrics: &Metrics, random: &mut Random, rounds: usize) -> Totals {
+    let mut totals = Totals::default();
     for _ in 0..rounds {
         match random.below(8) {
-            0 | 1 => record_scalars(metrics, random, &mut books),
-            2 | 3 => record_values(metrics, random, &mut books),
-            4 | 5 => record_families(metrics, random, &mut books),
-            _ => record_group(metrics, random, &mut books),
+            0 | 1 => record_scalars(metrics, random, &mut totals),
+            2 | 3 => record_values(metrics, random, &mut totals),
+            4 | 5 => record_families(metrics, random, &mut totals),
+            _ => record_group(metrics, random, &mut totals),
         }
     }
-    books
+    totals
 }
 
-fn record_scalars(metrics: &Metrics, random: &mut Random, books: &mut Books) {
+fn record_scalars(metrics: &Metrics, random: &mut Random, totals: &mut Totals) {
     let (at, n) = (random.below(3) as usize, random.magnitude(32));
     metrics.counters[at].add(n);
-    books.counters[at] += n;
+    totals.counters[at] += n;
     let (at, n) = (random.below(2) as usize, random.magnitude(32) as i64 - (1 << 20));
     metrics.up_down[at].add(n);
-    books.up_down[at] += n;
+    totals.up_down[at] += n;
 }
 
-fn record_values(metrics: &Metrics, random: &mut Random, books: &mut Books) {
+fn record_values(metrics: &Metrics, random: &mut Random, totals: &mut Totals) {
     let at = random.below(3) as usize;
     // Occasionally record repeated values, and the ends of the range.
     let (value, n) = match random.below(1 << 16) {
@@ -218,24 +218,24 @@ fn record_values(metrics: &Metrics, random: &mut Random, books: &mut Books) {
         1 => metrics.histograms[at].record(value),
         _ => metrics.histograms[at].record_n(value, n),
     }
-    books.histograms[at].record(value, n);
+    totals.histograms[at].record(value, n);
 }
 
-fn record_families(metrics: &Metrics, random: &mut Random, books: &mut Books) {
+fn record_families(metrics: &Metrics, random: &mut Random, totals: &mut Totals) {
     let (side, size) = (SIDES[random.below(2) as usize], SIZES[random.below(3) as usize]);
     metrics.sides.at((side, size)).add(3);
-    *books.sides.entry((side, size)).or_default() += 3;
+    *totals.sides.entry((side, size)).or_default() += 3;
     let value = random.magnitude(BITS);
     metrics.side_sizes.at(side).record(value);
-    books.side_sizes.entry(side).or_default().record(value, 1);
+    totals.side_sizes.entry(side).or_default().record(value, 1);
     let (peer, kind) = (format!("peer-{}", random.below(PEERS as u64)), size.text());
     metrics.peers.at([&peer, kind]).add(value);
-    *books.peers.entry((peer.clone(), kind.to_owned())).or_default() += value;
+    *totals.peers.entry((peer.clone(), kind.to_owned())).or_default() += value;
     metrics.peer_sizes.at([&peer]).record(value);
-    books.peer_sizes.entry(peer).or_default().record(value, 1);
+    totals.peer_sizes.entry(peer).or_default().record(value, 1);
 }
 
-fn record_group(metrics: &Metrics, random: &mut Random, books: &mut Books) {
+fn record_group(metrics: &Metrics, random: &mut Random, totals: &mut Totals) {
     let (value, side) = (random.magnitude(BITS), SIDES[random.below(2) as usize]);
     let peer = format!("peer-{}", random.below(PEERS as u64));
     let group = group();
@@ -247,41 +247,48 @@ fn record_group(metrics: &Metrics, random: &mut Random, books: &mut Books) {
     metrics.peers.at([&peer, "grouped"]).inc();
     metrics.histograms[0].record(value);
     drop(group);
-    books.counters[0] += value;
-    books.up_down[1] -= 7;
-    books.histograms[1].record(value, 1);
-    books.side_sizes.entry(side).or_default().record(value, 1);
-    *books.peers.entry((peer, "grouped".to_owned())).or_default() += 1;
-    books.histograms[0].record(value, 1);
+    totals.counters[0] += value;
+    totals.up_down[1] -= 7;
+    totals.histograms[1].record(value, 1);
+    totals.side_sizes.entry(side).or_default().record(value, 1);
+    *totals.peers.entry((peer, "grouped".to_owned())).or_default() += 1;
+    totals.histograms[0].record(value, 1);
 }
 
-/// Runs `lives` threads of `rounds` updates each, at most `alive` at a time, while another thread
-/// takes snapshots. Checks every complete snapshot, and compares the last with the totals.
-pub fn run(engine: &Engine, registry: &Registry, lives: usize, alive: usize, rounds: usize) {
+/// Runs `thread_count` threads of `rounds` updates each, at most `concurrency` at a time, while
+/// another thread takes snapshots. Checks every complete snapshot, and compares the last with the
+/// totals.
+pub fn run(
+    engine: &Engine,
+    registry: &Registry,
+    thread_count: usize,
+    concurrency: usize,
+    rounds: usize,
+) {
     let metrics = Metrics::new(registry);
     let done = AtomicBool::new(false);
-    let mut all = Books::default();
+    let mut all = Totals::default();
     std::thread::scope(|scope| {
         let _done = SetOnDrop(&done);
         scope.spawn(|| watch_snapshots(engine, &done));
-        let live = |lane: usize| {
+        let run_lane = |lane: usize| {
             let metrics = &metrics;
             move || {
-                let mut books = Books::default();
-                for life in 0..lives / alive {
-                    let seed = (lane * lives + life) as u64;
-                    let one = std::thread::scope(|inner| {
-                        let life = || record(metrics, &mut Random::new(seed), rounds);
-                        inner.spawn(life).join().expect("it does not panic")
+                let mut totals = Totals::default();
+                for thread_number in 0..thread_count / concurrency {
+                    let seed = (lane * thread_count + thread_number) as u64;
+                    let thread_totals = std::thread::scope(|inner| {
+                        let work = || record(metrics, &mut Random::new(seed), rounds);
+                        inner.spawn(work).join().expect("the thread does not panic")
                     });
-                    books.add(one);
+                    totals.add(thread_totals);
                 }
-                books
+                totals
             }
         };
-        let lanes: Vec<_> = (0..alive).map(|lane| scope.spawn(live(lane))).collect();
+        let lanes: Vec<_> = (0..concurrency).map(|lane| scope.spawn(run_lane(lane))).collect();
         for lane in lanes {
-            all.add(lane.join().expect("it does not panic"));
+            all.add(lane.join().expect("the thread does not panic"));
         }
     });
     let last = engine.refresh();
@@ -311,8 +318,8 @@ fn watch_snapshots(engine: &Engine, done: &AtomicBool) {
             values(HISTOGRAMS[1]).count(),
             values(HISTOGRAMS[2]).count(),
         ];
-        let fell = counts.iter().zip(&before).any(|(now, before)| now < before);
-        assert!(!fell, "{counts:?} after {before:?}");
+        let has_decreased = counts.iter().zip(&before).any(|(now, before)| now < before);
+        assert!(!has_decreased, "{counts:?} after {before:?}");
         before = counts;
         std::thread::sleep(Duration::from_micros(200));
     }

@@ -7,21 +7,21 @@ use std::time::{Duration, Instant};
 /// nothing.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Polls `look` until it succeeds. On timeout, panics with its last error.
-pub fn wait<T>(mut look: impl FnMut() -> Result<T, String>) -> T {
+/// Polls `probe` until it succeeds. On timeout, panics with its last error.
+pub fn wait<T>(mut probe: impl FnMut() -> Result<T, String>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
-        match look() {
+        match probe() {
             Ok(found) => return found,
-            Err(seen) => assert!(Instant::now() < deadline, "after {PATIENCE:?}: {seen}"),
+            Err(error) => assert!(Instant::now() < deadline, "after {PATIENCE:?}: {error}"),
         }
         std::thread::sleep(Duration::from_millis(10));
     }
 }
 
-/// Polls `look` until it returns a value.
-pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    wait(|| look().ok_or_else(|| format!("waited in vain for {what}")))
+/// Polls `probe` until it returns a value.
+pub fn wait_for<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
+    wait(|| probe().ok_or_else(|| format!("timed out waiting for {what}")))
 }
 
 /// Waits until `condition` is true.

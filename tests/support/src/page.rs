@@ -13,19 +13,19 @@ pub type Samples = BTreeMap<(String, Vec<(String, String)>), String>;
 /// histogram whose buckets decrease or do not end at its count.
 pub fn parse(page: &str) -> Samples {
     assert!(page.is_empty() || page.ends_with('\n'), "the last line is not ended");
-    let (mut samples, mut closed) = (Samples::new(), BTreeSet::new());
+    let (mut samples, mut declared) = (Samples::new(), BTreeSet::new());
     let mut family: Option<(String, String)> = None;
-    let mut helped: Option<String> = None;
+    let mut help_name: Option<String> = None;
     for line in page.lines() {
         if let Some(rest) = line.strip_prefix("# HELP ") {
             let (name, text) = rest.split_once(' ').unwrap_or((rest, ""));
             check_escapes(text, "\\n");
-            helped = Some(name.to_owned());
+            help_name = Some(name.to_owned());
         } else if let Some(rest) = line.strip_prefix("# TYPE ") {
             let (name, kind) = rest.split_once(' ').expect("a type");
             assert!(["counter", "gauge", "histogram"].contains(&kind), "{line}");
-            assert_eq!(helped.take().as_deref(), Some(name), "HELP stands before TYPE");
-            assert!(closed.insert(name.to_owned()), "{name} has two headers");
+            assert_eq!(help_name.take().as_deref(), Some(name), "HELP precedes TYPE");
+            assert!(declared.insert(name.to_owned()), "{name} has two headers");
             family = Some((name.to_owned(), kind.to_owned()));
         } else {
             let (name, labels, value) = sample(line);
@@ -35,8 +35,8 @@ pub fn parse(page: &str) -> Samples {
                 "histogram" => assert!(["_bucket", "_sum", "_count"].contains(&suffix), "{line}"),
                 _ => assert_eq!(suffix, "", "{line}"),
             }
-            let again = samples.insert((name, labels), value);
-            assert!(again.is_none(), "twice on the page: {line}");
+            let duplicate = samples.insert((name, labels), value);
+            assert!(duplicate.is_none(), "twice on the page: {line}");
         }
     }
     check_histograms(&samples);
@@ -57,7 +57,7 @@ pub fn value<'a>(samples: &'a Samples, name: &str, labels: &[(&str, &str)]) -> O
 fn check_escapes(text: &str, allowed: &str) {
     let mut rest = text;
     while let Some(at) = rest.find('\\') {
-        let escaped = rest[at + 1..].chars().next().expect("a character behind the backslash");
+        let escaped = rest[at + 1..].chars().next().expect("a character after the backslash");
         assert!(allowed.contains(escaped), "\\{escaped} in {text:?}");
         rest = &rest[at + 1 + escaped.len_utf8()..];
     }
@@ -107,10 +107,10 @@ fn quoted<'a>(text: &'a str, line: &str) -> (String, &'a str) {
 }
 
 fn check_name(name: &str, colons: bool) {
-    let fits = |(i, c): (usize, char)| {
+    let is_allowed = |(i, c): (usize, char)| {
         c == '_' || c.is_ascii_alphabetic() || (colons && c == ':') || i > 0 && c.is_ascii_digit()
     };
-    assert!(!name.is_empty() && name.char_indices().all(fits), "name {name:?}");
+    assert!(!name.is_empty() && name.char_indices().all(is_allowed), "name {name:?}");
 }
 
 fn check_histograms(samples: &Samples) {

@@ -46,10 +46,10 @@ pub fn run_in(mut command: Command, body: impl FnOnce()) -> Option<String> {
         .stderr(Stdio::piped())
         .spawn()
         .expect("a second process of this test");
-    let mut errors = process.stderr.take().expect("it is piped");
-    let mut output = process.stdout.take().expect("it is piped");
-    let errors = std::thread::spawn(move || text_of(&mut errors));
-    let output = std::thread::spawn(move || text_of(&mut output));
+    let mut errors = process.stderr.take().expect("a pipe");
+    let mut output = process.stdout.take().expect("a pipe");
+    let errors = std::thread::spawn(move || read_text(&mut errors));
+    let output = std::thread::spawn(move || read_text(&mut output));
     let deadline = Instant::now() + TIMEOUT + super::stress_time();
     let status = loop {
         if let Some(status) = process.try_wait().expect("our own child") {
@@ -80,7 +80,7 @@ pub fn signal(child: &Child, signal: libc::c_int) {
     assert_eq!(result, 0, "kill: {}", std::io::Error::last_os_error());
 }
 
-fn text_of(from: &mut impl std::io::Read) -> String {
+fn read_text(from: &mut impl std::io::Read) -> String {
     let mut bytes = Vec::new();
     let _ = from.read_to_end(&mut bytes);
     String::from_utf8_lossy(&bytes).into_owned()
@@ -102,22 +102,22 @@ pub fn limit_files(bytes: libc::rlim_t) {
 /// Returns the resident memory of this process, in bytes.
 #[cfg(target_os = "linux")]
 pub fn resident_bytes() -> u64 {
-    pages(1)
+    statm_bytes(1)
 }
 
 /// Returns the virtual memory of this process, in bytes.
 #[cfg(target_os = "linux")]
 pub fn virtual_bytes() -> u64 {
-    pages(0)
+    statm_bytes(0)
 }
 
 /// One of the numbers of `/proc/self/statm`, in bytes.
 #[cfg(target_os = "linux")]
-fn pages(at: usize) -> u64 {
-    let statm = std::fs::read_to_string("/proc/self/statm").expect("Linux has it");
-    let pages: u64 = statm.split(' ').nth(at).and_then(|s| s.parse().ok()).expect("a number");
+fn statm_bytes(at: usize) -> u64 {
+    let statm = std::fs::read_to_string("/proc/self/statm").expect("/proc is mounted");
+    let statm_bytes: u64 = statm.split(' ').nth(at).and_then(|s| s.parse().ok()).expect("a number");
     // SAFETY: `sysconf` takes no pointers.
-    pages * unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u64 }
+    statm_bytes * unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u64 }
 }
 
 /// Configures small arenas that quickly run out of slots, and returns the capacity for counters and

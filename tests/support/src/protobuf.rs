@@ -21,7 +21,7 @@ struct Message<'a> {
 fn varint(bytes: &mut &[u8]) -> Result<u64> {
     let mut value = 0u64;
     for shift in 0..10 {
-        let (&byte, rest) = bytes.split_first().ok_or("it ends within a number")?;
+        let (&byte, rest) = bytes.split_first().ok_or("a truncated varint")?;
         *bytes = rest;
         value |= u64::from(byte & 0x7F) << (7 * shift);
         if byte < 0x80 {
@@ -37,7 +37,7 @@ fn varint(bytes: &mut &[u8]) -> Result<u64> {
 
 fn take<'a>(bytes: &mut &'a [u8], len: u64) -> Result<&'a [u8]> {
     let len = usize::try_from(len).map_err(|error| error.to_string())?;
-    let (taken, rest) = bytes.split_at_checked(len).ok_or("it ends within a field")?;
+    let (taken, rest) = bytes.split_at_checked(len).ok_or("a truncated field")?;
     *bytes = rest;
     Ok(taken)
 }
@@ -68,8 +68,8 @@ impl<'a> Message<'a> {
     }
 
     fn all(&mut self, number: u64) -> Vec<Value<'a>> {
-        let of_number = |field: &mut (u64, Value<'a>)| field.0 == number;
-        self.fields.extract_if(.., of_number).map(|field| field.1).collect()
+        let has_number = |field: &mut (u64, Value<'a>)| field.0 == number;
+        self.fields.extract_if(.., has_number).map(|field| field.1).collect()
     }
 
     fn one(&mut self, number: u64) -> Result<Option<Value<'a>>> {
@@ -80,7 +80,7 @@ impl<'a> Message<'a> {
         }
     }
 
-    fn wrong<T>(&self, number: u64, value: Value<'_>) -> Result<T> {
+    fn unexpected_field<T>(&self, number: u64, value: Value<'_>) -> Result<T> {
         Err(format!("field {number} of {} is {value:?}", self.name))
     }
 
@@ -88,7 +88,7 @@ impl<'a> Message<'a> {
         match self.one(number)? {
             None => Ok(None),
             Some(Value::Varint(value)) => Ok(Some(value)),
-            Some(other) => self.wrong(number, other),
+            Some(other) => self.unexpected_field(number, other),
         }
     }
 
@@ -100,7 +100,7 @@ impl<'a> Message<'a> {
         match self.one(number)? {
             None => Ok(None),
             Some(Value::Fixed(bits)) => Ok(Some(f64::from_bits(bits))),
-            Some(other) => self.wrong(number, other),
+            Some(other) => self.unexpected_field(number, other),
         }
     }
 
@@ -109,7 +109,7 @@ impl<'a> Message<'a> {
         values
             .map(|value| match value {
                 Value::Bytes(bytes) => Ok(bytes),
-                other => self.wrong(number, other),
+                other => self.unexpected_field(number, other),
             })
             .collect()
     }
@@ -153,7 +153,7 @@ impl<'a> Message<'a> {
     fn end(self) -> Result<()> {
         match self.fields.first() {
             None => Ok(()),
-            Some((number, value)) => self.wrong(*number, *value),
+            Some((number, value)) => self.unexpected_field(*number, *value),
         }
     }
 }
@@ -283,8 +283,8 @@ fn metric(mut message: Message<'_>) -> Result<Metric> {
         for mut bucket in message.messages(3, "Bucket")? {
             let bound = bucket.double(2)?.ok_or("a bucket without a bound")?;
             let count = bucket.uint(1)?.ok_or("a bucket without a count")?;
-            if let Some(of) = bucket.message(3, "Exemplar")? {
-                histogram.classic_exemplars.push((bound, page_exemplar(of)?));
+            if let Some(nested) = bucket.message(3, "Exemplar")? {
+                histogram.classic_exemplars.push((bound, scrape_exemplar(nested)?));
             }
             if bound.is_finite() {
                 histogram.classic.push((bound, count));
@@ -293,8 +293,8 @@ fn metric(mut message: Message<'_>) -> Result<Metric> {
             }
             bucket.end()?;
         }
-        for of in message.messages(16, "Exemplar")? {
-            histogram.exemplars.push(page_exemplar(of)?);
+        for nested in message.messages(16, "Exemplar")? {
+            histogram.exemplars.push(scrape_exemplar(nested)?);
         }
         native(&mut message, [5, 6, 7, 12, 13], &mut histogram)?;
         message.end()?;
@@ -305,7 +305,7 @@ fn metric(mut message: Message<'_>) -> Result<Metric> {
 }
 
 /// Decodes an `io.prometheus.client.Exemplar`.
-fn page_exemplar(mut message: Message<'_>) -> Result<Exemplar> {
+fn scrape_exemplar(mut message: Message<'_>) -> Result<Exemplar> {
     let exemplar = Exemplar {
         labels: labels(message.messages(1, "LabelPair")?)?,
         value: message.double(2)?.unwrap_or_default(),
@@ -345,7 +345,7 @@ fn native(message: &mut Message<'_>, numbers: [u64; 5], histogram: &mut Histogra
         let (offset, len) = (span.sint(1)?, span.uint(2)?.unwrap_or_default());
         span.end()?;
         if at > 0 && offset <= 0 || len == 0 {
-            return Err(format!("a span of {len} buckets, {offset} behind the last"));
+            return Err(format!("a span of {len} buckets, {offset} after the last"));
         }
         index += offset;
         for _ in 0..len {
@@ -399,25 +399,29 @@ pub fn request_v1(bytes: &[u8]) -> Result<Request> {
     for mut message in message.messages(1, "TimeSeries")? {
         let labels = labels(message.messages(1, "Label")?)?;
         let mut series = series(&mut message, labels, 4)?;
-        for mut of in message.messages(3, "Exemplar")? {
-            let labels = self::labels(of.messages(1, "Label")?)?;
-            series.exemplars.push(request_exemplar(of, labels)?);
+        for mut nested in message.messages(3, "Exemplar")? {
+            let labels = self::labels(nested.messages(1, "Label")?)?;
+            series.exemplars.push(request_exemplar(nested, labels)?);
         }
         message.end()?;
         // A native histogram's exemplars follow it in a separate series.
-        let is_more = series.samples.is_empty() && series.histograms.is_empty();
+        let is_exemplars_only = series.samples.is_empty() && series.histograms.is_empty();
         match request.series.last_mut() {
-            Some(last) if is_more && last.labels == series.labels && last.exemplars.is_empty() => {
+            Some(last)
+                if is_exemplars_only
+                    && last.labels == series.labels
+                    && last.exemplars.is_empty() =>
+            {
                 last.exemplars = series.exemplars;
             }
-            _ if is_more => return Err(format!("nothing but exemplars: {series:?}")),
+            _ if is_exemplars_only => return Err(format!("nothing but exemplars: {series:?}")),
             _ => request.series.push(series),
         }
     }
-    for mut of in message.messages(3, "MetricMetadata")? {
-        let kind = of.uint(1)?.unwrap_or_default();
-        request.metadata.push((of.text(2)?, kind, of.text(4)?, of.text(5)?));
-        of.end()?;
+    for mut nested in message.messages(3, "MetricMetadata")? {
+        let kind = nested.uint(1)?.unwrap_or_default();
+        request.metadata.push((nested.text(2)?, kind, nested.text(4)?, nested.text(5)?));
+        nested.end()?;
     }
     message.end()?;
     Ok(request)
@@ -433,7 +437,7 @@ pub fn request_v2(bytes: &[u8]) -> Result<Request> {
     let mut sorted = symbols.clone();
     sorted.sort();
     if sorted.windows(2).any(|pair| pair[0] == pair[1]) {
-        return Err("a symbol is there twice".to_owned());
+        return Err("a symbol appears twice".to_owned());
     }
     let symbol = |at: u64| {
         let found = usize::try_from(at).ok().and_then(|at| symbols.get(at));
@@ -450,15 +454,15 @@ pub fn request_v2(bytes: &[u8]) -> Result<Request> {
         };
         let labels = by_symbols(message.packed(1)?)?;
         let mut series = series(&mut message, labels, 3)?;
-        for mut of in message.messages(4, "Exemplar")? {
-            let labels = by_symbols(of.packed(1)?)?;
-            series.exemplars.push(request_exemplar(of, labels)?);
+        for mut nested in message.messages(4, "Exemplar")? {
+            let labels = by_symbols(nested.packed(1)?)?;
+            series.exemplars.push(request_exemplar(nested, labels)?);
         }
-        if let Some(mut of) = message.message(5, "Metadata")? {
-            let kind = of.uint(1)?.unwrap_or_default();
-            let (help, unit) = (of.uint(3)?.unwrap_or(0), of.uint(4)?.unwrap_or(0));
+        if let Some(mut nested) = message.message(5, "Metadata")? {
+            let kind = nested.uint(1)?.unwrap_or_default();
+            let (help, unit) = (nested.uint(3)?.unwrap_or(0), nested.uint(4)?.unwrap_or(0));
             series.metadata = Some((kind, symbol(help)?, symbol(unit)?));
-            of.end()?;
+            nested.end()?;
         }
         series.created = message.uint(6)?.unwrap_or_default();
         request.series.push(series);
@@ -470,7 +474,7 @@ pub fn request_v2(bytes: &[u8]) -> Result<Request> {
 
 fn series(message: &mut Message<'_>, labels: Labels, histograms: u64) -> Result<Series> {
     if !labels.is_sorted_by(|a, b| a.0 < b.0) {
-        return Err(format!("labels are not sorted, or one is there twice: {labels:?}"));
+        return Err(format!("labels are not sorted, or one appears twice: {labels:?}"));
     }
     if labels.iter().any(|label| label.0.is_empty() || label.1.is_empty()) {
         return Err(format!("an empty label: {labels:?}"));

@@ -48,7 +48,7 @@ impl Running {
         if !self.has_ended() {
             crate::process::signal(&self.0, libc::SIGTERM);
         }
-        wait(|| self.has_ended().then_some(()).ok_or_else(|| "it does not end".to_owned()));
+        wait(|| self.has_ended().then_some(()).ok_or_else(|| "still running".to_owned()));
     }
 
     fn has_ended(&mut self) -> bool {

@@ -44,7 +44,8 @@ fn borrowed(labels: &[(String, String)]) -> impl Iterator<Item = (&str, &str)> {
     labels.iter().map(|(label, value)| (label.as_str(), value.as_str()))
 }
 
-/// The samples that a statistic of a line format stands for. Fine quantiles have none.
+/// The samples that a statistic of a line format stands for. The quantiles `p50` to `p999` have no
+/// such samples.
 fn statistic((metric, key, bound): Name, statistic: &str, point: Point) -> Points {
     let part = |suffix: &str, bound| (name(&format!("{metric}_{suffix}"), &key, bound), point);
     match (statistic, statistic.strip_prefix("le_")) {
@@ -88,10 +89,10 @@ pub(super) fn protobuf(page: &[u8]) -> Points {
             let series = labelled(&family.name, borrowed(&metric.labels));
             points.extend(match (family.kind, metric.histogram, metric.summary) {
                 (0, None, None) => vec![(series, Point::Value(metric.counter.unwrap()))],
-                (2, None, Some(it)) => summary(&series, &it.quantiles, it.count, it.sum),
-                (4, Some(it), None) => {
-                    assert_eq!((it.schema, it.zero_threshold, it.native.len()), (0, 0.0, 0));
-                    histogram(&series, &it.classic, it.count, it.sum)
+                (2, None, Some(item)) => summary(&series, &item.quantiles, item.count, item.sum),
+                (4, Some(item), None) => {
+                    assert_eq!((item.schema, item.zero_threshold, item.native.len()), (0, 0.0, 0));
+                    histogram(&series, &item.classic, item.count, item.sum)
                 }
                 other => panic!("{other:?}"),
             });
@@ -114,8 +115,8 @@ pub(super) fn remote_write(version: RemoteWriteVersion, message: &[u8]) -> Point
         let ([(value, ..)], []) = (&series.samples[..], &series.histograms[..]) else {
             panic!("{series:?}")
         };
-        let expected = types.iter().find(|it| series.name().starts_with(it.0)).unwrap().1;
-        assert!(series.metadata.as_ref().is_none_or(|it| it.0 == expected), "{series:?}");
+        let expected = types.iter().find(|item| series.name().starts_with(item.0)).unwrap().1;
+        assert!(series.metadata.as_ref().is_none_or(|item| item.0 == expected), "{series:?}");
         let point = if value.to_bits() == STALE { Point::Ended } else { Point::Value(*value) };
         (labelled(series.name(), borrowed(&series.labels)), point)
     };
@@ -132,7 +133,7 @@ pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
     }
     let number =
         |json: &Json| json.as_f64().unwrap_or_else(|| json.as_str().unwrap().parse().unwrap());
-    let scopes = list(&request, "resourceMetrics").flat_map(|it| list(it, "scopeMetrics"));
+    let scopes = list(&request, "resourceMetrics").flat_map(|item| list(item, "scopeMetrics"));
     let mut all = Points::new();
     for metric in scopes.flat_map(|scope| list(scope, "metrics")) {
         assert_eq!(metric["unit"].as_str().unwrap_or(""), "");
@@ -152,7 +153,7 @@ pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
                 "sum" if has_ended => vec![(series.clone(), Point::Ended)],
                 "sum" => vec![(series.clone(), Point::Value(number(&point["asDouble"])))],
                 "summary" => {
-                    let pair = |it: &Json| (number(&it["quantile"]), number(&it["value"]));
+                    let pair = |item: &Json| (number(&item["quantile"]), number(&item["value"]));
                     let quantiles = Vec::from_iter(list(point, "quantileValues").map(pair));
                     summary(&series, &quantiles, totals().0, totals().1)
                 }
@@ -168,7 +169,7 @@ pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
                     histogram(&series, &buckets, totals().0, totals().1)
                 }
             };
-            for extreme in ["min", "max"].into_iter().filter(|it| !point[it].is_null()) {
+            for extreme in ["min", "max"].into_iter().filter(|item| !point[item].is_null()) {
                 let value = Point::Value(number(&point[extreme]));
                 points.extend(statistic(series.clone(), extreme, value));
             }
@@ -188,7 +189,7 @@ pub(super) fn statsd(page: &[u8]) -> Points {
             Some(tags) => labelled(path, pairs(tags, ',', ':')),
             None => {
                 let parts = Vec::from_iter(path.split('.'));
-                let bound = parts.get(4).map(|it| it.replace("_Inf", "Inf").replace('_', "."));
+                let bound = parts.get(4).map(|item| item.replace("_Inf", "Inf").replace('_', "."));
                 name(parts[0], parts[2], bound.map(|bound| bound.parse().unwrap()))
             }
         };
@@ -246,15 +247,17 @@ pub(super) fn json(page: &[u8]) -> Points {
                     points.push((series, Point::Value(value)));
                 }
                 JsonValue::Histogram(values) => {
-                    let it = values.explicit().unwrap();
-                    let counts = it.cumulative().iter().copied();
-                    let buckets = Vec::from_iter(it.bounds().iter().copied().zip(counts));
-                    points.extend(histogram(&series, &buckets, it.count(), it.sum()));
+                    let item = values.explicit().unwrap();
+                    let counts = item.cumulative().iter().copied();
+                    let buckets = Vec::from_iter(item.bounds().iter().copied().zip(counts));
+                    points.extend(histogram(&series, &buckets, item.count(), item.sum()));
                     let exported = |value: u64| value as f64 / values.unit().divisor() as f64;
                     for (part, value) in [("min", values.min()), ("max", values.max())] {
                         let point = value.map(|value| Point::Value(exported(value)));
                         points.extend(
-                            point.into_iter().flat_map(|it| statistic(series.clone(), part, it)),
+                            point
+                                .into_iter()
+                                .flat_map(|item| statistic(series.clone(), part, item)),
                         );
                     }
                 }

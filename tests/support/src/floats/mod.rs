@@ -29,7 +29,7 @@ pub enum Operation {
 }
 
 /// A sample as Prometheus has it: its name, its `key`, and its `le` or `quantile` as [`f64`] prints
-/// it, or nothing. The extremes of the histogram are `size_min` and `size_max`.
+/// it, or an empty string. The extremes of the histogram are `size_min` and `size_max`.
 type Name = (String, String, String);
 type Samples = BTreeMap<Name, f64>;
 
@@ -89,7 +89,8 @@ pub fn run(bounds: &[f64], operations: &[Operation], mut inspect: impl FnMut(&Sn
     let settings =
         SummarySettings::new().quantiles(&[0.0, 1.0]).window(Duration::from_secs(1 << 20));
     let mut waits = BTreeMap::<String, (Registry, Summary)>::new();
-    // The series that exist, and the counters and histograms of all time.
+    // `live` has the existing series. `total` also has the counters and histograms that were
+    // removed.
     let (mut live, mut total) = (Model::default(), Model::default());
     let mut receivers: Vec<Receiver> = receivers();
     let mut send = |live: &Model, total: &Model, is_delivered: bool| {

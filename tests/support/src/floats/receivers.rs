@@ -24,7 +24,7 @@ pub(super) struct Receiver {
 #[derive(Clone, Copy, PartialEq)]
 enum Model {
     /// Each scrape response replaces the previous one.
-    Page,
+    Scrape,
     /// A series stays until it is marked as ended.
     Stream,
     /// Increases are added up. Summaries are not compared, because they are not sent as increases.
@@ -34,13 +34,13 @@ enum Model {
 pub(super) fn receivers() -> Vec<Receiver> {
     use RemoteWriteVersion::{V1, V2};
     let all: Vec<(_, _, _, Transport)> = vec![
-        ("text", Model::Page, false, page(TextEncoder::new(), decode::text)),
-        ("OpenMetrics", Model::Page, false, page(OpenMetricsEncoder::new(), decode::text)),
-        ("protobuf", Model::Page, false, page(ProtobufEncoder::new(), decode::protobuf)),
-        ("Graphite", Model::Page, true, page(GraphiteEncoder::new(), decode::graphite)),
-        ("Influx", Model::Page, true, page(InfluxEncoder::new(), decode::influx)),
-        ("CSV", Model::Page, true, page(CsvEncoder::new(), decode::csv)),
-        ("JSON", Model::Page, true, page(JsonEncoder::new(), decode::json)),
+        ("text", Model::Scrape, false, page(TextEncoder::new(), decode::text)),
+        ("OpenMetrics", Model::Scrape, false, page(OpenMetricsEncoder::new(), decode::text)),
+        ("protobuf", Model::Scrape, false, page(ProtobufEncoder::new(), decode::protobuf)),
+        ("Graphite", Model::Scrape, true, page(GraphiteEncoder::new(), decode::graphite)),
+        ("Influx", Model::Scrape, true, page(InfluxEncoder::new(), decode::influx)),
+        ("CSV", Model::Scrape, true, page(CsvEncoder::new(), decode::csv)),
+        ("JSON", Model::Scrape, true, page(JsonEncoder::new(), decode::json)),
         ("remote write 1", Model::Stream, false, remote_write(V1)),
         ("remote write 2", Model::Stream, false, remote_write(V2)),
         ("OTLP", Model::Stream, true, otlp(OtlpEncoder::protobuf(), Temporality::Cumulative)),
@@ -101,7 +101,7 @@ fn statsd(mut encoder: StatsdEncoder) -> Transport {
 }
 
 impl Receiver {
-    /// `live` has the series of `snapshot`, and `total` the counters and histograms of all time.
+    /// `live` has the series of `snapshot`. `total` also has removed counters and histograms.
     pub(super) fn check(
         &mut self,
         snapshot: &Arc<Snapshot>,
@@ -115,7 +115,7 @@ impl Receiver {
             return;
         }
         let is_extreme = |name: &Name| ["size_min", "size_max"].contains(&name.0.as_str());
-        self.samples.retain(|name, _| model != Model::Page && !is_extreme(name));
+        self.samples.retain(|name, _| model != Model::Scrape && !is_extreme(name));
         let mut seen = std::collections::BTreeSet::new();
         for (name, point) in points {
             assert!(seen.insert(name.clone()), "{format} has {name:?} twice");

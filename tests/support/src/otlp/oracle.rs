@@ -125,7 +125,7 @@ fn take_special(json: &mut serde_json::Value, special: &mut Vec<Option<f64>>) {
                     "NaN" => f64::NAN,
                     "Infinity" => f64::INFINITY,
                     "-Infinity" => f64::NEG_INFINITY,
-                    other => panic!("{other} is no float"),
+                    other => panic!("{other} is not a float"),
                 });
                 if named.is_some() {
                     *value = 0.into();
@@ -167,7 +167,7 @@ impl Receiver {
             self.points(request).into_iter().partition(|(_, point)| point.is_end());
         assert_eq!(points.len(), snapshot.len(), "points");
         for (series, (metric, point)) in snapshot.series().zip(points) {
-            self.take(&series, metric, &point, time);
+            self.apply_point(&series, metric, &point, time);
         }
         for (metric, point) in &ends {
             self.end(metric, point, time);
@@ -180,20 +180,21 @@ impl Receiver {
     /// Applies the end marker of a series, which has no value.
     fn end(&mut self, metric: &Metric, point: &Point<'_>, time: u64) {
         let key = (metric.name.clone(), point.attributes());
-        let was = self.series.remove(&key).unwrap_or_else(|| panic!("{key:?} was never there"));
-        let was = was.value;
+        let previous =
+            self.series.remove(&key).unwrap_or_else(|| panic!("{key:?} was never there"));
+        let previous = previous.value;
         match point {
             Point::Number(point, sum) => {
                 assert_eq!((point.time_unix_nano, point.value), (time, None), "{key:?}");
                 let is_delta = sum.is_some_and(|(temporality, _)| temporality == DELTA);
-                assert!(!is_delta && !matches!(was, Series::Histogram(_)), "{key:?} ended");
+                assert!(!is_delta && !matches!(previous, Series::Histogram(_)), "{key:?} ended");
                 let starts = point.start_time_unix_nano > 0;
                 assert_eq!(starts, sum.is_some(), "{key:?} began");
                 assert!(point.start_time_unix_nano <= time && point.exemplars.is_empty());
             }
             Point::Histogram(point, temporality) => {
                 assert_eq!((point.time_unix_nano, *temporality), (time, CUMULATIVE), "{key:?}");
-                assert!(matches!(was, Series::Histogram(_)), "{key:?} was {was:?}");
+                assert!(matches!(previous, Series::Histogram(_)), "{key:?} was {previous:?}");
                 assert_eq!((point.count, point.sum, point.zero_count), (0, None, 0));
                 assert!((1..=time).contains(&point.start_time_unix_nano));
             }
@@ -206,9 +207,9 @@ impl Receiver {
             snapshot.series().map(|one| (one.definition.name.as_str(), one.labels)).collect();
         let is_delta = self.temporality == Temporality::Delta;
         self.series.retain(|(name, labels), series| {
-            let stays = live.contains(&(name.as_str(), &labels[..]));
-            assert!(stays || is_delta && series.is_delta, "{name} {labels:?} has no end");
-            stays
+            let is_live = live.contains(&(name.as_str(), &labels[..]));
+            assert!(is_live || is_delta && series.is_delta, "{name} {labels:?} has no end");
+            is_live
         });
     }
 
@@ -232,14 +233,19 @@ impl Receiver {
                         points.extend(all.map(|point| (metric, Point::Number(point, None))));
                     }
                     Data::Sum(sum) => {
-                        let of = Some((sum.aggregation_temporality, sum.is_monotonic));
+                        let temporality_info =
+                            Some((sum.aggregation_temporality, sum.is_monotonic));
                         let all = sum.data_points.iter();
-                        points.extend(all.map(|point| (metric, Point::Number(point, of))));
+                        points.extend(
+                            all.map(|point| (metric, Point::Number(point, temporality_info))),
+                        );
                     }
                     Data::ExponentialHistogram(histogram) => {
-                        let of = histogram.aggregation_temporality;
+                        let temporality_info = histogram.aggregation_temporality;
                         let all = histogram.data_points.iter();
-                        points.extend(all.map(|point| (metric, Point::Histogram(point, of))));
+                        points.extend(
+                            all.map(|point| (metric, Point::Histogram(point, temporality_info))),
+                        );
                     }
                     other => panic!("{other:?}"),
                 }
@@ -249,7 +255,13 @@ impl Receiver {
         points
     }
 
-    fn take(&mut self, series: &SeriesView<'_>, metric: &Metric, point: &Point<'_>, time: u64) {
+    fn apply_point(
+        &mut self,
+        series: &SeriesView<'_>,
+        metric: &Metric,
+        point: &Point<'_>,
+        time: u64,
+    ) {
         let definition = series.definition;
         assert_eq!(metric.name, definition.name);
         assert_eq!(metric.description, definition.help);
@@ -289,7 +301,7 @@ impl Receiver {
                 assert_eq!(*sum, wanted, "{}", metric.name);
                 let start = if wanted.is_some() { start } else { 0 };
                 assert_eq!(point.start_time_unix_nano, start, "{}", metric.name);
-                Series::of_number(point).after(before)
+                Series::of_number(point).added_to(before)
             }
             Point::Histogram(point, temporality) => {
                 assert_eq!(*temporality, wanted, "{}", metric.name);
@@ -298,7 +310,7 @@ impl Receiver {
                 let one = Histogram::of_point(point, figures, self.max_buckets);
                 let after = before.is_some().then_some(start);
                 check_exemplars(&point.exemplars, series, after);
-                Series::Histogram(one).after(before)
+                Series::Histogram(one).added_to(before)
             }
         };
         now.check(series);
@@ -316,7 +328,7 @@ impl Series {
     }
 
     /// Adds this value to the previous one, if any.
-    fn after(self, before: Option<Series>) -> Series {
+    fn added_to(self, before: Option<Series>) -> Series {
         match (before, self) {
             (None, now) => now,
             (Some(Series::Int(a)), Series::Int(b)) => Series::Int(a + b),
@@ -332,7 +344,7 @@ impl Series {
     fn check(&self, series: &SeriesView<'_>) {
         let (name, unit) = (&series.definition.name, series.definition.unit);
         let divisor = unit.divisor() as f64;
-        let near = |a: f64, b: f64| {
+        let assert_near = |a: f64, b: f64| {
             let same = a == b || a.is_nan() && b.is_nan();
             assert!(same || (a - b).abs() <= 1e-9 * b.abs(), "{name} is {a}, not {b}");
         };
@@ -343,16 +355,16 @@ impl Series {
             }
             (Series::Double(now), Value::Counter(wanted)) => {
                 assert!(unit == Unit::Nanoseconds || wanted > i64::MAX as u64, "{name}");
-                near(*now, wanted as f64 / divisor);
+                assert_near(*now, wanted as f64 / divisor);
             }
             (Series::Double(now), Value::UpDownCounter(wanted)) => {
                 assert_eq!(unit, Unit::Nanoseconds, "{name}");
-                near(*now, wanted as f64 / divisor);
+                assert_near(*now, wanted as f64 / divisor);
             }
-            (Series::Double(now), Value::Gauge(wanted)) => near(*now, wanted / divisor),
+            (Series::Double(now), Value::Gauge(wanted)) => assert_near(*now, wanted / divisor),
             (Series::Histogram(now), Value::Histogram(wanted)) => {
                 assert_eq!(now.count, wanted.count(), "{name}");
-                near(now.sum, wanted.sum() as f64 / divisor);
+                assert_near(now.sum, wanted.sum() as f64 / divisor);
                 let ends = wanted.min().zip(wanted.max());
                 let ends = ends.map(|(min, max)| (min as f64 / divisor, max as f64 / divisor));
                 assert_eq!(now.extremes, ends, "{name}");
@@ -375,5 +387,5 @@ fn pairs(attributes: &[KeyValue]) -> Attributes {
 }
 
 fn nanoseconds(time: Duration) -> u64 {
-    time.as_nanos().try_into().expect("a time of our age")
+    time.as_nanos().try_into().expect("the time fits in 64 bits")
 }

@@ -131,13 +131,13 @@ impl Builder {
             let mut samples = Vec::new();
             for time in times() {
                 value += self.unit() - 0.5;
-                let shown = match (special, self.random.below(12)) {
+                let sample_value = match (special, self.random.below(12)) {
                     ("nan", 0) | ("all", _) => f64::NAN,
                     ("inf", 0) => f64::INFINITY,
                     ("inf", 1) => f64::NEG_INFINITY,
                     _ => value,
                 };
-                samples.push((time, shown));
+                samples.push((time, sample_value));
             }
             self.floats(&[("__name__", "temperature"), ("room", room)], samples);
         }
@@ -247,13 +247,14 @@ impl Builder {
 
     /// Native histograms that increase, reset, end and restart.
     fn natives(&mut self) {
-        for (job, schema, odd) in [("api", 3, false), ("db", 3, true), ("web", 0, false)] {
+        for (job, schema, has_edge_cases) in [("api", 3, false), ("db", 3, true), ("web", 0, false)]
+        {
             let fresh = Native {
                 schema,
                 zero_threshold: 1e-3,
                 zero_count: 0,
                 positive: (-6..10).map(|index| (index, 1)).collect(),
-                negative: if odd { vec![(1, 1), (4, 1)] } else { Vec::new() },
+                negative: if has_edge_cases { vec![(1, 1), (4, 1)] } else { Vec::new() },
                 sum: 10.0,
             };
             let (mut native, mut natives) = (fresh.clone(), Vec::new());
@@ -264,8 +265,8 @@ impl Builder {
                 native.zero_count += self.random.below(2);
                 native.sum += self.unit() * 30.0;
                 match self.random.below(60) {
-                    0 if odd => native = fresh.clone(),
-                    1 if odd => {
+                    0 if has_edge_cases => native = fresh.clone(),
+                    1 if has_edge_cases => {
                         natives.push((time, None));
                         continue;
                     }

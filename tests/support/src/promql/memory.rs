@@ -71,7 +71,13 @@ impl Source for Memory {
         _from_ms: i64,
         _to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let taken = |series: &&Arc<Stored>| matchers.iter().all(|m| m.matches(&series.labels));
-        Ok(self.0.iter().filter(taken).map(|series| series.clone() as Arc<dyn Series>).collect())
+        let is_selected =
+            |series: &&Arc<Stored>| matchers.iter().all(|m| m.matches(&series.labels));
+        Ok(self
+            .0
+            .iter()
+            .filter(is_selected)
+            .map(|series| series.clone() as Arc<dyn Series>)
+            .collect())
     }
 }

@@ -132,25 +132,25 @@ fn bytes(out: &mut Vec<u8>, field: u64, value: &[u8]) {
 fn message(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
     let mut message = Vec::new();
     for sent in series {
-        let mut one = Vec::new();
+        let mut time_series = Vec::new();
         for (name, value) in sent.labels.iter() {
             let mut label = Vec::new();
             bytes(&mut label, 1, name.as_bytes());
             bytes(&mut label, 2, value.as_bytes());
-            bytes(&mut one, 1, &label);
+            bytes(&mut time_series, 1, &label);
         }
-        let labels = one.len();
+        let labels = time_series.len();
         for (time, value) in sent.floats.iter().filter(|(time, _)| (from..to).contains(time)) {
             let mut sample = Vec::new();
             double(&mut sample, 1, *value);
             number(&mut sample, 2, *time as u64);
-            bytes(&mut one, 2, &sample);
+            bytes(&mut time_series, 2, &sample);
         }
         for (time, native) in sent.natives.iter().filter(|(time, _)| (from..to).contains(time)) {
-            bytes(&mut one, 4, &histogram(*time, native.as_ref()));
+            bytes(&mut time_series, 4, &histogram(*time, native.as_ref()));
         }
-        if one.len() > labels {
-            bytes(&mut message, 1, &one);
+        if time_series.len() > labels {
+            bytes(&mut message, 1, &time_series);
         }
     }
     message

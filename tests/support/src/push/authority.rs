@@ -26,41 +26,45 @@ pub struct Identity {
 
 impl Authority {
     pub fn new(folder: &Path, name: &str) -> Authority {
-        let at = |end: &str| folder.join(format!("{name}{end}"));
+        let file = |end: &str| folder.join(format!("{name}{end}"));
         let config = format!(
             "[req]\ndistinguished_name = dn\nx509_extensions = ext\nprompt = no\n[dn]\n\
              CN = {name}\n[ext]\nbasicConstraints = critical,CA:TRUE\n[ca]\ndefault_ca = d\n[d]\n\
              database = {0}.index\nserial = {0}.serial\nnew_certs_dir = {1}\ndefault_md = sha256\n\
              policy = p\nunique_subject = no\n[p]\ncommonName = supplied\n",
-            at("").display(),
+            file("").display(),
             folder.display()
         );
-        std::fs::write(at(".cnf"), config).unwrap();
-        std::fs::write(at(".index"), "").unwrap();
-        std::fs::write(at(".serial"), "01").unwrap();
-        let (certificate, key) = (at(".crt"), at(".key"));
+        std::fs::write(file(".cnf"), config).unwrap();
+        std::fs::write(file(".index"), "").unwrap();
+        std::fs::write(file(".serial"), "01").unwrap();
+        let (certificate, key) = (file(".crt"), file(".key"));
         let new = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"];
-        let into = ["-nodes", "-days", "2", "-keyout", text(&key), "-out", text(&certificate)];
-        openssl(&[&new[..], &into, &["-config", text(&at(".cnf"))]].concat());
+        let output_args =
+            ["-nodes", "-days", "2", "-keyout", text(&key), "-out", text(&certificate)];
+        openssl(&[&new[..], &output_args, &["-config", text(&file(".cnf"))]].concat());
         Authority { folder: folder.to_owned(), name: name.to_owned(), certificate }
     }
 
     /// A certificate for `subject` (`IP:127.0.0.1`, `DNS:localhost`), and its key.
     pub fn issue(&self, name: &str, subject: &str, valid: [&str; 2]) -> Identity {
-        let own = |end: &str| self.folder.join(format!("{}{end}", self.name));
-        let at = |end: &str| self.folder.join(format!("{name}{end}"));
-        let (certificate, key, request) = (at(".crt"), at(".key"), at(".csr"));
-        let new = ["req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
-        let into = ["-subj", "/CN=test", "-keyout", text(&key), "-out", text(&request)];
-        openssl(&[&new[..], &into].concat());
+        let ca_file = |end: &str| self.folder.join(format!("{}{end}", self.name));
+        let file = |end: &str| self.folder.join(format!("{name}{end}"));
+        let (certificate, key, request) = (file(".crt"), file(".key"), file(".csr"));
+        let new_key_args =
+            ["req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
+        let output_args = ["-subj", "/CN=test", "-keyout", text(&key), "-out", text(&request)];
+        openssl(&[&new_key_args[..], &output_args].concat());
         let extensions = format!("subjectAltName = {subject}\nbasicConstraints = CA:FALSE\n");
-        std::fs::write(at(".ext"), extensions).unwrap();
-        let (config, extensions) = (own(".cnf"), at(".ext"));
-        let (signer, signing) = (own(".crt"), own(".key"));
-        let by = ["-config", text(&config), "-cert", text(&signer), "-keyfile", text(&signing)];
-        let what = ["-in", text(&request), "-out", text(&certificate), "-notext"];
-        let when = ["-startdate", valid[0], "-enddate", valid[1], "-extfile", text(&extensions)];
-        openssl(&[&["ca", "-batch"][..], &by, &what, &when].concat());
+        std::fs::write(file(".ext"), extensions).unwrap();
+        let (config, extensions) = (ca_file(".cnf"), file(".ext"));
+        let (signer, signing) = (ca_file(".crt"), ca_file(".key"));
+        let signer_args =
+            ["-config", text(&config), "-cert", text(&signer), "-keyfile", text(&signing)];
+        let file_args = ["-in", text(&request), "-out", text(&certificate), "-notext"];
+        let validity_args =
+            ["-startdate", valid[0], "-enddate", valid[1], "-extfile", text(&extensions)];
+        openssl(&[&["ca", "-batch"][..], &signer_args, &file_args, &validity_args].concat());
         Identity { certificate, key }
     }
 }

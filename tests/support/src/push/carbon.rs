@@ -32,7 +32,7 @@ impl Carbon {
         std::fs::create_dir_all(folder.join("whisper")).unwrap();
         let addresses = free_addresses(3);
         let at = folder.display();
-        let mut own = format!(
+        let mut overrides = format!(
             "STORAGE_DIR = {at}\nLOCAL_DATA_DIR = {at}/whisper\nCONF_DIR = {at}\nLOG_DIR = {at}\n\
              PID_DIR = {at}\nUSER =\n"
         );
@@ -40,18 +40,18 @@ impl Carbon {
             ["LINE_RECEIVER", "PICKLE_RECEIVER", "CACHE_QUERY"].iter().zip(&addresses)
         {
             let (ip, port) = (address.ip(), address.port());
-            own += &format!("{receiver}_INTERFACE = {ip}\n{receiver}_PORT = {port}\n");
+            overrides += &format!("{receiver}_INTERFACE = {ip}\n{receiver}_PORT = {port}\n");
         }
         // Otherwise Carbon would register each tagged series with a Graphite-web on port 80.
-        own += "ENABLE_TAGS = False\n";
-        let keys: Vec<&str> = own.lines().filter_map(|line| line.split(' ').next()).collect();
+        overrides += "ENABLE_TAGS = False\n";
+        let keys: Vec<&str> = overrides.lines().filter_map(|line| line.split(' ').next()).collect();
         let config = installed("carbon.conf");
         let (_, config) = config.split_once("[cache]\n").unwrap();
         let config = config.lines().take_while(|line| !line.starts_with('['));
         // Keep the packaged defaults for all other keys.
         let others = config.filter(|line| !keys.contains(&line.split([' ', '=']).next().unwrap()));
         let others: Vec<&str> = others.collect();
-        let config = format!("[cache]\n{own}{}\n", others.join("\n"));
+        let config = format!("[cache]\n{overrides}{}\n", others.join("\n"));
         std::fs::write(folder.join("carbon.conf"), config).unwrap();
         std::fs::write(folder.join("storage-schemas.conf"), schemas).unwrap();
         Carbon { folder, address: addresses[0] }

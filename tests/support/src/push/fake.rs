@@ -38,7 +38,7 @@ type Behaviour = dyn Fn(usize, &mut TcpStream) -> bool + Send + Sync;
 pub struct Fake {
     pub address: SocketAddr,
     requests: Arc<Mutex<Vec<Request>>>,
-    ending: Arc<AtomicBool>,
+    is_stopping: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -66,8 +66,8 @@ impl Fake {
         let listener = TcpListener::bind(address).unwrap();
         let address = listener.local_addr().unwrap();
         let requests: Arc<Mutex<Vec<Request>>> = Arc::default();
-        let ending = Arc::new(AtomicBool::new(false));
-        let (all, end) = (requests.clone(), ending.clone());
+        let is_stopping = Arc::new(AtomicBool::new(false));
+        let (all, end) = (requests.clone(), is_stopping.clone());
         let (before, answer): (Arc<Behaviour>, Arc<_>) = (Arc::new(before), Arc::new(answer));
         let thread = std::thread::spawn(move || {
             for (number, stream) in listener.incoming().enumerate() {
@@ -91,7 +91,7 @@ impl Fake {
                 });
             }
         });
-        Fake { address, requests, ending, thread: Some(thread) }
+        Fake { address, requests, is_stopping, thread: Some(thread) }
     }
 
     pub fn url(&self) -> String {
@@ -115,7 +115,7 @@ impl Fake {
 
 impl Drop for Fake {
     fn drop(&mut self) {
-        self.ending.store(true, Ordering::SeqCst);
+        self.is_stopping.store(true, Ordering::SeqCst);
         let _ = TcpStream::connect(self.address);
         let _ = self.thread.take().unwrap().join();
     }

@@ -115,12 +115,12 @@ impl Load {
             let found = samples("peers_total", &peer.to_string());
             let mut rest = found.iter().copied().peekable();
             // A peer's counter restarts from zero each time it is added.
-            let came = (1..=upto).filter(|at| at % PEERS == peer);
-            let is_same = came.into_iter().all(|at| {
-                let came = rest.next() == Some((at as f64, self.steps.time(at)));
-                let gone = self.steps.time(at + LEAVING);
-                while rest.next_if(|last| last.0 == at as f64 && last.1 <= gone).is_some() {}
-                came
+            let additions = (1..=upto).filter(|at| at % PEERS == peer);
+            let is_same = additions.into_iter().all(|at| {
+                let was_added = rest.next() == Some((at as f64, self.steps.time(at)));
+                let removed_by = self.steps.time(at + LEAVING);
+                while rest.next_if(|last| last.0 == at as f64 && last.1 <= removed_by).is_some() {}
+                was_added
             });
             if !is_same || rest.next().is_some() {
                 return Err(format!("peer {peer} after {upto} snapshots has {found:?}"));

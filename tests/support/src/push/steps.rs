@@ -56,12 +56,17 @@ impl Steps {
 
     /// Records one commit, takes a snapshot, and waits until every target has its payload.
     pub fn step(&self, pusher: &Pusher) {
-        let seen = |status: &TargetStatus| status.waiting as u64 + status.sent + status.dropped;
-        let before: Vec<u64> = pusher.status().iter().map(seen).collect();
+        let payload_count =
+            |status: &TargetStatus| status.waiting as u64 + status.sent + status.dropped;
+        let before: Vec<u64> = pusher.status().iter().map(payload_count).collect();
         self.work();
         self.engine.refresh();
         wait_until("the payloads of a snapshot", || {
-            pusher.status().iter().zip(&before).all(|(status, before)| seen(status) > *before)
+            pusher
+                .status()
+                .iter()
+                .zip(&before)
+                .all(|(status, before)| payload_count(status) > *before)
         });
     }
 
@@ -82,7 +87,7 @@ impl Steps {
 
 /// Returns how many payloads the first target has sent or is about to send.
 pub fn accepted(pusher: &Pusher) -> u64 {
-    // One reading, because a payload can move from `waiting` to `sent` between two.
+    // Read the status once, because a payload can move from `waiting` to `sent` between two reads.
     let status = pusher.status().remove(0);
     status.waiting as u64 + status.sent
 }

@@ -53,14 +53,14 @@ fn read_line(line: &str, families: &mut Vec<Family>) -> Result<()> {
         return Ok(());
     };
     let (keyword, rest) = metadata.split_once(' ').ok_or("no keyword")?;
-    let (name, text) = rest.split_once(' ').ok_or("nothing behind the name")?;
+    let (name, text) = rest.split_once(' ').ok_or("nothing after the name")?;
     if families.last().is_none_or(|family| family.name != name) {
         check_name(name, ":")?;
         families.push(Family { name: name.to_owned(), ..Family::default() });
     }
     let family = families.last_mut().ok_or("pushed above")?;
     if !family.samples.is_empty() {
-        return Err("metadata behind samples".to_owned());
+        return Err("metadata after samples".to_owned());
     }
     let is_duplicate = match keyword {
         "TYPE" => !std::mem::replace(&mut family.kind, text.to_owned()).is_empty(),
@@ -71,11 +71,14 @@ fn read_line(line: &str, families: &mut Vec<Family>) -> Result<()> {
     if is_duplicate { Err(format!("a second {keyword}")) } else { Ok(()) }
 }
 
-fn check_name(name: &str, also: &str) -> Result<()> {
-    let fits = |(i, c): (usize, char)| {
-        c == '_' || c.is_ascii_alphabetic() || also.contains(c) || i > 0 && c.is_ascii_digit()
+fn check_name(name: &str, extra_chars: &str) -> Result<()> {
+    let is_valid = |(i, c): (usize, char)| {
+        c == '_'
+            || c.is_ascii_alphabetic()
+            || extra_chars.contains(c)
+            || i > 0 && c.is_ascii_digit()
     };
-    if !name.is_empty() && name.char_indices().all(fits) {
+    if !name.is_empty() && name.char_indices().all(is_valid) {
         Ok(())
     } else {
         Err(format!("name {name:?}"))
@@ -92,7 +95,7 @@ fn unescape(text: &str, end: Option<char>) -> Result<(String, &str)> {
             '\\' => out.push(match chars.next() {
                 Some('n') => '\n',
                 Some(c @ ('\\' | '"')) => c,
-                other => return Err(format!("{other:?} behind a backslash")),
+                other => return Err(format!("{other:?} after a backslash")),
             }),
             c => out.push(c),
         }
@@ -125,7 +128,7 @@ fn number(text: &str) -> Result<f64> {
         _ if text.chars().all(|c| c.is_ascii_digit() || "+-.eE".contains(c)) => {
             text.parse().map_err(|error| format!("{text:?}: {error}"))
         }
-        _ => Err(format!("{text:?} is no number")),
+        _ => Err(format!("{text:?} is not a number")),
     }
 }
 
@@ -193,7 +196,7 @@ fn check(family: &Family, taken: &mut BTreeSet<String>) -> Result<()> {
             _ => {}
         }
         if group.as_ref() != Some(&own) && !groups.insert(own.clone()) {
-            return Err(format!("the lines of {own:?} do not stand together"));
+            return Err(format!("the lines of {own:?} are not contiguous"));
         }
         group = Some(own);
     }
@@ -202,7 +205,7 @@ fn check(family: &Family, taken: &mut BTreeSet<String>) -> Result<()> {
 
 fn check_value(family: &Family, suffix: &str, sample: &Sample) -> Result<()> {
     let value = sample.value;
-    let fits = match (family.kind.as_str(), suffix) {
+    let is_valid = match (family.kind.as_str(), suffix) {
         ("info", _) => value == 1.0,
         ("stateset", _) => value == 0.0 || value == 1.0,
         ("histogram", "_bucket" | "_count") => value >= 0.0 && value.fract() == 0.0,
@@ -211,7 +214,7 @@ fn check_value(family: &Family, suffix: &str, sample: &Sample) -> Result<()> {
         _ => true,
     };
     let may_have_exemplar = ["_bucket", "_total"].contains(&suffix);
-    if fits && (may_have_exemplar || sample.exemplar.is_none()) {
+    if is_valid && (may_have_exemplar || sample.exemplar.is_none()) {
         Ok(())
     } else {
         Err(format!("{sample:?}"))
@@ -240,7 +243,7 @@ fn check_histograms(family: &Family) -> Result<()> {
             }
             "_count" => {
                 if bound != Some(f64::INFINITY) || below != sample.value {
-                    return Err("the last bucket does not have all".to_owned());
+                    return Err("the last bucket differs from the count".to_owned());
                 }
                 (bound, below) = (None, 0.0);
             }
