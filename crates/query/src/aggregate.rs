@@ -45,7 +45,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
     let mut out = Vec::with_capacity(groups.len());
     let mut accumulators: Vec<Option<Accumulator>> = Vec::new();
     for (labels, members) in groups {
-        let (before, steps) = (evaluation.request.bytes(), evaluation.steps.count);
+        let (bytes_before, steps) = (evaluation.request.bytes(), evaluation.steps.count);
         evaluation.request.take(steps * size_of::<Option<Accumulator>>())?;
         accumulators.resize_with(steps, || None);
         for member in members {
@@ -73,7 +73,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
             Some(Point { step: step as u32, value })
         });
         let series = StepSeries { labels, points: points.collect() };
-        evaluation.request.settle(before, 0)?;
+        evaluation.request.settle(bytes_before, 0)?;
         evaluation.keep(&mut out, series)?;
     }
     Ok(out)
@@ -84,7 +84,7 @@ pub(crate) fn bad_quantile(q: f64) -> String {
     format!("quantile value should be between 0 and 1, got {}", number_text(q))
 }
 
-/// The event to annotate, if any, after a sample has been added to an accumulator.
+/// The annotation that adding a sample causes, if any.
 pub(crate) enum Annotation {
     None,
     /// A histogram was ignored because the aggregation only takes floats.
@@ -108,9 +108,9 @@ fn annotate(
         }),
         Annotation::Merged(Fit::Incompatible) => evaluation.warn(expr.inner.at(), || {
             let metric = labels.metric().unwrap_or_default();
-            let what =
+            let message =
                 "vector contains a mix of histograms with exponential and custom buckets schemas";
-            format!("{what} for metric name {metric:?}")
+            format!("{message} for metric name {metric:?}")
         }),
     }
 }
@@ -166,7 +166,8 @@ impl Accumulator {
         }
     }
 
-    /// Adds a sample. Returns the number of bytes that this allocated, and the event to annotate.
+    /// Adds a sample. Returns the number of bytes that this allocated, and the resulting
+    /// annotation.
     pub(crate) fn add(&mut self, sample: &Sample) -> (usize, Annotation) {
         let is_mean = matches!(self, Accumulator::Avg { .. });
         match (&mut *self, sample) {
@@ -252,11 +253,11 @@ fn top_k(
 ) -> Result<Vec<StepSeries>> {
     let largest = expr.op == AggregateOp::Topk;
     let mut out: Vec<StepSeries> = Vec::new();
-    // `placed` maps an input index to its index in `out`. `known` is the number of output series
+    // `output_index` maps an input index to its index in `out`. `counted_series` is the number of output series
     // whose memory has already been counted.
-    let (mut placed, mut known): (HashMap<usize, usize>, _) = (HashMap::new(), 0);
+    let (mut output_index, mut counted_series): (HashMap<usize, usize>, _) = (HashMap::new(), 0);
     for members in groups {
-        let before = evaluation.request.bytes();
+        let bytes_before = evaluation.request.bytes();
         let mut by_step: Vec<Vec<(f64, usize)>> = evaluation.by_step()?;
         for member in members {
             evaluation.count_work(vector[member].points.len())?;
@@ -285,7 +286,7 @@ fn top_k(
                 (a, b) => a.cmp(&b),
             });
             for (value, member) in values.into_iter().take(k_at(step)) {
-                let position = *placed.entry(member).or_insert_with(|| {
+                let position = *output_index.entry(member).or_insert_with(|| {
                     out.push(StepSeries {
                         labels: vector[member].labels.clone(),
                         points: Points::new(),
@@ -295,9 +296,9 @@ fn top_k(
                 out[position].points.push(Point::float(step, value));
             }
         }
-        let kept: usize = out[known..].iter().map(StepSeries::bytes).sum();
-        known = out.len();
-        evaluation.request.settle(before, kept)?;
+        let kept_bytes: usize = out[counted_series..].iter().map(StepSeries::bytes).sum();
+        counted_series = out.len();
+        evaluation.request.settle(bytes_before, kept_bytes)?;
     }
     Ok(out)
 }
@@ -332,21 +333,21 @@ fn limit_ratio(
     mut vector: Vec<StepSeries>,
     ratios: &[f64],
 ) -> Result<Vec<StepSeries>> {
-    let bad = ratios.iter().find(|ratio| !(-1.0..=1.0).contains(*ratio));
-    if let Some(bad) = bad {
-        if bad.is_nan() {
+    let invalid_ratio = ratios.iter().find(|ratio| !(-1.0..=1.0).contains(*ratio));
+    if let Some(invalid_ratio) = invalid_ratio {
+        if invalid_ratio.is_nan() {
             return Err(QueryError::execution("the ratio of limit_ratio is NaN"));
         }
         evaluation.warn(Some(expr.at), || {
-            let what = "ratio value should be between -1 and 1";
-            format!("{what}, got {}, capping to {}", number_text(*bad), bad.signum())
+            let message = "ratio value should be between -1 and 1";
+            format!("{message}, got {}, capping to {}", number_text(*invalid_ratio), invalid_ratio.signum())
         });
     }
     for series in &mut vector {
-        let at = hash_fraction(&series.labels);
+        let fraction = hash_fraction(&series.labels);
         series.points.retain(|point| match ratios[point.step as usize].clamp(-1.0, 1.0) {
-            ratio if ratio >= 0.0 => at < ratio,
-            ratio => at >= 1.0 + ratio,
+            ratio if ratio >= 0.0 => fraction < ratio,
+            ratio => fraction >= 1.0 + ratio,
         });
     }
     vector.retain(|series| !series.points.is_empty());

@@ -43,7 +43,7 @@ pub struct Query {
     /// again.
     pub(crate) uses_step_or_range: bool,
     language: Language,
-    /// The metric names in its selectors.
+    /// The metric names in the query's selectors.
     names: Arc<[Box<str>]>,
 }
 
@@ -232,11 +232,11 @@ impl Query {
                 advice: "use a longer step or a shorter time range",
             });
         }
-        let found = self.root.returns();
-        if matches!(found, Type::Text | Type::Matrix) {
+        let result_type = self.root.returns();
+        if matches!(result_type, Type::Text | Type::Matrix) {
             return Err(QueryError::invalid(format!(
                 "expected a scalar or an instant vector for a range query, got {}",
-                found.name()
+                result_type.name()
             )));
         }
         let times = Times::Range { start_ms, end_ms, step_ms };
@@ -276,13 +276,13 @@ fn raw_samples(evaluation: &mut Evaluation<'_>, node: &Node) -> Result<Vec<Sampl
     let to = windows.end(evaluation.steps.start_ms);
     let from = evaluation.settings.oldest(to, windows.range_ms);
     let mut ranges = evaluation.collect(&windows.series, |evaluation, series| {
-        let before = evaluation.request.bytes();
+        let bytes_before = evaluation.request.bytes();
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         series.floats(from, to, &mut floats);
         if series.content() != Content::Floats {
             series.histograms(from, to, &mut histograms);
         }
-        evaluation.count_loaded(before, &floats, &histograms)?;
+        evaluation.count_loaded(bytes_before, &floats, &histograms)?;
         floats.retain(|(_, value)| !is_stale(*value));
         Ok(SampleRange { labels: series.labels().clone(), floats, histograms })
     })?;

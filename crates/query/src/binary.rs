@@ -128,8 +128,8 @@ fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample)
                     }),
                     Fit::Incompatible => {
                         evaluation.warn(at, || {
-                            let what = "incompatible bucket layout encountered for binary operator";
-                            format!("{what} {}", op.name())
+                            let message = "incompatible bucket layout encountered for binary operator";
+                            format!("{message} {}", op.name())
                         });
                         return Err(());
                     }
@@ -161,8 +161,8 @@ fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample)
     }
     evaluation.inform(at, || {
         let (op, lhs, rhs) = (op.name(), type_name(lhs), type_name(rhs));
-        let what = "incompatible sample types encountered for binary operator";
-        format!("{what} {op:?}: {lhs} {op} {rhs}")
+        let message = "incompatible sample types encountered for binary operator";
+        format!("{message} {op:?}: {lhs} {op} {rhs}")
     });
     Err(())
 }
@@ -175,8 +175,8 @@ fn with_scalar(
     swapped: bool,
 ) -> Result<Vec<StepSeries>> {
     // A comparison keeps the vector's sample, whichever side the vector is on.
-    let keeps = expr.op.is_comparison() && !expr.return_bool;
-    let is_trimmed = matches!(expr.op, Op::TrimAbove | Op::TrimBelow);
+    let is_filter = expr.op.is_comparison() && !expr.return_bool;
+    let is_trim = matches!(expr.op, Op::TrimAbove | Op::TrimBelow);
     let result = |point: &Point| {
         let scalar = Sample::Float(scalar[point.step as usize]);
         let (lhs, rhs) = if swapped { (&scalar, &point.value) } else { (&point.value, &scalar) };
@@ -185,17 +185,17 @@ fn with_scalar(
     for StepSeries { labels, points } in &mut vector {
         let mut kept = 0;
         // The points can be updated in place because their number never grows.
-        for at in 0..points.len() {
-            let Some(value) = result(&points[at]) else { continue };
-            if !keeps {
+        for index in 0..points.len() {
+            let Some(value) = result(&points[index]) else { continue };
+            if !is_filter {
                 evaluation.request.take(value.bytes())?;
-                points[at].value = value;
+                points[index].value = value;
             }
-            points.swap(kept, at);
+            points.swap(kept, index);
             kept += 1;
         }
         points.truncate(kept);
-        if kept > 0 && !keeps && !is_trimmed {
+        if kept > 0 && !is_filter && !is_trim {
             labels.drop_name();
         }
     }
@@ -209,8 +209,8 @@ fn signatures(
     sides: [&[StepSeries]; 2],
     grouping: &Grouping,
 ) -> Result<([Vec<usize>; 2], usize)> {
-    let sets = sides[0].len() + sides[1].len();
-    let mut ids = LabelSetIds::new(request, sets, |name| grouping.keeps(name))?;
+    let series_count = sides[0].len() + sides[1].len();
+    let mut ids = LabelSetIds::new(request, series_count, |name| grouping.keeps(name))?;
     let sides = sides.map(|vector| vector.iter().map(|series| ids.id(&series.labels)).collect());
     Ok((sides, ids.len()))
 }
@@ -248,14 +248,14 @@ fn set_operation(
     rhs: Vec<StepSeries>,
 ) -> Result<Vec<StepSeries>> {
     let labels = &expr.matching.labels;
-    let ([left, right], count) = signatures(&evaluation.request, [&lhs, &rhs], labels)?;
-    let empty = |vector: &[StepSeries]| -> Vec<StepSeries> {
+    let ([left_signatures, right_signatures], count) = signatures(&evaluation.request, [&lhs, &rhs], labels)?;
+    let without_points = |vector: &[StepSeries]| -> Vec<StepSeries> {
         vector
             .iter()
             .map(|l| StepSeries { labels: l.labels.clone(), points: Points::new() })
             .collect()
     };
-    let (mut kept, mut added) = (empty(&lhs), empty(if expr.op == Op::Or { &rhs } else { &[] }));
+    let (mut from_lhs, mut from_rhs) = (without_points(&lhs), without_points(if expr.op == Op::Or { &rhs } else { &[] }));
     let (mut left_cursor, mut right_cursor) = (StepCursor::new(&lhs), StepCursor::new(&rhs));
     let (mut left_points, mut right_points) = (Vec::new(), Vec::new());
     // The last step at which a signature was seen, plus one.
@@ -266,27 +266,27 @@ fn set_operation(
         evaluation.count_work(lhs.len() + rhs.len())?;
         if expr.op == Op::Or {
             for &(index, value) in &left_points {
-                seen[left[index]] = step + 1;
-                evaluation.push(&mut kept[index].points, step, value.clone())?;
+                seen[left_signatures[index]] = step + 1;
+                evaluation.push(&mut from_lhs[index].points, step, value.clone())?;
             }
             for &(index, value) in
-                right_points.iter().filter(|(index, _)| seen[right[*index]] != step + 1)
+                right_points.iter().filter(|(index, _)| seen[right_signatures[*index]] != step + 1)
             {
-                evaluation.push(&mut added[index].points, step, value.clone())?;
+                evaluation.push(&mut from_rhs[index].points, step, value.clone())?;
             }
             continue;
         }
         for (index, _) in right_points.iter() {
-            seen[right[*index]] = step + 1;
+            seen[right_signatures[*index]] = step + 1;
         }
         for &(index, value) in &left_points {
-            if (seen[left[index]] == step + 1) == (expr.op == Op::And) {
-                evaluation.push(&mut kept[index].points, step, value.clone())?;
+            if (seen[left_signatures[index]] == step + 1) == (expr.op == Op::And) {
+                evaluation.push(&mut from_lhs[index].points, step, value.clone())?;
             }
         }
     }
-    kept.append(&mut added);
-    Ok(kept)
+    from_lhs.append(&mut from_rhs);
+    Ok(from_lhs)
 }
 
 fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
@@ -454,8 +454,8 @@ impl Matches<'_> {
         one: Option<usize>,
     ) -> Result<usize> {
         // A pair is matched at most once per step.
-        let has_steps = evaluation.steps.count > 1;
-        if has_steps && let Some(index) = self.by_pair.get(&(many, one)) {
+        let has_multiple_steps = evaluation.steps.count > 1;
+        if has_multiple_steps && let Some(index) = self.by_pair.get(&(many, one)) {
             return Ok(*index);
         }
         let [many_labels, one_labels] =
@@ -475,7 +475,7 @@ impl Matches<'_> {
         let series = StepSeries { labels, points: Points::new() };
         evaluation.request.take(series.bytes())?;
         self.vector.push(series);
-        if has_steps {
+        if has_multiple_steps {
             self.by_pair.insert((many, one), self.vector.len() - 1);
         }
         Ok(self.vector.len() - 1)

@@ -47,8 +47,8 @@ impl Context {
         Request::new(settings, Bounds::now().bytes, None).context()
     }
 
-    /// The context of a query that is given only `settings`. It joins the request and the call of
-    /// [`noted`](crate::noted) that this thread is in, if any.
+    /// The context of a query that is given only `settings`. It uses this thread's current request
+    /// and the annotations of an enclosing [`noted`](crate::noted) call, if there are any.
     pub(crate) fn implicit(settings: &Settings) -> Context {
         let Scope { request, notes, .. } = Scope::current();
         let context = match request {

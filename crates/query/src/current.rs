@@ -81,7 +81,7 @@ pub fn warn(text: impl FnOnce() -> String) {
     read(|scope| scope.notes.clone()).warn(text);
 }
 
-/// Adds an explanation to the result.
+/// Adds an info annotation to the result.
 pub fn inform(text: impl FnOnce() -> String) {
     read(|scope| scope.notes.clone()).inform(text);
 }
@@ -92,7 +92,7 @@ pub fn inform(text: impl FnOnce() -> String) {
 /// selects both: `rate(x[1m]) or rate(x_bucket[1m])`. A source that has both forms returns the
 /// classic series only if the query does not select the histogram itself.
 pub fn selects(name: &str) -> bool {
-    read(|scope| scope.names.iter().flat_map(|names| &**names).any(|one| **one == *name))
+    read(|scope| scope.names.iter().flat_map(|names| &**names).any(|selected| **selected == *name))
 }
 
 /// Returns `true` if the selector is read by `rate`, `increase` or `irate`. A source that knows
@@ -101,14 +101,15 @@ pub fn counts_from_zero() -> bool {
     read(|scope| scope.from_zero)
 }
 
-/// Returns how many milliseconds of the query come before the steps that are being evaluated to
-/// estimate its size. A source with several resolutions must use that of the whole query.
+/// While a slice of the steps is evaluated to estimate the query's size, returns the milliseconds
+/// from the start of the query to the start of the slice. A source with several resolutions must
+/// choose the same one as for the whole query.
 pub fn skipped_ms() -> i64 {
     read(|scope| scope.skipped_ms)
 }
 
-/// Returns `true` if a source that is still loading should return what it has instead of waiting.
-/// The result is then marked as incomplete; see [`Request::without_waiting`].
+/// Returns `true` if a source that is still loading should return the data loaded so far instead of
+/// waiting. The result is then marked as incomplete; see [`Request::without_waiting`].
 pub fn skips_waiting() -> bool {
     request().is_some_and(|request| request.skips_waiting())
 }

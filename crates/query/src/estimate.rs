@@ -125,7 +125,7 @@ impl Evaluation<'_> {
         self.request.rewind(bytes, samples);
         let length = match (response, value) {
             (Some(response), Value::Vector(vector)) => {
-                (response.measure)(vector.into_iter().map(|one| one.into_range(&steps)).collect())
+                (response.measure)(vector.into_iter().map(|series| series.into_range(&steps)).collect())
             }
             _ => 0,
         };
@@ -140,8 +140,8 @@ impl Evaluation<'_> {
         let limits: Size = [self.request.left(), max_points, max_length];
         let (mut end, mut count, mut total) = (self.steps.count, FIRST_SLICE_STEPS, None);
         while end > OVERLAP {
-            let shared = self.measure(node, (end, OVERLAP), response, usize::MAX)?;
-            let (shared, peak) = shared.unwrap_or_default();
+            let overlap = self.measure(node, (end, OVERLAP), response, usize::MAX)?;
+            let (overlap, peak) = overlap.unwrap_or_default();
             // Every slice pays the fixed cost, so the cost of its steps should be at least as
             // large.
             let target = SLICE_BYTES.max(peak);
@@ -154,21 +154,20 @@ impl Evaluation<'_> {
                     None => count /= 4,
                 }
             };
-            let added: Size = std::array::from_fn(|at| slice[at].saturating_sub(shared[at]));
-            let total = total.get_or_insert(shared);
-            *total = std::array::from_fn(|at| total[at].saturating_add(added[at]));
-            let [bytes, points, length] = std::array::from_fn(|at| total[at] > limits[at]);
-            if bytes {
+            let added: Size = std::array::from_fn(|index| slice[index].saturating_sub(overlap[index]));
+            let total = total.get_or_insert(overlap);
+            *total = std::array::from_fn(|index| total[index].saturating_add(added[index]));
+            let [exceeds_bytes, exceeds_points, exceeds_length] = std::array::from_fn(|index| total[index] > limits[index]); if exceeds_bytes {
                 return Err(self.request.too_many_bytes());
-            } else if points {
+            } else if exceeds_points {
                 return Err(too_many_points(self.settings.max_points));
-            } else if let Some(response) = response.filter(|_| length) {
+            } else if let Some(response) = response.filter(|_| exceeds_length) {
                 return Err(response.error.clone());
             }
             end -= count - OVERLAP;
             let slices_left = (end - OVERLAP) as f64 / (count - OVERLAP) as f64;
-            let is_far_below = |at: usize| {
-                total[at] as f64 + added[at] as f64 * slices_left < limits[at] as f64 / 2.0
+            let is_far_below = |index: usize| {
+                total[index] as f64 + added[index] as f64 * slices_left < limits[index] as f64 / 2.0
             };
             if slice[0] >= REPRESENTATIVE_BYTES && (0..limits.len()).all(is_far_below) {
                 return Ok(Sizing::Unknown);

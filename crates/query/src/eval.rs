@@ -36,7 +36,7 @@ pub(crate) struct Evaluation<'a> {
     /// The step of the query, or 0 for an instant query.
     pub(crate) step_ms: i64,
     pub(crate) is_range: bool,
-    /// How much of its histograms the current selector must load.
+    /// How much of each histogram the current selector must load.
     pub(crate) needs: Needs,
     /// Whether the current selector skipped a histogram series.
     pub(crate) skipped_histograms: bool,
@@ -134,7 +134,7 @@ impl<'a> Evaluation<'a> {
         points.push(Point { step: step as u32, value });
         match points.capacity() - old_capacity {
             0 => Ok(()),
-            more => self.request.take(more * size_of::<Point>()),
+            added => self.request.take(added * size_of::<Point>()),
         }
     }
 
@@ -159,8 +159,8 @@ impl<'a> Evaluation<'a> {
     }
 
     /// Fails if `value` has too many points. Releases the memory counted since the total was
-    /// `before`, except for that of `value`.
-    fn account_for(&mut self, before: usize, value: Value) -> Result<Value> {
+    /// `bytes_before`, except for that of `value`.
+    fn account_for(&mut self, bytes_before: usize, value: Value) -> Result<Value> {
         let (points, bytes) = match &value {
             Value::Scalar(values) => (values.len(), values.capacity() * size_of::<f64>()),
             Value::Vector(vector) => vector.iter().fold((0, 0), |(points, bytes), series| {
@@ -168,7 +168,7 @@ impl<'a> Evaluation<'a> {
             }),
         };
         self.peak_bytes = self.peak_bytes.max(self.request.bytes());
-        self.request.settle(before, bytes)?;
+        self.request.settle(bytes_before, bytes)?;
         self.count_work(points)?;
         self.peak_points = self.peak_points.max(points);
         if points as u64 > self.settings.max_points {
@@ -179,7 +179,7 @@ impl<'a> Evaluation<'a> {
 
     /// Evaluates an expression that is neither a range vector nor a string.
     pub(crate) fn eval(&mut self, node: &Node) -> Result<Value> {
-        let before = self.request.bytes();
+        let bytes_before = self.request.bytes();
         let value = match node.bare() {
             Node::Number(number) => Value::Scalar(vec![*number; self.steps.count]),
             Node::Selector(selector) => Value::Vector(self.instant(selector, false)?),
@@ -192,7 +192,7 @@ impl<'a> Evaluation<'a> {
                 return Err(QueryError::invalid(format!("a {found} cannot be evaluated here")));
             }
         };
-        self.account_for(before, value)
+        self.account_for(bytes_before, value)
     }
 
     /// Evaluates an instant vector expression.

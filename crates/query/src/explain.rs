@@ -37,7 +37,7 @@ fn explain_selector(
     let source = evaluation.source;
     let back_ms = back_ms.max(0).saturating_add(evaluation.settings.lookback_ms());
     let (from, to) = (evaluation.start_ms.saturating_sub(back_ms), evaluation.end_ms);
-    let text = || {
+    let selector_text = || {
         let all: Vec<_> = matchers.iter().map(|matcher| format!("{matcher:?}")).collect();
         format!("{{{}}}", all.join(","))
     };
@@ -57,19 +57,19 @@ fn explain_selector(
     }
     let is_named = |matcher: &&Matcher| matcher.metric().is_some_and(|name| !name.is_empty());
     let Some(name) = matchers.iter().find(is_named) else {
-        return Ok(Some(format!("no series matches {} in this time range", text())));
+        return Ok(Some(format!("no series matches {} in this time range", selector_text())));
     };
     let metric = name.value();
     if !source.select(std::slice::from_ref(name), from, to)?.is_empty() {
-        return Ok(Some(format!("no series of {metric} matches {}", text())));
+        return Ok(Some(format!("no series of {metric} matches {}", selector_text())));
     }
     let names = source.label_values(METRIC_NAME, &[], from, to)?;
     Ok(Some(match nearest(metric, names.iter().map(String::as_str)) {
         _ if names.iter().any(|name| name == metric) => {
             format!("{metric} has no samples in this time range")
         }
-        Some(near) => {
-            format!("no series named {metric} exists in this time range; did you mean {near}?")
+        Some(suggestion) => {
+            format!("no series named {metric} exists in this time range; did you mean {suggestion}?")
         }
         // The metric may still be registered: it has no series until its first update.
         None => format!("no series named {metric} exists in this time range"),

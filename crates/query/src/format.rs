@@ -47,7 +47,7 @@ impl Display for Selector {
             return Ok(());
         }
         let text = |matcher: &Matcher| {
-            format!("{}{}{}", label(matcher.name()), matcher.op().as_str(), quoted(matcher.value()))
+            format!("{}{}{}", format_label(matcher.name()), matcher.op().as_str(), quoted(matcher.value()))
         };
         let all = self.all().map(|matchers| {
             let mut matchers: Vec<_> =
@@ -94,11 +94,10 @@ impl Binary {
         let mut text = self.op.name().to_owned();
         text += if self.return_bool { " bool" } else { "" };
         text += &match &self.matching.labels {
-            Grouping::Only(names) => format!(" on ({})", labels(names)),
-            Grouping::Without(names) if names.is_empty() => String::new(),
-            Grouping::Without(names) => format!(" ignoring ({})", labels(names)),
+            Grouping::Only(names) => format!(" on ({})", format_labels(names)), Grouping::Without(names) if names.is_empty() => String::new(),
+            Grouping::Without(names) => format!(" ignoring ({})", format_labels(names)),
         };
-        let include = || labels(&self.matching.include);
+        let include = || format_labels(&self.matching.include);
         text += &match self.matching.side {
             ManySide::None => String::new(),
             ManySide::Left => format!(" group_left ({})", include()),
@@ -129,8 +128,8 @@ impl Aggregate {
         let name = self.op.name();
         match &self.grouping {
             Grouping::Only(names) if names.is_empty() => name.to_owned(),
-            Grouping::Only(names) => format!("{name} by ({}) ", labels(names)),
-            Grouping::Without(names) => format!("{name} without ({}) ", labels(names)),
+            Grouping::Only(names) => format!("{name} by ({}) ", format_labels(names)),
+            Grouping::Without(names) => format!("{name} without ({}) ", format_labels(names)),
         }
     }
 }
@@ -178,11 +177,11 @@ fn format_duration(millis: i64) -> String {
     duration::canonical(millis.unsigned_abs())
 }
 
-fn labels(names: &[String]) -> String {
-    names.iter().map(|name| label(name)).collect::<Vec<_>>().join(", ")
+fn format_labels(names: &[String]) -> String {
+    names.iter().map(|name| format_label(name)).collect::<Vec<_>>().join(", ")
 }
 
-fn label(name: &str) -> String {
+fn format_label(name: &str) -> String {
     if is_label_name(name) { name.to_owned() } else { quoted(name) }
 }
 

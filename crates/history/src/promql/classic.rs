@@ -41,14 +41,14 @@ impl PartSelector {
         let name = matchers.iter().find_map(Matcher::metric)?;
         let parts = [("_bucket", Part::Bucket(0)), ("_sum", Part::Sum), ("_count", Part::Count)];
         let (name, part) =
-            parts.iter().find_map(|(end, part)| Some((name.strip_suffix(end)?, *part)))?;
+            parts.iter().find_map(|(suffix, part)| Some((name.strip_suffix(suffix)?, *part)))?;
         if selects(name) {
             return None;
         }
-        let own =
-            matchers.iter().filter(|one| ![METRIC_NAME, BOUND].contains(&one.name())).cloned();
+        let label_matchers =
+            matchers.iter().filter(|matcher| ![METRIC_NAME, BOUND].contains(&matcher.name())).cloned();
         let name = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
-        Some(PartSelector { part, matchers: own.chain([name]).collect() })
+        Some(PartSelector { part, matchers: label_matchers.chain([name]).collect() })
     }
 
     /// The matcher for the histogram's name.
@@ -72,62 +72,58 @@ impl PartSelector {
                 .collect(),
             part => vec![(part, None)],
         };
-        let (named, end) = (definition.name.as_str(), ["_sum", "_count", "_bucket"]);
+        let base_name = definition.name.as_str();
         let recorded = match self.part {
             Part::Bucket(_) => recorded_bounds(definition),
             _ => Box::default(),
         };
-        let negative = bounds.partition_point(|bound| *bound < 0.0).min(recorded.len());
-        let of =
-            Arc::new(Histogram { histogram, bounds: recorded, negative, read: Mutex::default() });
+        let negative_bounds = bounds.partition_point(|bound| *bound < 0.0).min(recorded.len());
+        let parent =
+            Arc::new(Histogram { histogram, bounds: recorded, negative_bounds, cached_rows: Mutex::default() });
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         for (part, bound) in parts {
-            let end = match part {
-                Part::Sum => end[0],
-                Part::Count => end[1],
-                Part::Bucket(_) => end[2],
-            };
-            let name = format!("{named}{end}");
-            let own = of.histogram.labels.iter().filter(|(key, _)| *key != METRIC_NAME);
-            let more = bound.as_deref().map(|bound| (BOUND, bound));
-            let labels = Labels::new(own.chain([(METRIC_NAME, &*name)]).chain(more));
+            let suffix = match part { Part::Sum => "_sum", Part::Count => "_count", Part::Bucket(_) => "_bucket", };
+            let name = format!("{base_name}{suffix}");
+            let other_labels = parent.histogram.labels.iter().filter(|(key, _)| *key != METRIC_NAME);
+            let bound_label = bound.as_deref().map(|bound| (BOUND, bound));
+            let labels = Labels::new(other_labels.chain([(METRIC_NAME, &*name)]).chain(bound_label));
             if matchers.iter().all(|matcher| matcher.matches(&labels)) {
                 take(labels.bytes())?;
-                found.push(Arc::new(PartSeries { labels, part, of: of.clone() }));
+                found.push(Arc::new(PartSeries { labels, part, parent: parent.clone() }));
             }
         }
         Ok(found)
     }
 }
 
-/// The definition whose bounds the parts of a histogram have.
+/// Returns the definition that provides the bucket bounds for a histogram's derived series.
 ///
-/// The log has no bounds for HDR histograms, as which format 1 also stored float histograms. Those
-/// that the program no longer has take the bounds of their `successor`, so that each bucket
-/// continues as one series.
+/// The log stores no bounds for HDR histograms, and format 1 also stored float histograms as HDR
+/// histograms. If such a series is no longer live, it takes the bounds of its `successor`, so that
+/// each bucket continues as one series.
 pub(super) fn with_bounds(
     series: &StoredSeries,
     successor: Option<&Arc<Definition>>,
 ) -> Arc<Definition> {
-    let own = &series.key.definition;
-    let is_unknown = own.kind == Kind::Histogram && own.buckets == Buckets::Auto && !series.live;
-    match successor.filter(|_| is_unknown) {
-        Some(successor) => Arc::new(Definition { buckets: successor.buckets, ..(**own).clone() }),
-        None => own.clone(),
+    let definition = &series.key.definition;
+    let lacks_bounds = definition.kind == Kind::Histogram && definition.buckets == Buckets::Auto && !series.live;
+    match successor.filter(|_| lacks_bounds) {
+        Some(successor) => Arc::new(Definition { buckets: successor.buckets, ..(**definition).clone() }),
+        None => definition.clone(),
     }
 }
 
 /// The last time range that was read, and its rows.
-type Read = ((i64, i64), Arc<[Row]>);
+type CachedRows = ((i64, i64), Arc<[Row]>);
 
 /// A histogram whose parts are read together.
 struct Histogram {
     histogram: QuerySeries,
     /// The bounds in the recorded unit. Empty unless buckets are selected.
     bounds: Box<[u64]>,
-    /// How many of them are below zero, and therefore below every HDR bucket.
-    negative: usize,
-    read: Mutex<Option<Read>>,
+    /// How many of the bounds are below zero, and therefore below every HDR bucket.
+    negative_bounds: usize,
+    cached_rows: Mutex<Option<CachedRows>>,
 }
 
 /// The value of a histogram at one time, or `None` where the series ended.
@@ -140,36 +136,35 @@ struct Row {
 struct Cumulative {
     /// The cumulative count up to each bound, followed by the total count. Empty if there are no
     /// values.
-    below: Vec<u64>,
+    counts: Vec<u64>,
     /// In the recorded unit, or the bits of a float histogram's sum.
     sum: u128,
 }
 
 impl Histogram {
     fn add(&self, cumulative: &mut Cumulative, gain: &Gain) {
-        let of = &self.histogram.reading.key.definition;
-        let explicit = explicit::buckets(of);
-        cumulative.below.resize(self.bounds.len() + 1, 0);
+        let definition = &self.histogram.reading.key.definition;
+        let explicit = explicit::buckets(definition);
+        cumulative.counts.resize(self.bounds.len() + 1, 0);
         for &(ordinal, count) in &gain.buckets {
-            let first = match explicit {
+            let first_bound = match explicit {
                 Some(buckets) if ordinal as usize >= buckets => break,
                 Some(_) => self.bounds.len().min(ordinal as usize),
                 None => {
-                    let (low, _) = ends(of.precision, ordinal as usize);
+                    let (low, _) = ends(definition.precision, ordinal as usize);
                     // A bound includes the whole HDR bucket that contains it.
-                    self.bounds.partition_point(|bound| *bound < low).max(self.negative)
+                    self.bounds.partition_point(|bound| *bound < low).max(self.negative_bounds)
                 }
             };
-            for below in &mut cumulative.below[first..] {
-                *below = below.wrapping_add(count);
+            for total in &mut cumulative.counts[first_bound..] { *total = total.wrapping_add(count);
             }
         }
         cumulative.sum = cumulative.sum.wrapping_add(gain.sum);
     }
 
     fn rows(&self, from_ms: i64, to_ms: i64) -> Arc<[Row]> {
-        let mut read = self.read.lock();
-        if let Some((_, rows)) = read.as_ref().filter(|(of, _)| *of == (from_ms, to_ms)) {
+        let mut cached_rows = self.cached_rows.lock();
+        if let Some((_, rows)) = cached_rows.as_ref().filter(|(range, _)| *range == (from_ms, to_ms)) {
             return rows.clone();
         }
         let (mut rows, mut has_capacity) = (Vec::new(), true);
@@ -177,7 +172,7 @@ impl Histogram {
         self.histogram.each((from_ms, to_ms), add, |time, cumulative| {
             // A query that exceeds its memory limit fails later, when it accounts for its result.
             if has_capacity {
-                has_capacity = take(size_of::<Row>() + size_of_val(&*cumulative.below)).is_ok();
+                has_capacity = take(size_of::<Row>() + size_of_val(&*cumulative.counts)).is_ok();
                 rows.push(Row { time, cumulative: Some(cumulative.clone()) });
             }
         });
@@ -186,7 +181,7 @@ impl Histogram {
         rows.extend(ends.into_iter().map(|(time, _)| Row { time, cumulative: None }));
         rows.sort_by_key(|row| row.time);
         let rows: Arc<[Row]> = rows.into();
-        *read = Some(((from_ms, to_ms), rows.clone()));
+        *cached_rows = Some(((from_ms, to_ms), rows.clone()));
         rows
     }
 }
@@ -195,7 +190,7 @@ impl Histogram {
 struct PartSeries {
     labels: Labels,
     part: Part,
-    of: Arc<Histogram>,
+    parent: Arc<Histogram>,
 }
 
 impl Series for PartSeries {
@@ -208,15 +203,15 @@ impl Series for PartSeries {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        let of = &self.of.histogram.reading.key.definition;
-        let divisor = of.unit.divisor() as f64;
+        let definition = &self.parent.histogram.reading.key.definition;
+        let divisor = definition.unit.divisor() as f64;
         let value_of = |cumulative: &Cumulative| match self.part {
-            Part::Sum if of.kind == Kind::FloatHistogram => explicit::float(cumulative.sum),
+            Part::Sum if definition.kind == Kind::FloatHistogram => explicit::float(cumulative.sum),
             Part::Sum => cumulative.sum as f64 / divisor,
-            Part::Count => cumulative.below.last().map_or(0.0, |count| *count as f64),
-            Part::Bucket(at) => cumulative.below.get(at).map_or(0.0, |count| *count as f64),
+            Part::Count => cumulative.counts.last().map_or(0.0, |count| *count as f64),
+            Part::Bucket(at) => cumulative.counts.get(at).map_or(0.0, |count| *count as f64),
         };
-        let rows = self.of.rows(from_ms, to_ms);
+        let rows = self.parent.rows(from_ms, to_ms);
         out.extend(
             rows.iter().map(|row| (row.time, row.cumulative.as_ref().map_or(STALE, value_of))),
         );

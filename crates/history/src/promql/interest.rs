@@ -20,7 +20,7 @@ struct Selector {
     matchers: Vec<Matcher>,
     /// The lookback in milliseconds, at least 1.
     reach: u32,
-    /// It selects a classic part of a histogram, such as `x_bucket`.
+    /// Whether the selector matches a classic part of a histogram, such as `x_bucket`.
     is_part: bool,
 }
 
@@ -53,7 +53,7 @@ impl Interest {
         let named = self.by_name.get(&definition.name).into_iter().flatten();
         let selecting = named.chain(&self.unnamed).filter(|selector| {
             (!selector.is_part || is_histogram(definition.kind))
-                && selector.matchers.iter().all(|one| one.matches_value(value(one.name())))
+                && selector.matchers.iter().all(|matcher| matcher.matches_value(value(matcher.name())))
         });
         selecting.map(|selector| selector.reach).max().unwrap_or(0)
     }
@@ -63,7 +63,7 @@ impl Interest {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Interests {
     all: Vec<Arc<Interest>>,
-    /// For each interest, whether its owner still exists.
+    /// For each interest, a weak reference to the [`Priority`] that keeps it in effect.
     owners: Vec<Weak<()>>,
     has_changed: bool,
 }
@@ -84,19 +84,19 @@ impl Interests {
 
     /// See [`Store::reach`].
     pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
-        self.all.iter().map(|one| one.reach(definition, labels)).max().unwrap_or(0)
+        self.all.iter().map(|interest| interest.reach(definition, labels)).max().unwrap_or(0)
     }
 
     /// The longest reach that is at most `span`, or `None` if there are no rules.
     pub(crate) fn longest(&self, span: i64) -> Option<i64> {
-        let all = self.all.iter().flat_map(|one| one.selectors());
+        let all = self.all.iter().flat_map(|interest| interest.selectors());
         let within = all.map(|selector| i64::from(selector.reach)).filter(|reach| *reach <= span);
         (!self.is_empty()).then(|| within.max().unwrap_or(0))
     }
 
     /// Whether a rule selects the metric by its name.
     pub(crate) fn names(&self, name: &str) -> bool {
-        self.all.iter().any(|one| one.by_name.contains_key(name))
+        self.all.iter().any(|interest| interest.by_name.contains_key(name))
     }
 
     /// The same interests, for another store.

@@ -12,18 +12,18 @@ use tachometer_query::{Distribution, Labels, Series, is_stale};
 pub(super) struct MergedSeries(pub(super) Vec<Arc<dyn Series>>);
 
 impl MergedSeries {
-    /// Merges the series in `found` that have equal labels. `found` must be sorted by labels.
-    pub(super) fn all(found: Vec<Arc<dyn Series>>) -> Vec<Arc<dyn Series>> {
-        if found.is_sorted_by(|a, b| a.labels() < b.labels()) {
-            return found;
+    /// Merges the series in `selected` that have equal labels. `selected` must be sorted by labels.
+    pub(super) fn all(selected: Vec<Arc<dyn Series>>) -> Vec<Arc<dyn Series>> {
+        if selected.is_sorted_by(|a, b| a.labels() < b.labels()) {
+            return selected;
         }
         let join = |same: &[Arc<dyn Series>]| -> Arc<dyn Series> {
             match same {
-                [one] => one.clone(),
+                [series] => series.clone(),
                 all => Arc::new(MergedSeries(all.to_vec())),
             }
         };
-        found.chunk_by(|a, b| a.labels() == b.labels()).map(join).collect()
+        selected.chunk_by(|a, b| a.labels() == b.labels()).map(join).collect()
     }
 }
 
@@ -34,20 +34,20 @@ impl Series for MergedSeries {
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let mut all = Vec::new();
-        for one in &self.0 {
-            one.floats(from_ms, to_ms, &mut all);
+        for series in &self.0 {
+            series.floats(from_ms, to_ms, &mut all);
         }
         // If one series ends as the next starts, keep the sample and drop the staleness marker.
         all.sort_by_key(|(time, value)| (*time, is_stale(*value)));
         all.dedup_by_key(|(time, _)| *time);
-        let begins = |time| self.0.iter().any(|one| one.latest_histogram(time, time).is_some());
-        out.extend(all.into_iter().filter(|(time, value)| !is_stale(*value) || !begins(*time)));
+        let has_histogram_at = |time| self.0.iter().any(|series| series.latest_histogram(time, time).is_some());
+        out.extend(all.into_iter().filter(|(time, value)| !is_stale(*value) || !has_histogram_at(*time)));
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
         let mut all = Vec::new();
-        for one in &self.0 {
-            one.histograms(from_ms, to_ms, &mut all);
+        for series in &self.0 {
+            series.histograms(from_ms, to_ms, &mut all);
         }
         all.sort_by_key(|(time, _)| *time);
         all.dedup_by_key(|(time, _)| *time);

@@ -21,7 +21,7 @@ pub(super) fn is_uniform<T: AsRef<Labels>>(all: &[T]) -> bool {
 /// `all` must be sorted and [uniform](is_uniform).
 pub(super) fn narrow<'a, T: AsRef<Labels>>(all: &'a [T], matchers: &[&Matcher]) -> Vec<&'a [T]> {
     let required = |(name, _): (&str, &str)| {
-        let found = matchers.iter().find(|it| it.op() == MatchOp::Equal && it.name() == name);
+        let found = matchers.iter().find(|item| item.op() == MatchOp::Equal && item.name() == name);
         found.map(|matcher| matcher.value())
     };
     let labels = all.first().into_iter().flat_map(|first| first.as_ref().iter());
@@ -32,29 +32,29 @@ pub(super) fn narrow<'a, T: AsRef<Labels>>(all: &'a [T], matchers: &[&Matcher]) 
     parts
 }
 
-/// Searches label sets that agree in their first `at` labels.
+/// Searches label sets that agree in their first `depth` labels.
 fn search<'a, T: AsRef<Labels>>(
     mut all: &'a [T],
     values: &[Option<&str>],
-    at: usize,
+    depth: usize,
     parts: &mut Vec<&'a [T]>,
 ) {
-    fn value<T: AsRef<Labels>>(labels: &T, at: usize) -> &str {
-        labels.as_ref().iter().nth(at).map_or("", |(_, value)| value)
+    fn value<T: AsRef<Labels>>(labels: &T, depth: usize) -> &str {
+        labels.as_ref().iter().nth(depth).map_or("", |(_, value)| value)
     }
-    match values.get(at) {
+    match values.get(depth) {
         None => parts.push(all),
         Some(&Some(required)) => {
-            let start = all.partition_point(|it| value(it, at) < required);
-            let end = all.partition_point(|it| value(it, at) <= required);
-            search(&all[start..end], values, at + 1, parts);
+            let start = all.partition_point(|item| value(item, depth) < required);
+            let end = all.partition_point(|item| value(item, depth) <= required);
+            search(&all[start..end], values, depth + 1, parts);
         }
         Some(None) => {
             for _ in 0..MAX_RUNS {
                 let Some(first) = all.first() else { return };
                 let (run, rest) =
-                    all.split_at(all.partition_point(|it| value(it, at) == value(first, at)));
-                search(run, values, at + 1, parts);
+                    all.split_at(all.partition_point(|item| value(item, depth) == value(first, depth)));
+                search(run, values, depth + 1, parts);
                 all = rest;
             }
             parts.push(all);
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_what_a_scan_finds_and_little_else() {
+    fn narrowing_keeps_every_match_and_few_other_candidates() {
         let labels = |n: usize| {
             let values = [n % 3, n / 3 % 40, n / 120].map(|value| value.to_string());
             Box::new(Labels::new(["a", "b", "c"].into_iter().zip(values)))
@@ -90,7 +90,7 @@ mod tests {
             let found = narrow(&all, &Vec::from_iter(&matchers)).concat();
             assert_eq!(found.len(), candidates, "{pairs:?}");
             let [found, all] = [&found, &all].map(|list| {
-                Vec::from_iter(list.iter().filter(|it| matchers.iter().all(|one| one.matches(it))))
+                Vec::from_iter(list.iter().filter(|item| matchers.iter().all(|matcher| matcher.matches(item))))
             });
             assert_eq!(found, all, "{pairs:?}");
         }

@@ -2,7 +2,7 @@
 //!
 //! The store has one row per snapshot, so a scrape appears in any number of rows, some time after
 //! it happened. Each source also has a [`SCRAPE_TIME`] series that changes together with its other
-//! series. Queries see one sample for each of its values.
+//! series. Queries see one sample for each distinct scrape time.
 
 use super::series_cache::SeriesCache;
 use crate::reading::{Rows, SeriesData};
@@ -28,32 +28,33 @@ pub(crate) struct Clock(u32);
 impl Clock {
     /// The series is not scraped.
     const NONE: Clock = Clock(u32::MAX);
-    /// No snapshot of this process has had the series.
+    /// The series has not appeared in any snapshot of this process.
     pub(crate) const UNKNOWN: Clock = Clock(u32::MAX - 1);
 }
 
 impl Store {
     /// Links the series of `layout`, whose IDs are `ids`, to their scrape times.
     pub(crate) fn link_scrapes(series: &mut [Option<Series>], layout: &Layout, ids: &[u32]) {
-        let all = || layout.series().map(|(_, one)| one).zip(ids);
-        let times = all().filter(|(one, _)| one.is_scrape_time());
-        let clocks: HashMap<_, _> = times.map(|(one, id)| (one.scraped_page(), *id)).collect();
-        for (one, id) in all() {
+        let all = || layout.series().map(|(_, entry)| entry).zip(ids);
+        let times = all().filter(|(entry, _)| entry.is_scrape_time());
+        let clocks: HashMap<_, _> = times.map(|(entry, id)| (entry.scraped_page(), *id)).collect();
+        for (entry, id) in all() {
             if let Some(Some(series)) = series.get_mut(*id as usize) {
-                let clock = one.scraped_page().and_then(|page| clocks.get(&Some(page)));
-                // The ID of a refused series is that of `Clock::NONE`.
+                let clock = entry.scraped_page().and_then(|page| clocks.get(&Some(page)));
+                // If the store refused the clock series, its ID equals `Clock::NONE`.
                 series.clock = clock.map_or(Clock::NONE, |id| Clock(*id));
             }
         }
     }
 
-    /// Whether the samples of `series` may have other times than their rows.
+    /// Whether the samples of `series` may have timestamps that differ from those of their rows.
     pub(super) fn may_be_scraped(&self, series: &Series) -> bool {
         let name = &series.key.definition.name;
         self.has_scrapes
             && match series.clock {
                 Clock::NONE => false,
-                // The results of rules have the labels of their inputs.
+                // Rule results are excluded by name, because they carry the labels of scraped
+                // series.
                 Clock::UNKNOWN => {
                     !series.live && !name.contains(':') && !name.starts_with("ALERTS")
                 }
@@ -65,8 +66,8 @@ impl Store {
         self.get(series.clock.0).filter(|clock| clock.key.definition.name == SCRAPE_TIME)
     }
 
-    /// The time of the last sample of a scraped series in the last row, which is at `row`. `None`
-    /// if earlier rows decide it.
+    /// Returns the timestamp of a scraped series' latest sample, given the time of the last `row`.
+    /// Returns `None` if the timestamp depends on earlier rows.
     pub(super) fn last_scrape(&self, series: &Series, row: i64) -> Option<i64> {
         let time = scrape_ms(self.current_value(self.clock_of(series)?)?);
         (0..REPEAT_MS).contains(&row.saturating_sub(time)).then_some(time)
@@ -80,9 +81,9 @@ fn scrape_ms(bits: u64) -> i64 {
 /// A sample of a scraped series.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Point {
-    /// Its time in queries.
+    /// The timestamp that queries see.
     pub(super) time: i64,
-    /// The time of the last row that has its value.
+    /// The time of the last row that holds the sample's value.
     pub(super) row: i64,
     is_scrape: bool,
 }
@@ -97,7 +98,7 @@ pub(super) struct Scrapes {
 impl Scrapes {
     /// `clock` has the scrape time in each row of `reading`.
     fn new(reading: &SeriesData, clock: &[Option<i64>]) -> Scrapes {
-        let (mut all, mut clock) = (Scrapes::default(), clock.iter().copied());
+        let (mut scrapes, mut clock) = (Scrapes::default(), clock.iter().copied());
         // The previous row: its time, its scrape, and whether it had the series.
         let mut before = (i64::MIN, None, false);
         reading.scalars(|row, value| {
@@ -107,25 +108,19 @@ impl Scrapes {
             let new = scrape.filter(|_| scrape != last_scrape);
             if value.is_none() {
                 if was_present {
-                    let time = all.assign_time(new, row);
-                    all.ends.push(time);
+                    let time = scrapes.assign_time(new, row); scrapes.ends.push(time);
                 }
                 return;
             }
             let repeats = |row: i64| scrape.map(|scrape| row.saturating_sub(scrape) / REPEAT_MS);
             if new.is_some() || scrape.is_none() || !was_present || repeats(row) > repeats(last_row)
             {
-                let time = all.assign_time(new, row);
-                all.points.push(Point { time, row, is_scrape: new.is_some() });
-            } else if let Some(last) = all.points.last_mut() {
-                last.row = row;
-            }
-        });
-        all
+                let time = scrapes.assign_time(new, row); scrapes.points.push(Point { time, row, is_scrape: new.is_some() });
+            } else if let Some(last) = scrapes.points.last_mut() { last.row = row; } }); scrapes
     }
 
-    /// Returns the timestamp for a row's sample: that of its `new` scrape, unless a clock change
-    /// has put that out of order.
+    /// Returns the timestamp for a row's sample: the time of its `new` scrape, or the row's time if
+    /// there is none or a clock change has put the scrape out of order.
     fn assign_time(&mut self, new: Option<i64>, row: i64) -> i64 {
         let Some(time) = new.filter(|time| *time <= row) else { return row };
         let earlier = self.points.partition_point(|point| point.time < time);
@@ -151,8 +146,8 @@ impl Scrapes {
     }
 }
 
-/// Returns a function that is called with the times of rows in ascending order, and gives the time
-/// of the point that each holds.
+/// Returns a function that maps the time of a row to the time of the point in that row. The
+/// function must be called in ascending order of time.
 pub(super) fn times_of(points: &[Point]) -> impl FnMut(i64) -> Option<i64> {
     let mut points = points.iter().peekable();
     move |row| points.next_if(|point| point.row == row).map(|point| point.time)
@@ -190,7 +185,7 @@ impl<'a> Reader<'a> {
         let Some(reading) = self.store.read(series, &self.rows) else { return Ok(None) };
         let times = match self.store.clock_of(series) {
             Some(clock) => self.times(clock),
-            None => self.guess(series, &reading),
+            None => self.infer_times(series, &reading),
         };
         let Some(times) = times else { return Ok(None) };
         let scrapes = Scrapes::new(&reading, &times);
@@ -208,20 +203,21 @@ impl<'a> Reader<'a> {
         self.times.entry(clock.id).or_insert_with(read).clone()
     }
 
-    /// Finds the scrape times of a series that was read from disk, where links are not stored:
-    /// those of a source whose labels it has, if it changes only when they do.
-    fn guess(&mut self, series: &Series, reading: &SeriesData) -> Option<Arc<[Option<i64>]>> {
-        let shared = |clock: &Series| {
-            let added = || clock.key.labels.iter().filter(|label| label.0 != SCRAPE_TIME_SOURCE);
-            let has_all = added().all(|label| series.key.labels.contains(label));
-            if has_all { added().count() } else { 0 }
+    /// Finds the scrape times of a series that was read from disk, where links are not stored. A
+    /// source matches if the series has all of the source's labels and changes only when the
+    /// source's scrape time does.
+    fn infer_times(&mut self, series: &Series, reading: &SeriesData) -> Option<Arc<[Option<i64>]>> {
+        let shared_label_count = |clock: &Series| {
+            let source_labels = || clock.key.labels.iter().filter(|label| label.0 != SCRAPE_TIME_SOURCE);
+            let has_all = source_labels().all(|label| series.key.labels.contains(label));
+            if has_all { source_labels().count() } else { 0 }
         };
         let mut clocks: Vec<_> =
-            self.clocks.iter().copied().filter(|clock| shared(clock) > 0).collect();
+            self.clocks.iter().copied().filter(|clock| shared_label_count(clock) > 0).collect();
         if clocks.is_empty() {
             return None;
         }
-        clocks.sort_by_key(|clock| std::cmp::Reverse(shared(clock)));
+        clocks.sort_by_key(|clock| std::cmp::Reverse(shared_label_count(clock)));
         let (mut values, mut counts) = (Vec::new(), Vec::new().into_iter());
         if series.key.is_histogram() {
             counts = reading.counts().into_iter();

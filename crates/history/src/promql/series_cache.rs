@@ -1,8 +1,8 @@
 //! A cache of the series and labels that each metric name has.
 //!
 //! Rules and dashboards select the same names with each snapshot, and searching all series takes
-//! longer than reading the ones that are found. When series are added or removed, the cache is
-//! updated instead of rebuilt.
+//! longer than reading the matches. When series are added or removed, the cache is updated instead
+//! of rebuilt.
 
 use super::narrow::{is_uniform, narrow};
 use super::windows::WindowCache;
@@ -82,15 +82,15 @@ impl SeriesCache {
         (self.windows.clone(), max_bytes)
     }
 
-    /// The size limit of one part of the cache, if the cache is to grow by `more` bytes.
-    fn limit(&mut self, store: &Store, more: usize, part: fn(Shares) -> usize) -> usize {
+    /// The size limit of one part of the cache, if the cache is to grow by `extra_bytes` bytes.
+    fn limit(&mut self, store: &Store, extra_bytes: usize, part: fn(Shares) -> usize) -> usize {
         let shares = if store.admission.interests.is_empty() { WITHOUT_RULES } else { WITH_RULES };
         let all = shares.rules + shares.others + shares.windows;
         let names = [true, false].map(|is_for_rules| self.bytes(is_for_rules));
         let windows = self.windows.bytes();
         let used = names[0] + names[1] + windows;
-        // The windows grow later, without the store's lock.
-        let allowed = self.allowance.ask(used + more + windows, store.max_bytes / 64 * all);
+        // The windows count twice to leave them space to grow after the store's lock is released.
+        let allowed = self.allowance.ask(used + extra_bytes + windows, store.max_bytes / 64 * all);
         self.allowance.hold(used);
         (allowed / all * part(shares))
             .max(allowed.saturating_sub(used))
@@ -98,8 +98,8 @@ impl SeriesCache {
     }
 
     fn bytes(&self, is_for_rules: bool) -> usize {
-        let all = self.names.values().filter(|named| named.is_for_rules == is_for_rules);
-        all.map(|named| named.bytes).sum()
+        let all = self.names.values().filter(|cached| cached.is_for_rules == is_for_rules);
+        all.map(|cached| cached.bytes).sum()
     }
 
     /// The series of `store` that satisfy all `matchers`, sorted by labels.
@@ -113,21 +113,21 @@ impl SeriesCache {
         if let Some(name) = name.filter(|name| !self.names.contains_key(*name)) {
             self.cache(store, name);
         }
-        if let Some(named) = name.and_then(|name| self.names.get(name)) {
+        if let Some(cached) = name.and_then(|name| self.names.get(name)) {
             // Usually there are no other matchers, so no label has to be read.
-            let others: Vec<_> = matchers.iter().filter(|one| one.metric() != name).collect();
-            let all = &*named.entries;
-            let parts = if named.is_uniform { narrow(all, &others) } else { vec![all] };
+            let others: Vec<_> = matchers.iter().filter(|matcher| matcher.metric() != name).collect();
+            let all = &*cached.entries;
+            let parts = if cached.is_uniform { narrow(all, &others) } else { vec![all] };
             let mut found = Vec::with_capacity(parts.iter().map(|part| part.len()).sum());
             for entry in parts.into_iter().flatten() {
-                if others.iter().all(|one| one.matches(&entry.labels)) {
+                if others.iter().all(|matcher| matcher.matches(&entry.labels)) {
                     found.extend(store.get(entry.id).map(|series| (series, entry.labels.clone())));
                 }
             }
             return Ok(found);
         }
         let (mut found, mut interner) = (Vec::new(), LabelInterner::default());
-        for series in selected(store, matchers) {
+        for series in scan(store, matchers) {
             let before = interner.bytes;
             let entry = interner.entry(series);
             take(entry.bytes() + interner.bytes - before)?;
@@ -145,16 +145,17 @@ impl SeriesCache {
             size_of::<Entry>() + 32 + (series.key.labels.len() + 1) * size_of::<SharedLabel>()
         };
         let bytes = OVERHEAD + name.len() + all.iter().map(estimate).sum::<usize>();
-        let max_bytes = self.limit(store, bytes, share(is_for_rules));
+        let max_bytes = self.limit(store, bytes, share_for(is_for_rules));
         if bytes > max_bytes {
             return;
         }
         if self.bytes(is_for_rules) + bytes > max_bytes {
             if is_for_rules {
-                // Rules read all of their names in turn, so replacing one would not help.
+                // Rules read all of their names in turn, so evicting one name for another would not
+                // help.
                 return;
             }
-            self.names.retain(|_, named| named.is_for_rules);
+            self.names.retain(|_, cached| cached.is_for_rules);
             self.interner.prune();
         }
         let mut entries: Vec<Entry> =
@@ -173,32 +174,32 @@ impl SeriesCache {
         if version == (inserted, removed) || self.names.is_empty() {
             return;
         }
-        let mut changed = HashSet::new();
+        let mut grown = HashSet::new();
         for series in store.series.iter().flatten().filter(|series| series.serial > inserted) {
             let name = series.key.definition.name.as_str();
-            if let Some(named) = self.names.get_mut(name) {
-                named.entries.push(self.interner.entry(series));
-                changed.insert(name);
+            if let Some(cached) = self.names.get_mut(name) {
+                cached.entries.push(self.interner.entry(series));
+                grown.insert(name);
             }
         }
-        for (name, named) in &mut self.names {
-            let before = named.entries.len();
+        for (name, cached) in &mut self.names {
+            let before = cached.entries.len();
             if version.1 != removed {
-                named.entries.retain(|entry| entry.series(store).is_some());
+                cached.entries.retain(|entry| entry.series(store).is_some());
             }
-            let has_grown = changed.contains(&**name);
+            let has_grown = grown.contains(&**name);
             if has_grown {
-                named.entries.sort_by(|a, b| a.labels.cmp(&b.labels));
-                named.is_uniform = is_uniform(&named.entries);
+                cached.entries.sort_by(|a, b| a.labels.cmp(&b.labels));
+                cached.is_uniform = is_uniform(&cached.entries);
             }
-            if has_grown || named.entries.len() < before {
-                let entries: usize = named.entries.iter().map(Entry::bytes).sum();
-                named.bytes = OVERHEAD + name.len() + entries;
+            if has_grown || cached.entries.len() < before {
+                let entries: usize = cached.entries.iter().map(Entry::bytes).sum();
+                cached.bytes = OVERHEAD + name.len() + entries;
             }
         }
         for is_for_rules in [false, true] {
-            if self.bytes(is_for_rules) > self.limit(store, 0, share(is_for_rules)) {
-                self.names.retain(|_, named| named.is_for_rules != is_for_rules);
+            if self.bytes(is_for_rules) > self.limit(store, 0, share_for(is_for_rules)) {
+                self.names.retain(|_, cached| cached.is_for_rules != is_for_rules);
             }
         }
         if self.interner.bytes > 2 * self.interner.pruned_bytes {
@@ -207,15 +208,15 @@ impl SeriesCache {
     }
 }
 
-fn share(is_for_rules: bool) -> fn(Shares) -> usize {
+fn share_for(is_for_rules: bool) -> fn(Shares) -> usize {
     if is_for_rules { |shares| shares.rules } else { |shares| shares.others }
 }
 
 /// Searches all series.
-fn selected<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a Series> {
-    let (of_name, others): (Vec<_>, Vec<_>) =
+fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a Series> {
+    let (name_matchers, others): (Vec<_>, Vec<_>) =
         matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
-    let all = store.series_named(move |name| of_name.iter().all(|one| one.matches_value(name)));
+    let all = store.series_named(move |name| name_matchers.iter().all(|matcher| matcher.matches_value(name)));
     all.filter(move |series| {
         let value = |name: &str| series.key.label(name).unwrap_or_default();
         others.iter().all(|matcher| matcher.matches_value(value(matcher.name())))
@@ -235,9 +236,9 @@ struct LabelInterner {
 type ByText<T> = HashMap<Arc<str>, T, foldhash::fast::RandomState>;
 
 impl LabelInterner {
-    fn shared(&mut self, name: &str, value: &str) -> SharedLabel {
-        if let Some(known) = self.all.get(name).and_then(|(_, values)| values.get(value)) {
-            return known.clone();
+    fn intern(&mut self, name: &str, value: &str) -> SharedLabel {
+        if let Some(label) = self.all.get(name).and_then(|(_, values)| values.get(value)) {
+            return label.clone();
         }
         let (name, value): (Arc<str>, Arc<str>) = (name.into(), value.into());
         let (name, values) = self.all.entry(name.clone()).or_insert((name, ByText::default()));
@@ -249,9 +250,9 @@ impl LabelInterner {
 
     fn entry(&mut self, series: &Series) -> Entry {
         let Key { definition, labels, .. } = &series.key;
-        let own = labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let all = [(METRIC_NAME, definition.name.as_str())].into_iter().chain(own);
-        let labels = all.map(|(name, value)| self.shared(name, value)).collect();
+        let series_labels = labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let all = [(METRIC_NAME, definition.name.as_str())].into_iter().chain(series_labels);
+        let labels = all.map(|(name, value)| self.intern(name, value)).collect();
         Entry { id: series.id, serial: series.serial, labels: SharedLabel::into_set(labels) }
     }
 

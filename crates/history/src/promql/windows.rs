@@ -29,8 +29,8 @@ struct Cache {
     bytes: usize,
     /// The end time of the last window that found the cache full and triggered an eviction.
     full_at: Option<i64>,
-    /// The number of windows that were left when old ones were last dropped.
-    left: usize,
+    /// The number of windows that remained after the last eviction.
+    retained: usize,
 }
 
 /// The rows of a window, and their total gain.
@@ -56,72 +56,72 @@ struct RowRange {
 const MAX_IDLE_MS: i64 = 60_000;
 
 impl WindowCache {
-    /// Returns the result of [`SeriesData::gained`] for a query window of this `span`. `bytes` is
-    /// the size limit of the cache.
+    /// Returns the result of [`SeriesData::gained`] for a query window of this `span`. `max_bytes`
+    /// is the size limit of the cache.
     pub(crate) fn gained(
         &self,
-        of: &SeriesData,
+        data: &SeriesData,
         span: i64,
         (after, to): (i64, i64),
-        bytes: usize,
+        max_bytes: usize,
     ) -> Distribution {
-        let id = (of.serial, span);
-        let known = self.with(|all| {
-            let known = all.windows.remove(&id)?;
-            all.bytes -= known.bytes();
-            Some(known)
+        let id = (data.serial, span);
+        let cached = self.with(|cache| {
+            let cached = cache.windows.remove(&id)?;
+            cache.bytes -= cached.bytes();
+            Some(cached)
         });
-        let mut rows = of.counted_rows(after, to);
-        let mut advanced = known.and_then(|known| of.advance(known, &mut rows));
+        let mut rows = data.counted_rows(after, to);
+        let mut advanced = cached.and_then(|cached| data.advance(cached, &mut rows));
         if let Some(advanced) =
-            advanced.as_mut().filter(|_| of.key.definition.kind == Kind::FloatHistogram)
+            advanced.as_mut().filter(|_| data.key.definition.kind == Kind::FloatHistogram)
         {
-            advanced.sum = explicit::bits(of.float_sum(after, to));
+            advanced.sum = explicit::bits(data.float_sum(after, to));
         }
-        let gained = advanced.unwrap_or_else(|| of.gained(after, to).to_gain());
+        let gained = advanced.unwrap_or_else(|| data.gained(after, to).to_gain());
         // Leaves out the empty buckets without a branch, which would often be mispredicted.
         let (mut filled, mut len) = (vec![(0, 0); gained.buckets.len()], 0);
         for &(ordinal, count) in &gained.buckets {
             filled[len] = (ordinal as usize, count);
             len += usize::from(count > 0);
         }
-        let counted_rows = filled[..len].iter().copied();
-        let distribution = distribution(counted_rows, gained.sum, &of.key.definition);
-        self.with(|all| all.insert(id, Window { rows, gained, to }, bytes));
+        let buckets = filled[..len].iter().copied();
+        let distribution = distribution(buckets, gained.sum, &data.key.definition);
+        self.with(|cache| cache.insert(id, Window { rows, gained, to }, max_bytes));
         distribution
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.with(|all| all.bytes)
+        self.with(|cache| cache.bytes)
     }
 
-    fn with<T>(&self, act: impl FnOnce(&mut Cache) -> T) -> T {
-        act(&mut self.0.lock())
+    fn with<T>(&self, action: impl FnOnce(&mut Cache) -> T) -> T {
+        action(&mut self.0.lock())
     }
 }
 
 impl Cache {
-    fn insert(&mut self, id: (u64, i64), window: Window, most: usize) {
-        let more = window.bytes();
-        if self.bytes + more > most && self.full_at != Some(window.to) {
-            self.drop_old(window.to);
+    fn insert(&mut self, id: (u64, i64), window: Window, max_bytes: usize) {
+        let window_bytes = window.bytes();
+        if self.bytes + window_bytes > max_bytes && self.full_at != Some(window.to) {
+            self.evict_idle(window.to);
             self.full_at = Some(window.to);
-        } else if self.windows.len() > 2 * self.left {
+        } else if self.windows.len() > 2 * self.retained {
             // The windows of series that have ended must not pile up until the cache is full.
-            self.drop_old(window.to);
+            self.evict_idle(window.to);
         }
-        if self.bytes + more <= most {
-            self.bytes += more;
-            let before = self.windows.insert(id, window);
-            self.bytes -= before.map_or(0, |before| before.bytes());
+        if self.bytes + window_bytes <= max_bytes {
+            self.bytes += window_bytes;
+            let replaced = self.windows.insert(id, window);
+            self.bytes -= replaced.map_or(0, |replaced| replaced.bytes());
         }
     }
 
-    fn drop_old(&mut self, now: i64) {
-        self.windows.retain(|_, known| known.to >= now - MAX_IDLE_MS);
+    fn evict_idle(&mut self, now: i64) {
+        self.windows.retain(|_, cached| cached.to >= now - MAX_IDLE_MS);
         self.bytes = self.windows.values().map(Window::bytes).sum();
-        self.left = self.windows.len();
-        self.windows.shrink_to(2 * self.left);
+        self.retained = self.windows.len();
+        self.windows.shrink_to(2 * self.retained);
     }
 }
 
@@ -146,31 +146,31 @@ impl SeriesData {
         self.parts().enumerate().filter_map(rows).collect()
     }
 
-    /// Computes the gain of the rows `now` from the cached window `before`, reading only the rows
-    /// in which they differ. Returns `None` if a block of `before` is no longer covered, the window
-    /// moved backwards, or reading the whole window is no more work.
-    fn advance(&self, before: Window, now: &mut [RowRange]) -> Option<Gain> {
+    /// Computes the gain of the `current` rows from the cached window `previous`, reading only the
+    /// rows in which they differ. Returns `None` if a block of `previous` is no longer covered, the
+    /// window moved backwards, or reading the whole window is no more work.
+    fn advance(&self, previous: Window, current: &mut [RowRange]) -> Option<Gain> {
         let is_same = |a: &RowRange, b: &RowRange| (a.tier, a.block) == (b.tier, b.block);
         let mut kept = 0;
-        for old in &before.rows {
-            let new = &now.iter().find(|new| is_same(new, old))?.rows;
+        for old in &previous.rows {
+            let new = &current.iter().find(|new| is_same(new, old))?.rows;
             if new.start < old.rows.start || new.end < old.rows.end {
                 return None;
             }
             kept += (new.start..old.rows.end).len();
         }
         let [old, new] =
-            [&before.rows, &*now].map(|all| all.iter().map(|one| one.rows.len()).sum::<usize>());
+            [&previous.rows, &*current].map(|ranges| ranges.iter().map(|range| range.rows.len()).sum::<usize>());
         if 2 * (old + new - 2 * kept) > new {
             return None;
         }
-        let (mut gained, mut others) = (before.gained, Vec::new());
+        let (mut gained, mut new_buckets) = (previous.gained, Vec::new());
         let precision = self.key.definition.precision;
-        for new in now {
+        for new in current {
             let (_, chunk) =
                 self.parts().find(|(part, _)| (part.tier, part.block) == (new.tier, new.block))?;
             let (mut removed, mut added) = (0..0, new.rows.clone());
-            if let Some(old) = before.rows.iter().find(|old| is_same(new, old)) {
+            if let Some(old) = previous.rows.iter().find(|old| is_same(new, old)) {
                 removed = old.rows.start..new.rows.start.min(old.rows.end);
                 added.start = added.start.max(old.rows.end);
                 new.cursors = old.cursors;
@@ -184,13 +184,13 @@ impl SeriesData {
                 chunk?.gained_from(cursor, new.block, precision, (rows, true), |_, gain| {
                     // A linear search is faster than a binary one here, because the list is not in
                     // the CPU's cache.
-                    let mut known = gained.buckets.iter_mut().peekable();
+                    let mut buckets = gained.buckets.iter_mut().peekable();
                     for &(ordinal, count) in &gain.buckets {
                         let count = if is_added { count } else { count.wrapping_neg() };
-                        while known.next_if(|bucket| bucket.0 < ordinal).is_some() {}
-                        match known.next_if(|bucket| bucket.0 == ordinal) {
+                        while buckets.next_if(|bucket| bucket.0 < ordinal).is_some() {}
+                        match buckets.next_if(|bucket| bucket.0 == ordinal) {
                             Some(bucket) => bucket.1 = bucket.1.wrapping_add(count),
-                            None => others.push((ordinal, count)),
+                            None => new_buckets.push((ordinal, count)),
                         }
                     }
                     let sum = if is_added { gain.sum } else { gain.sum.wrapping_neg() };
@@ -199,9 +199,9 @@ impl SeriesData {
             }
         }
         // Some empty buckets are kept, because most are soon filled again.
-        if !others.is_empty() {
-            gained.buckets.reserve_exact(others.len());
-            gained.buckets.append(&mut others);
+        if !new_buckets.is_empty() {
+            gained.buckets.reserve_exact(new_buckets.len());
+            gained.buckets.append(&mut new_buckets);
             gained.buckets.sort_by_key(|bucket| bucket.0);
             gained.buckets.dedup_by(|later, kept| {
                 let is_same = later.0 == kept.0;
@@ -224,15 +224,15 @@ mod tests {
 
     #[test]
     fn the_windows_of_series_that_ended_are_dropped_before_the_cache_is_full() {
-        let mut all = Cache::default();
+        let mut cache = Cache::default();
         // In each second, one series is read for the last time.
         let recent = MAX_IDLE_MS as usize / 1_000 + 1;
         for serial in 0..10_000 {
             let window = Window { rows: Vec::new(), gained: Gain::default(), to: 1_000 * serial };
-            all.insert((serial as u64, 60_000), window, usize::MAX);
-            assert!(all.windows.len() <= 2 * recent, "{} windows", all.windows.len());
+            cache.insert((serial as u64, 60_000), window, usize::MAX);
+            assert!(cache.windows.len() <= 2 * recent, "{} windows", cache.windows.len());
         }
-        assert!((9_940..10_000).all(|serial| all.windows.contains_key(&(serial, 60_000))));
-        assert_eq!(all.bytes, all.windows.values().map(Window::bytes).sum::<usize>());
+        assert!((9_940..10_000).all(|serial| cache.windows.contains_key(&(serial, 60_000))));
+        assert_eq!(cache.bytes, cache.windows.values().map(Window::bytes).sum::<usize>());
     }
 }

@@ -1,4 +1,4 @@
-//! The zero from which a counter, a histogram or the sum of a summary of this process started.
+//! Synthesizes the initial zero sample of this process's counters, histograms and summary sums.
 //!
 //! The first row of a series already contains its first increments, so `increase` would not see
 //! them. For `rate`, `increase` and `irate`, the history therefore adds a sample of zero just after
@@ -18,7 +18,7 @@ impl Series {
 }
 
 impl Key {
-    /// Whether a number that starts with these bits has gained something since its zero.
+    /// Whether a series whose first value has these `bits` has already changed from zero.
     pub(crate) fn needs_zero(&self, bits: u64) -> bool {
         let first = self.number(bits);
         first > 0.0 || self.is_summary_sum && first < 0.0
@@ -45,7 +45,8 @@ impl Rows {
 }
 
 impl SeriesData {
-    /// The times of the zeros in its rows. A series whose first value is zero needs none.
+    /// The times of the zero samples within the rows. A series whose first value is zero needs
+    /// none.
     pub(crate) fn zeros(&self) -> Vec<i64> {
         let stretches = self.stretches(self.rows.after, i64::MAX);
         let zeros = stretches.iter().filter_map(|stretch| {

@@ -167,18 +167,18 @@ impl Run<'_> {
             (keeps_name || !is_metadata(name))
                 && (side != ManySide::None || expr.matching.labels.includes(name))
         })?;
-        let mut others = vec![None; signatures.count];
+        let mut one_values = vec![None; signatures.count];
         for &(index, value) in &one.samples {
-            if others[signatures.ids[1][index as usize] as usize].replace(value).is_some() {
+            if one_values[signatures.ids[1][index as usize] as usize].replace(value).is_some() {
                 return Ok(None);
             }
         }
         let (mut is_matched, mut is_taken) =
-            (vec![false; others.len()], vec![false; results.count]);
+            (vec![false; one_values.len()], vec![false; results.count]);
         let mut samples = Vec::with_capacity(many.samples.len());
         for (index, value) in many.samples {
             let signature = signatures.ids[0][index as usize] as usize;
-            let Some(other) = others[signature] else { continue };
+            let Some(other) = one_values[signature] else { continue };
             let result = results.ids[0][index as usize];
             if std::mem::replace(&mut is_taken[result as usize], true)
                 || std::mem::replace(&mut is_matched[signature], true) && side == ManySide::None

@@ -40,7 +40,7 @@ impl Run<'_> {
         Some((selection, span, settings.oldest(to_ms, *range_ms)))
     }
 
-    /// Counts `read` samples against the query's limit, and builds the result.
+    /// Counts the `read` samples against the query's limit, and builds the result.
     fn finish(
         &mut self,
         state: &mut State,
@@ -87,14 +87,14 @@ impl Run<'_> {
     ) -> Outcome {
         let Some(eval_ends) = function.eval_ends else { return Ok(None) };
         let Some((selection, span, oldest_ms)) = self.range(state, matrix) else { return Ok(None) };
-        let _selecting = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
-        let (mut samples, mut read, mut knows_resets) = (Vec::new(), 0, true);
+        let _entered = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
+        let (mut samples, mut read, mut has_reset_data) = (Vec::new(), 0, true);
         let found = selection.ends(oldest_ms, span.to_ms, &mut |index, ends| {
             read += ends.samples as usize;
-            knows_resets &= ends.lost.is_some();
+            has_reset_data &= ends.lost.is_some();
             samples.extend(eval_ends(ends, span).map(|value| (index, value)));
         });
-        let found = found.filter(|_| knows_resets || function.counter_scale(span).is_none());
+        let found = found.filter(|_| has_reset_data || function.counter_scale(span).is_none());
         self.finish(state, found, (samples, read), function.keeps_name)
     }
 
@@ -108,7 +108,7 @@ impl Run<'_> {
         let (Rule::Range(function), [matrix]) = (function.rule, &args[..]) else { return Ok(None) };
         let Some((selection, span, oldest_ms)) = self.range(state, matrix) else { return Ok(None) };
         let Some(scale) = function.counter_scale(span) else { return Ok(None) };
-        let _selecting = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
+        let _entered = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
         let (time_ms, notes) = (self.general.start_ms, self.general.notes);
         let quantile = |gained: Gained<'_>| match gained {
             Gained::Counts(counts) => {

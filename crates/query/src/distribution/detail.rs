@@ -1,16 +1,16 @@
 //! Distributions that have two views of their values: exact counts at explicit bounds, and finer
-//! buckets that can lack values.
+//! buckets that may cover only some of the values.
 //!
-//! Arithmetic applies to both views. The result shows the fine one if it has all values, and
-//! otherwise the explicit one. A range can therefore be precise even if the histograms at its ends
-//! are not, and a sum with a coarse histogram is exactly the sum of the explicit buckets.
+//! Arithmetic applies to both views. The result exposes the fine view if that covers all values,
+//! and otherwise the explicit view. A range can therefore be precise even if the histograms at its
+//! ends are not, and a sum with a coarse histogram is exactly the sum of the explicit buckets.
 
 use super::{Bucket, Distribution, Fit, Layout};
 use std::borrow::Cow;
 use std::sync::Arc;
 
 /// Returns the distribution of a float histogram. `counts` has the count of each bucket, including
-/// that above the last of the `bounds`. `detail` has fine buckets for some or all of the same
+/// the bucket above the last of the `bounds`. `detail` has fine buckets for some or all of the same
 /// values.
 pub fn explicit_distribution(
     bounds: &[f64],
@@ -20,20 +20,20 @@ pub fn explicit_distribution(
 ) -> Distribution {
     let counts = counts.iter().map(|count| *count as f64);
     let explicit = Distribution::custom(counts.clone().sum(), sum, bounds, counts);
-    let detailed = detail.iter().map(|bucket| bucket.count).sum();
-    Distribution::of_views(explicit, Distribution::new(detailed, sum, detail))
+    let detail_count = detail.iter().map(|bucket| bucket.count).sum();
+    Distribution::from_views(explicit, Distribution::new(detail_count, sum, detail))
 }
 
 impl Distribution {
-    fn of_views(explicit: Distribution, detail: Distribution) -> Distribution {
+    fn from_views(explicit: Distribution, detail: Distribution) -> Distribution {
         let (count, sum, is_gauge) = (explicit.count, explicit.sum, explicit.is_gauge);
         let is_complete = count == detail.count && !detail.buckets.is_empty();
-        let (shown, hidden) = if is_complete { (detail, explicit) } else { (explicit, detail) };
+        let (visible, hidden) = if is_complete { (detail, explicit) } else { (explicit, detail) };
         Distribution {
             sum,
             is_gauge,
             hidden: Some(Box::new(Distribution { sum, ..hidden })),
-            ..shown
+            ..visible
         }
     }
 
@@ -47,10 +47,10 @@ impl Distribution {
         if self.layout == Layout::Free { Some(self) } else { self.hidden.as_deref() }
     }
 
-    /// The explicit bounds with which both can be viewed, if one has two views and the other is not
-    /// exponential.
+    /// Returns the explicit bounds at which both distributions can be compared, if at least one has
+    /// two views and neither is exponential.
     pub(super) fn shared_bounds(&self, other: &Distribution) -> Option<Arc<[f64]>> {
-        let is_exponential = |one: &Self| matches!(one.layout, Layout::Exponential { .. });
+        let is_exponential = |distribution: &Self| matches!(distribution.layout, Layout::Exponential { .. });
         match &self.explicit().or(other.explicit())?.layout {
             Layout::Custom(bounds) if !is_exponential(self) && !is_exponential(other) => {
                 Some(bounds.clone())
@@ -66,7 +66,7 @@ impl Distribution {
     }
 
     /// The explicit view. An HDR histogram is counted at `bounds` as in a scrape, where a bound
-    /// includes the bucket that it is in.
+    /// includes the whole HDR bucket that contains it.
     pub(super) fn at_bounds(&self, bounds: &Arc<[f64]>) -> Cow<'_, Distribution> {
         if self.layout != Layout::Free || self.hidden.is_some() {
             return Cow::Borrowed(self.explicit().unwrap_or(self));
@@ -80,17 +80,17 @@ impl Distribution {
 
     /// [`Distribution::merge`] for distributions with [shared bounds](Distribution::shared_bounds).
     pub(super) fn merge_views(&mut self, other: &Self, sign: f64, bounds: &Arc<[f64]>) -> Fit {
-        let mut shown = std::mem::take(self);
-        let (hidden, is_gauge) = (shown.hidden.take().map(|hidden| *hidden), shown.is_gauge);
-        let (mut explicit, mut detail) = match shown.layout {
-            Layout::Free => (hidden.unwrap_or_else(|| shown.at_bounds(bounds).into_owned()), shown),
-            _ => (shown, hidden.unwrap_or_default()),
+        let mut visible = std::mem::take(self);
+        let (hidden, is_gauge) = (visible.hidden.take().map(|hidden| *hidden), visible.is_gauge);
+        let (mut explicit, mut detail) = match visible.layout {
+            Layout::Free => (hidden.unwrap_or_else(|| visible.at_bounds(bounds).into_owned()), visible),
+            _ => (visible, hidden.unwrap_or_default()),
         };
         let fit = explicit.merge_visible(&other.at_bounds(bounds), sign);
-        if let Some(more) = other.detail() {
-            detail.merge_visible(more, sign);
+        if let Some(other_detail) = other.detail() {
+            detail.merge_visible(other_detail, sign);
         }
-        *self = Distribution::of_views(Distribution { is_gauge, ..explicit }, detail);
+        *self = Distribution::from_views(Distribution { is_gauge, ..explicit }, detail);
         if self.layout == Layout::Free { Fit::Compatible } else { fit }
     }
 
@@ -101,9 +101,9 @@ impl Distribution {
             return rank;
         };
         let total = |is_counted: &dyn Fn(&Bucket) -> bool| -> f64 {
-            explicit.buckets.iter().filter(|one| is_counted(one)).map(|one| one.count).sum()
+            explicit.buckets.iter().filter(|bucket| is_counted(bucket)).map(|bucket| bucket.count).sum()
         };
-        rank.max(total(&|one| one.upper <= value)).min(total(&|one| one.lower < value))
+        rank.max(total(&|bucket| bucket.upper <= value)).min(total(&|bucket| bucket.lower < value))
     }
 }
 
@@ -114,24 +114,24 @@ mod tests {
 
     const BOUNDS: [f64; 2] = [1.0, 2.0];
 
-    fn fine(value: f64, count: f64) -> Bucket {
+    fn fine_bucket(value: f64, count: f64) -> Bucket {
         Bucket { lower: value - 0.001, upper: value + 0.001, count }
     }
 
     #[test]
     fn a_difference_has_detail_if_the_new_values_do() {
         let before = explicit_distribution(&BOUNDS, &[5, 0, 0], -5.0, Vec::new());
-        let mut after = explicit_distribution(&BOUNDS, &[5, 2, 0], -2.5, vec![fine(1.25, 2.0)]);
+        let mut after = explicit_distribution(&BOUNDS, &[5, 2, 0], -2.5, vec![fine_bucket(1.25, 2.0)]);
         assert_eq!((after.quantile(6.0 / 7.0), after.is_reset_of(&before)), (1.5, false));
         after.sub(&before);
         assert_eq!((after.count(), after.sum(), after.quantile(0.5)), (2.0, 2.5, 1.25));
     }
 
     #[test]
-    fn a_sum_with_a_coarse_histogram_is_that_of_the_explicit_buckets() {
-        let precise = explicit_distribution(&BOUNDS, &[2, 0, 0], 2.0, vec![fine(1.0, 2.0)]);
+    fn a_sum_with_a_coarse_histogram_uses_the_explicit_buckets() {
+        let precise = explicit_distribution(&BOUNDS, &[2, 0, 0], 2.0, vec![fine_bucket(1.0, 2.0)]);
         let coarse = explicit_distribution(&BOUNDS, &[0, 4, 0], 6.0, Vec::new());
-        let hdr = Distribution::new(2.0, 6.0, vec![fine(3.0, 2.0)]);
+        let hdr = Distribution::new(2.0, 6.0, vec![fine_bucket(3.0, 2.0)]);
         let expected = Distribution::custom(8.0, 14.0, BOUNDS, [2.0, 4.0, 2.0]);
         let mut terms = [precise, coarse, hdr];
         for _ in 0..terms.len() {
@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn a_fraction_is_exact_at_an_explicit_bound() {
-        let detail = vec![fine(1.0, 3.0), fine(1.5, 1.0)];
+        let detail = vec![fine_bucket(1.0, 3.0), fine_bucket(1.5, 1.0)];
         let values = explicit_distribution(&BOUNDS, &[3, 1, 0], 4.5, detail);
         assert_eq!([1.0, 1.25, 1.75].map(|upper| values.fraction(0.0, upper)), [0.75, 0.75, 1.0]);
     }

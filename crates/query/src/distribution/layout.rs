@@ -48,7 +48,7 @@ pub(super) fn reconcile<'a>(
         Some((fit, None)) => return (fit, unchanged),
         Some((fit, Some(layout))) => (fit, layout),
     };
-    let converted = |from: &Distribution| {
+    let convert = |from: &Distribution| {
         let mut out = Vec::with_capacity(from.buckets.len());
         for bucket in &from.buckets {
             let (lower, upper) = bounds_in(bucket, &from.layout, &layout);
@@ -56,15 +56,15 @@ pub(super) fn reconcile<'a>(
         }
         out
     };
-    mine.buckets = converted(mine);
-    let theirs = converted(theirs);
+    mine.buckets = convert(mine);
+    let theirs = convert(theirs);
     mine.layout = layout;
     (fit, theirs.into())
 }
 
 /// Returns the layout in which two histograms with these `buckets` can be added.
 ///
-/// The result is `None` if the layouts are incompatible, and has no layout if they are equal.
+/// Returns `None` if the layouts are incompatible. The inner layout is `None` if they are equal.
 pub(super) fn common(
     a: &Layout,
     b: &Layout,
@@ -73,13 +73,13 @@ pub(super) fn common(
     use Layout::{Custom, Exponential, Free};
     Some(match (a, b) {
         (a, b) if a == b => (Fit::Compatible, None),
-        (&Exponential { schema: a, zero: near }, &Exponential { schema: b, zero: far }) => (
+        (&Exponential { schema: a, zero: zero_a }, &Exponential { schema: b, zero: zero_b }) => (
             Fit::Compatible,
-            Some(Exponential { schema: a.min(b), zero: common_zero_threshold(near, far, buckets) }),
+            Some(Exponential { schema: a.min(b), zero: common_zero_threshold(zero_a, zero_b, buckets) }),
         ),
         (Custom(a), Custom(b)) => {
-            let both = a.iter().filter(|bound| b.contains(bound)).copied().collect();
-            (Fit::Reconciled, Some(Custom(both)))
+            let shared = a.iter().filter(|bound| b.contains(bound)).copied().collect();
+            (Fit::Reconciled, Some(Custom(shared)))
         }
         (Free, _) | (_, Free) => (Fit::Compatible, Some(Free)),
         _ => return None,
@@ -88,12 +88,10 @@ pub(super) fn common(
 
 /// Returns the threshold of a common zero bucket, which must not lie within a populated bucket.
 fn common_zero_threshold(
-    near: f64,
-    far: f64,
+    first: f64, second: f64,
     buckets: impl Iterator<Item = Bucket> + Clone,
 ) -> f64 {
-    let mut zero = near.max(far);
-    if near == far {
+    let mut zero = first.max(second); if first == second {
         return zero;
     }
     loop {
@@ -115,8 +113,8 @@ pub(super) fn bound(schema: i32, index: i64) -> f64 {
         return 2f64.powi((index << -schema) as i32);
     }
     let steps = 1i64 << schema;
-    let within = index.rem_euclid(steps) as f64 / steps as f64;
-    2f64.powi(index.div_euclid(steps) as i32) * within.exp2()
+    let fraction = index.rem_euclid(steps) as f64 / steps as f64;
+    2f64.powi(index.div_euclid(steps) as i32) * fraction.exp2()
 }
 
 /// Returns the bounds of the bucket that contains `bucket` in the coarser layout `to`.

@@ -93,7 +93,7 @@ impl Distribution {
         let ascending =
             |a: &Bucket, b: &Bucket| a.upper < b.lower || precedes(a, b) && !overlap(a, b);
         if !buckets.is_sorted_by(ascending) {
-            buckets.sort_by(|a, b| a.lower.total_cmp(&b.lower).then(a.upper.total_cmp(&b.upper)));
+            buckets.sort_by(|a, b| a.lower.total_cmp(&b.lower).earlier_buckets(a.upper.total_cmp(&b.upper)));
             let mut merged = Vec::with_capacity(buckets.len());
             for bucket in buckets {
                 push(&mut merged, bucket);
@@ -158,7 +158,7 @@ impl Distribution {
     }
 
     /// Converts a histogram from a snapshot, scaled to its exported unit (for example, nanoseconds
-    /// become seconds). A float histogram keeps its explicit buckets unless its HDR buckets have
+    /// become seconds). A float histogram keeps its explicit buckets unless its HDR buckets cover
     /// all values.
     pub fn of_snapshot(histogram: &HistogramSnapshot) -> Self {
         let divisor = histogram.unit().divisor() as f64;
@@ -173,8 +173,8 @@ impl Distribution {
         };
         let mut below = 0;
         let cumulative = explicit.cumulative().iter().copied().chain([explicit.count()]);
-        let own = |upto: u64| upto.saturating_sub(std::mem::replace(&mut below, upto));
-        let counts: Vec<u64> = cumulative.map(own).collect();
+        let bucket_count = |upto: u64| upto.saturating_sub(std::mem::replace(&mut below, upto));
+        let counts: Vec<u64> = cumulative.map(bucket_count).collect();
         explicit_distribution(explicit.bounds(), &counts, explicit.sum(), buckets)
     }
 
@@ -342,16 +342,15 @@ impl Distribution {
         }
         match (&self.layout, &earlier.layout) {
             (a, b) if a == b => any_bucket_decreased(&self.buckets, &earlier.buckets),
-            (Exponential { schema: a, zero: near }, Exponential { schema: b, zero: far })
-                if a > b || near < far =>
+            (Exponential { schema: a, zero: zero_a }, Exponential { schema: b, zero: zero_b }) if a > b || zero_a < zero_b =>
             {
                 true
             }
             (Exponential { .. }, Exponential { .. }) | (Custom(_), Custom(_)) => {
-                let (mut now, layout) = (self.clone(), &self.layout);
-                let (_, then) = layout::reconcile(&mut now, earlier);
-                let has_widened = matches!(layout, Exponential { .. }) && now.layout != *layout;
-                has_widened || any_bucket_decreased(&now.buckets, &then)
+                let (mut current, layout) = (self.clone(), &self.layout);
+                let (_, earlier_buckets) = layout::reconcile(&mut current, earlier);
+                let has_widened = matches!(layout, Exponential { .. }) && current.layout != *layout;
+                has_widened || any_bucket_decreased(&current.buckets, &earlier_buckets)
             }
             (Custom(_), Exponential { .. }) | (Exponential { .. }, Custom(_)) => true,
             _ => any_bucket_decreased(&self.buckets, &earlier.buckets),
@@ -360,18 +359,16 @@ impl Distribution {
 }
 
 /// Returns `true` if the count of any bucket has decreased. One layout may be finer than the other.
-fn any_bucket_decreased(now: &[Bucket], earlier: &[Bucket]) -> bool {
-    let mut rest = now;
+fn any_bucket_decreased(current: &[Bucket], earlier: &[Bucket]) -> bool {
+    let mut rest = current;
     for bucket in earlier {
-        let within = rest.iter().take_while(|now| now.upper < bucket.upper).count();
-        let passed = rest[..within].iter().filter(|now| now.lower >= bucket.lower);
-        let mut now: f64 = passed.map(|now| now.count).sum();
-        rest = &rest[within..];
-        let overlaps = |now: &&Bucket| now.lower < bucket.upper || now.lower == bucket.lower;
+        let ending_before = rest.iter().take_while(|current| current.upper < bucket.upper).count();
+        let contained = rest[..ending_before].iter().filter(|current| current.lower >= bucket.lower);
+        let mut count: f64 = contained.map(|current| current.count).sum();
+        rest = &rest[ending_before..];
+        let overlaps = |current: &&Bucket| current.lower < bucket.upper || current.lower == bucket.lower;
         if let Some(last) = rest.first().filter(overlaps) {
-            now += last.count;
-        }
-        if now < bucket.count {
+            count += last.count; } if count < bucket.count {
             return true;
         }
     }
@@ -384,10 +381,10 @@ impl fmt::Display for Distribution {
         let number = crate::functions::number::short;
         write!(f, "{{count:{}, sum:{}", number(self.count), number(self.sum))?;
         for Bucket { lower, upper, count } in &self.buckets {
-            let first = if *lower < 0.0 { '[' } else { '(' };
-            let last = if *upper > 0.0 { ']' } else { ')' };
+            let open = if *lower < 0.0 { '[' } else { '(' };
+            let close = if *upper > 0.0 { ']' } else { ')' };
             let [lower, upper, count] = [lower, upper, count].map(|value| number(*value));
-            write!(f, ", {first}{lower},{upper}{last}:{count}")?;
+            write!(f, ", {open}{lower},{upper}{close}:{count}")?;
         }
         f.write_str("}")
     }
@@ -402,6 +399,7 @@ fn overlap(last: &Bucket, next: &Bucket) -> bool {
     next.lower < last.upper || next.lower == last.lower || next.upper == last.upper
 }
 
+/// Appends a bucket, or merges it into the last one if they overlap.
 fn push(buckets: &mut Vec<Bucket>, next: Bucket) {
     match buckets.last_mut().filter(|last| overlap(last, &next)) {
         Some(last) => {

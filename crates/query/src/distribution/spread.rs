@@ -77,8 +77,8 @@ impl Distribution {
 
     /// Returns `true` if NaN was observed. Such observations are counted but are in no bucket.
     pub(crate) fn has_nan(&self) -> bool {
-        let found = self.buckets.iter().map(|bucket| bucket.count);
-        self.sum.is_nan() && found.sum::<f64>() < self.count * (1.0 - 1e-9)
+        let counts = self.buckets.iter().map(|bucket| bucket.count);
+        self.sum.is_nan() && counts.sum::<f64>() < self.count * (1.0 - 1e-9)
     }
 
     /// Returns the fraction of observations between `lower` and `upper`, or NaN if there are no
@@ -117,8 +117,8 @@ impl Distribution {
             return bucket.count;
         }
         let Some(Bucket { lower, upper, count }) = self.interpolation_range(*bucket) else {
-            // The bucket has only one finite bound, so all its observations are assumed to be
-            // there.
+            // The bucket has only one finite bound, so all its observations are assumed to lie at
+            // that bound.
             return if bucket.lower.is_infinite() { bucket.count } else { 0.0 };
         };
         let share = if self.is_exponential(bucket) {

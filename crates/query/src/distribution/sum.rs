@@ -16,8 +16,8 @@ pub(crate) struct HistogramSum {
     is_gauge: bool,
     /// Present if the result is the mean.
     mean: Option<Scaling>,
-    /// Replaces the other totals from the first float histogram on, because both of its views must
-    /// be added.
+    /// Once a float histogram is added, this total replaces the others, because both views of such
+    /// a histogram must be summed.
     with_views: Option<Box<Distribution>>,
 }
 
@@ -31,7 +31,8 @@ struct BucketSum {
 /// Keeps the totals of a mean finite, by scaling them down before they can overflow.
 #[derive(Debug)]
 struct Scaling {
-    histograms: f64,
+    /// The number of histograms added.
+histograms: f64,
     /// Applied to every term. It is a power of two, so scaling does not round.
     factor: f64,
     /// An upper bound for the magnitude of every finite total.
@@ -92,11 +93,11 @@ impl HistogramSum {
             return Fit::Incompatible;
         };
         if let Some(common) = common {
-            let moved = std::mem::take(&mut self.buckets).into_iter().map(|own| {
-                let (lower, upper) = layout::bounds_in(&own.bucket(), &self.layout, &common);
-                BucketSum { lower, upper, ..own }
+            let converted = std::mem::take(&mut self.buckets).into_iter().map(|existing| {
+                let (lower, upper) = layout::bounds_in(&existing.bucket(), &self.layout, &common);
+                BucketSum { lower, upper, ..existing }
             });
-            self.buckets = merged(&[], moved);
+            self.buckets = merged(&[], converted);
             self.layout = common;
         }
         let factor = self.factor_for(other);
@@ -106,8 +107,8 @@ impl HistogramSum {
         let same = |(a, b): (&BucketSum, &Bucket)| a.lower == b.lower && a.upper == b.upper;
         let is_same_length = self.buckets.len() == other.buckets.len();
         if is_same_length && self.buckets.iter().zip(&other.buckets).all(same) {
-            for (own, added) in self.buckets.iter_mut().zip(&other.buckets) {
-                own.count.add(added.count * factor);
+            for (existing, added) in self.buckets.iter_mut().zip(&other.buckets) {
+                existing.count.add(added.count * factor);
             }
             return fit;
         }
@@ -125,7 +126,7 @@ impl HistogramSum {
     }
 
     /// Returns the factor for the terms of `next`. For a mean, this counts `next` and first halves
-    /// the totals as often as needed for it to fit.
+    /// the totals until adding `next` cannot overflow.
     fn factor_for(&mut self, next: &Distribution) -> f64 {
         let Some(mean) = &mut self.mean else { return 1.0 };
         mean.histograms += 1.0;
@@ -178,8 +179,8 @@ impl HistogramSum {
 }
 
 /// Merges two ascending sequences of buckets, joining those that overlap.
-fn merged(own: &[BucketSum], added: impl ExactSizeIterator<Item = BucketSum>) -> Vec<BucketSum> {
-    let mut out: Vec<BucketSum> = Vec::with_capacity(own.len().max(added.len()) + 8);
+fn merged(existing: &[BucketSum], added: impl ExactSizeIterator<Item = BucketSum>) -> Vec<BucketSum> {
+    let mut out: Vec<BucketSum> = Vec::with_capacity(existing.len().max(added.len()) + 8);
     let mut push = |next: BucketSum| match out.last_mut() {
         Some(last) if overlap(&last.bucket(), &next.bucket()) => {
             last.upper = last.upper.max(next.upper);
@@ -187,14 +188,14 @@ fn merged(own: &[BucketSum], added: impl ExactSizeIterator<Item = BucketSum>) ->
         }
         _ => out.push(next),
     };
-    let mut own = own.iter().copied().peekable();
+    let mut existing = existing.iter().copied().peekable();
     for next in added {
-        while let Some(earlier) = own.next_if(|own| precedes(&own.bucket(), &next.bucket())) {
+        while let Some(earlier) = existing.next_if(|existing| precedes(&existing.bucket(), &next.bucket())) {
             push(earlier);
         }
         push(next);
     }
-    for remaining in own {
+    for remaining in existing {
         push(remaining);
     }
     out

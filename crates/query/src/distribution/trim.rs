@@ -3,16 +3,16 @@
 use super::{Bucket, Distribution, Layout};
 
 impl Distribution {
-    /// Returns the observations below `at`, or those above it.
+    /// Returns the observations below `threshold`, or those above it.
     ///
     /// As in Prometheus 3.14, the sum is estimated from the buckets that remain. If no bucket loses
     /// anything, the exact count and sum are kept.
-    pub(crate) fn trimmed(&self, at: f64, keeps_below: bool) -> Distribution {
+    pub(crate) fn trimmed(&self, threshold: f64, keeps_below: bool) -> Distribution {
         let mut trimmed = self.clone();
         trimmed.compact();
         let (mut count, mut sum, mut has_changed) = (0.0, 0.0, false);
         for bucket in &mut trimmed.buckets {
-            let (share, value) = self.remainder(bucket, at, keeps_below);
+            let (share, value) = self.remainder(bucket, threshold, keeps_below);
             has_changed |= share != 1.0;
             if share == 0.0 {
                 bucket.count = 0.0;
@@ -30,33 +30,33 @@ impl Distribution {
     }
 
     /// Returns the share of a bucket that remains, and the value that represents that share.
-    fn remainder(&self, bucket: &Bucket, at: f64, keeps_below: bool) -> (f64, f64) {
+    fn remainder(&self, bucket: &Bucket, threshold: f64, keeps_below: bool) -> (f64, f64) {
         let is_geometric = self.is_exponential(bucket);
         let is_zero_bucket = !is_geometric && matches!(self.layout, Layout::Exponential { .. });
         let (lower, upper) =
             if is_zero_bucket { self.zero_range(bucket) } else { (bucket.lower, bucket.upper) };
         // Prometheus removes a zero bucket of width 0 in `</ 0`, but keeps it in `>/ 0`.
-        let is_removed_first = is_zero_bucket && keeps_below && at <= lower;
-        let is_whole = if keeps_below { upper <= at } else { lower >= at };
+        let is_removed_first = is_zero_bucket && keeps_below && threshold <= lower;
+        let is_whole = if keeps_below { upper <= threshold } else { lower >= threshold };
         if is_whole && !is_removed_first {
             return (1.0, midpoint(lower, upper, is_geometric));
         }
-        let is_split = lower < at && at < upper;
+        let is_split = lower < threshold && threshold < upper;
         if !is_split {
             return (0.0, 0.0);
         }
         let lower = match (lower.is_infinite(), upper.is_infinite()) {
             (false, false) => lower,
             // A first bucket with a positive upper bound is taken to start at zero.
-            (true, false) if at >= 0.0 => 0.0,
+            (true, false) if threshold >= 0.0 => 0.0,
             // Other unbounded buckets cannot be interpolated. They remain whole, at the threshold,
             // if their unbounded side is kept.
-            (true, false) if keeps_below && upper <= 0.0 => return (1.0, at),
-            (false, true) if !keeps_below => return (1.0, at),
+            (true, false) if keeps_below && upper <= 0.0 => return (1.0, threshold),
+            (false, true) if !keeps_below => return (1.0, threshold),
             _ => return (0.0, 0.0),
         };
         let scale = |value: f64| if is_geometric { value.abs().log2() } else { value };
-        let (from, to) = if keeps_below { (lower, at) } else { (at, upper) };
+        let (from, to) = if keeps_below { (lower, threshold) } else { (threshold, upper) };
         let share = (scale(to) - scale(from)) / (scale(upper) - scale(lower));
         (share, midpoint(from, to, is_geometric))
     }

@@ -4,7 +4,7 @@ use crate::calendar::civil;
 use jiff::civil::DateTime;
 
 /// The functions are defined for 100,000 years on either side of 1970, in seconds.
-const RANGE: f64 = 100_000.0 * 365.0 * 86_400.0;
+const MAX_SECONDS: f64 = 100_000.0 * 365.0 * 86_400.0;
 
 /// Extracts a field from the result of [`civil`].
 pub(crate) type Part = fn(i64, DateTime) -> i64;
@@ -25,7 +25,7 @@ pub(crate) fn named(name: &str) -> Option<Part> {
 
 /// Returns a field of a Unix timestamp, or NaN if the timestamp is out of range.
 pub(crate) fn extract(part: Part, seconds: f64) -> f64 {
-    if !(-RANGE..RANGE).contains(&seconds) {
+    if !(-MAX_SECONDS..MAX_SECONDS).contains(&seconds) {
         return f64::NAN;
     }
     let (year, time) = civil(seconds as i64 * 1_000);

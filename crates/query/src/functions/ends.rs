@@ -53,11 +53,11 @@ fn interpolate<V: SampleValue>(
     at: i64,
     is_counter: bool,
 ) -> V {
-    let part = (at - before.0) as f64 / (after.0 - before.0) as f64;
+    let fraction = (at - before.0) as f64 / (after.0 - before.0) as f64;
     let mut value = after.1.clone();
-    value.scale(part);
+    value.scale(fraction);
     if !(is_counter && after.1.is_reset_of(&before.1)) {
-        value.add(&before.1, 1.0 - part);
+        value.add(&before.1, 1.0 - fraction);
     }
     value
 }
@@ -78,26 +78,25 @@ fn change<V: SampleValue>(
     if samples[last].0 <= from_ms || (is_smoothed && samples[first].0 > to_ms) {
         return None;
     }
-    let value = |at: i64, before: usize| match samples.get(before + 1) {
-        Some(after) if is_smoothed && samples[before].0 < at => {
-            interpolate(&samples[before], after, at, is_counter)
+    let value = |at: i64, previous: usize| match samples.get(previous + 1) {
+        Some(after) if is_smoothed && samples[previous].0 < at => {
+            interpolate(&samples[previous], after, at, is_counter)
         }
-        _ => samples[before].1.clone(),
+        _ => samples[previous].1.clone(),
     };
     let start = value(from_ms, first);
-    let stop = if samples[last].0 <= to_ms { last } else { last.saturating_sub(1) };
-    let stop = if samples[stop].0 >= to_ms { samples[stop].1.clone() } else { value(to_ms, stop) };
+    let stop_index = if samples[last].0 <= to_ms { last } else { last.saturating_sub(1) }; let stop = if samples[stop_index].0 >= to_ms { samples[stop_index].1.clone() } else { value(to_ms, stop_index) };
     let mut result = stop.clone();
     result.add(&start, -1.0);
     if is_counter {
         let within =
             samples[first..=last].iter().filter(|(time, _)| from_ms < *time && *time < to_ms);
-        let mut before = &start;
-        for now in within.map(|(_, value)| value).chain([&stop]) {
-            if now.is_reset_of(before) {
-                result.add(before, 1.0);
+        let mut previous = &start;
+        for current in within.map(|(_, value)| value).chain([&stop]) {
+            if current.is_reset_of(previous) {
+                result.add(previous, 1.0);
             }
-            before = now;
+            previous = current;
         }
     }
     Some(result)
@@ -116,7 +115,7 @@ pub(super) fn boundary_change(
         let change = change(window.floats, window.span, is_smoothed, is_counter)?;
         return Some(Sample::Float(change * scale));
     }
-    if window.histograms.iter().any(|(_, one)| one.is_gauge() == is_counter) {
+    if window.histograms.iter().any(|(_, histogram)| histogram.is_gauge() == is_counter) {
         let kind = if is_counter { "counter" } else { "gauge" };
         window.warn(&format!("this native histogram metric is not a {kind}:"));
     }
@@ -134,19 +133,17 @@ pub(super) fn boundary_change(
 /// the range itself has no sample.
 pub(super) fn anchored<'a>(window: &Window<'a>) -> Option<Window<'a>> {
     let from = window.span.from_ms;
-    let float = window.floats.partition_point(|(time, _)| *time <= from);
-    let histogram = window.histograms.partition_point(|(time, _)| *time <= from);
-    if float == window.floats.len() && histogram == window.histograms.len() {
+    let first_float = window.floats.partition_point(|(time, _)| *time <= from);
+    let first_histogram = window.histograms.partition_point(|(time, _)| *time <= from);
+    if first_float == window.floats.len() && first_histogram == window.histograms.len() {
         return None;
     }
-    let time = |before: Option<usize>, time: &dyn Fn(usize) -> i64| before.map(time);
-    let float_time = time(float.checked_sub(1), &|at| window.floats[at].0);
-    let histogram_time = time(histogram.checked_sub(1), &|at| window.histograms[at].0);
+    let float_time = first_float.checked_sub(1).map(|at| window.floats[at].0); let histogram_time = first_histogram.checked_sub(1).map(|at| window.histograms[at].0);
     let is_float = float_time.is_some() && float_time >= histogram_time;
     let is_histogram = !is_float && histogram_time.is_some();
     Some(Window {
-        floats: &window.floats[float - usize::from(is_float)..],
-        histograms: &window.histograms[histogram - usize::from(is_histogram)..],
+        floats: &window.floats[first_float - usize::from(is_float)..],
+        histograms: &window.histograms[first_histogram - usize::from(is_histogram)..],
         ..*window
     })
 }
@@ -185,9 +182,9 @@ impl Evaluation<'_> {
         histograms: &Histograms,
         mut points: Points,
     ) -> Points {
-        let warn = |what: &str| {
+        let warn = |message: &str| {
             let metric = labels.metric().unwrap_or_default();
-            self.warn(Some(selector.at), || format!("{what} for metric name {metric:?}"));
+            self.warn(Some(selector.at), || format!("{message} for metric name {metric:?}"));
         };
         if !floats.is_empty() && !histograms.is_empty() && !points.is_empty() {
             warn("encountered a mix of histograms and floats");

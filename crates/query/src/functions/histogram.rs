@@ -40,10 +40,10 @@ impl Histograms {
             if upper_bound(&series.labels).is_none() && series.points.iter().any(is_float) {
                 evaluation.warn(arg.at(), || {
                     let (le, metric) = (series.labels.get(BUCKET_BOUND), series.labels.metric());
-                    let what = "bucket label \"le\" is missing or has a malformed value of";
+                    let message = "bucket label \"le\" is missing or has a malformed value of";
                     let metric =
                         metric.map_or(String::new(), |name| format!(" for metric name {name:?}"));
-                    format!("{what} {:?}{metric}", le.unwrap_or_default())
+                    format!("{message} {:?}{metric}", le.unwrap_or_default())
                 });
             }
         }
@@ -74,15 +74,15 @@ impl Histograms {
             let same = classic.iter_mut().find(|(labels, _)| *labels == series.labels);
             let Some((labels, by_step)) = same else { continue };
             series.points.retain(|point| {
-                let is_both = !std::mem::take(&mut by_step[point.step as usize]).is_empty();
-                if is_both {
+                let has_both_forms = !std::mem::take(&mut by_step[point.step as usize]).is_empty();
+                if has_both_forms {
                     evaluation.warn(arg.at(), || {
                         let metric = labels.metric().unwrap_or_default();
-                        let what = "vector contains a mix of classic and native histograms";
-                        format!("{what} for metric name {metric:?}")
+                        let message = "vector contains a mix of classic and native histograms";
+                        format!("{message} for metric name {metric:?}")
                     });
                 }
-                !is_both
+                !has_both_forms
             });
         }
         Ok(Histograms { native: vector, classic })
@@ -130,8 +130,8 @@ impl Histograms {
         q_node: &Node,
         at: Option<u32>,
     ) -> Result<Vec<StepSeries>> {
-        if let Some(bad) = q.iter().find(|q| !(0.0..=1.0).contains(*q)) {
-            evaluation.warn(q_node.at().or(at), || bad_quantile(*bad));
+        if let Some(invalid) = q.iter().find(|q| !(0.0..=1.0).contains(*q)) {
+            evaluation.warn(q_node.at().or(at), || bad_quantile(*invalid));
         }
         let is_prometheus_2 = !evaluation.settings.left_open;
         for series in &self.native {
@@ -142,8 +142,8 @@ impl Histograms {
                     let is_nan = histogram.quantile(q[point.step as usize]).is_nan();
                     let result = if is_nan { "NaN" } else { "skewed higher" };
                     evaluation.inform(at, || {
-                        let what = "input to histogram_quantile has NaN observations, result is";
-                        format!("{what} {result} for metric name {metric:?}")
+                        let message = "input to histogram_quantile has NaN observations, result is";
+                        format!("{message} {result} for metric name {metric:?}")
                     });
                 }
             }
@@ -159,7 +159,8 @@ impl Histograms {
 /// Evaluates `histogram_quantile`.
 pub(crate) fn quantile(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let q = evaluation.scalar(&args[0])?;
-    // This avoids holding the buckets of every series at every step at once.
+    // Passing the quantile to the range function avoids holding the buckets of every series at
+    // every step at once.
     if matches!(args[1].bare(), Node::Call(_, Function { rule: Rule::Range(_), .. }, _)) {
         evaluation.quantiles = Some(q.clone());
     }
@@ -192,8 +193,8 @@ pub(crate) fn fraction(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result
             .any(|point| point.value.as_histogram().is_some_and(|histogram| histogram.has_nan()))
         {
             evaluation.inform(at, || {
-                let what = "input to histogram_fraction has NaN observations, which are excluded from all fractions";
-                format!("{what} for metric name {metric:?}")
+                let message = "input to histogram_fraction has NaN observations, which are excluded from all fractions";
+                format!("{message} for metric name {metric:?}")
             });
         }
     }
@@ -220,16 +221,16 @@ fn normalize(buckets: &mut Vec<ClassicBucket>) -> (Option<f64>, bool) {
         }
         same
     });
-    let (mut before, mut was_corrected) = (buckets[0].count, false);
+    let (mut previous, mut was_corrected) = (buckets[0].count, false);
     for ClassicBucket { count, .. } in &mut buckets[1..] {
-        let is_rounded = (*count - before).abs() < 1e-12 * (count.abs() + before.abs());
-        if is_rounded || *count < before {
-            was_corrected |= !is_rounded;
-            *count = before;
+        let is_rounding_error = (*count - previous).abs() < 1e-12 * (count.abs() + previous.abs());
+        if is_rounding_error || *count < previous {
+            was_corrected |= !is_rounding_error;
+            *count = previous;
         }
-        before = *count;
+        previous = *count;
     }
-    (Some(before).filter(|total| *total != 0.0), was_corrected)
+    (Some(previous).filter(|total| *total != 0.0), was_corrected)
 }
 
 fn classic_quantile(q: f64, buckets: &[ClassicBucket], total: Option<f64>) -> f64 {
@@ -275,7 +276,7 @@ fn classic_fraction(lower: f64, upper: f64, buckets: &[ClassicBucket], total: Op
         let at = buckets.partition_point(|bucket| bucket.upper < value);
         let Some(&ClassicBucket { upper, count }) = buckets.get(at) else { return total };
         let (start, below) = match at.checked_sub(1) {
-            Some(before) => (buckets[before].upper, buckets[before].count),
+            Some(previous) => (buckets[previous].upper, buckets[previous].count),
             None if upper > 0.0 => (0.0, 0.0),
             None => (f64::NEG_INFINITY, 0.0),
         };
