@@ -252,7 +252,7 @@ fn set_operation(
     let without_points = |vector: &[StepSeries]| -> Vec<StepSeries> {
         vector
             .iter()
-            .map(|l| StepSeries { labels: l.labels.clone(), points: Points::new() })
+            .map(|series| StepSeries { labels: series.labels.clone(), points: Points::new() })
             .collect()
     };
     let (mut from_lhs, mut from_rhs) = (without_points(&lhs), without_points(if expr.op == Op::Or { &rhs } else { &[] }));

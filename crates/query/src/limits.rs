@@ -1,4 +1,4 @@
-//! Internal limits of queries. The released ones are in [`tachometer_support::limits`].
+//! Internal limits of queries. The public limits are in [`tachometer_support::limits`].
 
 use std::time::Duration;
 

@@ -123,10 +123,10 @@ impl fmt::Debug for Matcher {
 /// in bytes.
 pub(crate) fn anchored(pattern: &str) -> Result<(Regex, usize), QueryError> {
     // Compile the bare pattern first: `a)(b` is invalid, but would be valid inside the parentheses.
-    let whole =
+    let compile_anchored =
         |pattern: &str| compile(pattern).and_then(|_| compile(&format!("^(?s:{pattern})$")));
-    let regex = whole(pattern).or_else(|error| match error {
-        regex::Error::Syntax(_) => whole(&escape_literal_braces(pattern)).map_err(|_| error),
+    let regex = compile_anchored(pattern).or_else(|error| match error {
+        regex::Error::Syntax(_) => compile_anchored(&escape_literal_braces(pattern)).map_err(|_| error),
         error => Err(error),
     });
     let (regex, bytes) = regex.map_err(|error| regex_error(pattern, error))?;
@@ -136,15 +136,15 @@ pub(crate) fn anchored(pattern: &str) -> Result<(Regex, usize), QueryError> {
 
 /// Escapes each brace that does not start a repetition, because in Go `a{b}` matches literally.
 fn escape_literal_braces(pattern: &str) -> String {
-    let repeats = |rest: &str| {
+    let is_repetition = |rest: &str| {
         let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        let times = rest.split_once('}').map_or("", |(times, _)| times);
-        let (min, max) = times.split_once(',').unwrap_or((times, ""));
+        let counts = rest.split_once('}').map_or("", |(counts, _)| counts);
+        let (min, max) = counts.split_once(',').unwrap_or((counts, ""));
         !min.is_empty() && digits(min) && digits(max)
     };
     let (mut out, mut is_escaped) = (String::with_capacity(pattern.len() + 1), false);
     for (at, character) in pattern.char_indices() {
-        if character == '{' && !is_escaped && !repeats(&pattern[at + 1..]) {
+        if character == '{' && !is_escaped && !is_repetition(&pattern[at + 1..]) {
             out.push('\\');
         }
         is_escaped = character == '\\' && !is_escaped;
@@ -161,7 +161,7 @@ fn compile(pattern: &str) -> Result<(Regex, usize), regex::Error> {
         let mut builder = RegexBuilder::new(pattern);
         match builder.size_limit(limit).dfa_size_limit(limit).build() {
             Err(regex::Error::CompiledTooBig(_)) if limit < MAX_QUERY_REGEX_BYTES => limit <<= 2,
-            found => return found.map(|regex| (regex, REGEX_PARTS * limit)),
+            result => return result.map(|regex| (regex, REGEX_PARTS * limit)),
         }
     }
 }

@@ -42,7 +42,7 @@ pub fn noted<R>(read: impl FnOnce() -> R) -> (R, Notes) {
     (read(), notes.take())
 }
 
-/// Collects annotations. The default discards them. Clones share their annotations.
+/// Collects annotations. The default value discards them instead. Clones share one collection.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Annotations(Option<Rc<RefCell<Notes>>>);
 

@@ -4,14 +4,14 @@ pub use crate::functions::number::{number_text, quantile_of_sorted, sort, write_
 
 use std::fmt::Write as _;
 
-/// Appends samples as comma-separated `[time,"value"]` pairs, until `out` has at least `size`
+/// Appends samples as comma-separated `[time,"value"]` pairs, until `out` has at least `target_len`
 /// bytes. Returns the number of samples written, which is at least one unless `samples` is empty.
-pub fn points(out: &mut String, samples: &[(i64, f64)], size: usize) -> usize {
-    for (nth, &(time_ms, value)) in samples.iter().enumerate() {
-        if nth > 0 && out.len() >= size {
-            return nth;
+pub fn points(out: &mut String, samples: &[(i64, f64)], target_len: usize) -> usize {
+    for (index, &(time_ms, value)) in samples.iter().enumerate() {
+        if index > 0 && out.len() >= target_len {
+            return index;
         }
-        out.push_str(if nth > 0 { ",[" } else { "[" });
+        out.push_str(if index > 0 { ",[" } else { "[" });
         seconds(out, time_ms);
         out.push_str(",\"");
         number(out, value);
@@ -34,8 +34,8 @@ pub fn seconds(out: &mut String, ms: i64) {
 /// Appends the shortest representation of a number. It has an exponent if the magnitude is below
 /// 1e-6 (except for zero) or at least 1e21.
 pub fn number(out: &mut String, value: f64) {
-    let size = value.abs();
-    if !value.is_finite() || size == 0.0 || (1e-6..1e21).contains(&size) {
+    let magnitude = value.abs();
+    if !value.is_finite() || magnitude == 0.0 || (1e-6..1e21).contains(&magnitude) {
         return write_number(out, value);
     }
     scientific(out, value);

@@ -109,10 +109,10 @@ impl Node {
             Node::Binary(expr) => {
                 let sides = [&expr.lhs, &expr.rhs];
                 sides.iter().any(|side| side.returns() == Type::Scalar)
-                    && sides.iter().all(|side| side.is_infallible())
+                    && sides.iter().matrix(|side| side.is_infallible())
             }
             Node::Call(_, _, args) => {
-                matches!(&args[..], [all @ Node::Matrix(..)] if all.is_infallible())
+                matches!(&args[..], [matrix @ Node::Matrix(..)] if matrix.is_infallible())
             }
             _ => false,
         }
@@ -155,8 +155,8 @@ impl Node {
                 expr.all().any(|matchers| predicate(matchers, shifted(expr.shift)))
             }
             Node::Matrix(expr, range) => {
-                let back = shifted(expr.shift).saturating_add(*range);
-                expr.all().any(|matchers| predicate(matchers, back))
+                let back_ms = shifted(expr.shift).saturating_add(*range);
+                expr.all().any(|matchers| predicate(matchers, back_ms))
             }
             Node::Subquery(expr) => expr
                 .inner
@@ -174,10 +174,10 @@ impl Node {
         if matches!(op, Op::And | Op::Unless) {
             return lhs.threshold();
         }
-        let (right, left) = op.comparison().filter(|_| !return_bool)?;
+        let (op_name, swapped_name) = op.comparison().filter(|_| !return_bool)?;
         match (lhs.number(), rhs.number()) {
-            (None, Some(number)) => Some((right, number)),
-            (Some(number), None) => Some((left, number)),
+            (None, Some(number)) => Some((op_name, number)),
+            (Some(number), None) => Some((swapped_name, number)),
             _ => None,
         }
     }
@@ -318,7 +318,7 @@ impl Matching {
     }
 }
 
-/// The operand of which several series may match one series of the other.
+/// The "many" operand of a many-to-one match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ManySide {
     /// Series are matched one to one.
@@ -403,7 +403,7 @@ const AGGREGATE_OPS: [(&str, AggregateOp); 14] = [
     ("count_values", AggregateOp::CountValues),
 ];
 
-/// How much of a selector's histograms the enclosing expression needs.
+/// How much of each selected histogram the enclosing expression needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Needs {
     #[default]
@@ -421,7 +421,7 @@ impl AggregateOp {
     }
 
     pub(crate) fn named(name: &str) -> Option<AggregateOp> {
-        AGGREGATE_OPS.iter().find(|(known, _)| *known == name).map(|(_, op)| *op)
+        AGGREGATE_OPS.iter().find(|(candidate, _)| *candidate == name).map(|(_, op)| *op)
     }
 
     /// Returns the aggregation's name in PromQL.
@@ -429,7 +429,7 @@ impl AggregateOp {
         AGGREGATE_OPS.iter().find(|(_, op)| *op == self).map_or("", |(name, _)| name)
     }
 
-    /// Returns how much of its input histograms the aggregation needs.
+    /// Returns how much of each input histogram the aggregation needs.
     pub(crate) fn needs(self) -> Needs {
         match self {
             AggregateOp::Bottomk

@@ -18,7 +18,7 @@ use tachometer_engine::resources::{Room, query_wait};
 pub struct ResponseLimit {
     /// The maximum length of the response.
     pub max_bytes: usize,
-    /// Returns the length of a part of the result in the response.
+    /// Returns the encoded length of a part of the result.
     pub measure: fn(Vec<SampleRange>) -> usize,
     /// The error for a longer response.
     pub error: QueryError,
@@ -31,7 +31,7 @@ pub struct Request {
     settings: Settings,
     max_bytes: Cell<usize>,
     deadline: Duration,
-    /// Dropped when the client disconnects.
+    /// Has no strong references once the client has disconnected.
     client: Option<Weak<()>>,
     samples: Cell<u64>,
     bytes: Cell<usize>,
@@ -109,7 +109,8 @@ impl Request {
         (read(), self.is_incomplete.take() == Some(true))
     }
 
-    pub(crate) fn skips_waiting(&self) -> bool {
+    /// Returns `true` during [`Request::without_waiting`], and then marks the result as incomplete.
+pub(crate) fn skips_waiting(&self) -> bool {
         let skips = self.is_incomplete.get().is_some();
         self.is_incomplete.set(skips.then_some(true));
         skips
@@ -156,8 +157,8 @@ impl Request {
 
     fn reserve(&self) -> Result<()> {
         if !self.is_exhausted.get() && self.bytes() <= self.max_bytes.get() {
-            let held = self.hold(&mut self.room.borrow_mut(), self.bytes());
-            held.inspect_err(|_| self.is_exhausted.set(true))?;
+            let result = self.reserve_in(&mut self.room.borrow_mut(), self.bytes());
+            result.inspect_err(|_| self.is_exhausted.set(true))?;
             self.reserved.set(self.bytes());
             return Ok(());
         }
@@ -176,13 +177,13 @@ impl Request {
     /// Reserves memory for a response, which outlives its request.
     pub fn keep(&self, bytes: usize) -> Result<Room> {
         let mut room = Room::default();
-        self.hold(&mut room, bytes)?;
+        self.reserve_in(&mut room, bytes)?;
         Ok(room)
     }
 
-    fn hold(&self, room: &mut Room, bytes: usize) -> Result<()> {
-        // Clients leave part of the budget to rules and the application, and all queries leave part
-        // to scrapes.
+    fn reserve_in(&self, room: &mut Room, bytes: usize) -> Result<()> {
+        // Client requests may fill two quarters of the budget, and the queries of rules and the
+        // application three. The rest is reserved for scrapes.
         let quarters = if self.client.is_some() { 2 } else { 3 };
         room.hold(bytes, quarters).map_err(|limit| QueryError::Unavailable {
             reason: format!(

@@ -5,9 +5,12 @@ use super::error::Result;
 use super::estimate::Sizing;
 use super::eval::{Evaluation, too_many_points};
 
-/// A result is measured before it grows further once it has reached the first size and is projected
-/// to reach the second, or the limit on points. Both sizes are in bytes.
-const MEASURE_THRESHOLDS: (usize, usize) = (2 << 20, 32 << 20);
+/// The size that a partial result must reach before its final size is projected.
+const MIN_BYTES_TO_PROJECT: usize = 2 << 20;
+
+/// A result that is projected to reach this size, or the limit on points, is measured before it
+/// grows further.
+const LARGE_RESULT_BYTES: usize = 32 << 20;
 
 /// The part of a result that comes from one series.
 pub(crate) trait Part {
@@ -27,8 +30,8 @@ impl Evaluation<'_> {
         series: &[S],
         mut make: impl FnMut(&mut Self, &S) -> Result<P>,
     ) -> Result<Vec<P>> {
-        let mut count = |evaluation: &mut Self, input: &S, points: &mut usize| {
-            let before = evaluation.request.bytes();
+        let mut make_counted = |evaluation: &mut Self, input: &S, points: &mut usize| {
+            let bytes_before = evaluation.request.bytes();
             let mut part = make(evaluation, input)?;
             part.shrink_to_fit();
             *points += part.points();
@@ -36,29 +39,29 @@ impl Evaluation<'_> {
                 return Err(too_many_points(evaluation.settings.max_points));
             }
             let part = Some(part).filter(|part| part.points() > 0);
-            evaluation.request.settle(before, part.as_ref().map_or(0, P::bytes))?;
+            evaluation.request.settle(bytes_before, part.as_ref().map_or(0, P::bytes))?;
             Ok(part)
         };
         let (mut parts, mut points) = (Vec::new(), 0);
-        let (start, mut is_measured) = (self.request.bytes(), self.sizing == Sizing::Fits);
+        let (start_bytes, mut is_measured) = (self.request.bytes(), self.sizing == Sizing::Fits);
         for (done, input) in series.iter().enumerate() {
             let (bytes, samples) = (self.request.bytes(), self.request.samples());
-            let grown = bytes - start;
+            let result_bytes = bytes - start_bytes;
             // With one point per series, the result is no larger than the selection.
             if !is_measured
                 && points > done
-                && grown >= MEASURE_THRESHOLDS.0
-                && (grown / done * series.len() >= MEASURE_THRESHOLDS.1
+                && result_bytes >= MIN_BYTES_TO_PROJECT
+                && (result_bytes / done * series.len() >= LARGE_RESULT_BYTES
                     || (points / done * series.len()) as u64 > self.settings.max_points)
             {
-                let mut all = points;
+                let mut total_points = points;
                 for remaining in &series[done..] {
-                    count(self, remaining, &mut all)?;
+                    make_counted(self, remaining, &mut total_points)?;
                 }
                 self.request.rewind(bytes, samples);
                 is_measured = true;
             }
-            parts.extend(count(self, input, &mut points)?);
+            parts.extend(make_counted(self, input, &mut points)?);
         }
         Ok(parts)
     }

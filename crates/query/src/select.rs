@@ -60,49 +60,49 @@ impl Evaluation<'_> {
         let last = last.saturating_add(margin);
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         let selected = self.select(selector, from, last)?;
-        self.collect(&selected, |this, series| {
+        self.collect(&selected, |evaluation, series| {
             let labels = series.labels().clone();
-            if this.needs == Needs::FloatsOnly && series.content() == Content::Histograms {
-                this.skipped_histograms = true;
+            if evaluation.needs == Needs::FloatsOnly && series.content() == Content::Histograms {
+                evaluation.skipped_histograms = true;
                 return Ok(StepSeries { labels, points: Points::new() });
             }
-            let before = this.request.bytes();
+            let bytes_before = evaluation.request.bytes();
             floats.clear();
             histograms.clear();
             series.floats(from, last, &mut floats);
             if series.content() != Content::Floats {
                 match lookups.count {
                     1 if margin == 0 => histograms.extend(series.latest_histogram(from, last)),
-                    _ if timestamps || this.needs == Needs::Presence => {
+                    _ if timestamps || evaluation.needs == Needs::Presence => {
                         series.counts(from, last, &mut floats);
                         floats.sort_by_key(|(time, _)| *time);
                     }
                     _ => series.histograms(from, last, &mut histograms),
                 }
             }
-            this.count_loaded(before, &floats, &histograms)?;
-            let mut points = this.last_samples(&lookups, offset, &floats, &histograms, timestamps);
+            evaluation.count_loaded(bytes_before, &floats, &histograms)?;
+            let mut points = evaluation.last_samples(&lookups, offset, &floats, &histograms, timestamps);
             if selector.ends == Ends::Smoothed && !timestamps {
                 floats.retain(|(_, value)| !is_stale(*value));
-                points = this.smoothed(selector, &labels, &lookups, &floats, &histograms, points);
+                points = evaluation.smoothed(selector, &labels, &lookups, &floats, &histograms, points);
             }
-            this.count_work(lookups.count)?;
+            evaluation.count_work(lookups.count)?;
             if fixed_time.is_some() {
-                points = repeated(&points, this.steps.count);
+                points = repeated(&points, evaluation.steps.count);
             }
             Ok(StepSeries { labels, points })
         })
     }
 
-    /// Counts the samples read from one series, and their memory since the total was `before`.
+    /// Counts the samples read from one series, and their memory since the total was `bytes_before`.
     pub(crate) fn count_loaded(
         &mut self,
-        before: usize,
+        bytes_before: usize,
         floats: &Vec<(i64, f64)>,
         histograms: &Histograms,
     ) -> Result<()> {
         let bytes: usize = histograms.iter().map(|(_, histogram)| histogram.bytes()).sum();
-        self.request.settle(before, floats.capacity() * size_of::<(i64, f64)>() + bytes)?;
+        self.request.settle(bytes_before, floats.capacity() * size_of::<(i64, f64)>() + bytes)?;
         let weight = histograms.iter().map(|(_, histogram)| histogram.buckets().len() + 1);
         // A histogram counts as one sample per bucket, plus one.
         self.read(floats.len() + weight.sum::<usize>())
@@ -142,8 +142,8 @@ impl Evaluation<'_> {
             let to = time.saturating_sub(offset);
             let from = self.settings.oldest(to, self.settings.lookback_ms());
             float += floats[float..].iter().take_while(|(time, _)| *time <= to).count();
-            let more = histograms[histogram..].iter();
-            histogram += more.take_while(|(time, _)| *time <= to).count();
+            let remaining = histograms[histogram..].iter();
+            histogram += remaining.take_while(|(time, _)| *time <= to).count();
             let float = floats[..float].last().filter(|(time, _)| *time >= from);
             let histogram = histograms[..histogram].last().filter(|(time, _)| *time >= from);
             let sample = pick_sample(float, histogram, Ordering::Greater);

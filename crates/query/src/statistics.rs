@@ -76,10 +76,10 @@ pub fn exponential_moving_average(samples: &[TimedValue], half_life_ms: i64) -> 
     let mut last: Option<TimedValue> = None;
     let next = |&(time, value): &TimedValue| {
         let average = match last {
-            Some((before, average)) => {
-                let half_lives = (time - before) as f64 / half_life_ms.max(1) as f64;
-                let kept = 0.5f64.powf(half_lives);
-                average * kept + value * (1.0 - kept)
+            Some((previous_time, average)) => {
+                let half_lives = (time - previous_time) as f64 / half_life_ms.max(1) as f64;
+                let decay = 0.5f64.powf(half_lives);
+                average * decay + value * (1.0 - decay)
             }
             None => value,
         };

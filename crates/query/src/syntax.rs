@@ -41,10 +41,10 @@ pub trait Inspect {
         }
     }
 
-    /// Returns `true` if `holds` returns `true` for any selector. `holds` receives the selector's
+    /// Returns `true` if `predicate` returns `true` for any selector. `predicate` receives the selector's
     /// matchers and how far back it reads, in milliseconds.
-    fn any_selector(&self, mut holds: impl FnMut(&[Matcher], i64) -> bool) -> bool {
-        self.root().any_selector(0, &mut holds)
+    fn any_selector(&self, mut predicate: impl FnMut(&[Matcher], i64) -> bool) -> bool {
+        self.root().any_selector(0, &mut predicate)
     }
 
     /// Returns the operator and the number that the query's values are compared with. For `5 < a`,

@@ -93,17 +93,17 @@ impl StepSeries {
     /// consecutive points share is counted once.
     pub(crate) fn bytes(&self) -> usize {
         const LOOKUP_OVERHEAD: usize = 128;
-        let own =
+        let base_bytes =
             LOOKUP_OVERHEAD + self.labels.bytes() + self.points.capacity() * size_of::<Point>();
         if let [point] = &self.points[..] {
-            return own + point.value.bytes();
+            return base_bytes + point.value.bytes();
         }
         let mut last = None;
         let histograms = self.points.iter().filter_map(|point| point.value.as_histogram());
         let distinct = histograms.filter(|histogram| {
             last.replace(Arc::as_ptr(histogram)) != Some(Arc::as_ptr(histogram))
         });
-        own + distinct.map(|histogram| histogram.bytes()).sum::<usize>()
+        base_bytes + distinct.map(|histogram| histogram.bytes()).sum::<usize>()
     }
 
     /// Converts the points to timestamped samples.
@@ -130,13 +130,15 @@ pub(crate) struct LabelSetIds<'a, F> {
     representatives: Vec<&'a Labels>,
     /// Maps a hash to an ID. After a collision, the next free hash is used.
     by_hash: HashMap<u64, usize, foldhash::fast::RandomState>,
-    last: usize,
+    /// The ID that was returned last.
+last: usize,
 }
 
 impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
     /// Creates a table for up to `sets` IDs, and counts its memory.
     pub(crate) fn new(request: &Request, sets: usize, keep: F) -> Result<Self> {
-        request.take(sets * 48)?;
+        const BYTES_PER_SET: usize = 48;
+request.take(sets * BYTES_PER_SET)?;
         Ok(LabelSetIds::uncounted(sets, keep))
     }
 
@@ -147,19 +149,19 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
 
     pub(crate) fn id(&mut self, labels: &'a Labels) -> usize {
         // Series are sorted, so the members of a group are often adjacent, and the two sides of an
-        // operator in the same order.
+        // operator are often in the same order. Try the last ID and its successor first.
         let agrees = |at: &usize| {
             self.representatives.get(*at).is_some_and(|first| first.agrees_with(labels, &self.keep))
         };
-        if let Some(near) = [self.last + 1, self.last].into_iter().find(agrees) {
-            self.last = near;
-            return near;
+        if let Some(adjacent) = [self.last + 1, self.last].into_iter().find(agrees) {
+            self.last = adjacent;
+            return adjacent;
         }
         let mut hash = labels.filtered_hash(&self.keep);
         self.last = loop {
             match *self.by_hash.entry(hash).or_insert(self.representatives.len()) {
                 new if new == self.representatives.len() => break new,
-                known if agrees(&known) => break known,
+                existing if agrees(&existing) => break existing,
                 _ => hash = hash.wrapping_add(1),
             }
         };

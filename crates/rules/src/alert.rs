@@ -2,9 +2,9 @@
 //! alerting rule's expression returns:
 //!
 //! - inactive → pending: the expression returns the label set;
-//! - pending → firing: it has done so for `for`;
-//! - pending → inactive: it no longer returns it;
-//! - firing → resolved: it has not returned it for `keep_firing_for`.
+//! - pending → firing: the expression has returned the label set for the `for` duration;
+//! - pending → inactive: the expression no longer returns the label set;
+//! - firing → resolved: the label set has been absent for `keep_firing_for`.
 //!
 //! Unlike in Prometheus, an alert ends only if its condition was observed to clear
 //! (`resolution.rs`), and a rule at its limit keeps its existing alerts and omits new ones. A
@@ -99,7 +99,7 @@ pub(crate) type Changes = Vec<(AlertState, Alert)>;
 /// the limit.
 pub(crate) fn advance(
     active: &mut BTreeMap<Labels, Alert>,
-    now: BTreeMap<Labels, (Labels, f64)>,
+    results: BTreeMap<Labels, (Labels, f64)>,
     now_ms: i64,
     (wait_ms, keep_firing_ms): (i64, i64),
     max_alerts: usize,
@@ -108,7 +108,7 @@ pub(crate) fn advance(
     let mut changes = Vec::new();
     let retention = RESOLVED_RETENTION.as_millis() as i64;
     active.retain(|labels, alert| {
-        if now.contains_key(labels) || (alert.is_active() && !has_cleared(alert)) {
+        if results.contains_key(labels) || (alert.is_active() && !has_cleared(alert)) {
             return true;
         }
         match alert.state {
@@ -134,18 +134,18 @@ pub(crate) fn advance(
         }
     });
     let mut count = active.values().filter(|alert| alert.is_active()).count();
-    let mut left_out = 0;
-    for (labels, (annotations, value)) in now {
+    let mut omitted = 0;
+    for (labels, (annotations, value)) in results {
         if !active.get(&labels).is_some_and(Alert::is_active) {
             // A resolved alert starts again as a new one.
             active.remove(&labels);
             if count >= max_alerts {
-                left_out += 1;
+                omitted += 1;
                 continue;
             }
             count += 1;
         }
-        let fresh = || Alert {
+        let new_alert = || Alert {
             labels: labels.clone(),
             annotations: Labels::empty(),
             state: AlertState::Inactive,
@@ -155,7 +155,7 @@ pub(crate) fn advance(
             resolved_at_ms: None,
             keep_firing_since_ms: None,
         };
-        let alert = active.entry(labels.clone()).or_insert_with(fresh);
+        let alert = active.entry(labels.clone()).or_insert_with(new_alert);
         alert.annotations = annotations;
         alert.value = value;
         alert.keep_firing_since_ms = None;
@@ -163,19 +163,19 @@ pub(crate) fn advance(
             alert.state = AlertState::Pending;
             changes.push((AlertState::Inactive, alert.clone()));
         }
-        let passed = now_ms.saturating_sub(alert.active_at_ms);
-        if alert.state == AlertState::Pending && passed >= wait_ms {
+        let elapsed_ms = now_ms.saturating_sub(alert.active_at_ms);
+        if alert.state == AlertState::Pending && elapsed_ms >= wait_ms {
             alert.state = AlertState::Firing;
             alert.fired_at_ms = Some(now_ms);
             changes.push((AlertState::Pending, alert.clone()));
         }
     }
-    forget_resolved(active);
-    (changes, left_out)
+    prune_resolved(active);
+    (changes, omitted)
 }
 
 /// Drops the oldest resolved alerts if there are more than [`MAX_RULE_ALERTS`].
-fn forget_resolved(active: &mut BTreeMap<Labels, Alert>) {
+fn prune_resolved(active: &mut BTreeMap<Labels, Alert>) {
     let mut ends: Vec<_> = active.values().filter_map(|alert| alert.resolved_at_ms).collect();
     if let Some(surplus) = ends.len().checked_sub(MAX_RULE_ALERTS + 1) {
         let (_, last, _) = ends.select_nth_unstable(surplus);

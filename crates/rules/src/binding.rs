@@ -48,15 +48,15 @@ impl BindingBudget {
     }
 
     /// Updates the total after a rule was evaluated, and releases the rule's bindings if they do
-    /// not fit. `before` is their size before the evaluation.
-    pub(crate) fn update(&mut self, binding: &Binding, before: usize) {
-        let (mut bindings, others) = (binding.lock(), self.bytes.saturating_sub(before));
-        self.bytes = others + bindings.bytes();
-        if self.bytes > others
+    /// not fit. `bytes_before` is their size before the evaluation.
+    pub(crate) fn update(&mut self, binding: &Binding, bytes_before: usize) {
+        let (mut bindings, other_bytes) = (binding.lock(), self.bytes.saturating_sub(bytes_before));
+        self.bytes = other_bytes + bindings.bytes();
+        if self.bytes > other_bytes
             && self.bytes > self.allowance.ask(self.bytes, within_cgroup(MAX_BINDING_BYTES))
         {
             bindings.release();
-            self.bytes = others;
+            self.bytes = other_bytes;
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Groups alerts by their cause, and names the node that is responsible.
 //!
 //! A dead node raises no alerts, while the remaining nodes do, so a list of alerts names every node
-//! but the faulty one. [`causes`] therefore looks at which node accuses which.
+//! but the faulty one. [`causes`] therefore attributes each alert by its peer labels.
 //!
 //! - An alert with one of the [`ACCUSED`] labels accuses that node. If the accuser is accused too,
 //!   the one that takes part in more accusations is at fault.
@@ -47,8 +47,8 @@ impl Cause {
     /// assert_eq!(causes[0].group_count(&alerts.each_ref()), 2);
     /// ```
     pub fn group_count(&self, alerts: &[&Labels]) -> usize {
-        let own = self.alerts.iter().filter_map(|at| alerts.get(*at));
-        let groups = own.map(|labels| GROUPS.map(|name| labels.get(name)));
+        let members = self.alerts.iter().filter_map(|index| alerts.get(*index));
+        let groups = members.map(|labels| GROUPS.map(|name| labels.get(name)));
         groups.filter(|group| group.iter().any(Option::is_some)).collect::<BTreeSet<_>>().len()
     }
 }
@@ -57,16 +57,16 @@ impl Cause {
 const ACCUSED: [&str; 3] = ["peer", "follower", "validator"];
 /// Labels that name the node that raised an alert.
 const REPORTERS: [&str; 3] = ["replica", "node", "node_id"];
-/// The name of a node whose alerts identify neither it nor its process.
+/// The name of a node whose alerts have neither a node label nor a process label.
 const THIS_NODE: &str = "this node";
 /// Labels that identify a cluster. Nodes of different clusters are unrelated.
 const CLUSTERS: [&str; 4] = ["cluster", "job", "namespace", "region"];
 /// Labels that identify a consensus group within a cluster.
 const GROUPS: [&str; 3] = ["group", "shard", "partition"];
-/// Labels that name a process: its own `instance`, and the `source` in a fleet's alerts about it.
+/// Labels that name a process: `instance` in its own alerts, and `source` in a fleet's alerts.
 const PROCESSES: [&str; 2] = ["instance", "source"];
 /// Components in which one node's fault also affects the others.
-const SHARED: [&str; 2] = ["consensus", "network"];
+const SHARED_COMPONENTS: [&str; 2] = ["consensus", "network"];
 
 /// The values of [`CLUSTERS`], followed by the process if node names are not unique without it.
 type Cluster<'a> = ([&'a str; CLUSTERS.len()], &'a str);
@@ -123,7 +123,7 @@ impl<'a> Report<'a> {
     /// Whether the alert reports a symptom without accusing a node.
     fn is_complaint(&self) -> bool {
         let component = self.labels.get("component");
-        self.accused.is_none() && component.is_some_and(|component| SHARED.contains(&component))
+        self.accused.is_none() && component.is_some_and(|component| SHARED_COMPONENTS.contains(&component))
     }
 
     /// The process, if the alert concerns it as a whole.
@@ -139,8 +139,8 @@ fn process_of(labels: &Labels) -> Option<&str> {
 
 /// The processes that a firing, critical fleet alert reports as unreachable.
 fn unreachable<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
-    let is_unreachable = |one: &&Report<'_>| {
-        one.is_firing && one.labels.get("component") == Some("fleet") && severity(one.labels) <= 1
+    let is_unreachable = |report: &&Report<'_>| {
+        report.is_firing && report.labels.get("component") == Some("fleet") && severity(report.labels) <= 1
     };
     reports.iter().filter(is_unreachable).filter_map(Report::process).collect()
 }
@@ -148,14 +148,14 @@ fn unreachable<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
 /// Whether several processes use the same node name, so that only the process distinguishes those
 /// nodes.
 fn has_ambiguous_node_names(alerts: &[(&Labels, AlertState)]) -> bool {
-    let mut known = BTreeMap::new();
+    let mut processes = BTreeMap::new();
     alerts.iter().any(|alert| {
         let (Some(node), Some(instance)) =
             (Report::new(*alert, false).reporter, process_of(alert.0))
         else {
             return false;
         };
-        *known.entry(node).or_insert(instance) != instance
+        *processes.entry(node).or_insert(instance) != instance
     })
 }
 
@@ -165,7 +165,7 @@ fn accusations<'a>(
     reports: &[Report<'a>],
     accuser: impl Fn(&Report<'a>) -> Option<Node<'a>>,
 ) -> BTreeSet<(Node<'a>, Node<'a>)> {
-    let pairs = reports.iter().filter_map(|one| accuser(one).zip(one.accused));
+    let pairs = reports.iter().filter_map(|report| accuser(report).zip(report.accused));
     pairs.filter(|(reporter, accused)| reporter != accused).collect()
 }
 
@@ -180,11 +180,12 @@ fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
 
 /// The nodes that are cut off from their peers.
 ///
-/// A node is cut off if two conditions hold. It has lost its quorum in some group. And in most of
-/// the groups in which it accuses a peer, it accuses several peers that no other node accuses. The
-/// second condition excludes a node that merely shares a few groups with two dead peers.
+/// A node is cut off if two conditions hold. First, it has lost its quorum in some group. Second,
+/// in most of the groups in which it accuses a peer, it accuses several peers that no other node
+/// accuses. The second condition excludes a node that merely shares a few groups with two dead
+/// peers.
 fn cut_off<'a>(reports: &[Report<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BTreeSet<Host<'a>> {
-    let pairs = accusations(reports, |one| Some(one.origin));
+    let pairs = accusations(reports, |report| Some(report.origin));
     let accusers = tally(pairs.iter().map(|(_, accused)| *accused));
     let unconfirmed =
         pairs.iter().filter(|(_, accused)| accusers[accused] == 1 && !is_down(*accused));
@@ -194,8 +195,8 @@ fn cut_off<'a>(reports: &[Report<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BT
     let accusing = tally(pairs.iter().map(|(reporter, _)| *reporter));
     let accusing = tally(accusing.into_keys().map(host_of));
     let is_isolated = |host: &Host<'a>| isolated.get(host).is_some_and(|n| 2 * n > accusing[host]);
-    let without_quorum = reports.iter().filter(|one| one.has_lost_quorum());
-    without_quorum.map(|one| host_of(one.origin)).filter(is_isolated).collect()
+    let without_quorum = reports.iter().filter(|report| report.has_lost_quorum());
+    without_quorum.map(|report| host_of(report.origin)).filter(is_isolated).collect()
 }
 
 /// The accused nodes, and the nodes at fault in each group.
@@ -213,11 +214,11 @@ impl<'a, 'b> Accusations<'a, 'b> {
         involvement: &'b BTreeMap<Node<'a>, usize>,
         cut_off: &'b BTreeSet<Host<'a>>,
     ) -> Self {
-        let by_others = reports.clone().filter(|one| one.reporter != one.accused);
-        let accused = by_others.filter_map(|one| one.accused).collect();
+        let by_others = reports.clone().filter(|report| report.reporter != report.accused);
+        let accused = by_others.filter_map(|report| report.accused).collect();
         let mut all = Accusations { involvement, cut_off, accused, culprits: BTreeMap::new() };
-        for one in reports {
-            if let Some(node) = all.culprit(one) {
+        for report in reports {
+            if let Some(node) = all.culprit(report) {
                 all.culprits.entry(node.0).or_default().insert(node);
             }
         }
@@ -226,9 +227,10 @@ impl<'a, 'b> Accusations<'a, 'b> {
 
     /// The node at fault for an alert that accuses a node or comes from one that is cut off.
     fn culprit(&self, report: &Report<'a>) -> Option<Node<'a>> {
-        // Without a node label, an alert about something else may not come from that node at all.
-        let is_own = report.reporter.is_some() || report.accused.is_some() || report.is_complaint();
-        if is_own && self.cut_off.contains(&host_of(report.origin)) {
+        // An alert without a node label may come from another part of the process, unless it is an
+        // accusation or a complaint.
+        let is_from_origin = report.reporter.is_some() || report.accused.is_some() || report.is_complaint();
+        if is_from_origin && self.cut_off.contains(&host_of(report.origin)) {
             return Some(report.origin);
         }
         let accused = report.accused?;
@@ -238,18 +240,18 @@ impl<'a, 'b> Accusations<'a, 'b> {
         suspect.filter(is_more_involved).or(Some(accused))
     }
 
-    fn has(&self, node: Node<'a>) -> bool {
+    fn is_culprit(&self, node: Node<'a>) -> bool {
         self.culprits.get(&node.0).is_some_and(|all| all.contains(&node))
     }
 
     /// The node to which an alert is attributed.
     fn blamed(&self, report: &Report<'a>) -> Option<Node<'a>> {
         self.culprit(report).or_else(|| {
-            if !report.is_complaint() || report.reporter.is_some_and(|own| self.has(own)) {
+            if !report.is_complaint() || report.reporter.is_some_and(|reporter| self.is_culprit(reporter)) {
                 return report.reporter;
             }
-            let of_group = self.culprits.get(&report.group).filter(|all| all.len() == 1);
-            of_group.and_then(|all| all.first().copied())
+            let culprits_in_group = self.culprits.get(&report.group).filter(|all| all.len() == 1);
+            culprits_in_group.and_then(|all| all.first().copied())
         })
     }
 }
@@ -294,79 +296,80 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     let mut reports: Vec<Report<'_>> =
         alerts.iter().map(|alert| Report::new(*alert, by_instance)).collect();
     let unreachable = unreachable(&reports);
-    for one in &mut reports {
-        if process_of(one.labels).is_some_and(|process| unreachable.contains(process)) {
-            one.accused = None;
+    for report in &mut reports {
+        if process_of(report.labels).is_some_and(|process| unreachable.contains(process)) {
+            report.accused = None;
         }
     }
     let directory = Directory::of(&reports);
-    let pairs = accusations(&reports, |one| one.reporter);
+    let pairs = accusations(&reports, |report| report.reporter);
     let involvement = tally(pairs.iter().flat_map(|(reporter, accused)| [*reporter, *accused]));
-    let is_down = |node| directory.process_of(node).is_some_and(|one| unreachable.contains(one));
+    let is_down = |node| directory.process_of(node).is_some_and(|process| unreachable.contains(process));
     let cut_off = cut_off(&reports, is_down);
     let all = Accusations::of(reports.iter(), &involvement, &cut_off);
     let firing =
-        Accusations::of(reports.iter().filter(|one| one.is_firing), &involvement, &cut_off);
-    let known = |one: &Report<'_>| if one.is_firing { &firing } else { &all };
-    let blamed: Vec<Option<Node<'_>>> = reports.iter().map(|one| known(one).blamed(one)).collect();
+        Accusations::of(reports.iter().filter(|report| report.is_firing), &involvement, &cut_off);
+    let accusations_for = |report: &Report<'_>| if report.is_firing { &firing } else { &all };
+    let blamed: Vec<Option<Node<'_>>> = reports.iter().map(|report| accusations_for(report).blamed(report)).collect();
     // The number of nodes in each group that raise an alert about themselves, without being
     // accused.
-    let own_reports = reports.iter().zip(&blamed).filter_map(|(one, node)| {
-        node.filter(|node| !known(one).has(*node)).map(|node| (one.kind(), node))
+    let own_reports = reports.iter().zip(&blamed).filter_map(|(report, node)| {
+        node.filter(|node| !accusations_for(report).is_culprit(*node)).map(|node| (report.kind(), node))
     });
     let reporters = tally(own_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
-    let mut whole: BTreeMap<&str, bool> = BTreeMap::new();
-    for one in &reports {
-        if let Some(process) = one.process() {
-            *whole.entry(process).or_default() |= one.is_firing;
+    // For each process with alerts about it as a whole, whether any of them is firing.
+let mut is_firing_by_process: BTreeMap<&str, bool> = BTreeMap::new();
+    for report in &reports {
+        if let Some(process) = report.process() {
+            *is_firing_by_process.entry(process).or_default() |= report.is_firing;
         }
     }
-    let key = |at: usize| {
-        let one = &reports[at];
-        let own = process_of(one.labels);
-        let process = match blamed[at] {
-            _ if own.is_some_and(|own| unreachable.contains(own)) => own,
+    let key = |index: usize| {
+        let report = &reports[index];
+        let own_process = process_of(report.labels);
+        let process = match blamed[index] {
+            _ if own_process.is_some_and(|own_process| unreachable.contains(own_process)) => own_process,
             Some(node) => directory.process_of(node),
-            None => own,
+            None => own_process,
         };
-        let is_whole = |process: &&str| {
-            whole.get(process).is_some_and(|is_firing| *is_firing || !one.is_firing)
+        let has_process_alert = |process: &&str| {
+            is_firing_by_process.get(process).is_some_and(|is_firing| *is_firing || !report.is_firing)
         };
-        match (process.filter(is_whole), blamed[at]) {
+        match (process.filter(has_process_alert), blamed[index]) {
             (Some(process), _) => Key::Process(process),
-            (None, Some(node)) if known(one).has(node) || reporters[&one.kind()] == 1 => {
+            (None, Some(node)) if accusations_for(report).is_culprit(node) || reporters[&report.kind()] == 1 => {
                 directory.key_of(node)
             }
             // No single node is at fault if several report the same problem and none is accused.
-            (None, blamed) if blamed.is_some() || one.is_complaint() => {
-                Key::Complaint(one.group.0, one.labels.get("alertname"))
+            (None, blamed) if blamed.is_some() || report.is_complaint() => {
+                Key::Complaint(report.group.0, report.labels.get("alertname"))
             }
             (None, _) => {
-                Key::Other(one.labels.iter().filter(|(name, _)| !GROUPS.contains(name)).collect())
+                Key::Other(report.labels.iter().filter(|(name, _)| !GROUPS.contains(name)).collect())
             }
         }
     };
     let mut causes: Vec<Cause> = Vec::new();
     let mut positions = HashMap::new();
-    for at in 0..reports.len() {
-        let position = *positions.entry(key(at)).or_insert_with_key(|key| {
+    for index in 0..reports.len() {
+        let position = *positions.entry(key(index)).or_insert_with_key(|key| {
             causes.push(Cause { node: directory.name(key), alerts: Vec::new() });
             causes.len() - 1
         });
-        causes[position].alerts.push(at);
+        causes[position].alerts.push(index);
     }
     for cause in &mut causes {
         // Within a severity, alerts about the whole process come first, then accusations of the
         // node, then its own alerts, then consequences.
-        cause.alerts.sort_by_cached_key(|at| {
-            let (one, node) = (&reports[*at], blamed[*at]);
-            let rank = match (one.process(), one.accused) {
+        cause.alerts.sort_by_cached_key(|index| {
+            let (report, node) = (&reports[*index], blamed[*index]);
+            let rank = match (report.process(), report.accused) {
                 (Some(_), ..) => 0,
                 (_, Some(accused)) if Some(accused) == node => 1,
-                (_, None) if Some(one.origin) == node => 2,
+                (_, None) if Some(report.origin) == node => 2,
                 _ => 3,
             };
-            (!one.is_firing, severity(one.labels), rank)
+            (!report.is_firing, severity(report.labels), rank)
         });
     }
     causes
@@ -388,7 +391,7 @@ enum Key<'a> {
 #[derive(Default)]
 struct Directory<'a> {
     processes: HashMap<Node<'a>, &'a str>,
-    /// The process of each node name, or `None` if different groups have it in different processes.
+    /// The process of each node name, or `None` if the name occurs in several processes.
     hosts: HashMap<Host<'a>, Option<&'a str>>,
     /// The label by which the nodes of a cluster identify themselves.
     labels: HashMap<Cluster<'a>, &'static str>,
@@ -399,18 +402,18 @@ struct Directory<'a> {
 impl<'a> Directory<'a> {
     fn of(reports: &[Report<'a>]) -> Self {
         let mut all = Directory::default();
-        for one in reports {
-            let Some(node) = one.reporter else {
-                all.unlabelled.insert(host_of(one.origin));
+        for report in reports {
+            let Some(node) = report.reporter else {
+                all.unlabelled.insert(host_of(report.origin));
                 continue;
             };
-            if let Some(label) = REPORTERS.into_iter().find(|name| one.labels.get(name).is_some()) {
-                all.labels.entry(one.group.0).or_insert(label);
+            if let Some(label) = REPORTERS.into_iter().find(|name| report.labels.get(name).is_some()) {
+                all.labels.entry(report.group.0).or_insert(label);
             }
-            if let Some(process) = process_of(one.labels) {
+            if let Some(process) = process_of(report.labels) {
                 all.processes.entry(node).or_insert(process);
-                let known = all.hosts.entry(host_of(node)).or_insert(Some(process));
-                *known = known.filter(|known| *known == process);
+                let host_process = all.hosts.entry(host_of(node)).or_insert(Some(process));
+                *host_process = host_process.filter(|host_process| *host_process == process);
             }
         }
         all
@@ -439,7 +442,7 @@ impl<'a> Directory<'a> {
 
 /// The rank of an alert's severity, where 0 is the most severe.
 fn severity(labels: &Labels) -> usize {
-    let known = ["page", "critical", "warning", "info"];
+    let order = ["page", "critical", "warning", "info"];
     let severity = labels.get("severity").unwrap_or_default();
-    known.iter().position(|name| *name == severity).unwrap_or(known.len())
+    order.iter().position(|name| *name == severity).unwrap_or(order.len())
 }

@@ -65,7 +65,7 @@ pub struct Rule {
     pub(crate) wait: Duration,
     pub(crate) keep_firing: Duration,
     pub(crate) annotations: Vec<(String, Template)>,
-    /// If set, these are the rule's alerts, and its expression does not decide them.
+    /// If set, the rule reports these stored alerts instead of the result of its expression.
     pub(crate) stored: Option<Arc<[StoredAlert]>>,
 }
 

@@ -1,4 +1,4 @@
-//! Limits of rules. The released ones are in [`tachometer_support::limits`].
+//! Limits of rules. The public limits are in [`tachometer_support::limits`].
 
 /// The maximum size of a rule file's text after aliases are expanded and each rule has its group's
 /// labels. Expressions count eight times, because each is parsed into a tree.

@@ -83,8 +83,8 @@ impl Distribution {
         let is_kept = |bucket: &Bucket| (bucket.lower <= bucket.upper) & (bucket.count != 0.0);
         // Sources usually pass buckets that need no work, which one pass without branches confirms.
         let (is_clean, _) =
-            buckets.iter().fold((true, f64::NEG_INFINITY), |(is_clean, end), one| {
-                (is_clean & is_kept(one) & (end < one.lower), one.upper)
+            buckets.iter().fold((true, f64::NEG_INFINITY), |(is_clean, end), bucket| {
+                (is_clean & is_kept(bucket) & (end < bucket.lower), bucket.upper)
             });
         if is_clean {
             return Distribution { count, sum, buckets, ..Distribution::default() };
@@ -249,16 +249,16 @@ impl Distribution {
 
     /// Divides all counts and the sum. As in Prometheus, division by zero leaves only the zero
     /// bucket, whose count is NaN if it was empty.
-    pub(crate) fn divide(&mut self, by: f64) {
-        self.count /= by;
-        self.sum /= by;
+    pub(crate) fn divide(&mut self, divisor: f64) {
+        self.count /= divisor;
+        self.sum /= divisor;
         for bucket in &mut self.buckets {
-            bucket.count /= by;
+            bucket.count /= divisor;
         }
         if let Some(hidden) = &mut self.hidden {
-            hidden.divide(by);
+            hidden.divide(divisor);
         }
-        if by == 0.0 {
+        if divisor == 0.0 {
             let zeros = self.buckets.iter().find(|bucket| bucket.has_zero());
             let count = zeros.map_or(f64::NAN, |bucket| bucket.count);
             self.buckets.clear();

@@ -17,7 +17,7 @@ const DEFAULT_INFO_METRIC: &str = "target_info";
 
 pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let base = evaluation.vector(&args[0])?;
-    let (names, data) = match args.get(1).map(Node::bare) {
+    let (name_matchers, label_matchers) = match args.get(1).map(Node::bare) {
         Some(Node::Selector(selector)) => {
             let all = selector.matchers.iter().cloned();
             all.partition(|matcher| matcher.name() == METRIC_NAME)
@@ -28,21 +28,21 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
         }
         None => (Vec::new(), Vec::new()),
     };
-    let names = name_matchers(names)?;
-    let is_info = |labels: &Labels| names.iter().all(|matcher| matcher.matches(labels));
-    let matchers = names.iter().chain(&data).cloned().collect();
+    let name_matchers = complete_name_matchers(name_matchers)?;
+    let is_info = |labels: &Labels| name_matchers.iter().all(|matcher| matcher.matches(labels));
+    let matchers = name_matchers.iter().chain(&label_matchers).cloned().collect();
     let selector = Selector { matchers, ..Selector::default() };
     let infos = load_infos(evaluation, &selector)?;
     let mut vector: HashMap<Labels, Points> = HashMap::new();
     for series in base {
-        let is_info = is_info(&series.labels);
+        let is_info_series = is_info(&series.labels);
         for point in series.points {
             evaluation.count_work(1)?;
-            let labels = if is_info {
+            let labels = if is_info_series {
                 Some(series.labels.clone())
             } else {
                 let found = infos.get(&(point.step, target(&series.labels)));
-                enriched(&series.labels, found.map_or(&[], Vec::as_slice), &data)?
+                enriched(&series.labels, found.map_or(&[], Vec::as_slice), &label_matchers)?
             };
             let Some(labels) = labels else { continue };
             evaluation.push(vector.entry(labels).or_default(), point.step as usize, point.value)?;
@@ -63,14 +63,14 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
 
 /// Completes the matchers on the info metric's name. If all of them are negative, the name must
 /// also end in `_info`.
-fn name_matchers(mut names: Vec<Matcher>) -> Result<Vec<Matcher>> {
+fn complete_name_matchers(mut name_matchers: Vec<Matcher>) -> Result<Vec<Matcher>> {
     let is_positive = |matcher: &Matcher| matches!(matcher.op(), MatchOp::Equal | MatchOp::Regex);
-    if names.is_empty() {
-        names.push(Matcher::new(METRIC_NAME, MatchOp::Equal, DEFAULT_INFO_METRIC)?);
-    } else if !names.iter().any(is_positive) {
-        names.push(Matcher::new(METRIC_NAME, MatchOp::Regex, ".+_info")?);
+    if name_matchers.is_empty() {
+        name_matchers.push(Matcher::new(METRIC_NAME, MatchOp::Equal, DEFAULT_INFO_METRIC)?);
+    } else if !name_matchers.iter().any(is_positive) {
+        name_matchers.push(Matcher::new(METRIC_NAME, MatchOp::Regex, ".+_info")?);
     }
-    Ok(names)
+    Ok(name_matchers)
 }
 
 fn target(labels: &Labels) -> [String; 2] {
@@ -81,7 +81,8 @@ fn target(labels: &Labels) -> [String; 2] {
 type Infos = HashMap<(u32, [String; 2]), Vec<(Labels, f64)>>;
 
 fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<Infos> {
-    let values = evaluation.instant(selector, false)?;
+    // The selector is evaluated twice: here for its values, and below for its timestamps.
+let values = evaluation.instant(selector, false)?;
     let is_float = |point: &Point| point.value.as_float().is_some();
     if !values.iter().flat_map(|series| &series.points).all(is_float) {
         return Err(QueryError::execution(
@@ -96,7 +97,7 @@ fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<In
             evaluation.request.take(labels.bytes())?;
             let others = infos.entry((step, target.clone())).or_default();
             match others.iter_mut().find(|(other, _)| other.metric() == labels.metric()) {
-                Some((other, at)) if *at == time => {
+                Some((other, other_time)) if *other_time == time => {
                     let reason =
                         format!("found duplicate series for info metric: {other}, {labels}");
                     return Err(QueryError::execution(reason));
@@ -110,16 +111,16 @@ fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<In
     Ok(infos)
 }
 
-/// Adds the info labels that `data` selects. Returns `None` if `data` requires a label and there is
+/// Adds the info labels that `label_matchers` selects. Returns `None` if `label_matchers` requires a label and there is
 /// no info series.
-fn enriched(labels: &Labels, infos: &[(Labels, f64)], data: &[Matcher]) -> Result<Option<Labels>> {
-    if infos.is_empty() && !data.iter().all(|matcher| matcher.matches_value("")) {
+fn enriched(labels: &Labels, infos: &[(Labels, f64)], label_matchers: &[Matcher]) -> Result<Option<Labels>> {
+    if infos.is_empty() && !label_matchers.iter().all(|matcher| matcher.matches_value("")) {
         return Ok(None);
     }
     let mut added: Vec<(&str, &str)> = Vec::new();
     for (info, _) in infos {
         for (name, value) in info.iter().filter(|(name, _)| *name != METRIC_NAME) {
-            let is_selected = data.is_empty() || data.iter().any(|matcher| matcher.name() == name);
+            let is_selected = label_matchers.is_empty() || label_matchers.iter().any(|matcher| matcher.name() == name);
             if !is_selected || labels.get(name).is_some() {
                 continue;
             }

@@ -17,9 +17,9 @@ pub(super) fn text(node: &Node) -> &str {
     }
 }
 
-/// Fails if `name` is not a valid label name.
-fn check_name(name: &str, what: &str, function: &str) -> Result<()> {
-    let invalid = || format!("invalid {what} label name in {function}(): {name:?}");
+/// Fails if `name` is empty. Every other string is a valid label name.
+fn check_name(name: &str, role: &str, function: &str) -> Result<()> {
+    let invalid = || format!("invalid {role} label name in {function}(): {name:?}");
     if name.is_empty() { Err(QueryError::execution(invalid())) } else { Ok(()) }
 }
 
@@ -49,15 +49,15 @@ fn set_label(request: &Request, labels: &Labels, name: &str, value: &str) -> Res
 /// Evaluates `label_replace`.
 pub(crate) fn replace(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let mut vector = evaluation.vector(&args[0])?;
-    let [to, replacement, from, pattern] = [1, 2, 3, 4].map(|index| text(&args[index]));
+    let [destination, replacement, source, pattern] = [1, 2, 3, 4].map(|index| text(&args[index]));
     let (regex, _) = anchored(pattern)?;
-    check_name(to, "destination", "label_replace")?;
+    check_name(destination, "destination", "label_replace")?;
     for series in &mut vector {
         evaluation.count_work(1)?;
-        if let Some(captures) = regex.captures(series.labels.get(from).unwrap_or_default()) {
+        if let Some(captures) = regex.captures(series.labels.get(source).unwrap_or_default()) {
             let mut value = String::new();
             captures.expand(replacement, &mut value);
-            series.labels = set_label(&evaluation.request, &series.labels, to, &value)?;
+            series.labels = set_label(&evaluation.request, &series.labels, destination, &value)?;
         }
     }
     merge_duplicates(vector)
@@ -66,17 +66,17 @@ pub(crate) fn replace(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<
 /// Evaluates `label_join`.
 pub(crate) fn join(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let mut vector = evaluation.vector(&args[0])?;
-    let (to, separator) = (text(&args[1]), text(&args[2]));
+    let (destination, separator) = (text(&args[1]), text(&args[2]));
     let names: Vec<_> = args[3..].iter().map(text).collect();
     for name in &names {
         check_name(name, "source", "label_join")?;
     }
-    check_name(to, "destination", "label_join")?;
+    check_name(destination, "destination", "label_join")?;
     for series in &mut vector {
         evaluation.count_work(1)?;
         let values = names.iter().map(|name| series.labels.get(name).unwrap_or_default());
         let value = values.collect::<Vec<_>>().join(separator);
-        series.labels = set_label(&evaluation.request, &series.labels, to, &value)?;
+        series.labels = set_label(&evaluation.request, &series.labels, destination, &value)?;
     }
     merge_duplicates(vector)
 }
@@ -111,8 +111,8 @@ fn natural_cmp(a: &str, b: &str) -> Ordering {
         let (left, right);
         (left, a) = split_run(a);
         (right, b) = split_run(b);
-        let digits = |run: &str| run.starts_with(|first: char| first.is_ascii_digit());
-        let order = if digits(left) && digits(right) {
+        let is_number = |run: &str| run.starts_with(|first: char| first.is_ascii_digit());
+        let order = if is_number(left) && is_number(right) {
             let [left, right] = [left, right].map(|run| run.trim_start_matches('0'));
             left.len().cmp(&right.len()).then_with(|| left.cmp(right))
         } else {
@@ -127,9 +127,9 @@ fn natural_cmp(a: &str, b: &str) -> Ordering {
 
 /// Splits off the leading run of digits, or of non-digits.
 fn split_run(text: &str) -> (&str, &str) {
-    let digit = |byte: &u8| byte.is_ascii_digit();
-    let first = text.as_bytes().first().is_some_and(digit);
-    let end = text.bytes().position(|byte| byte.is_ascii_digit() != first);
+    let is_digit = |byte: &u8| byte.is_ascii_digit();
+    let starts_with_digit = text.as_bytes().starts_with_digit().is_some_and(is_digit);
+    let end = text.bytes().position(|byte| byte.is_ascii_digit() != starts_with_digit);
     text.split_at(end.unwrap_or(text.len()))
 }
 

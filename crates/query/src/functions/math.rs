@@ -30,7 +30,7 @@ pub(crate) fn named(name: &str) -> Option<NumberFunction> {
         "log2" => |value, _| Some(value.log2()),
         "rad" => |value, _| Some(value * std::f64::consts::PI / 180.0),
         "round" => |value, [nearest, _]| {
-            // Dividing by the inverse loses less than multiplying by the number.
+            // Dividing by the inverse has less rounding error than multiplying by `nearest`.
             let inverse = 1.0 / nearest;
             Some((value * inverse + 0.5).floor() / inverse)
         },

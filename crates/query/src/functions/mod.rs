@@ -21,7 +21,7 @@ use super::value::{Point, Sample, StepSeries, Value, merge_duplicates};
 /// The signature and implementation of a PromQL function.
 #[derive(Clone, Copy, Debug)]
 pub struct Function {
-    /// The byte offset of its name in the query.
+    /// The byte offset of the function's name in the query.
     pub(crate) at: u32,
     parameters: &'static [Type],
     /// The number of required arguments.
@@ -41,8 +41,8 @@ const NAMES: &str = "abs absent absent_over_time acos acosh asin asinh atan atan
     stddev_over_time stdvar_over_time step sum_over_time tan tanh time timestamp ts_of_first_over_time ts_of_last_over_time \
     ts_of_max_over_time ts_of_min_over_time vector year";
 
-/// The functions that require the experimental dialect. Prometheus keeps more behind its feature
-/// flag, but those were released here without one.
+/// The functions that require the experimental dialect. Prometheus has more experimental functions,
+/// but earlier releases of this crate allowed those unconditionally.
 const EXPERIMENTAL: [&str; 10] = [
     "end",
     "histogram_quantiles",
@@ -179,8 +179,8 @@ impl Function {
     /// Returns the parameter types and the number of optional parameters, which is -1 if the last
     /// one can be repeated.
     pub fn parameters(self) -> (&'static [Type], i64) {
-        let more = (self.parameters.len() - self.required) as i64;
-        (self.parameters, if self.is_variadic { -1 } else { more })
+        let optional = (self.parameters.len() - self.required) as i64;
+        (self.parameters, if self.is_variadic { -1 } else { optional })
     }
 
     pub(crate) fn returns(self) -> Type {
@@ -235,8 +235,8 @@ pub(crate) fn call(
             let [a, b] = [evaluation.scalar(&args[0])?, evaluation.scalar(&args[1])?];
             return Ok(Value::Scalar(a.into_iter().zip(b).map(|(a, b)| function(a, b)).collect()));
         }
-        Rule::Vector(of_vector) => of_vector(evaluation, args)?,
-        Rule::Range(of_range) => range::call(evaluation, of_range, args, function.at)?,
+        Rule::Vector(vector_function) => vector_function(evaluation, args)?,
+        Rule::Range(range_function) => range::call(evaluation, range_function, args, function.at)?,
         Rule::Number(function) => {
             let (vector, _) = evaluation.vector_with(&args[0], Needs::FloatsOnly)?;
             let parameters = args[1..].iter().map(|arg| evaluation.scalar(arg));

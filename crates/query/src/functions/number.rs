@@ -150,8 +150,8 @@ pub(crate) fn short(value: f64) -> String {
 /// Returns `true` if `name` is a label name that needs no quotes.
 pub fn is_label_name(name: &str) -> bool {
     let mut bytes = name.bytes();
-    let first = bytes.next().is_some_and(|b| b.is_ascii_alphabetic() || b == b'_');
-    first && bytes.all(|b| b.is_ascii_alphanumeric() || b == b'_')
+    let has_valid_start = bytes.next().is_some_and(|b| b.is_ascii_alphabetic() || b == b'_');
+    has_valid_start && bytes.all(|b| b.is_ascii_alphanumeric() || b == b'_')
 }
 
 /// Returns the maximum. As in Go, +∞ takes precedence over NaN.

@@ -133,12 +133,12 @@ pub(crate) fn median_deviation(window: &Window<'_>) -> Option<Sample> {
 }
 
 pub(crate) fn resets(window: &Window<'_>) -> Option<Sample> {
-    count_transitions(window, |before, now| now < before, |before, now| now.is_reset_of(before))
+    count_transitions(window, |previous, current| current < previous, |previous, current| current.is_reset_of(previous))
 }
 
 pub(crate) fn changes(window: &Window<'_>) -> Option<Sample> {
     let differ = |a: f64, b: f64| a != b && !(a.is_nan() && b.is_nan());
-    count_transitions(window, differ, |before, now| before != now)
+    count_transitions(window, differ, |previous, current| previous != current)
 }
 
 /// Counts the pairs of consecutive samples that satisfy a predicate. A change between a float and a
@@ -156,14 +156,15 @@ fn count_transitions(
     if window.floats.is_empty() || window.histograms.is_empty() {
         return Some(Sample::Float((floats + histograms) as f64));
     }
-    let floats = window.floats.iter().map(|(time, value)| (*time, Err(*value)));
+    // Merge both types in time order. `Err` holds a float and `Ok` a histogram.
+let floats = window.floats.iter().map(|(time, value)| (*time, Err(*value)));
     let histograms = window.histograms.iter().map(|(time, value)| (*time, Ok(&**value)));
     let mut all: Vec<(i64, std::result::Result<&Distribution, f64>)> =
         floats.chain(histograms).collect();
     all.sort_by_key(|(time, _)| *time);
     let is_transition = |pair: &&[(i64, _)]| match (pair[0].1, pair[1].1) {
-        (Err(before), Err(now)) => float_predicate(before, now),
-        (Ok(before), Ok(now)) => histogram_predicate(before, now),
+        (Err(previous), Err(current)) => float_predicate(previous, current),
+        (Ok(previous), Ok(current)) => histogram_predicate(previous, current),
         _ => true,
     };
     Some(Sample::Float(all.windows(2).filter(is_transition).count() as f64))
@@ -177,14 +178,14 @@ pub(crate) fn integral(window: &Window<'_>) -> Option<Sample> {
     if !strategy.is_nan() && ![0.0, 1.0, 2.0].contains(&strategy) {
         window.warn("integral strategy should be 0, 1 or 2 for metric name");
     }
-    let number = |value: f64| if value.is_nan() { 0.0 } else { value };
+    let nan_to_zero = |value: f64| if value.is_nan() { 0.0 } else { value };
     let mut sum = Sum::default();
     for pair in window.floats.windows(2) {
-        let [before, now] = [number(pair[0].1), number(pair[1].1)];
+        let [previous, current] = [nan_to_zero(pair[0].1), nan_to_zero(pair[1].1)];
         let height = match strategy {
-            0.0 => before,
-            1.0 => now,
-            _ => before / 2.0 + now / 2.0,
+            0.0 => previous,
+            1.0 => current,
+            _ => previous / 2.0 + current / 2.0,
         };
         sum.add(height * (pair[1].0 - pair[0].0) as f64 / 1000.0);
     }
@@ -193,22 +194,22 @@ pub(crate) fn integral(window: &Window<'_>) -> Option<Sample> {
 
 /// Applies double exponential smoothing (`holt_winters`) to the value and its trend.
 pub(crate) fn smoothed(window: &Window<'_>) -> Option<Sample> {
-    let [smoothing, trending] = window.parameters;
+    let [smoothing_factor, trend_factor] = window.parameters;
     let [(_, first), (_, second), ..] = window.floats else { return None };
-    let (mut before, mut smooth, mut trend) = (0.0, *first, second - first);
+    let (mut previous, mut level, mut trend) = (0.0, *first, second - first);
     for (index, (_, value)) in window.floats.iter().enumerate().skip(1) {
         if index > 1 {
-            trend = trending * (smooth - before) + (1.0 - trending) * trend;
+            trend = trend_factor * (level - previous) + (1.0 - trend_factor) * trend;
         }
-        let next = smoothing * value + (1.0 - smoothing) * (smooth + trend);
-        (before, smooth) = (smooth, next);
+        let next = smoothing_factor * value + (1.0 - smoothing_factor) * (level + trend);
+        (previous, level) = (level, next);
     }
-    Some(Sample::Float(smooth))
+    Some(Sample::Float(level))
 }
 
 /// Fails unless both factors of [`smoothed`] are between 0 and 1.
-pub(crate) fn check_factors([smoothing, trending]: [f64; 2]) -> Result<()> {
-    for (factor, name) in [(smoothing, "smoothing"), (trending, "trend")] {
+pub(crate) fn check_factors([smoothing_factor, trend_factor]: [f64; 2]) -> Result<()> {
+    for (factor, name) in [(smoothing_factor, "smoothing"), (trend_factor, "trend")] {
         // NaN passes, as it does in Prometheus.
         if factor <= 0.0 || factor >= 1.0 {
             return Err(QueryError::execution(format!(

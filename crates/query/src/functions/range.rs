@@ -7,7 +7,7 @@ use super::super::error::{QueryError, Result};
 use super::super::eval::Evaluation;
 use super::super::labels::Labels;
 use super::super::notes::Annotations;
-use super::super::plan::{Ends as AtEnds, Node};
+use super::super::plan::{Ends as Boundary, Node};
 use super::super::select::{Windows, sort_by_labels};
 use super::super::source::{Content, Series, is_stale};
 use super::super::value::{Point, Points, Sample, StepSeries, merge_duplicates};
@@ -28,10 +28,10 @@ pub(crate) struct RangeFunction {
     /// Whether a window that mixes floats and histograms has no result.
     rejects_mixed: bool,
     pub(crate) keeps_name: bool,
-    /// Whether it measures a counter's increase, so that the counter's initial zero counts as a
-    /// sample.
+    /// Whether the function measures a counter's increase, so that the counter's initial zero
+    /// counts as a sample.
     pub(crate) from_zero: bool,
-    /// How it is evaluated with `anchored` or `smoothed`, if it supports them.
+    /// How the function is evaluated with `anchored` or `smoothed`, if it supports them.
     change: Option<Change>,
     /// Validates the parameters. It is only called for windows that contain floats.
     check: fn([f64; 2]) -> Result<()>,
@@ -39,8 +39,9 @@ pub(crate) struct RangeFunction {
 
 #[derive(Clone, Copy, Debug)]
 enum Change {
-    Total {
-        is_counter: bool,
+    /// The change from the start of the window to its end.
+Total {
+is_counter: bool,
         is_rate: bool,
     },
     /// Counts transitions between consecutive samples.
@@ -51,9 +52,10 @@ enum Change {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum HistogramInput {
     None,
-    /// Only their increase, as for `rate`.
-    Increase,
-    Each,
+    /// Only the increase over the window, as for `rate`.
+Increase,
+/// Every histogram in the window.
+Each,
 }
 
 pub(crate) fn named(name: &str) -> Option<RangeFunction> {
@@ -103,9 +105,9 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
         }
         "last_over_time" => value(|w| Some(over_time::last(w)?.1), |ends, _| Some(ends.last.1)),
         "mad_over_time" => floats(over_time::median_deviation),
-        "max_over_time" => floats(|window| over_time::extreme(window, |value, most| value > most)),
+        "max_over_time" => floats(|window| over_time::extreme(window, |value, max| value > max)),
         "min_over_time" => {
-            floats(|window| over_time::extreme(window, |value, least| value < least))
+            floats(|window| over_time::extreme(window, |value, min| value < min))
         }
         "predict_linear" => floats(rate::predict_linear),
         "present_over_time" => {
@@ -126,28 +128,28 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
             |ends, _| Some(ends.last.0 as f64 / 1000.0),
         ),
         "ts_of_max_over_time" => {
-            floats(|w| over_time::time_of_extreme(w, |value, most| value >= most))
+            floats(|w| over_time::time_of_extreme(w, |value, max| value >= max))
         }
         "ts_of_min_over_time" => {
-            floats(|w| over_time::time_of_extreme(w, |value, least| value <= least))
+            floats(|w| over_time::time_of_extreme(w, |value, min| value <= min))
         }
         _ => return None,
     })
 }
 
 /// Fails if the function does not support the `anchored` or `smoothed` modifier.
-pub(super) fn check_ends(name: &str, ends: AtEnds) -> Result<()> {
+pub(super) fn check_ends(name: &str, ends: Boundary) -> Result<()> {
     let change = named(name).and_then(|function| function.change);
-    let (is_supported, others) = match ends {
-        AtEnds::Samples => return Ok(()),
-        AtEnds::Anchored => (change.is_some(), "changes, delta, increase, rate, resets"),
-        AtEnds::Smoothed => (matches!(change, Some(Change::Total { .. })), "delta, increase, rate"),
+    let (is_supported, supported_functions) = match ends {
+        Boundary::Samples => return Ok(()),
+        Boundary::Anchored => (change.is_some(), "changes, delta, increase, rate, resets"),
+        Boundary::Smoothed => (matches!(change, Some(Change::Total { .. })), "delta, increase, rate"),
     };
     if is_supported {
         return Ok(());
     }
     let reason =
-        format!("{} modifier can only be used with: {others} - not with {name}", ends.name());
+        format!("{} modifier can only be used with: {supported_functions} - not with {name}", ends.name());
     Err(QueryError::invalid(reason))
 }
 
@@ -160,7 +162,7 @@ impl RangeFunction {
     }
 
     /// Evaluates the function for one window, and adds any annotations.
-    fn value(&self, window: &Window<'_>, ends: AtEnds) -> Option<Sample> {
+    fn value(&self, window: &Window<'_>, ends: Boundary) -> Option<Sample> {
         let is_mixed = !window.floats.is_empty() && !window.histograms.is_empty();
         if is_mixed && self.rejects_mixed {
             window.warn("encountered a mix of histograms and floats for metric name");
@@ -171,7 +173,7 @@ impl RangeFunction {
                 "ignored histograms in a range containing both floats and histograms for metric name",
             );
         }
-        match self.change.filter(|_| ends != AtEnds::Samples) {
+        match self.change.filter(|_| ends != Boundary::Samples) {
             Some(Change::Total { is_counter, is_rate }) => {
                 ends::boundary_change(window, ends, is_counter, is_rate)
             }
@@ -185,7 +187,7 @@ impl RangeFunction {
     fn check_counter_name(&self, notes: &Annotations, labels: &Labels, position: &str) {
         let name = labels.metric().unwrap_or_default();
         let is_counter =
-            ["_total", "_sum", "_count", "_bucket"].iter().any(|end| name.ends_with(end))
+            ["_total", "_sum", "_count", "_bucket"].iter().any(|suffix| name.ends_with(suffix))
                 || matches!(labels.get("__type__"), Some("counter" | "histogram"));
         if self.histograms == HistogramInput::Increase && !is_counter && !name.is_empty() {
             notes.inform(|| {
@@ -216,20 +218,20 @@ pub(crate) fn call(
     let Some(matrix) = args.iter().find(is_range) else {
         return Err(QueryError::invalid("expected a range vector"));
     };
-    let others = args.iter().filter(|arg| !is_range(arg));
-    let parameters = others.map(|arg| evaluation.scalar(arg)).collect::<Result<Vec<_>>>()?;
+    let scalar_args = args.iter().filter(|arg| !is_range(arg));
+    let parameters = scalar_args.map(|arg| evaluation.scalar(arg)).collect::<Result<Vec<_>>>()?;
     let position = evaluation.position(matrix.at().or(Some(at)));
     let from_zero = function.from_zero && matches!(matrix.bare(), Node::Matrix(..));
-    let selecting = Scope { from_zero, ..Scope::current() }.enter();
+    let scope_guard = Scope { from_zero, ..Scope::current() }.enter();
     if let Some(vector) = eval_from_ends(evaluation, function, matrix, &position)? {
         return Ok(vector);
     }
     let ends = match matrix.bare() {
         Node::Matrix(selector, _) => selector.ends,
-        _ => AtEnds::Samples,
+        _ => Boundary::Samples,
     };
     let (windows, steps) = (evaluation.windows(matrix)?, evaluation.steps);
-    drop(selecting);
+    drop(scope_guard);
     let mut sliding = SlidingWindow::default();
     let vector = evaluation.collect(&windows.series, |evaluation, series| {
         sliding.load(evaluation, &windows, &**series, function.histograms)?;
@@ -246,10 +248,10 @@ pub(crate) fn call(
             }
             if let Some(mut value) = function.value(&window, ends) {
                 if let (Some(quantiles), Sample::Histogram(histogram)) = (&quantiles, &mut value)
-                    && let Some(small) =
+                    && let Some(reduced) =
                         histogram.reduce_to_quantile(quantiles[step], window.span.is_prometheus_2)
                 {
-                    *histogram = Arc::new(small);
+                    *histogram = Arc::new(reduced);
                 }
                 evaluation.request.take(value.bytes())?;
                 evaluation.push(&mut points, step, value)?;
@@ -286,7 +288,7 @@ fn eval_from_ends(
     else {
         return Ok(None);
     };
-    if selector.ends != AtEnds::Samples || !selector.others.is_empty() {
+    if selector.ends != Boundary::Samples || !selector.others.is_empty() {
         return Ok(None);
     }
     let time = evaluation.fixed_time(&selector.shift).unwrap_or(steps.start_ms);
@@ -329,14 +331,14 @@ pub(crate) fn absent_over_time(
     let mut present = vec![false; steps.count];
     let mut sliding = SlidingWindow::default();
     for series in &windows.series {
-        let before = evaluation.request.bytes();
+        let bytes_before = evaluation.request.bytes();
         sliding.load(evaluation, &windows, &**series, HistogramInput::Each)?;
         evaluation.count_work(steps.count)?;
         for (step, time) in steps.times().enumerate() {
             let window = sliding.window(evaluation, &windows, &**series, time, [f64::NAN; 2], "");
             present[step] |= !window.floats.is_empty() || !window.histograms.is_empty();
         }
-        evaluation.request.settle(before, 0)?;
+        evaluation.request.settle(bytes_before, 0)?;
     }
     Ok(absent_result(&args[0], &present))
 }
@@ -356,28 +358,28 @@ impl SlidingWindow {
         evaluation: &mut Evaluation<'_>,
         windows: &Windows,
         series: &dyn Series,
-        wanted: HistogramInput,
+        input: HistogramInput,
     ) -> Result<()> {
         let steps = evaluation.steps;
-        let (early, late) = windows.margin;
-        let range_ms = windows.range_ms.saturating_add(early);
+        let (margin_before, margin_after) = windows.margin;
+        let range_ms = windows.range_ms.saturating_add(margin_before);
         let from = evaluation.settings.oldest(windows.end(steps.start_ms), range_ms);
-        let to = windows.end(steps.end_ms()).saturating_add(late);
+        let to = windows.end(steps.end_ms()).saturating_add(margin_after);
         self.floats.clear();
         self.histograms.clear();
         self.bounds = [(0, 0); 2];
-        let before = evaluation.request.bytes();
+        let bytes_before = evaluation.request.bytes();
         let content = series.content();
         if content != Content::Histograms {
             series.floats(from, to, &mut self.floats);
         }
         // Always read the histograms of a mixed series, so that ignoring them can be reported.
         if content == Content::Mixed
-            || (content == Content::Histograms && (wanted == HistogramInput::Each || early > 0))
+            || (content == Content::Histograms && (input == HistogramInput::Each || margin_before > 0))
         {
             series.histograms(from, to, &mut self.histograms);
         }
-        evaluation.count_loaded(before, &self.floats, &self.histograms)?;
+        evaluation.count_loaded(bytes_before, &self.floats, &self.histograms)?;
         self.floats.retain(|(_, value)| !is_stale(*value));
         Ok(())
     }
@@ -392,11 +394,11 @@ impl SlidingWindow {
         position: &'a str,
     ) -> Window<'a> {
         let to_ms = windows.end(time_ms);
-        let (early, late) = windows.margin;
-        let oldest_ms = evaluation.settings.oldest(to_ms, windows.range_ms.saturating_add(early));
+        let (margin_before, margin_after) = windows.margin;
+        let oldest_ms = evaluation.settings.oldest(to_ms, windows.range_ms.saturating_add(margin_before));
         let [floats, histograms] = &mut self.bounds;
-        advance(&self.floats, floats, oldest_ms, to_ms.saturating_add(late));
-        advance(&self.histograms, histograms, oldest_ms, to_ms.saturating_add(late));
+        advance(&self.floats, floats, oldest_ms, to_ms.saturating_add(margin_after));
+        advance(&self.histograms, histograms, oldest_ms, to_ms.saturating_add(margin_after));
         let from_ms = to_ms.saturating_sub(windows.range_ms);
         Window {
             floats: &self.floats[floats.0..floats.1],
@@ -416,16 +418,16 @@ impl SlidingWindow {
         &self,
         notes: &Annotations,
         windows: &Windows,
-        needs_two: bool,
+        needs_two_samples: bool,
         points: &[Point],
         position: &str,
     ) {
-        let all = &self.floats;
-        let (Some((first, _)), Some((last, _))) = (all.first(), all.last()) else { return };
-        if !needs_two || all.len() < 3 || !points.is_empty() {
+        let samples = &self.floats;
+        let (Some((first, _)), Some((last, _))) = (samples.first(), samples.last()) else { return };
+        if !needs_two_samples || samples.len() < 3 || !points.is_empty() {
             return;
         }
-        let interval = (last - first) / (all.len() as i64 - 1);
+        let interval = (last - first) / (samples.len() as i64 - 1);
         if interval >= windows.range_ms {
             let [range, interval, suggested] = [windows.range_ms, interval, 3 * interval]
                 .map(|ms| crate::duration::canonical(ms.unsigned_abs()));
@@ -439,7 +441,7 @@ impl SlidingWindow {
 }
 
 /// Advances a window. Windows must be visited in ascending time order.
-fn advance<T>(all: &[(i64, T)], (first, end): &mut (usize, usize), from: i64, to: i64) {
-    *end += all[*end..].iter().take_while(|(time, _)| *time <= to).count();
-    *first += all[*first..*end].iter().take_while(|(time, _)| *time < from).count();
+fn advance<T>(samples: &[(i64, T)], (first, end): &mut (usize, usize), from: i64, to: i64) {
+    *end += samples[*end..].iter().take_while(|(time, _)| *time <= to).count();
+    *first += samples[*first..*end].iter().take_while(|(time, _)| *time < from).count();
 }

@@ -27,14 +27,14 @@ pub(crate) struct Window<'a> {
 impl<'a> Window<'a> {
     /// Adds a warning that names the metric.
     pub(crate) fn warn(&self, message: &str) {
-        self.notes.warn(|| self.note("warning", message));
+        self.notes.warn(|| self.annotation("warning", message));
     }
 
     pub(crate) fn inform(&self, message: &str) {
-        self.notes.inform(|| self.note("info", message));
+        self.notes.inform(|| self.annotation("info", message));
     }
 
-    fn note(&self, kind: &str, message: &str) -> String {
+    fn annotation(&self, kind: &str, message: &str) -> String {
         let metric = self.series.labels().metric().unwrap_or_default();
         format!("PromQL {kind}: {message} {metric:?}{}", self.position)
     }
@@ -72,10 +72,9 @@ impl<'a> Window<'a> {
     pub(crate) fn latest(&self, limit: usize) -> (&'a Floats, &'a Histograms) {
         let (mut float, mut histogram) = (self.floats.len(), self.histograms.len());
         for _ in 0..limit {
-            let time = |at: Option<i64>| at.unwrap_or(i64::MIN);
             let float_time = float.checked_sub(1).map(|at| self.floats[at].0);
             let histogram_time = histogram.checked_sub(1).map(|at| self.histograms[at].0);
-            if time(float_time) > time(histogram_time) {
+            if float_time.unwrap_or(i64::MIN) > histogram_time.unwrap_or(i64::MIN) {
                 float -= 1;
             } else if histogram_time.is_some() {
                 histogram -= 1;

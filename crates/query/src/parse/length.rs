@@ -61,22 +61,22 @@ impl Parser<'_> {
             Op::named(self.token().text).filter(|(_, precedence)| *precedence >= min_precedence)
         {
             let start = self.advance();
-            let other = self.duration_expression(
+            let rhs = self.duration_expression(
                 if op == Op::Pow { precedence } else { precedence + 1 },
                 depth + 1,
             )?;
             value = match op {
-                Op::Add => value + other,
-                Op::Sub => value - other,
-                Op::Mul => value * other,
+                Op::Add => value + rhs,
+                Op::Sub => value - rhs,
+                Op::Mul => value * rhs,
                 Op::Div | Op::Mod
-                    if other == 0.0 && (!self.uses_step_or_range || self.times.is_some()) =>
+                    if rhs == 0.0 && (!self.uses_step_or_range || self.times.is_some()) =>
                 {
                     return Err(self.invalid(start, "a duration cannot be divided by zero"));
                 }
-                Op::Div => value / other,
-                Op::Mod => value % other,
-                Op::Pow => value.powf(other),
+                Op::Div => value / rhs,
+                Op::Mod => value % rhs,
+                Op::Pow => value.powf(rhs),
                 _ => {
                     return Err(self.invalid(
                         start,

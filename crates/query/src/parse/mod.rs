@@ -122,10 +122,10 @@ impl<'a> Parser<'a> {
             Token { kind: Kind::End, .. } => "the end".to_owned(),
             Token { kind: Kind::Word, text, .. } if !KEYWORDS.contains(&text) => {
                 // The previous word may be a misspelled keyword that was parsed as a metric name.
-                let before = self.next.checked_sub(1).map_or("", |before| self.tokens[before].text);
+                let previous = self.next.checked_sub(1).map_or("", |previous| self.tokens[previous].text);
                 let hint = match suggestion(text, KEYWORDS) {
-                    none if none.is_empty() && !KEYWORDS.contains(&before) => {
-                        suggestion(before, KEYWORDS)
+                    hint_for_word if hint_for_word.is_empty() && !KEYWORDS.contains(&previous) => {
+                        suggestion(previous, KEYWORDS)
                     }
                     hint => hint,
                 };
@@ -162,7 +162,7 @@ impl<'a> Parser<'a> {
         if types.contains(&found) {
             return Ok(());
         }
-        let names: Vec<_> = types.iter().map(|expected_arg| expected_arg.name()).collect();
+        let names: Vec<_> = types.iter().map(|expected_type| expected_type.name()).collect();
         let reason = format!("expected {} in {context}, got {}", names.join(" or "), found.name());
         Err(self.invalid(start, &reason))
     }
@@ -177,17 +177,17 @@ impl<'a> Parser<'a> {
             let start = self.advance();
             let return_bool = self.eat("bool");
             let matching = self.matching()?;
-            let (rhs, other) = self
+            let (rhs, rhs_height) = self
                 .expression(if op == Op::Pow { precedence } else { precedence + 1 }, depth + 1)?;
-            height = check_depth(height.max(other) + 1)?;
+            height = check_depth(height.max(rhs_height) + 1)?;
             let binary = Binary { op, lhs, rhs, return_bool, matching, at: start.at as u32 };
-            self.check(start, &binary)?;
+            self.check_binary(start, &binary)?;
             lhs = Node::Binary(Box::new(binary));
         }
         Ok((lhs, height))
     }
 
-    fn check(&self, start: Token<'_>, binary: &Binary) -> Result<(), QueryError> {
+    fn check_binary(&self, start: Token<'_>, binary: &Binary) -> Result<(), QueryError> {
         let Binary { op, lhs, rhs, return_bool, matching, .. } = binary;
         for side in [lhs, rhs] {
             self.expect_type(start, side, &[Type::Scalar, Type::Vector], "a binary expression")?;
@@ -331,8 +331,8 @@ impl<'a> Parser<'a> {
             return Err(self.expected("a quoted string"));
         }
         self.advance();
-        let read = literal::quoted(token.text).map_err(|why| self.invalid(token, &why));
-        Ok(read?.0)
+        let parsed = literal::quoted(token.text).map_err(|why| self.invalid(token, &why));
+        Ok(parsed?.0)
     }
 
     fn primary(&mut self, depth: usize) -> Parsed {
@@ -357,9 +357,9 @@ impl<'a> Parser<'a> {
             return Err(self.expected("a metric, a function, a number, a string or \"(\""));
         }
         self.advance();
-        let follows = self.token();
-        let is_called = follows.is("(");
-        if is_called || follows.is("by") || follows.is("without") {
+        let next = self.token();
+        let is_called = next.is("(");
+        if is_called || next.is("by") || next.is("without") {
             let name = start.text.to_ascii_lowercase();
             if let Some(op) = AggregateOp::named(&name) {
                 if op == AggregateOp::LimitRatio {
@@ -383,9 +383,9 @@ impl<'a> Parser<'a> {
             return Ok((arguments, height));
         }
         loop {
-            let (argument, other) = self.expression(0, depth + 1)?;
+            let (argument, argument_height) = self.expression(0, depth + 1)?;
             arguments.push(argument);
-            height = height.max(other);
+            height = height.max(argument_height);
             if self.eat(")") {
                 return Ok((arguments, check_depth(height + 1)?));
             }
@@ -427,15 +427,15 @@ impl<'a> Parser<'a> {
         if grouping.is_none() {
             grouping = self.grouping()?;
         }
-        let expected_arg = if op.parameter().is_some() { 2 } else { 1 };
-        let (Some(inner), true) = (arguments.pop(), arguments.len() + 1 == expected_arg) else {
-            let reason = format!("{}() takes {expected_arg} argument(s)", op.name());
+        let arity = if op.parameter().is_some() { 2 } else { 1 };
+        let (Some(inner), true) = (arguments.pop(), arguments.len() + 1 == arity) else {
+            let reason = format!("{}() takes {arity} argument(s)", op.name());
             return Err(self.invalid(start, &reason));
         };
         self.expect_type(start, &inner, &[Type::Vector], "an aggregation")?;
         let param = arguments.pop();
-        if let (Some(param), Some(expected_arg)) = (&param, op.parameter()) {
-            self.expect_type(start, param, &[expected_arg], "an aggregation's parameter")?;
+        if let (Some(param), Some(expected_type)) = (&param, op.parameter()) {
+            self.expect_type(start, param, &[expected_type], "an aggregation's parameter")?;
         }
         let grouping = grouping.unwrap_or(Grouping::Only(Vec::new()));
         let at = start.at as u32;

@@ -13,25 +13,25 @@ impl<'a> Parser<'a> {
     /// Parses the optional matchers in braces. `name` is the metric name before them, if any.
     pub(super) fn selector(&mut self, name: Option<Token<'a>>) -> Result<Selector, QueryError> {
         let start = name.unwrap_or(self.token());
-        let named = name.map(|name| Matcher::new(METRIC_NAME, MatchOp::Equal, name.text));
-        let named: Vec<_> = named.transpose()?.into_iter().collect();
-        let (mut all, mut matchers): (Vec<Arc<[Matcher]>>, _) = (Vec::new(), named.clone());
+        let name_matcher = name.map(|name| Matcher::new(METRIC_NAME, MatchOp::Equal, name.text));
+        let name_matcher: Vec<_> = name_matcher.transpose()?.into_iter().collect();
+        let (mut alternatives, mut matchers): (Vec<Arc<[Matcher]>>, _) = (Vec::new(), name_matcher.clone());
         if self.eat("{") {
             while !self.eat("}") {
                 matchers.push(self.matcher()?);
                 if self.eat("or") {
-                    let one = std::mem::replace(&mut matchers, named.clone());
-                    all.push(self.validate_matchers(start, one, named.len())?);
+                    let finished = std::mem::replace(&mut matchers, name_matcher.clone());
+                    alternatives.push(self.validate_matchers(start, finished, name_matcher.len())?);
                 } else if !self.token().is("}") && !self.eat(",") {
                     return Err(self.expected("\",\", \"or\" or \"}\""));
                 }
             }
         }
-        all.push(self.validate_matchers(start, matchers, named.len())?);
-        let matchers = all.remove(0);
-        let (is_named, at) = (!named.is_empty(), start.at as u32);
+        alternatives.push(self.validate_matchers(start, matchers, name_matcher.len())?);
+        let matchers = alternatives.remove(0);
+        let (is_named, at) = (!name_matcher.is_empty(), start.at as u32);
         let (shift, ends) = (Shift::default(), Ends::default());
-        Ok(Selector { matchers, others: all, is_named, shift, ends, at })
+        Ok(Selector { matchers, others: alternatives, is_named, shift, ends, at })
     }
 
     /// Rejects matchers that select every series or that set the metric name twice.
@@ -39,10 +39,10 @@ impl<'a> Parser<'a> {
         &self,
         start: Token<'_>,
         matchers: Vec<Matcher>,
-        names: usize,
+        name_count: usize,
     ) -> Result<Arc<[Matcher]>, QueryError> {
         let is_name = |matcher: &Matcher| matcher.name() == METRIC_NAME;
-        if names > 0 && matchers[names..].iter().any(is_name) {
+        if name_count > 0 && matchers[name_count..].iter().any(is_name) {
             return Err(self.invalid(start, "the metric name is set twice"));
         }
         if !self.is_in_info && matchers.iter().all(|matcher| matcher.matches_value("")) {
@@ -59,9 +59,9 @@ impl<'a> Parser<'a> {
             Kind::Text => self.string()?,
             _ => return Err(self.expected("a label name or \"}\"")),
         };
-        let sign = self.token();
+        let operator = self.token();
         let ops = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex];
-        let Some(op) = ops.into_iter().find(|op| sign.is(op.as_str())) else {
+        let Some(op) = ops.into_iter().find(|op| operator.is(op.as_str())) else {
             // A quoted string without an operator is a metric name, as in {"http.requests"}.
             return match start.kind {
                 Kind::Text => Matcher::new(METRIC_NAME, MatchOp::Equal, &name),
