@@ -2,8 +2,8 @@
 //! rule returns nothing, and appears healthy forever.
 //!
 //! A metric exists if it has series, if a rule records it, or if this process has registered it,
-//! because its first update may still come. A metric that `or`, `unless` or `absent` makes optional
-//! is not reported.
+//! because it has no series before its first update. A metric that `or`, `unless` or `absent` makes
+//! optional is not reported.
 
 use super::engine::Rules;
 use super::evaluate::{ALERTS, ALERTS_FOR_STATE, millis};
@@ -20,7 +20,7 @@ use tachometer_support::limits::RULE_METRICS_PERIOD;
 /// The result of checking that one rule's metrics exist.
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
-    /// Whether all of them exist, in which case they are not checked again.
+    /// Whether all of the rule's metrics exist, in which case they are not checked again.
     all_exist: bool,
     /// The times of the first and the last check.
     checked_ms: Option<(i64, i64)>,
@@ -35,8 +35,8 @@ impl Metrics {
     /// startup.
     fn is_check_due(&self, now_ms: i64) -> bool {
         let is_due = |(first, last): (i64, i64)| {
-            let passed = now_ms.saturating_sub(last);
-            passed < 0 || passed >= last.saturating_sub(first).min(millis(RULE_METRICS_PERIOD))
+            let elapsed_ms = now_ms.saturating_sub(last);
+            elapsed_ms < 0 || elapsed_ms >= last.saturating_sub(first).min(millis(RULE_METRICS_PERIOD))
         };
         !self.all_exist && self.checked_ms.is_none_or(is_due)
     }
@@ -44,24 +44,24 @@ impl Metrics {
 
 /// The metrics that an expression needs for a result, and for which `exists` returns `false`.
 fn missing_metrics<'a>(node: &'a Node, exists: &mut dyn FnMut(&str) -> bool) -> Vec<&'a str> {
-    let mut all = |nodes: &[&'a Node]| -> Vec<&'a str> {
+    let mut missing_in = |nodes: &[&'a Node]| -> Vec<&'a str> {
         nodes.iter().flat_map(|node| missing_metrics(node, exists)).collect()
     };
     match node {
-        Node::Selector(one) | Node::Matrix(one, _) => {
-            let name = one.matchers.iter().find_map(Matcher::metric);
+        Node::Selector(expr) | Node::Matrix(expr, _) => {
+            let name = expr.matchers.iter().find_map(Matcher::metric);
             name.filter(|name| !exists(name)).into_iter().collect()
         }
-        Node::Subquery(one) => all(&[&one.inner]),
-        Node::Paren(inner) | Node::Negate(inner) => all(&[inner]),
-        Node::Aggregate(one) => all(&[&one.inner]),
-        Node::Binary(one) => match one.op {
-            Op::Or if all(&[&one.rhs]).is_empty() => Vec::new(),
-            Op::Or | Op::Unless => all(&[&one.lhs]),
-            _ => all(&[&one.lhs, &one.rhs]),
+        Node::Subquery(expr) => missing_in(&[&expr.inner]),
+        Node::Paren(inner) | Node::Negate(inner) => missing_in(&[inner]),
+        Node::Aggregate(expr) => missing_in(&[&expr.inner]),
+        Node::Binary(expr) => match expr.op {
+            Op::Or if missing_in(&[&expr.rhs]).is_empty() => Vec::new(),
+            Op::Or | Op::Unless => missing_in(&[&expr.lhs]),
+            _ => missing_in(&[&expr.lhs, &expr.rhs]),
         },
         Node::Call(name, _, args) if !name.starts_with("absent") => {
-            all(&args.iter().collect::<Vec<_>>())
+            missing_in(&args.iter().collect::<Vec<_>>())
         }
         _ => Vec::new(),
     }
@@ -74,12 +74,11 @@ fn has_series(source: &dyn Source, name: &str, (from_ms, now_ms): (i64, i64)) ->
 }
 
 fn describe(missing: &[&str], names: &BTreeSet<String>) -> Arc<str> {
-    let describe =
-        missing.iter().map(|missing| match nearest(missing, names.iter().map(String::as_str)) {
+    let messages = missing.iter().map(|missing| match nearest(missing, names.iter().map(String::as_str)) {
             Some(name) => format!("there is no metric {missing} so far, the nearest is {name}"),
             None => format!("there is no metric {missing} so far"),
         });
-    describe.collect::<Vec<_>>().join("; ").into()
+    messages.collect::<Vec<_>>().join("; ").into()
 }
 
 impl Rules {
@@ -128,18 +127,17 @@ impl Rules {
             return;
         }
         let rules = groups.iter().flat_map(|one| one.group.rules.iter().zip(&one.rules));
-        let not_yet_recorded =
-            rules.filter(|(rule, state)| !rule.is_alert && state.metrics.note.is_none());
+        let recording_rules = rules.filter(|(rule, state)| !rule.is_alert && state.metrics.note.is_none());
         let (recorded, not_yet_recorded): (Vec<_>, Vec<_>) =
-            not_yet_recorded.partition(|(_, state)| state.status.series > 0);
+            recording_rules.partition(|(_, state)| state.status.series > 0);
         let not_yet_recorded: HashSet<String> =
             not_yet_recorded.iter().map(|(rule, _)| rule.name.clone()).collect();
         let registry = registry.as_ref().and_then(WeakRegistry::upgrade);
         let mut names: BTreeSet<String> = registry.iter().flat_map(registered_names).collect();
         names.extend(recorded.iter().map(|(rule, _)| rule.name.clone()));
         names.extend([ALERTS, ALERTS_FOR_STATE].map(str::to_owned));
-        let time = (now_ms.saturating_sub(millis(settings.query.lookback)), now_ms);
-        let mut known: HashMap<String, Option<bool>> = HashMap::new();
+        let time_range = (now_ms.saturating_sub(millis(settings.query.lookback)), now_ms);
+        let mut exists_by_name: HashMap<String, Option<bool>> = HashMap::new();
         let mut missing = Vec::new();
         for group_state in groups {
             for (rule, state) in group_state.group.rules.iter().zip(&mut group_state.rules) {
@@ -149,12 +147,12 @@ impl Rules {
                 // A metric that a rule has yet to record is not reported, but is checked again:
                 // that rule may lack its own inputs.
                 let mut all_exist = true;
-                let found = missing_metrics(rule.query.root(), &mut |name| {
-                    let exists = known.entry(name.to_owned()).or_insert_with(|| {
+                let missing_names = missing_metrics(rule.query.root(), &mut |name| {
+                    let exists = exists_by_name.entry(name.to_owned()).or_insert_with(|| {
                         if names.contains(name) {
                             Some(true)
                         } else {
-                            has_series(source, name, time)
+                            has_series(source, name, time_range)
                         }
                     });
                     all_exist &= *exists == Some(true);
@@ -163,11 +161,11 @@ impl Rules {
                 let metrics = &mut state.metrics;
                 let first = metrics.checked_ms.map_or(now_ms, |(first, _)| first);
                 (metrics.all_exist, metrics.checked_ms) = (all_exist, Some((first, now_ms)));
-                if found.is_empty() { metrics.note = None } else { missing.push((found, metrics)) }
+                if missing_names.is_empty() { metrics.note = None } else { missing.push((missing_names, metrics)) }
             }
         }
         if registry.is_none() && !missing.is_empty() {
-            names.extend(source.label_values(METRIC_NAME, &[], time.0, time.1).unwrap_or_default());
+            names.extend(source.label_values(METRIC_NAME, &[], time_range.0, time_range.1).unwrap_or_default());
         }
         for (missing, metrics) in missing {
             // Reuse the note if possible, because comparing with all names is slow.

@@ -1,5 +1,5 @@
-//! Caches the label sets of the series that a rule records. They usually match its last evaluation,
-//! so none has to be rebuilt.
+//! Caches the label sets of the series that a rule records. They usually equal those of the
+//! previous evaluation, and then need not be rebuilt.
 
 use super::file::Rule;
 use std::collections::{HashMap, HashSet};
@@ -17,14 +17,14 @@ pub(crate) struct OutputLabels {
 impl OutputLabels {
     /// Returns the recorded labels for each sample, or `None` if two samples would get the same
     /// labels.
-    pub(crate) fn series(&mut self, rule: &Rule, of: &[InstantSample]) -> Option<&[Labels]> {
-        let results = of.iter().map(|sample| &sample.labels);
+    pub(crate) fn series(&mut self, rule: &Rule, samples: &[InstantSample]) -> Option<&[Labels]> {
+        let results = samples.iter().map(|sample| &sample.labels);
         if !results.clone().eq(&*self.results) {
             let added = [(METRIC_NAME, rule.name.as_str())].into_iter().chain(rule.labels());
             let added: Vec<_> =
                 added.map(|(name, value)| SharedLabel::new(name.into(), value.into())).collect();
-            let known: HashMap<_, _> = self.results.iter().zip(&*self.recorded).collect();
-            let output = |result: &Labels| match known.get(result) {
+            let cached: HashMap<_, _> = self.results.iter().zip(&*self.recorded).collect();
+            let output = |result: &Labels| match cached.get(result) {
                 Some(&recorded) => recorded.clone(),
                 None => SharedLabel::add_to(result, &added),
             };
@@ -38,17 +38,17 @@ impl OutputLabels {
     }
 }
 
-/// Replaces `before` with the label sets of `samples`, and returns those that are no longer
+/// Replaces `previous` with the label sets of `samples`, and returns those that are no longer
 /// present.
-pub(crate) fn ended(before: &mut Arc<[Labels]>, samples: &[(Labels, Sample)]) -> Vec<Labels> {
-    let now = samples.iter().map(|(labels, _)| labels);
-    if now.clone().eq(&**before) {
+pub(crate) fn ended(previous: &mut Arc<[Labels]>, samples: &[(Labels, Sample)]) -> Vec<Labels> {
+    let current = samples.iter().map(|(labels, _)| labels);
+    if current.clone().eq(&**previous) {
         return Vec::new();
     }
-    let (known, current): (HashSet<_>, HashSet<_>) =
-        (before.iter().collect(), now.clone().collect());
-    let ended = known.difference(&current).copied().cloned().collect();
-    *before = now.cloned().collect();
+    let (previous_set, current_set): (HashSet<_>, HashSet<_>) =
+        (previous.iter().collect(), current.clone().collect());
+    let ended = previous_set.difference(&current_set).copied().cloned().collect();
+    *previous = current.cloned().collect();
     ended
 }
 
@@ -84,12 +84,12 @@ mod tests {
             &["1", "2", "4"],
         ];
         for nodes in rounds {
-            let now = results(nodes);
-            let fresh = OutputLabels::default().series(&rule, &now).unwrap().to_vec();
-            assert_eq!(output.series(&rule, &now).unwrap(), fresh);
+            let current = results(nodes);
+            let fresh = OutputLabels::default().series(&rule, &current).unwrap().to_vec();
+            assert_eq!(output.series(&rule, &current).unwrap(), fresh);
             let written: Vec<_> = fresh.iter().map(ToString::to_string).collect();
-            let wanted = nodes.iter().map(|node| format!("r{{node={node:?}, team=\"a\"}}"));
-            assert_eq!(written, wanted.collect::<Vec<_>>());
+            let expected = nodes.iter().map(|node| format!("r{{node={node:?}, team=\"a\"}}"));
+            assert_eq!(written, expected.collect::<Vec<_>>());
         }
     }
 
@@ -108,14 +108,14 @@ mod tests {
         let samples = |nodes: &[&str]| -> Vec<_> {
             results(nodes).into_iter().map(|sample| (sample.labels, sample.value)).collect()
         };
-        let mut before = Arc::default();
+        let mut previous = Arc::default();
         let mut ended = |nodes: &[&str]| -> Vec<_> {
-            let ended = super::ended(&mut before, &samples(nodes));
+            let ended = super::ended(&mut previous, &samples(nodes));
             ended.iter().map(|labels| labels.get("node").unwrap().to_owned()).collect()
         };
         assert!(ended(&["1", "2"]).is_empty());
         assert!(ended(&["1", "2"]).is_empty());
-        assert!(ended(&["2", "1"]).is_empty(), "the order is no change");
+        assert!(ended(&["2", "1"]).is_empty(), "reordering ends no series");
         assert_eq!(ended(&["2", "3"]), ["1"]);
         assert!(ended(&["2", "3"]).is_empty());
         assert_eq!(ended(&[]).len(), 2);

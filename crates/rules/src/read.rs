@@ -63,7 +63,8 @@ struct RawEntry {
 }
 
 impl Reader<'_> {
-    /// Whether a limit was exceeded. That is the last error, and the remaining rules are skipped.
+    /// Whether a limit was exceeded. If so, no further errors are reported and the remaining rules
+    /// are skipped.
     fn has_stopped(&self) -> bool {
         self.texts.is_exceeded() || self.regexes.is_exceeded()
     }
@@ -110,19 +111,19 @@ impl Reader<'_> {
     }
 
     /// Unwraps `parsed`. A null node yields the default; any other mismatch also reports that
-    /// `wanted` was expected.
+    /// `expected` was expected.
     fn expect<T: Default>(
         &mut self,
         node: &Node,
         parsed: Option<T>,
         what: &str,
-        wanted: &str,
+        expected: &str,
     ) -> T {
         if node.is_null() {
             return T::default();
         }
         parsed.unwrap_or_else(|| {
-            self.fail(node.at, format!("{what} is {}, but must be {wanted}", node.kind_name()));
+            self.fail(node.at, format!("{what} is {}, but must be {expected}", node.kind_name()));
             T::default()
         })
     }
@@ -154,9 +155,9 @@ impl Reader<'_> {
         None
     }
 
-    fn unknown(&mut self, key: &Node, context: &str, known: &str) {
+    fn unknown_key(&mut self, key: &Node, context: &str, valid_keys: &str) {
         let name = key.text();
-        self.fail(key.at, format!("unknown key {name:?} in {context}: expected one of {known}"));
+        self.fail(key.at, format!("unknown key {name:?} in {context}: expected one of {valid_keys}"));
     }
 
     fn groups(&mut self, documents: &[Node]) -> Vec<Group> {
@@ -167,7 +168,7 @@ impl Reader<'_> {
         }
         for (is_manifest, (key, value)) in pairs {
             if key.text() != "groups" {
-                self.unknown(key, if is_manifest { "spec" } else { "the file" }, "groups");
+                self.unknown_key(key, if is_manifest { "spec" } else { "the file" }, "groups");
                 continue;
             }
             for node in self.list(value, "groups") {
@@ -183,26 +184,26 @@ impl Reader<'_> {
     }
 
     /// Collects the top-level entries of a rule file, or those of the `spec` of each Kubernetes
-    /// `PrometheusRule` manifest. The flag is set for the latter.
+    /// `PrometheusRule` manifest. Each entry is paired with whether it comes from a manifest.
     fn document<'n>(
         &mut self,
         root: &'n Node,
         what: &str,
-        parsed: &mut Vec<(bool, &'n (Node, Node))>,
+        entries: &mut Vec<(bool, &'n (Node, Node))>,
     ) {
         let pairs = self.map(root, what);
         let Some(kind) = value(pairs, "kind") else {
-            return parsed.extend(pairs.iter().map(|pair| (false, pair)));
+            return entries.extend(pairs.iter().map(|pair| (false, pair)));
         };
         match (kind.text(), value(pairs, "spec"), value(pairs, "items")) {
             ("PrometheusRule", Some(spec), _) => {
-                parsed.extend(self.map(spec, "spec").iter().map(|pair| (true, pair)));
+                entries.extend(self.map(spec, "spec").iter().map(|pair| (true, pair)));
             }
             ("PrometheusRule", None, _) => self.fail(root.at, "a PrometheusRule needs a spec"),
             // The output of `kubectl get prometheusrules -o yaml`.
             ("List" | "PrometheusRuleList", _, Some(items)) => {
                 for item in self.list(items, "items") {
-                    self.document(item, "an item", parsed);
+                    self.document(item, "an item", entries);
                 }
             }
             (other, ..) => {
@@ -223,7 +224,7 @@ impl Reader<'_> {
         } else {
             self.group = Some(group.name.clone());
         }
-        let labels = value(pairs, "labels").map(|node| self.texts(node, "label"));
+        let labels = value(pairs, "labels").map(|node| self.entries(node, "label"));
         let labels = labels.unwrap_or_default();
         for (key, value) in pairs {
             match key.text() {
@@ -247,7 +248,7 @@ impl Reader<'_> {
                         self.rule = None;
                     }
                 }
-                _ => self.unknown(
+                _ => self.unknown_key(
                     key,
                     "a group",
                     "name, interval, query_offset, limit, labels and rules",
@@ -259,7 +260,7 @@ impl Reader<'_> {
     }
 
     fn rule(&mut self, node: &Node, number: usize, group_labels: &[RawEntry]) -> Option<Rule> {
-        let before = self.errors.len();
+        let errors_before = self.errors.len();
         self.rule = Some((number, String::new()));
         let pairs = self.map(node, "a rule");
         let value = |name: &str| value(pairs, name);
@@ -283,9 +284,9 @@ impl Reader<'_> {
                 "keep_firing_for" => {
                     keep_firing = self.duration(value, "keep_firing_for").unwrap_or_default();
                 }
-                "labels" => labels = self.texts(value, "label"),
-                "annotations" => annotations = self.texts(value, "annotation"),
-                _ => self.unknown(
+                "labels" => labels = self.entries(value, "label"),
+                "annotations" => annotations = self.entries(value, "annotation"),
+                _ => self.unknown_key(
                     key,
                     "a rule",
                     "record or alert, expr, for, keep_firing_for, labels and annotations",
@@ -325,18 +326,18 @@ impl Reader<'_> {
         let texts = labels.iter().chain(&annotations).chain(group_labels);
         let bytes = |text: &RawEntry| size_of::<RawEntry>() + text.name.len() + text.value.len();
         self.count_text(node.at, texts.map(bytes).sum())?;
-        let own: HashSet<&str> = labels.iter().map(|label| &*label.name).collect();
+        let rule_label_names: HashSet<&str> = labels.iter().map(|label| &*label.name).collect();
         let group_labels: Vec<_> =
-            group_labels.iter().filter(|label| !own.contains(&*label.name)).cloned().collect();
+            group_labels.iter().filter(|label| !rule_label_names.contains(&*label.name)).cloned().collect();
         labels.extend(group_labels);
         let labels = self.templates(labels, "label", is_alert);
         let annotations = self.templates(annotations, "annotation", is_alert);
-        let rule = Rule::recording(name, query.ok().filter(|_| self.errors.len() == before)?);
+        let rule = Rule::recording(name, query.ok().filter(|_| self.errors.len() == errors_before)?);
         Some(Rule { labels, is_alert, wait, keep_firing, annotations, ..rule })
     }
 
     /// Reads a mapping of labels or annotations.
-    fn texts(&mut self, node: &Node, what: &str) -> Vec<RawEntry> {
+    fn entries(&mut self, node: &Node, what: &str) -> Vec<RawEntry> {
         let mut out = Vec::new();
         for (key, value) in self.map(node, &format!("{what}s")) {
             let name = key.text();

@@ -29,7 +29,7 @@ fn identity(rule: &Rule) -> Identity {
 }
 
 impl RemovedRules {
-    fn take(&mut self, group: &str, rule: &str, state: RuleState) {
+    fn add_rule(&mut self, group: &str, rule: &str, state: RuleState) {
         let alerts = state.alerts.into_values().filter(Alert::is_active);
         self.alerts.extend(alerts.map(|alert| (group.to_owned(), rule.to_owned(), alert)));
         self.series.extend(state.previous.iter().cloned());
@@ -55,7 +55,7 @@ impl RemovedRules {
         if !series.is_empty() {
             let rules = groups.iter().flat_map(|group| &group.rules);
             let recorded: HashSet<_> = rules.flat_map(|state| &*state.previous).collect();
-            series.retain(|one| !recorded.contains(one));
+            series.retain(|labels| !recorded.contains(labels));
         }
         series.into_iter().collect()
     }
@@ -84,11 +84,11 @@ impl Rules {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn replace(&mut self, files: impl IntoIterator<Item = RuleFile>) {
-        let before = mem::replace(&mut self.groups, GroupState::of(files, &self.settings));
-        for old in before {
-            let same =
+        let old_groups = mem::replace(&mut self.groups, GroupState::of(files, &self.settings));
+        for old in old_groups {
+            let is_same_group =
                 |new: &&mut GroupState| new.file == old.file && new.group.name == old.group.name;
-            let mut new = self.groups.iter_mut().find(same);
+            let mut new = self.groups.iter_mut().find(is_same_group);
             if let Some(new) = &mut new {
                 (new.slot, new.last) = (old.slot, old.last);
             }
@@ -99,12 +99,13 @@ impl Rules {
             for (rule, state) in old.group.rules.iter().zip(old.rules) {
                 let index = indices.get_mut(&identity(rule)).and_then(VecDeque::pop_front);
                 match (index, &mut new) {
-                    // The expression may have changed.
+                    // Reset the metric check and the bindings, because the expression may have
+                    // changed.
                     (Some(index), Some(new)) => {
                         let (metrics, binding) = Default::default();
                         new.rules[index] = RuleState { metrics, binding, ..state };
                     }
-                    _ => self.removed.take(&old.group.name, &rule.name, state),
+                    _ => self.removed.add_rule(&old.group.name, &rule.name, state),
                 }
             }
         }

@@ -1,6 +1,6 @@
-//! Determines whether an alert's condition was observed to clear. A firing alert resolves only
-//! then, and not because data is missing, an input could not be recorded, or a restarted process
-//! has too few samples.
+//! Determines whether an alert's condition was observed to clear. A firing alert resolves only in
+//! that case. It does not resolve because data is missing, an input could not be recorded, or a
+//! restarted process has too few samples.
 
 use super::alert::Alert;
 use super::evaluate::millis;
@@ -47,21 +47,21 @@ impl PresentSeries {
             alerts.flat_map(|alert| alert.labels.iter().map(|(name, _)| name)).collect();
         let mut all = Vec::new();
         query.any_selector(|matchers, back_ms| {
-            let mut known = ByLabelNames::new();
+            let mut by_label_names = ByLabelNames::new();
             let from_ms = now_ms.saturating_sub(back_ms).saturating_sub(lookback_ms);
-            let half_ms = now_ms.saturating_sub(back_ms / 2);
+            let midpoint_ms = now_ms.saturating_sub(back_ms / 2);
             // If the source cannot be read, no series counts as present.
             for series in source.select(matchers, from_ms, now_ms).unwrap_or_default() {
                 if is_present(&*series, now_ms.saturating_sub(lookback_ms), now_ms)
-                    && is_present(&*series, from_ms, half_ms)
+                    && is_present(&*series, from_ms, midpoint_ms)
                 {
-                    let of_alerts = series.labels().iter().filter(|(name, _)| names.contains(name));
-                    let of_alerts = Labels::new(of_alerts);
-                    let shape = of_alerts.iter().map(|(name, _)| name.to_owned()).collect();
-                    known.entry(shape).or_default().insert(of_alerts);
+                    let shared_labels = series.labels().iter().filter(|(name, _)| names.contains(name));
+                    let shared_labels = Labels::new(shared_labels);
+                    let label_names = shared_labels.iter().map(|(name, _)| name.to_owned()).collect();
+                    by_label_names.entry(label_names).or_default().insert(shared_labels);
                 }
             }
-            all.push(known);
+            all.push(by_label_names);
             false
         });
         PresentSeries(all)
@@ -69,11 +69,11 @@ impl PresentSeries {
 
     /// Whether each selector has a series that could produce an alert with these labels.
     pub(crate) fn has(&self, alert: &Labels) -> bool {
-        let fits = |(shape, series): (&Vec<String>, &HashSet<Labels>)| {
-            let own = shape.iter().map(|name| (name, alert.get(name).unwrap_or_default()));
-            series.contains(&Labels::new(own))
+        let could_produce = |(label_names, series): (&Vec<String>, &HashSet<Labels>)| {
+            let projected = label_names.iter().map(|name| (name, alert.get(name).unwrap_or_default()));
+            series.contains(&Labels::new(projected))
         };
-        self.0.iter().all(|known| known.iter().any(fits))
+        self.0.iter().all(|by_label_names| by_label_names.iter().any(could_produce))
     }
 }
 

@@ -111,26 +111,26 @@ fn is_age(node: &Node) -> bool {
     binary.op == Op::Sub && matches!(binary.lhs.bare(), Node::Call(name, ..) if name == "time")
 }
 
-/// Calls `each` with `node` and all of its descendants.
-fn visit(node: &mut Node, each: &mut dyn FnMut(&mut Node)) {
-    each(node);
+/// Calls `visitor` with `node` and all of its descendants.
+fn visit(node: &mut Node, visitor: &mut dyn FnMut(&mut Node)) {
+    visitor(node);
     match node {
         Node::Number(_) | Node::Text(_) | Node::Selector(_) | Node::Matrix(..) => {}
-        Node::Subquery(subquery) => visit(&mut subquery.inner, each),
-        Node::Paren(inner) | Node::Negate(inner) => visit(inner, each),
+        Node::Subquery(subquery) => visit(&mut subquery.inner, visitor),
+        Node::Paren(inner) | Node::Negate(inner) => visit(inner, visitor),
         Node::Binary(binary) => {
-            visit(&mut binary.lhs, each);
-            visit(&mut binary.rhs, each);
+            visit(&mut binary.lhs, visitor);
+            visit(&mut binary.rhs, visitor);
         }
         Node::Aggregate(aggregate) => {
-            visit(&mut aggregate.inner, each);
+            visit(&mut aggregate.inner, visitor);
             if let Some(param) = &mut aggregate.param {
-                visit(param, each);
+                visit(param, visitor);
             }
         }
         Node::Call(_, _, arguments) => {
             for argument in arguments.iter_mut() {
-                visit(argument, each);
+                visit(argument, visitor);
             }
         }
     }

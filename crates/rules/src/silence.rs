@@ -35,7 +35,8 @@ impl Silence {
 #[derive(Debug, Default)]
 pub(crate) struct Silences {
     pub(crate) all: Vec<(u64, Silence)>,
-    pub(crate) next: u64,
+    /// The last ID that was assigned.
+pub(crate) next: u64,
 }
 
 impl Silences {

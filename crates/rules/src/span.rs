@@ -29,12 +29,12 @@ const UNITS: [(&[&str], u64); 10] = [
     (&["s", "sec", "secs", "second", "seconds"], 1_000_000_000),
     (&["m", "min", "mins", "minute", "minutes"], 60_000_000_000),
     (&["h", "hr", "hrs", "hour", "hours"], 3_600_000_000_000),
-    (&["d", "day", "days"], DAY),
-    (&["w", "wk", "wks", "week", "weeks"], 7 * DAY),
-    (&["month", "months"], 365 * DAY / 12),
-    (&["y", "yr", "yrs", "year", "years"], 365 * DAY),
+    (&["d", "day", "days"], DAY_NS),
+    (&["w", "wk", "wks", "week", "weeks"], 7 * DAY_NS),
+    (&["month", "months"], 365 * DAY_NS / 12),
+    (&["y", "yr", "yrs", "year", "years"], 365 * DAY_NS),
 ];
-const DAY: u64 = 86_400_000_000_000;
+const DAY_NS: u64 = 86_400_000_000_000;
 
 const EXPECTED: &str = "expected a duration: numbers that each have a unit (ns, us, ms, s, m, h, d, w, y), as in \"500ms\" or \"1m30s\"";
 
@@ -56,8 +56,8 @@ impl std::str::FromStr for Span {
                 ));
             }
             let unit = unit.to_lowercase();
-            let known = UNITS.iter().find(|(names, _)| names.contains(&&*unit));
-            let &(_, ns) = known.ok_or_else(invalid)?;
+            let entry = UNITS.iter().find(|(names, _)| names.contains(&&*unit));
+            let &(_, ns) = entry.ok_or_else(invalid)?;
             let part = match number.parse::<u64>() {
                 Ok(whole) => whole.checked_mul(ns),
                 // A fractional number, as in `1.5s`.
@@ -81,7 +81,7 @@ impl std::fmt::Display for Span {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let total = self.0.as_nanos();
         let exact = |unit: &&(&[&str], u64)| total.is_multiple_of(u128::from(unit.1));
-        let largest = UNITS.iter().take_while(|unit| unit.1 <= DAY).filter(exact).last();
+        let largest = UNITS.iter().take_while(|unit| unit.1 <= DAY_NS).filter(exact).last();
         match largest {
             Some((names, ns)) if total > 0 => write!(f, "{}{}", total / u128::from(*ns), names[0]),
             _ => write!(f, "0s"),

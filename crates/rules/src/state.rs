@@ -62,13 +62,13 @@ pub struct Restored {
     pub silences: usize,
 }
 
-fn map(labels: &Labels) -> BTreeMap<String, String> {
+fn to_map(labels: &Labels) -> BTreeMap<String, String> {
     labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// Adjusts an alert for `elapsed_ms` milliseconds without evaluations, such as a stopped process or
-/// a suspended machine, which do not count towards `for`. A negative value is a clock correction,
-/// and shifts all times so that their ages stay the same.
+/// Adjusts an alert for a gap of `elapsed_ms` without evaluations, for example while the process
+/// was stopped or the machine suspended. The gap does not count towards `for`. A negative value is
+/// a clock correction, and shifts all times so that their ages stay the same.
 fn shift(alert: &mut Alert, elapsed_ms: i64) {
     if elapsed_ms < 0 || alert.state == AlertState::Pending {
         alert.active_at_ms = alert.active_at_ms.saturating_add(elapsed_ms);
@@ -91,8 +91,8 @@ impl Rules {
                     number,
                     rule: rule.name.clone(),
                     expr: rule.query.text().to_owned(),
-                    labels: map(&alert.labels),
-                    annotations: map(&alert.annotations),
+                    labels: to_map(&alert.labels),
+                    annotations: to_map(&alert.annotations),
                     state: alert.state,
                     value_bits: alert.value.to_bits(),
                     active_at_ms: alert.active_at_ms,
@@ -154,7 +154,7 @@ impl Rules {
             let matcher = |(name, op, value): &(String, String, String)| {
                 use MatchOp::{Equal, NotEqual, NotRegex, Regex};
                 let ops = [Equal, NotEqual, Regex, NotRegex];
-                Matcher::new(name, ops.into_iter().find(|known| known.as_str() == op)?, value).ok()
+                Matcher::new(name, ops.into_iter().find(|candidate| candidate.as_str() == op)?, value).ok()
             };
             let matchers: Option<Vec<_>> = saved.matchers.iter().map(matcher).collect();
             let Some(matchers) = matchers.filter(|_| saved.ends_ms > now_ms) else { continue };
@@ -188,18 +188,18 @@ impl Rules {
         }
     }
 
-    /// The indices of the group and rule that an alert belongs to. It prefers a rule with the same
-    /// expression and otherwise, as on a reload, takes one with the same name.
+    /// Returns the indices of the group and rule that an alert belongs to. Among the rules with the
+    /// alert's name, prefers one with the same expression, but accepts any, as a reload does.
     fn find_rule(&self, saved: &SavedAlert) -> Option<(usize, usize)> {
         let mut groups = self.groups.iter();
         let group =
             groups.position(|group| group.file == saved.file && group.group.name == saved.group)?;
         let rules = &self.groups[group].group.rules;
-        let named = |number: &usize| {
+        let has_same_name = |number: &usize| {
             rules.get(*number).is_some_and(|rule| rule.is_alert() && rule.name == saved.rule)
         };
-        let all = || [saved.number].into_iter().chain(0..rules.len()).filter(named);
-        let same = all().find(|number| rules[*number].query.text() == saved.expr);
-        Some((group, same.or_else(|| all().next())?))
+        let candidates = || [saved.number].into_iter().chain(0..rules.len()).filter(has_same_name);
+        let exact_match = candidates().find(|number| rules[*number].query.text() == saved.expr);
+        Some((group, exact_match.or_else(|| candidates().next())?))
     }
 }

@@ -1,8 +1,9 @@
-//! Shows the alerts that another process stored in its history, without evaluating whether they
+//! Reports the alerts that another process stored in its history, without evaluating whether they
 //! should fire.
 //!
-//! The series `ALERTS` and `ALERTS_FOR_STATE` have the labels, the state and the start of each
-//! alert. Its value and annotations are not stored, and are derived from a rule of the same name.
+//! The series `ALERTS` and `ALERTS_FOR_STATE` hold the labels, the state and the start time of each
+//! alert. The value and annotations are not stored, so they are derived from a rule of the same
+//! name.
 
 use crate::evaluate::{ALERTS, ALERTS_FOR_STATE, Context};
 use crate::file::Group;
@@ -32,7 +33,7 @@ impl StoredAlert {
     }
 }
 
-/// Returns the alerts that `source` has for `time_ms`.
+/// Returns the alerts that were pending or firing at `time_ms` according to `source`.
 ///
 /// # Errors
 ///
@@ -53,8 +54,8 @@ pub fn stored_alerts(source: &dyn Source, time_ms: i64) -> Result<Vec<StoredAler
             "pending" => AlertState::Pending,
             _ => return None,
         };
-        let is_own = |name: &str| name != METRIC_NAME && name != "alertstate";
-        let labels = Labels::new(sample.labels.iter().filter(|(name, _)| is_own(name)));
+        let is_alert_label = |name: &str| name != METRIC_NAME && name != "alertstate";
+        let labels = Labels::new(sample.labels.iter().filter(|(name, _)| is_alert_label(name)));
         let active_at_ms = starts.get(&labels).copied().unwrap_or(time_ms);
         Some(StoredAlert { labels, state, active_at_ms, time_ms })
     };
@@ -69,8 +70,8 @@ pub fn showing(name: &str, alerts: &[StoredAlert], definitions: &[RuleFile]) -> 
     let all = definitions.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
     let mut names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
     let rules = all.filter(|rule| rule.is_alert && names.remove(rule.name())).map(|rule| {
-        let own = alerts.iter().filter(|alert| alert.name() == rule.name);
-        Rule { stored: Some(own.cloned().collect::<Arc<[_]>>()), ..rule.clone() }
+        let rule_alerts = alerts.iter().filter(|alert| alert.name() == rule.name);
+        Rule { stored: Some(rule_alerts.cloned().collect::<Arc<[_]>>()), ..rule.clone() }
     });
     let rules: Vec<Rule> = rules.collect();
     let groups = (!rules.is_empty()).then(|| Group::new(name.to_owned(), rules));
@@ -78,7 +79,7 @@ pub fn showing(name: &str, alerts: &[StoredAlert], definitions: &[RuleFile]) -> 
 }
 
 impl Context<'_> {
-    /// Makes `stored` the alerts of `rule`, the first time that it is evaluated.
+    /// On the first evaluation of `rule`, fills `active` with the `stored` alerts.
     pub(crate) fn load_stored(
         &self,
         rule: &Rule,
@@ -89,38 +90,38 @@ impl Context<'_> {
             return;
         }
         let mut results: HashMap<i64, HashMap<Labels, InstantSample>> = HashMap::new();
-        for one in stored {
-            let context = Context { now_ms: one.time_ms, at_ms: one.time_ms, ..*self };
-            let results = results.entry(one.time_ms).or_insert_with(|| {
-                let samples = context.query_at(&rule.query, one.time_ms).unwrap_or_default();
-                samples.into_iter().map(|one| (context.alert_labels(rule, &one), one)).collect()
+        for stored_alert in stored {
+            let context = Context { now_ms: stored_alert.time_ms, at_ms: stored_alert.time_ms, ..*self };
+            let results = results.entry(stored_alert.time_ms).or_insert_with(|| {
+                let samples = context.query_at(&rule.query, stored_alert.time_ms).unwrap_or_default();
+                samples.into_iter().map(|sample| (context.alert_labels(rule, &sample), sample)).collect()
             });
             // The expression may differ from the one that the process used, so the value can be
             // unknown.
             let unknown = InstantSample {
-                labels: one.labels.clone(),
-                time_ms: one.time_ms,
+                labels: stored_alert.labels.clone(),
+                time_ms: stored_alert.time_ms,
                 value: Sample::Float(f64::NAN),
             };
-            let result = results.get(&one.labels);
+            let result = results.get(&stored_alert.labels);
             let needs_value = |text: &str| text.contains("$value") || text.contains(".Value");
             let templates = rule.annotations.iter();
             let templates =
-                templates.filter(|(_, one)| result.is_some() || !needs_value(one.text()));
+                templates.filter(|(_, template)| result.is_some() || !needs_value(template.text()));
             let sample = result.unwrap_or(&unknown);
             let annotations =
-                templates.map(|(name, one)| (name.as_str(), context.expand(one, rule, sample)));
+                templates.map(|(name, template)| (name.as_str(), context.expand(template, rule, sample)));
             let alert = Alert {
-                labels: one.labels.clone(),
+                labels: stored_alert.labels.clone(),
                 annotations: Labels::new(annotations),
-                state: one.state,
+                state: stored_alert.state,
                 value: sample.value.as_float().unwrap_or(0.0),
-                active_at_ms: one.active_at_ms,
+                active_at_ms: stored_alert.active_at_ms,
                 fired_at_ms: None,
                 resolved_at_ms: None,
                 keep_firing_since_ms: None,
             };
-            active.insert(one.labels.clone(), alert);
+            active.insert(stored_alert.labels.clone(), alert);
         }
     }
 }

@@ -271,11 +271,11 @@ pub(crate) fn call(
 /// Maps each sample to a float and drops the metric name. Samples that map to `None` are removed.
 fn map_to_floats(
     vector: Vec<StepSeries>,
-    number: impl Fn(usize, &Sample) -> Option<f64>,
+    to_float: impl Fn(usize, &Sample) -> Option<f64>,
 ) -> Vec<StepSeries> {
     let point = |point: &Point| {
         let step = point.step as usize;
-        Some(Point::float(step, number(step, &point.value)?))
+        Some(Point::float(step, to_float(step, &point.value)?))
     };
     let vector = vector.into_iter().map(|series| StepSeries {
         labels: series.labels.without_name(),

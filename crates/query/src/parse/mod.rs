@@ -331,7 +331,7 @@ impl<'a> Parser<'a> {
             return Err(self.expected("a quoted string"));
         }
         self.advance();
-        let parsed = literal::quoted(token.text).map_err(|why| self.invalid(token, &why));
+        let parsed = literal::quoted(token.text).map_err(|reason| self.invalid(token, &reason));
         Ok(parsed?.0)
     }
 

@@ -126,7 +126,7 @@ impl RuleManagerBuilder {
                     .to_owned(),
             });
         }
-        self.begin(engine, Arc::new(history.clone()), Some(history.clone()))
+        self.start_with(engine, Arc::new(history.clone()), Some(history.clone()))
     }
 
     /// Like [`start`](Self::start), but evaluates rules against series that do not come from this
@@ -144,10 +144,10 @@ impl RuleManagerBuilder {
         engine: &Engine,
         source: Arc<dyn Source>,
     ) -> Result<RuleManager, Error> {
-        self.begin(engine, source, None)
+        self.start_with(engine, source, None)
     }
 
-    fn begin(
+    fn start_with(
         self,
         engine: &Engine,
         source: Arc<dyn Source>,

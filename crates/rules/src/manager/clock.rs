@@ -1,8 +1,8 @@
-//! Chooses the time of each evaluation on the rules' thread.
+//! Chooses the time of each evaluation on the rule thread.
 //!
-//! While a snapshot is overdue, rules are evaluated at the current time. The snapshot then arrives
-//! with the earlier time at which it began. Evaluating at that time would look like a clock that
-//! stepped back, which shifts the times of all alerts.
+//! While a snapshot is overdue, rules are evaluated at the current time. When the snapshot arrives,
+//! it carries the earlier time at which it began. Evaluating at that time would look like a clock
+//! that stepped back, which shifts the times of all alerts.
 
 use crate::evaluate::millis;
 use tachometer_support::limits::HISTORY_GAP;
@@ -21,7 +21,7 @@ impl EvaluationClock {
 
     /// Returns the time at which to evaluate a snapshot of `time_ms`.
     pub(super) fn of_snapshot(&mut self, time_ms: i64) -> i64 {
-        // A snapshot that is further behind follows a real change of the clock.
+        // A snapshot that is `HISTORY_GAP` or more behind indicates a real change of the clock.
         let is_late = |last: &i64| (0..millis(HISTORY_GAP)).contains(&last.saturating_sub(time_ms));
         self.ahead_ms = self.ahead_ms.filter(is_late).map(|last| last + 1);
         self.ahead_ms.unwrap_or(time_ms)
@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn late_snapshots_do_not_turn_time_back() {
+    fn late_snapshots_do_not_move_the_evaluation_time_backwards() {
         let mut clock = EvaluationClock::default();
         assert_eq!(clock.of_snapshot(1_000), 1_000);
         assert_eq!(clock.without_snapshot(5_000), 5_000);
@@ -42,7 +42,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_the_clock_is_followed() {
+    fn the_evaluation_time_follows_a_clock_change() {
         let mut clock = EvaluationClock::default();
         clock.without_snapshot(1_000 + millis(HISTORY_GAP));
         assert_eq!([1_000, 2_000].map(|time| clock.of_snapshot(time)), [1_000, 2_000]);

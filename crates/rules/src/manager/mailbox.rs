@@ -21,7 +21,8 @@ struct Inner {
     due: Option<(u64, i64)>,
     /// When to evaluate rules if no snapshot arrives. `None` if that time would overflow.
     overdue_at: Option<Instant>,
-    /// The next evaluation may be the last, so the CPU budget does not delay it.
+    /// Whether the engine is about to stop. The next evaluation may then be the last, so the CPU
+    /// budget does not delay it.
     closing: bool,
     stopping: bool,
     /// Whether the thread is evaluating the last message.
@@ -41,7 +42,7 @@ pub(super) enum Message {
 impl Mailbox {
     pub(super) fn new(interval: Duration) -> Mailbox {
         let (due, closing, stopping, is_busy) = Default::default();
-        let inner = Inner { due, overdue_at: overdue(interval), closing, stopping, is_busy };
+        let inner = Inner { due, overdue_at: overdue_deadline(interval), closing, stopping, is_busy };
         let pace = Pace::new(Work::Rules);
         Mailbox { inner: Mutex::new(inner), changed: Condvar::new(), interval, pace }
     }
@@ -58,7 +59,7 @@ impl Mailbox {
             // The thread may already have ended.
             return false;
         }
-        inner.overdue_at = overdue(self.interval);
+        inner.overdue_at = overdue_deadline(self.interval);
         let skipped = inner.due.replace((generation, time_ms)).is_some();
         // Unlock first, because the woken thread needs the lock.
         drop(inner);
@@ -68,9 +69,9 @@ impl Mailbox {
 
     /// Requests that the thread stop. Returns `false` if that was already requested.
     pub(super) fn stop(&self) -> bool {
-        let before = std::mem::replace(&mut self.lock().stopping, true);
+        let was_stopping = std::mem::replace(&mut self.lock().stopping, true);
         self.changed.notify_all();
-        !before
+        !was_stopping
     }
 
     /// Signals that the engine is about to stop.
@@ -83,10 +84,10 @@ impl Mailbox {
         self.lock().closing
     }
 
-    /// Waits until the thread has evaluated the latest snapshot, or for `limit`.
-    pub(super) fn wait_until_idle(&self, limit: Duration) {
+    /// Waits until the thread has evaluated the latest snapshot, or until `timeout` elapses.
+    pub(super) fn wait_until_idle(&self, timeout: Duration) {
         let has_work = |inner: &mut Inner| inner.is_busy || inner.due.is_some();
-        drop(self.changed.wait_timeout_while(self.lock(), limit, has_work));
+        drop(self.changed.wait_timeout_while(self.lock(), timeout, has_work));
     }
 
     pub(super) fn is_stopping(&self) -> bool {
@@ -111,21 +112,21 @@ impl Mailbox {
                 return Message::Stop;
             }
             let now = Instant::now();
-            let left = match inner.due {
+            let remaining = match inner.due {
                 Some(_) => wait,
                 None => inner.overdue_at.map_or(MAX_WAIT, |at| at.saturating_duration_since(now)),
             };
-            if left.is_zero() {
+            if remaining.is_zero() {
                 inner.overdue_at = now.checked_add(self.interval);
                 inner.is_busy = true;
                 return Message::Overdue;
             }
-            inner = self.changed.wait_timeout(inner, left);
+            inner = self.changed.wait_timeout(inner, remaining);
         }
     }
 }
 
-fn overdue(interval: Duration) -> Option<Instant> {
+fn overdue_deadline(interval: Duration) -> Option<Instant> {
     interval.checked_mul(RULE_OVERDUE_INTERVALS).and_then(|span| Instant::now().checked_add(span))
 }
 
@@ -142,8 +143,8 @@ mod tests {
         assert!(mailbox.stop() && !mailbox.stop() && mailbox.is_stopping());
         assert_eq!([mailbox.take(), mailbox.take()], [Message::Generation(3, 30), Message::Stop]);
         let mailbox = Mailbox::new(Duration::from_millis(1));
-        let began = Instant::now();
+        let started = Instant::now();
         assert_eq!([mailbox.take(), mailbox.take()], [Message::Overdue; 2]);
-        assert!(began.elapsed() >= Duration::from_millis(4), "three intervals, and one");
+        assert!(started.elapsed() >= Duration::from_millis(4), "the first wait is three intervals, and the second is one");
     }
 }

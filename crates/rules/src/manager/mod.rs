@@ -2,8 +2,8 @@
 //! across restarts.
 //!
 //! The engine publishes a snapshot to its subscribers in order: the history, then the manager
-//! ([`evaluator`]). The aggregator only posts it to a [`mailbox`], from which the manager's thread
-//! takes it.
+//! ([`evaluator`]). The aggregator only posts the snapshot to a [`mailbox`], which the manager's
+//! thread reads.
 
 mod builder;
 mod clock;
@@ -33,7 +33,7 @@ use tachometer_support::worker::Worker;
 ///
 /// All groups are evaluated after the engine's final snapshot.
 ///
-/// Dropping the manager stops it. If the engine keeps running and has no other manager, that is
+/// Dropping the manager stops it. If the engine keeps running and has no other manager, the drop is
 /// logged and shown in health reports, unless [`stop`](RuleManager::stop) was called first. Rules
 /// that fail, reach their alert limit, read further back than the history reaches or are evaluated
 /// late are reported in the same way.
@@ -118,15 +118,15 @@ impl RuleManager {
     /// Returns the same errors as [`Rules::silence`].
     pub fn silence(&self, silence: Silence) -> Result<u64, QueryError> {
         let now_ms = self.evaluator.clock_ms();
-        let number = self.evaluator.rules().silence(silence, now_ms)?;
+        let id = self.evaluator.rules().silence(silence, now_ms)?;
         self.evaluator.changed();
-        Ok(number)
+        Ok(id)
     }
 
     /// Removes the silence with the given ID, and returns `true` if it existed. Blocks like
     /// [`RuleManager::read`].
-    pub fn unsilence(&self, number: u64) -> bool {
-        let existed = self.evaluator.rules().unsilence(number);
+    pub fn unsilence(&self, id: u64) -> bool {
+        let existed = self.evaluator.rules().unsilence(id);
         self.evaluator.changed();
         existed
     }
@@ -134,7 +134,7 @@ impl RuleManager {
     /// Replaces all rules with those in `files`; see [`Rules::replace`]. Blocks like
     /// [`RuleManager::read`].
     pub fn replace(&self, files: impl IntoIterator<Item = RuleFile>) {
-        // Outside of the lock: the iterator may read files.
+        // Collect before locking, because the iterator may read files.
         let files: Vec<_> = files.into_iter().collect();
         let mut rules = self.evaluator.rules();
         rules.replace(files);

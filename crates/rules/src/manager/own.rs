@@ -1,5 +1,5 @@
-//! The manager's self-monitoring metrics, which are registered if the engine has those enabled.
-//! Where Prometheus has an equivalent, they use its name with the prefix `tachometer`.
+//! The manager's self-monitoring metrics, which are registered if the engine has self-monitoring
+//! enabled. Where Prometheus has an equivalent, they use its name with the prefix `tachometer`.
 
 use crate::{AlertState, Evaluation, Rules};
 use std::time::Duration;
@@ -55,15 +55,15 @@ impl Manager {
         evaluation: &Evaluation,
         rules: &Rules,
         evaluations: u64,
-        took: Duration,
+        elapsed: Duration,
     ) {
         self.evaluations.add(evaluations);
         self.failures.add(evaluation.failures);
-        self.duration.record_duration(took);
+        self.duration.record_duration(elapsed);
         self.alerts.at(Active::Pending).set(rules.count(AlertState::Pending) as f64);
         self.alerts.at(Active::Firing).set(rules.count(AlertState::Firing) as f64);
-        let rules_of = rules.groups.iter().flat_map(|group| &group.rules);
-        self.left_out.set(rules_of.map(|state| state.left_out).sum::<usize>() as f64);
+        let rule_states = rules.groups.iter().flat_map(|group| &group.rules);
+        self.left_out.set(rule_states.map(|state| state.left_out).sum::<usize>() as f64);
         self.dropped.set(rules.dropped() as f64);
     }
 }

@@ -1,9 +1,9 @@
 //! The file that preserves alerts and silences across restarts: JSON that begins with its format
 //! and version. It is written under a temporary name and then renamed, so it is always complete.
 //!
-//! Only one process writes it. A process that finds it locked, or whose disk is full, read-only or
-//! unavailable, continues in memory and retries. When it acquires the file, it restores the
-//! contents before writing.
+//! Only one process writes the file. A process that finds the file locked, or whose disk is full,
+//! read-only or unavailable, continues in memory and retries. When it acquires the file, it
+//! restores the contents before writing.
 //!
 //! A damaged state file is renamed so that it can be inspected. An unrelated file is an error, and
 //! is left unchanged.
@@ -63,7 +63,7 @@ pub(super) struct StateFile {
 #[derive(Debug, Default)]
 struct Ownership {
     /// Set while this process holds the file's lock.
-    owner: Option<WriteLock>,
+    write_lock: Option<WriteLock>,
     /// Whether the file's contents have been restored into the rules.
     was_read: bool,
 }
@@ -95,7 +95,7 @@ type LoadResult = (Option<RulesState>, Option<String>);
 /// Why a file could not be loaded.
 enum LoadError {
     Io(io::Error),
-    /// It is not a state file of a supported version.
+    /// The file is not a state file of a supported version.
     Unsupported(&'static str),
 }
 
@@ -105,12 +105,12 @@ impl From<io::Error> for LoadError {
     }
 }
 
-fn too_long() -> String {
+fn too_large_message() -> String {
     format!("the file is larger than {MAX_RULE_STATE_BYTES} bytes")
 }
 
 /// Serializes the contents of a state file.
-fn bytes(state: &RulesState) -> serde_json::Result<Vec<u8>> {
+fn serialize(state: &RulesState) -> serde_json::Result<Vec<u8>> {
     serde_json::to_vec(&Content { format: "tachometer-rules".to_owned(), version: VERSION, state })
 }
 
@@ -124,35 +124,35 @@ impl StateFile {
     /// Locks the file unless this process already holds it, and returns its state or a description
     /// of its damage.
     ///
-    /// Fails only if it is not a supported state file. Other problems are reported through
+    /// Fails only if the file is not a supported state file. Other problems are reported through
     /// [`StateFile::write_status`].
     pub(super) fn acquire(&self) -> Result<LoadResult, Error> {
         let mut ownership = self.ownership.lock();
-        if ownership.owner.is_some() {
+        if ownership.write_lock.is_some() {
             return Ok((None, None));
         }
-        let owner = WriteLock::acquire(&self.path);
-        let is_busy = owner.as_ref().is_err_and(|error| error.kind() == ErrorKind::ResourceBusy);
+        let write_lock = WriteLock::acquire(&self.path);
+        let is_busy = write_lock.as_ref().is_err_and(|error| error.kind() == ErrorKind::ResourceBusy);
         // A file that cannot be written may still be readable.
-        let found = if ownership.was_read || is_busy {
+        let loaded = if ownership.was_read || is_busy {
             Ok((None, None))
         } else {
             StateFile::load(&self.path)
         };
-        match (found, owner) {
-            (Ok(found), owner) => {
-                self.write_status.set(owner.as_ref().err().map(with_advice));
-                ownership.was_read |= owner.is_ok() || found.0.is_some();
-                ownership.owner = owner.ok();
-                Ok(found)
+        match (loaded, write_lock) {
+            (Ok(loaded), write_lock) => {
+                self.write_status.set(write_lock.as_ref().err().map(with_advice));
+                ownership.was_read |= write_lock.is_ok() || loaded.0.is_some();
+                ownership.write_lock = write_lock.ok();
+                Ok(loaded)
             }
             (Err(LoadError::Io(error)), _) => {
                 self.write_status.set(Some(with_advice(&error)));
                 Ok((None, None))
             }
-            (Err(LoadError::Unsupported(what)), _) => {
+            (Err(LoadError::Unsupported(problem)), _) => {
                 let reason =
-                    format!("{} {what}; choose another file, or move it away", self.path.display());
+                    format!("{} {problem}; choose another file, or move it away", self.path.display());
                 self.write_status.set(Some(reason.clone()));
                 Err(Error::InvalidSetting { setting: "state_file", reason })
             }
@@ -161,7 +161,7 @@ impl StateFile {
 
     /// Unlocks the file for the next process.
     pub(super) fn release(&self) {
-        self.ownership.lock().owner = None;
+        self.ownership.lock().write_lock = None;
     }
 
     /// Reads the state. A damaged file is renamed, and the result describes the damage and the new
@@ -177,7 +177,7 @@ impl StateFile {
         }
         let mut bytes = Vec::new();
         File::open(path)?.take(MAX_RULE_STATE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
-        let is_too_long = bytes.len() > MAX_RULE_STATE_BYTES;
+        let is_too_large = bytes.len() > MAX_RULE_STATE_BYTES;
         let bytes = utf8(&bytes);
         let is_truncated = PREFIX.starts_with(&bytes) || bytes.iter().all(|byte| *byte == 0);
         if !bytes.starts_with(PREFIX) && !is_truncated {
@@ -188,9 +188,9 @@ impl StateFile {
             return Err(LoadError::Unsupported("has an unsupported format version"));
         }
         let reason =
-            match (!is_too_long).then(|| serde_json::from_slice::<Content<RulesState>>(&bytes)) {
-                None => too_long(),
-                Some(Ok(read)) => return Ok((Some(read.state), None)),
+            match (!is_too_large).then(|| serde_json::from_slice::<Content<RulesState>>(&bytes)) {
+                None => too_large_message(),
+                Some(Ok(content)) => return Ok((Some(content.state), None)),
                 Some(Err(error)) => error.to_string(),
             };
         let damaged_path = with_suffix(path, ".damaged");
@@ -212,9 +212,9 @@ impl StateFile {
     pub(super) fn is_due(&self, now_ms: i64, active: bool) -> bool {
         let schedule = self.schedule();
         let Some(written) = schedule.written_ms else { return true };
-        let passed = now_ms.saturating_sub(written);
+        let elapsed_ms = now_ms.saturating_sub(written);
         // A clock that steps back must not prevent writes.
-        let has_elapsed = |period| !(0..millis(period)).contains(&passed);
+        let has_elapsed = |period| !(0..millis(period)).contains(&elapsed_ms);
         (schedule.changed && has_elapsed(RULE_STATE_PERIOD))
             || (active && has_elapsed(RULE_STATE_REFRESH))
     }
@@ -223,7 +223,7 @@ impl StateFile {
     pub(super) fn write(&self, state: &RulesState, now_ms: i64) -> bool {
         *self.schedule() = WriteSchedule { changed: false, written_ms: Some(now_ms) };
         let ownership = self.ownership.lock();
-        let is_written = ownership.owner.is_some() && {
+        let is_written = ownership.write_lock.is_some() && {
             let written = self.replace(state);
             self.write_status.set(written.as_ref().err().map(with_advice));
             written.is_ok()
@@ -235,9 +235,9 @@ impl StateFile {
     }
 
     fn replace(&self, state: &RulesState) -> io::Result<()> {
-        let bytes = bytes(state)?;
+        let bytes = serialize(state)?;
         if bytes.len() > MAX_RULE_STATE_BYTES {
-            return Err(io::Error::new(ErrorKind::FileTooLarge, too_long()));
+            return Err(io::Error::new(ErrorKind::FileTooLarge, too_large_message()));
         }
         let mut file = StagedFile::create(&self.path, ".new")?;
         file.write_all(&bytes)?;

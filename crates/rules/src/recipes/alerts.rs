@@ -46,11 +46,11 @@ impl AlertConfig {
     /// Returns the same errors as [`AlertConfig::rules`].
     pub fn recipes(&self) -> Result<Vec<Recipe>, RecipeError> {
         use Bound::{Above, Below};
-        let named =
+        let setting_error =
             |(key, reason): (&str, String)| RecipeError::of("alerts", (key.to_owned(), reason));
-        self.check().map_err(named)?;
+        self.check().map_err(setting_error)?;
         // Selects the expression for the consensus protocol, and replaces each `$` with the prefix.
-        let either = |hotstuff2: &str, raft: &str| {
+        let for_protocol = |hotstuff2: &str, raft: &str| {
             let expression = match self.consensus {
                 ConsensusKind::Hotstuff2 => hotstuff2,
                 ConsensusKind::Raft => raft,
@@ -61,7 +61,7 @@ impl AlertConfig {
             self.max_block_time.map(|Span(max)| {
                 // `check` has ensured that this is whole milliseconds and at most a day.
                 let window = duration::format(MINUTE.max(max * 5)).unwrap_or_default();
-                let expression = either(
+                let expression = for_protocol(
                     // Over a window that is not full, the rate is too low.
                     &format!("1 / rate($blocks_committed_total[{window}]) and $blocks_committed_total offset {window}"),
                     &p99("$commit_latency_seconds", ""),
@@ -79,7 +79,7 @@ impl AlertConfig {
                     .action("Check for view changes, slow peers and slow disks.")
             }),
             self.view_change_rate.map(|max| {
-                let expression = either(
+                let expression = for_protocol(
                     // A view change to catch up with other replicas is not a failed view.
                     r#"sum without (reason) (rate($view_changes_total{reason!="sync"}[5m]))"#,
                     "rate($leader_changes_total[5m])",
@@ -93,7 +93,7 @@ impl AlertConfig {
                     .action("Check for unresponsive leaders and for timeouts that are too short.")
             }),
             self.min_throughput.map(|min| {
-                let expression = either(
+                let expression = for_protocol(
                     "avg_over_time($transaction_throughput[1m])",
                     "rate($entries_committed_total[1m])",
                 );
@@ -105,7 +105,7 @@ impl AlertConfig {
                     .action("Check that clients are still sending requests, then check latencies and view changes.")
             }),
             self.peer_disconnect_rate.map(|max| {
-                let expression = either(
+                let expression = for_protocol(
                     "sum without (reason) (rate($peer_disconnections_total[5m]))",
                     r#"sum without (rpc, error) (rate($rpc_errors_total{error=~"connection_refused|network"}[5m]))"#,
                 );
@@ -116,7 +116,7 @@ impl AlertConfig {
                     .action("Check the network between the nodes, and whether peers are restarting.")
             }),
             self.message_loss_rate.map(|max| {
-                let expression = either(
+                let expression = for_protocol(
                     "1 - $message_delivery_ratio",
                     "sum without (rpc, result) (rate($rpc_requests_total{result=\"error\"}[1m])) \
                      / sum without (rpc, result) (rate($rpc_requests_total[1m]))",
@@ -129,7 +129,7 @@ impl AlertConfig {
                     .action("Check the network between the nodes and the length of the message queues.")
             }),
             self.network_latency.map(|Span(max)| {
-                let expression = either(
+                let expression = for_protocol(
                     &p99("$peer_latency_seconds", ""),
                     &p99("$rpc_duration_seconds", r#"{rpc="append_entries"}"#),
                 );
@@ -140,12 +140,12 @@ impl AlertConfig {
                     .description("The 99th percentile of peer latency is {{ $value | humanizeDuration }}.")
                     .action("Check the network between the nodes and the load of the peers.")
             }),
-            self.cpu.map(|max| host("NodeCpuHigh", "node_cpu_usage", max, "CPU")),
-            self.memory.map(|max| host("NodeMemoryHigh", "node_memory_usage", max, "memory")),
-            self.disk.map(|max| host("NodeDiskFull", "node_disk_usage", max, "disk")),
+            self.cpu.map(|max| host_usage("NodeCpuHigh", "node_cpu_usage", max, "CPU")),
+            self.memory.map(|max| host_usage("NodeMemoryHigh", "node_memory_usage", max, "memory")),
+            self.disk.map(|max| host_usage("NodeDiskFull", "node_disk_usage", max, "disk")),
             self.byzantine_rate.map(|max| {
                 let events = new_events("$byzantine_behaviors_total");
-                let expression = either(&format!("sum without (kind) ({events}) / 300"), "");
+                let expression = for_protocol(&format!("sum without (kind) ({events}) / 300"), "");
                 Recipe::threshold("ConsensusByzantineBehavior", expression, Above(max))
                     .keep_firing(seconds(300))
                     .severity(Severity::Critical)
@@ -156,7 +156,7 @@ impl AlertConfig {
             }),
             self.safety_violations.map(|max| {
                 let events = new_events("$safety_violations_total");
-                let expression = either(&format!("round({events})"), "");
+                let expression = for_protocol(&format!("round({events})"), "");
                 Recipe::threshold("ConsensusSafetyViolation", expression, Above(max as f64))
                     .keep_firing(seconds(900))
                     .severity(Severity::Page)
@@ -166,7 +166,7 @@ impl AlertConfig {
                     .action("Stop the node and preserve its log: it may have committed blocks without agreement.")
             }),
             self.liveness_timeouts.map(|max| {
-                let events = either(
+                let events = for_protocol(
                     &new_events("$liveness_timeouts_total"),
                     &new_events(r#"$elections_total{result="lost"}"#),
                 );
@@ -179,7 +179,7 @@ impl AlertConfig {
                     .action("Check that enough validators are running and can reach each other.")
             }),
             self.stale_data.map(|Span(age)| {
-                let series = either("$committed_height", "$commit_index");
+                let series = for_protocol("$committed_height", "$commit_index");
                 Recipe::stale_data("MetricsStale", series, age)
                     .component("metrics")
                     .action("Check that the process is running, and check tachometer_callback_panics_total.")
@@ -204,14 +204,14 @@ fn new_events(counter: &str) -> String {
     format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }
 
-fn host(name: &str, series: &str, max: f64, what: &str) -> Recipe {
-    let component = if what == "disk" { "storage" } else { "host" };
+fn host_usage(name: &str, series: &str, max: f64, resource: &str) -> Recipe {
+    let component = if resource == "disk" { "storage" } else { "host" };
     Recipe::threshold(name, series, Bound::Above(max))
         .hold(MINUTE)
         .component(component)
-        .summary(format!("High {what} usage on the host"))
+        .summary(format!("High {resource} usage on the host"))
         .description(format!(
-            "{{{{ $value | humanizePercentage }}}} of the host's {what} is in use."
+            "{{{{ $value | humanizePercentage }}}} of the host's {resource} is in use."
         ))
         .action("Find the process that uses the most.")
 }

@@ -101,9 +101,9 @@ impl Anomaly {
                 format!("{}: the number of standard deviations must be greater than 0", self.z),
             );
         }
-        let began = self.window.checked_add(self.offset).unwrap_or(Duration::MAX);
+        let window_start = self.window.checked_add(self.offset).unwrap_or(Duration::MAX);
         let range = subject.range(self.window, self.offset)?;
-        let before = subject.at(began)?;
+        let value_at_start = subject.at(window_start)?;
         let now = subject.now();
         let (mean, deviation) =
             (format!("avg_over_time({range})"), format!("stddev_over_time({range})"));
@@ -123,7 +123,7 @@ impl Anomaly {
         };
         Ok(Draft::alert(
             Severity::Warning,
-            format!("{distance} / {deviation} > {} and {before}", self.z),
+            format!("{distance} / {deviation} > {} and {value_at_start}", self.z),
             format!("{} is unusual", subject.quoted()),
             format!(
                 "The value is {{{{ $value | printf \"%.1f\" }}}} standard deviations {side} the \

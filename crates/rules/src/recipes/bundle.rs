@@ -57,8 +57,8 @@ impl RuleFile {
             let mut rules = Vec::new();
             for series in bundle.series() {
                 if let Some(expression) = series.expression() {
-                    let of = |error| RecipeError::of(series.full_name(), error);
-                    let query = query(expression).map_err(of)?;
+                    let to_error = |error| RecipeError::of(series.full_name(), error);
+                    let query = query(expression).map_err(to_error)?;
                     rules.push(Rule::recording(series.full_name().to_owned(), query));
                 }
             }
@@ -71,7 +71,7 @@ impl RuleFile {
                 rules.extend(Recipe::from(alert).rules()?);
             }
             if !rules.is_empty() {
-                let name = free_name(bundle, &groups);
+                let name = unique_group_name(bundle, &groups);
                 groups.push(Group::new(name, rules));
             }
         }
@@ -80,7 +80,7 @@ impl RuleFile {
 }
 
 /// A unique group name: the bundle's ID, followed by its prefix or a number if that is taken.
-fn free_name(bundle: &Bundle, groups: &[Group]) -> String {
+fn unique_group_name(bundle: &Bundle, groups: &[Group]) -> String {
     let is_free = |name: &str| groups.iter().all(|group| group.name != name);
     let candidates = [bundle.id(), format!("{}-{}", bundle.id(), bundle.prefix())];
     let numbered = (2..).map(|nth| format!("{}-{nth}", bundle.id()));

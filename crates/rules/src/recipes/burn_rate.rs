@@ -149,12 +149,12 @@ impl BurnRate {
         } else {
             format!("sum by ({}) ", self.by.join(", "))
         };
-        let prefix = snake(name);
+        let prefix = to_snake_case(name);
         let mut draft = Draft::default();
         let mut record = |window: Duration| -> Result<String, SettingError> {
             let text = parts::window("windows", window)?;
             let name = format!("{prefix}:error_ratio:rate{text}");
-            if !draft.records.iter().any(|(known, _)| *known == name) {
+            if !draft.records.iter().any(|(existing, _)| *existing == name) {
                 let [errors, total] = [&errors, &total].map(|s| s.range(window, Duration::ZERO));
                 let ratio = format!("{sum}(rate({})) / {sum}(rate({}))", errors?, total?);
                 draft.records.push((name.clone(), ratio));
@@ -164,10 +164,10 @@ impl BurnRate {
         let mut alerts = Vec::new();
         for pair in self.pairs()? {
             let (long, short) = (record(pair.long)?, record(pair.short)?);
-            let most = parts::number("windows", rounded(pair.factor * budget))?;
+            let max_ratio = parts::number("windows", rounded(pair.factor * budget))?;
             let window = parts::window("windows", pair.long)?;
             alerts.push(AlertDraft {
-                expr: format!("{long} > {most} and {short} > {most}"),
+                expr: format!("{long} > {max_ratio} and {short} > {max_ratio}"),
                 severity: pair.severity,
                 labels: vec![("burn_rate", pair.factor.to_string()), ("window", window.clone())],
                 summary: "The error budget is burning too fast".to_owned(),
@@ -186,15 +186,15 @@ impl BurnRate {
     /// Returns the usable pairs. An unusable pair is an error if it is a custom one.
     fn pairs(&self) -> Result<Vec<BurnWindows>, SettingError> {
         let budget = 1.0 - self.objective;
-        let mut fitting = Vec::new();
+        let mut usable = Vec::new();
         for pair in &self.pairs {
             let BurnWindows { factor, long, short, .. } = *pair;
             let reason = if !(factor > 0.0 && factor.is_finite()) {
                 format!("a burn rate of {factor} is invalid: it must be greater than 0")
             } else if factor * budget >= 1.0 {
-                let left = percent(budget);
+                let budget_text = percent(budget);
                 format!(
-                    "a burn rate of {factor} can never be reached, because the error budget is {left}"
+                    "a burn rate of {factor} can never be reached, because the error budget is {budget_text}"
                 )
             } else if short >= long {
                 format!("the short window, {short:?}, must be shorter than {long:?}")
@@ -205,7 +205,7 @@ impl BurnRate {
                     self.kept
                 )
             } else {
-                fitting.push(*pair);
+                usable.push(*pair);
                 continue;
             };
             if self.is_custom {
@@ -213,7 +213,7 @@ impl BurnRate {
             }
         }
         let (objective, kept) = (self.objective, self.kept);
-        if fitting.is_empty() {
+        if usable.is_empty() {
             invalid(
                 "windows",
                 format!(
@@ -221,7 +221,7 @@ impl BurnRate {
                 ),
             )
         } else {
-            Ok(fitting)
+            Ok(usable)
         }
     }
 }
@@ -237,15 +237,15 @@ fn percent(ratio: f64) -> String {
 }
 
 /// Converts `RequestErrors` to `request_errors`.
-fn snake(name: &str) -> String {
+fn to_snake_case(name: &str) -> String {
     let mut out = String::with_capacity(name.len() + 4);
-    let mut before = '_';
+    let mut previous = '_';
     for c in name.chars() {
-        if c.is_ascii_uppercase() && (before.is_ascii_lowercase() || before.is_ascii_digit()) {
+        if c.is_ascii_uppercase() && (previous.is_ascii_lowercase() || previous.is_ascii_digit()) {
             out.push('_');
         }
         out.push(c.to_ascii_lowercase());
-        before = c;
+        previous = c;
     }
     out
 }

@@ -17,10 +17,10 @@ impl Recipe {
     ///
     /// Returns an error that names the first invalid setting and describes the expected value.
     pub fn rules(&self) -> Result<Vec<Rule>, RecipeError> {
-        self.read().map_err(|error| RecipeError::of(&self.name, error))
+        self.build_rules().map_err(|error| RecipeError::of(&self.name, error))
     }
 
-    fn read(&self) -> Result<Vec<Rule>, SettingError> {
+    fn build_rules(&self) -> Result<Vec<Rule>, SettingError> {
         if !is_label_name(&self.name) {
             return invalid("name", invalid_name(&self.name, "an alert"));
         }
@@ -43,8 +43,8 @@ impl Recipe {
 
     fn alert(&self, draft: AlertDraft) -> Result<Rule, SettingError> {
         let severity: Severity = self.severity.unwrap_or(draft.severity);
-        let own = draft.labels.into_iter().map(|(name, value)| (name.to_owned(), value));
-        let mut labels: BTreeMap<String, String> = own.collect();
+        let default_labels = draft.labels.into_iter().map(|(name, value)| (name.to_owned(), value));
+        let mut labels: BTreeMap<String, String> = default_labels.collect();
         labels.insert("severity".to_owned(), severity.as_str().to_owned());
         labels.extend(self.labels.clone());
         if let Some(name) =
@@ -71,9 +71,9 @@ impl Recipe {
 }
 
 /// The error message for a name that is not valid in all versions of Prometheus.
-fn invalid_name(name: &str, of: &str) -> String {
+fn invalid_name(name: &str, kind: &str) -> String {
     format!(
-        "{name:?} is not a valid name for {of}: use letters, digits and _, and do not start with a digit"
+        "{name:?} is not a valid name for {kind}: use letters, digits and _, and do not start with a digit"
     )
 }
 
@@ -87,7 +87,7 @@ fn templates(
     what: &str,
     texts: BTreeMap<String, String>,
 ) -> Result<Vec<(String, Template)>, SettingError> {
-    let read = texts.into_iter().map(|(name, text)| {
+    let parsed = texts.into_iter().map(|(name, text)| {
         if !is_label_name(&name) {
             return invalid(what, invalid_name(&name, &format!("{what}s")));
         }
@@ -96,7 +96,7 @@ fn templates(
             Err(reason) => invalid(what, format!("{name:?}: {reason}")),
         }
     });
-    read.collect()
+    parsed.collect()
 }
 
 impl RuleFile {

@@ -34,7 +34,7 @@ impl Subject<'_> {
             );
             return invalid(setting, reason);
         }
-        // The rest of the rule would become part of the comment.
+        // If the text ends with a comment, the rest of the rule would become part of that comment.
         if Query::parse(&format!("({text})")).is_err() {
             return invalid(setting, format!("{text:?} ends with a comment: remove it"));
         }
@@ -70,24 +70,24 @@ impl Subject<'_> {
 
     /// The expression for its samples in a window that ends `offset` ago.
     pub(super) fn range(&self, window: Duration, offset: Duration) -> Result<String, SettingError> {
-        let window_text = span(window)?;
-        let offset = shift(offset)?;
+        let window_text = format_duration(window)?;
+        let offset = offset_clause(offset)?;
         if self.is_selector {
             return Ok(format!("{}[{window_text}]{offset}", self.text));
         }
         let step = Duration::from_millis((window / SUBQUERY_STEPS).as_millis() as u64);
-        let step = span(step.max(SHORTEST_STEP).min(window))?;
+        let step = format_duration(step.max(SHORTEST_STEP).min(window))?;
         Ok(format!("({})[{window_text}:{step}]{offset}", self.text))
     }
 
     /// The expression for its value `offset` ago.
     pub(super) fn at(&self, offset: Duration) -> Result<String, SettingError> {
         if self.is_selector {
-            return Ok(format!("{}{}", self.text, shift(offset)?));
+            return Ok(format!("{}{}", self.text, offset_clause(offset)?));
         }
         // Only selectors and subqueries take an offset, so use a subquery with one step.
-        let step = span(SHORTEST_STEP)?;
-        Ok(format!("last_over_time(({})[{step}:{step}]{})", self.text, shift(offset)?))
+        let step = format_duration(SHORTEST_STEP)?;
+        Ok(format!("last_over_time(({})[{step}:{step}]{})", self.text, offset_clause(offset)?))
     }
 
     /// The text, escaped for use in a template.
@@ -96,12 +96,12 @@ impl Subject<'_> {
     }
 }
 
-fn span(duration: Duration) -> Result<String, SettingError> {
+fn format_duration(duration: Duration) -> Result<String, SettingError> {
     duration::format(duration).map_err(|reason| ("window".to_owned(), reason))
 }
 
-fn shift(offset: Duration) -> Result<String, SettingError> {
-    Ok(if offset.is_zero() { String::new() } else { format!(" offset {}", span(offset)?) })
+fn offset_clause(offset: Duration) -> Result<String, SettingError> {
+    Ok(if offset.is_zero() { String::new() } else { format!(" offset {}", format_duration(offset)?) })
 }
 
 /// Formats a window, which must be at least a millisecond.

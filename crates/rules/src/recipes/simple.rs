@@ -15,11 +15,11 @@ impl Recipe {
     /// Creates a recipe by validating `subject` and passing it to `draft`.
     fn with_subject(
         name: impl Into<String>,
-        (setting, read): (&str, Validator),
+        (setting, validate): (&str, Validator),
         subject: impl Into<String>,
         draft: impl FnOnce(Subject<'_>) -> Result<Draft, SettingError>,
     ) -> Recipe {
-        Recipe::new(name, read(setting, &subject.into()).and_then(draft))
+        Recipe::new(name, validate(setting, &subject.into()).and_then(draft))
     }
 
     /// Alerts on each series of `expression` whose value crosses `bound`. The default severity is
@@ -69,7 +69,7 @@ impl Recipe {
         let needs_full_window = matches!(bound, Bound::Below(_) | Bound::AtMost(_));
         // Require a selector, because a rate of rates would treat every decrease as a reset.
         Recipe::with_subject(name, SERIES, series, |subject| {
-            change("rate", subject, window, bound, needs_full_window)
+            change_draft("rate", subject, window, bound, needs_full_window)
         })
     }
 
@@ -88,7 +88,7 @@ impl Recipe {
         bound: Bound,
     ) -> Recipe {
         // The slope of the first few samples is meaningless.
-        let draft = |subject: Subject<'_>| change("deriv", subject, window, bound, true);
+        let draft = |subject: Subject<'_>| change_draft("deriv", subject, window, bound, true);
         Recipe::with_subject(name, ("series", Subject::new), series, draft)
     }
 
@@ -166,7 +166,7 @@ impl Recipe {
     }
 }
 
-fn change(
+fn change_draft(
     function: &str,
     subject: Subject<'_>,
     window: Duration,
