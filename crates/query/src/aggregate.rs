@@ -340,7 +340,11 @@ fn limit_ratio(
         }
         evaluation.warn(Some(expr.at), || {
             let message = "ratio value should be between -1 and 1";
-            format!("{message}, got {}, capping to {}", number_text(*invalid_ratio), invalid_ratio.signum())
+            format!(
+                "{message}, got {}, capping to {}",
+                number_text(*invalid_ratio),
+                invalid_ratio.signum()
+            )
         });
     }
     for series in &mut vector {

@@ -128,7 +128,8 @@ fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample)
                     }),
                     Fit::Incompatible => {
                         evaluation.warn(at, || {
-                            let message = "incompatible bucket layout encountered for binary operator";
+                            let message =
+                                "incompatible bucket layout encountered for binary operator";
                             format!("{message} {}", op.name())
                         });
                         return Err(());
@@ -248,14 +249,16 @@ fn set_operation(
     rhs: Vec<StepSeries>,
 ) -> Result<Vec<StepSeries>> {
     let labels = &expr.matching.labels;
-    let ([left_signatures, right_signatures], count) = signatures(&evaluation.request, [&lhs, &rhs], labels)?;
+    let ([left_signatures, right_signatures], count) =
+        signatures(&evaluation.request, [&lhs, &rhs], labels)?;
     let without_points = |vector: &[StepSeries]| -> Vec<StepSeries> {
         vector
             .iter()
             .map(|series| StepSeries { labels: series.labels.clone(), points: Points::new() })
             .collect()
     };
-    let (mut from_lhs, mut from_rhs) = (without_points(&lhs), without_points(if expr.op == Op::Or { &rhs } else { &[] }));
+    let (mut from_lhs, mut from_rhs) =
+        (without_points(&lhs), without_points(if expr.op == Op::Or { &rhs } else { &[] }));
     let (mut left_cursor, mut right_cursor) = (StepCursor::new(&lhs), StepCursor::new(&rhs));
     let (mut left_points, mut right_points) = (Vec::new(), Vec::new());
     // The last step at which a signature was seen, plus one.

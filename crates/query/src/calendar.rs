@@ -51,7 +51,8 @@ pub fn parse_rfc3339(text: &str) -> Option<i64> {
 
 /// Returns whether `text` matches `shape`, in which a digit stands for any digit up to itself.
 fn has_shape(text: &str, shape: &str) -> bool {
-    let matches =
-        |(byte, expected): (u8, u8)| byte == expected || (expected.is_ascii_digit() && (b'0'..expected).contains(&byte));
+    let matches = |(byte, expected): (u8, u8)| {
+        byte == expected || (expected.is_ascii_digit() && (b'0'..expected).contains(&byte))
+    };
     text.len() == shape.len() && text.bytes().zip(shape.bytes()).all(matches)
 }

@@ -124,9 +124,9 @@ impl Evaluation<'_> {
         let Some((value, [peak_bytes, points])) = result? else { return Ok(None) };
         self.request.rewind(bytes, samples);
         let length = match (response, value) {
-            (Some(response), Value::Vector(vector)) => {
-                (response.measure)(vector.into_iter().map(|series| series.into_range(&steps)).collect())
-            }
+            (Some(response), Value::Vector(vector)) => (response.measure)(
+                vector.into_iter().map(|series| series.into_range(&steps)).collect(),
+            ),
             _ => 0,
         };
         Ok(Some(([peak_bytes.saturating_sub(bytes), points, length], peak.saturating_sub(bytes))))
@@ -154,10 +154,13 @@ impl Evaluation<'_> {
                     None => count /= 4,
                 }
             };
-            let added: Size = std::array::from_fn(|index| slice[index].saturating_sub(overlap[index]));
+            let added: Size =
+                std::array::from_fn(|index| slice[index].saturating_sub(overlap[index]));
             let total = total.get_or_insert(overlap);
             *total = std::array::from_fn(|index| total[index].saturating_add(added[index]));
-            let [exceeds_bytes, exceeds_points, exceeds_length] = std::array::from_fn(|index| total[index] > limits[index]); if exceeds_bytes {
+            let [exceeds_bytes, exceeds_points, exceeds_length] =
+                std::array::from_fn(|index| total[index] > limits[index]);
+            if exceeds_bytes {
                 return Err(self.request.too_many_bytes());
             } else if exceeds_points {
                 return Err(too_many_points(self.settings.max_points));

@@ -69,7 +69,9 @@ fn explain_selector(
             format!("{metric} has no samples in this time range")
         }
         Some(suggestion) => {
-            format!("no series named {metric} exists in this time range; did you mean {suggestion}?")
+            format!(
+                "no series named {metric} exists in this time range; did you mean {suggestion}?"
+            )
         }
         // The metric may still be registered: it has no series until its first update.
         None => format!("no series named {metric} exists in this time range"),

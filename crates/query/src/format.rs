@@ -47,7 +47,12 @@ impl Display for Selector {
             return Ok(());
         }
         let text = |matcher: &Matcher| {
-            format!("{}{}{}", format_label(matcher.name()), matcher.op().as_str(), quoted(matcher.value()))
+            format!(
+                "{}{}{}",
+                format_label(matcher.name()),
+                matcher.op().as_str(),
+                quoted(matcher.value())
+            )
         };
         let all = self.all().map(|matchers| {
             let mut matchers: Vec<_> =
@@ -94,7 +99,8 @@ impl Binary {
         let mut text = self.op.name().to_owned();
         text += if self.return_bool { " bool" } else { "" };
         text += &match &self.matching.labels {
-            Grouping::Only(names) => format!(" on ({})", format_labels(names)), Grouping::Without(names) if names.is_empty() => String::new(),
+            Grouping::Only(names) => format!(" on ({})", format_labels(names)),
+            Grouping::Without(names) if names.is_empty() => String::new(),
             Grouping::Without(names) => format!(" ignoring ({})", format_labels(names)),
         };
         let include = || format_labels(&self.matching.include);

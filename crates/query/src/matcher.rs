@@ -126,7 +126,9 @@ pub(crate) fn anchored(pattern: &str) -> Result<(Regex, usize), QueryError> {
     let compile_anchored =
         |pattern: &str| compile(pattern).and_then(|_| compile(&format!("^(?s:{pattern})$")));
     let regex = compile_anchored(pattern).or_else(|error| match error {
-        regex::Error::Syntax(_) => compile_anchored(&escape_literal_braces(pattern)).map_err(|_| error),
+        regex::Error::Syntax(_) => {
+            compile_anchored(&escape_literal_braces(pattern)).map_err(|_| error)
+        }
         error => Err(error),
     });
     let (regex, bytes) = regex.map_err(|error| regex_error(pattern, error))?;

@@ -110,7 +110,7 @@ impl Request {
     }
 
     /// Returns `true` during [`Request::without_waiting`], and then marks the result as incomplete.
-pub(crate) fn skips_waiting(&self) -> bool {
+    pub(crate) fn skips_waiting(&self) -> bool {
         let skips = self.is_incomplete.get().is_some();
         self.is_incomplete.set(skips.then_some(true));
         skips

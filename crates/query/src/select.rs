@@ -81,10 +81,12 @@ impl Evaluation<'_> {
                 }
             }
             evaluation.count_loaded(bytes_before, &floats, &histograms)?;
-            let mut points = evaluation.last_samples(&lookups, offset, &floats, &histograms, timestamps);
+            let mut points =
+                evaluation.last_samples(&lookups, offset, &floats, &histograms, timestamps);
             if selector.ends == Ends::Smoothed && !timestamps {
                 floats.retain(|(_, value)| !is_stale(*value));
-                points = evaluation.smoothed(selector, &labels, &lookups, &floats, &histograms, points);
+                points =
+                    evaluation.smoothed(selector, &labels, &lookups, &floats, &histograms, points);
             }
             evaluation.count_work(lookups.count)?;
             if fixed_time.is_some() {

@@ -335,7 +335,8 @@ pub trait Series: Send + Sync {
     /// `enough` may return any number that is at least `enough`.
     fn values_at(&self, time_ms: i64, enough: f64) -> f64 {
         let _ = enough;
-        self.latest_histogram(time_ms, time_ms).map_or(f64::INFINITY, |(_, histogram)| histogram.count())
+        self.latest_histogram(time_ms, time_ms)
+            .map_or(f64::INFINITY, |(_, histogram)| histogram.count())
     }
 }
 

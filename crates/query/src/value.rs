@@ -131,14 +131,14 @@ pub(crate) struct LabelSetIds<'a, F> {
     /// Maps a hash to an ID. After a collision, the next free hash is used.
     by_hash: HashMap<u64, usize, foldhash::fast::RandomState>,
     /// The ID that was returned last.
-last: usize,
+    last: usize,
 }
 
 impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
     /// Creates a table for up to `sets` IDs, and counts its memory.
     pub(crate) fn new(request: &Request, sets: usize, keep: F) -> Result<Self> {
         const BYTES_PER_SET: usize = 48;
-request.take(sets * BYTES_PER_SET)?;
+        request.take(sets * BYTES_PER_SET)?;
         Ok(LabelSetIds::uncounted(sets, keep))
     }
 

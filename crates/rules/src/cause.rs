@@ -123,7 +123,8 @@ impl<'a> Report<'a> {
     /// Whether the alert reports a symptom without accusing a node.
     fn is_complaint(&self) -> bool {
         let component = self.labels.get("component");
-        self.accused.is_none() && component.is_some_and(|component| SHARED_COMPONENTS.contains(&component))
+        self.accused.is_none()
+            && component.is_some_and(|component| SHARED_COMPONENTS.contains(&component))
     }
 
     /// The process, if the alert concerns it as a whole.
@@ -140,7 +141,9 @@ fn process_of(labels: &Labels) -> Option<&str> {
 /// The processes that a firing, critical fleet alert reports as unreachable.
 fn unreachable<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
     let is_unreachable = |report: &&Report<'_>| {
-        report.is_firing && report.labels.get("component") == Some("fleet") && severity(report.labels) <= 1
+        report.is_firing
+            && report.labels.get("component") == Some("fleet")
+            && severity(report.labels) <= 1
     };
     reports.iter().filter(is_unreachable).filter_map(Report::process).collect()
 }
@@ -229,7 +232,8 @@ impl<'a, 'b> Accusations<'a, 'b> {
     fn culprit(&self, report: &Report<'a>) -> Option<Node<'a>> {
         // An alert without a node label may come from another part of the process, unless it is an
         // accusation or a complaint.
-        let is_from_origin = report.reporter.is_some() || report.accused.is_some() || report.is_complaint();
+        let is_from_origin =
+            report.reporter.is_some() || report.accused.is_some() || report.is_complaint();
         if is_from_origin && self.cut_off.contains(&host_of(report.origin)) {
             return Some(report.origin);
         }
@@ -247,7 +251,9 @@ impl<'a, 'b> Accusations<'a, 'b> {
     /// The node to which an alert is attributed.
     fn blamed(&self, report: &Report<'a>) -> Option<Node<'a>> {
         self.culprit(report).or_else(|| {
-            if !report.is_complaint() || report.reporter.is_some_and(|reporter| self.is_culprit(reporter)) {
+            if !report.is_complaint()
+                || report.reporter.is_some_and(|reporter| self.is_culprit(reporter))
+            {
                 return report.reporter;
             }
             let culprits_in_group = self.culprits.get(&report.group).filter(|all| all.len() == 1);
@@ -304,21 +310,24 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     let directory = Directory::of(&reports);
     let pairs = accusations(&reports, |report| report.reporter);
     let involvement = tally(pairs.iter().flat_map(|(reporter, accused)| [*reporter, *accused]));
-    let is_down = |node| directory.process_of(node).is_some_and(|process| unreachable.contains(process));
+    let is_down =
+        |node| directory.process_of(node).is_some_and(|process| unreachable.contains(process));
     let cut_off = cut_off(&reports, is_down);
     let all = Accusations::of(reports.iter(), &involvement, &cut_off);
     let firing =
         Accusations::of(reports.iter().filter(|report| report.is_firing), &involvement, &cut_off);
     let accusations_for = |report: &Report<'_>| if report.is_firing { &firing } else { &all };
-    let blamed: Vec<Option<Node<'_>>> = reports.iter().map(|report| accusations_for(report).blamed(report)).collect();
+    let blamed: Vec<Option<Node<'_>>> =
+        reports.iter().map(|report| accusations_for(report).blamed(report)).collect();
     // The number of nodes in each group that raise an alert about themselves, without being
     // accused.
     let own_reports = reports.iter().zip(&blamed).filter_map(|(report, node)| {
-        node.filter(|node| !accusations_for(report).is_culprit(*node)).map(|node| (report.kind(), node))
+        node.filter(|node| !accusations_for(report).is_culprit(*node))
+            .map(|node| (report.kind(), node))
     });
     let reporters = tally(own_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
     // For each process with alerts about it as a whole, whether any of them is firing.
-let mut is_firing_by_process: BTreeMap<&str, bool> = BTreeMap::new();
+    let mut is_firing_by_process: BTreeMap<&str, bool> = BTreeMap::new();
     for report in &reports {
         if let Some(process) = report.process() {
             *is_firing_by_process.entry(process).or_default() |= report.is_firing;
@@ -328,25 +337,31 @@ let mut is_firing_by_process: BTreeMap<&str, bool> = BTreeMap::new();
         let report = &reports[index];
         let own_process = process_of(report.labels);
         let process = match blamed[index] {
-            _ if own_process.is_some_and(|own_process| unreachable.contains(own_process)) => own_process,
+            _ if own_process.is_some_and(|own_process| unreachable.contains(own_process)) => {
+                own_process
+            }
             Some(node) => directory.process_of(node),
             None => own_process,
         };
         let has_process_alert = |process: &&str| {
-            is_firing_by_process.get(process).is_some_and(|is_firing| *is_firing || !report.is_firing)
+            is_firing_by_process
+                .get(process)
+                .is_some_and(|is_firing| *is_firing || !report.is_firing)
         };
         match (process.filter(has_process_alert), blamed[index]) {
             (Some(process), _) => Key::Process(process),
-            (None, Some(node)) if accusations_for(report).is_culprit(node) || reporters[&report.kind()] == 1 => {
+            (None, Some(node))
+                if accusations_for(report).is_culprit(node) || reporters[&report.kind()] == 1 =>
+            {
                 directory.key_of(node)
             }
             // No single node is at fault if several report the same problem and none is accused.
             (None, blamed) if blamed.is_some() || report.is_complaint() => {
                 Key::Complaint(report.group.0, report.labels.get("alertname"))
             }
-            (None, _) => {
-                Key::Other(report.labels.iter().filter(|(name, _)| !GROUPS.contains(name)).collect())
-            }
+            (None, _) => Key::Other(
+                report.labels.iter().filter(|(name, _)| !GROUPS.contains(name)).collect(),
+            ),
         }
     };
     let mut causes: Vec<Cause> = Vec::new();
@@ -407,7 +422,9 @@ impl<'a> Directory<'a> {
                 all.unlabelled.insert(host_of(report.origin));
                 continue;
             };
-            if let Some(label) = REPORTERS.into_iter().find(|name| report.labels.get(name).is_some()) {
+            if let Some(label) =
+                REPORTERS.into_iter().find(|name| report.labels.get(name).is_some())
+            {
                 all.labels.entry(report.group.0).or_insert(label);
             }
             if let Some(process) = process_of(report.labels) {

@@ -36,7 +36,8 @@ impl Metrics {
     fn is_check_due(&self, now_ms: i64) -> bool {
         let is_due = |(first, last): (i64, i64)| {
             let elapsed_ms = now_ms.saturating_sub(last);
-            elapsed_ms < 0 || elapsed_ms >= last.saturating_sub(first).min(millis(RULE_METRICS_PERIOD))
+            elapsed_ms < 0
+                || elapsed_ms >= last.saturating_sub(first).min(millis(RULE_METRICS_PERIOD))
         };
         !self.all_exist && self.checked_ms.is_none_or(is_due)
     }
@@ -74,7 +75,8 @@ fn has_series(source: &dyn Source, name: &str, (from_ms, now_ms): (i64, i64)) ->
 }
 
 fn describe(missing: &[&str], names: &BTreeSet<String>) -> Arc<str> {
-    let messages = missing.iter().map(|missing| match nearest(missing, names.iter().map(String::as_str)) {
+    let messages =
+        missing.iter().map(|missing| match nearest(missing, names.iter().map(String::as_str)) {
             Some(name) => format!("there is no metric {missing} so far, the nearest is {name}"),
             None => format!("there is no metric {missing} so far"),
         });
@@ -126,8 +128,11 @@ impl Rules {
         if !is_any_due {
             return;
         }
-        let rules = groups.iter().flat_map(|one| one.group.rules.iter().zip(&one.rules));
-        let recording_rules = rules.filter(|(rule, state)| !rule.is_alert && state.metrics.note.is_none());
+        let rules = groups
+            .iter()
+            .flat_map(|group_state| group_state.group.rules.iter().zip(&group_state.rules));
+        let recording_rules =
+            rules.filter(|(rule, state)| !rule.is_alert && state.metrics.note.is_none());
         let (recorded, not_yet_recorded): (Vec<_>, Vec<_>) =
             recording_rules.partition(|(_, state)| state.status.series > 0);
         let not_yet_recorded: HashSet<String> =
@@ -161,11 +166,19 @@ impl Rules {
                 let metrics = &mut state.metrics;
                 let first = metrics.checked_ms.map_or(now_ms, |(first, _)| first);
                 (metrics.all_exist, metrics.checked_ms) = (all_exist, Some((first, now_ms)));
-                if missing_names.is_empty() { metrics.note = None } else { missing.push((missing_names, metrics)) }
+                if missing_names.is_empty() {
+                    metrics.note = None
+                } else {
+                    missing.push((missing_names, metrics))
+                }
             }
         }
         if registry.is_none() && !missing.is_empty() {
-            names.extend(source.label_values(METRIC_NAME, &[], time_range.0, time_range.1).unwrap_or_default());
+            names.extend(
+                source
+                    .label_values(METRIC_NAME, &[], time_range.0, time_range.1)
+                    .unwrap_or_default(),
+            );
         }
         for (missing, metrics) in missing {
             // Reuse the note if possible, because comparing with all names is slow.

@@ -157,7 +157,10 @@ impl Reader<'_> {
 
     fn unknown_key(&mut self, key: &Node, context: &str, valid_keys: &str) {
         let name = key.text();
-        self.fail(key.at, format!("unknown key {name:?} in {context}: expected one of {valid_keys}"));
+        self.fail(
+            key.at,
+            format!("unknown key {name:?} in {context}: expected one of {valid_keys}"),
+        );
     }
 
     fn groups(&mut self, documents: &[Node]) -> Vec<Group> {
@@ -327,12 +330,16 @@ impl Reader<'_> {
         let bytes = |text: &RawEntry| size_of::<RawEntry>() + text.name.len() + text.value.len();
         self.count_text(node.at, texts.map(bytes).sum())?;
         let rule_label_names: HashSet<&str> = labels.iter().map(|label| &*label.name).collect();
-        let group_labels: Vec<_> =
-            group_labels.iter().filter(|label| !rule_label_names.contains(&*label.name)).cloned().collect();
+        let group_labels: Vec<_> = group_labels
+            .iter()
+            .filter(|label| !rule_label_names.contains(&*label.name))
+            .cloned()
+            .collect();
         labels.extend(group_labels);
         let labels = self.templates(labels, "label", is_alert);
         let annotations = self.templates(annotations, "annotation", is_alert);
-        let rule = Rule::recording(name, query.ok().filter(|_| self.errors.len() == errors_before)?);
+        let rule =
+            Rule::recording(name, query.ok().filter(|_| self.errors.len() == errors_before)?);
         Some(Rule { labels, is_alert, wait, keep_firing, annotations, ..rule })
     }
 

@@ -55,9 +55,11 @@ impl PresentSeries {
                 if is_present(&*series, now_ms.saturating_sub(lookback_ms), now_ms)
                     && is_present(&*series, from_ms, midpoint_ms)
                 {
-                    let shared_labels = series.labels().iter().filter(|(name, _)| names.contains(name));
+                    let shared_labels =
+                        series.labels().iter().filter(|(name, _)| names.contains(name));
                     let shared_labels = Labels::new(shared_labels);
-                    let label_names = shared_labels.iter().map(|(name, _)| name.to_owned()).collect();
+                    let label_names =
+                        shared_labels.iter().map(|(name, _)| name.to_owned()).collect();
                     by_label_names.entry(label_names).or_default().insert(shared_labels);
                 }
             }
@@ -70,7 +72,8 @@ impl PresentSeries {
     /// Whether each selector has a series that could produce an alert with these labels.
     pub(crate) fn has(&self, alert: &Labels) -> bool {
         let could_produce = |(label_names, series): (&Vec<String>, &HashSet<Labels>)| {
-            let projected = label_names.iter().map(|name| (name, alert.get(name).unwrap_or_default()));
+            let projected =
+                label_names.iter().map(|name| (name, alert.get(name).unwrap_or_default()));
             series.contains(&Labels::new(projected))
         };
         self.0.iter().all(|by_label_names| by_label_names.iter().any(could_produce))

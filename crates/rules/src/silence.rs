@@ -36,7 +36,7 @@ impl Silence {
 pub(crate) struct Silences {
     pub(crate) all: Vec<(u64, Silence)>,
     /// The last ID that was assigned.
-pub(crate) next: u64,
+    pub(crate) next: u64,
 }
 
 impl Silences {

@@ -91,10 +91,15 @@ impl Context<'_> {
         }
         let mut results: HashMap<i64, HashMap<Labels, InstantSample>> = HashMap::new();
         for stored_alert in stored {
-            let context = Context { now_ms: stored_alert.time_ms, at_ms: stored_alert.time_ms, ..*self };
+            let context =
+                Context { now_ms: stored_alert.time_ms, at_ms: stored_alert.time_ms, ..*self };
             let results = results.entry(stored_alert.time_ms).or_insert_with(|| {
-                let samples = context.query_at(&rule.query, stored_alert.time_ms).unwrap_or_default();
-                samples.into_iter().map(|sample| (context.alert_labels(rule, &sample), sample)).collect()
+                let samples =
+                    context.query_at(&rule.query, stored_alert.time_ms).unwrap_or_default();
+                samples
+                    .into_iter()
+                    .map(|sample| (context.alert_labels(rule, &sample), sample))
+                    .collect()
             });
             // The expression may differ from the one that the process used, so the value can be
             // unknown.
@@ -109,8 +114,8 @@ impl Context<'_> {
             let templates =
                 templates.filter(|(_, template)| result.is_some() || !needs_value(template.text()));
             let sample = result.unwrap_or(&unknown);
-            let annotations =
-                templates.map(|(name, template)| (name.as_str(), context.expand(template, rule, sample)));
+            let annotations = templates
+                .map(|(name, template)| (name.as_str(), context.expand(template, rule, sample)));
             let alert = Alert {
                 labels: stored_alert.labels.clone(),
                 annotations: Labels::new(annotations),

@@ -172,7 +172,7 @@ impl AlertConfig {
                     "Raft has no metric for this threshold, so its alert would never fire: remove it"
                         .to_owned()
                 }
-                Some(Threshold::Time(span)) if !is_time(span.0) => format!(
+                Some(Threshold::Time(span)) if !is_valid_time(span.0) => format!(
                     "{span} is out of range: use whole milliseconds between 1ms and {}",
                     Span(MAX_ALERT_TIME)
                 ),
@@ -195,9 +195,10 @@ impl AlertConfig {
 
     fn check_prefix(&self) -> Result<(), String> {
         let Some(prefix) = &self.prefix else { return Ok(()) };
-        let is_name = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-        let fits = prefix.bytes().all(is_name) && !prefix.starts_with(|c: char| c.is_ascii_digit());
-        if fits && prefix.len() <= tachometer_engine::limits::MAX_NAME_BYTES {
+        let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
+        let is_valid =
+            prefix.bytes().all(is_name_byte) && !prefix.starts_with(|c: char| c.is_ascii_digit());
+        if is_valid && prefix.len() <= tachometer_engine::limits::MAX_NAME_BYTES {
             Ok(())
         } else {
             Err(format!(
@@ -208,7 +209,7 @@ impl AlertConfig {
     }
 }
 
-fn is_time(span: Duration) -> bool {
+fn is_valid_time(span: Duration) -> bool {
     (Duration::from_millis(1)..=MAX_ALERT_TIME).contains(&span)
         && span.subsec_nanos().is_multiple_of(1_000_000)
 }

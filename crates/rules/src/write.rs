@@ -9,8 +9,8 @@ use std::fmt::Write as _;
 use std::time::Duration;
 use tachometer_query::duration;
 
-/// The longest key, in bytes, that is written without YAML's `?` before it; somewhat below the
-/// standard's 1024.
+/// The length in bytes above which a key needs YAML's explicit `? key` syntax. This leaves a margin
+/// below the standard's limit of 1024.
 const LONGEST_SIMPLE_KEY: usize = 1_000;
 
 impl RuleFile {
@@ -28,15 +28,15 @@ impl RuleFile {
         let mut out = "groups:".to_owned();
         out += if self.groups.is_empty() { " []\n" } else { "\n" };
         for group in &self.groups {
-            line(&mut out, "- ", "name", &scalar(&group.name));
+            write_line(&mut out, "- ", "name", &scalar(&group.name));
             if let Some(interval) = group.interval {
-                line(&mut out, "  ", "interval", &span(interval));
+                write_line(&mut out, "  ", "interval", &format_duration(interval));
             }
             if let Some(offset) = group.query_offset {
-                line(&mut out, "  ", "query_offset", &span(offset));
+                write_line(&mut out, "  ", "query_offset", &format_duration(offset));
             }
             if group.limit > 0 {
-                line(&mut out, "  ", "limit", &group.limit.to_string());
+                write_line(&mut out, "  ", "limit", &group.limit.to_string());
             }
             write_texts(&mut out, "  ", "labels", group.labels());
             out += if group.rules.is_empty() { "  rules: []\n" } else { "  rules:\n" };
@@ -49,15 +49,16 @@ impl RuleFile {
 }
 
 fn write_rule(out: &mut String, rule: &Rule, group: &Group) {
-    line(out, "  - ", if rule.is_alert() { "alert" } else { "record" }, &scalar(&rule.name));
-    line(out, "    ", "expr", &scalar(rule.query.text()));
+    write_line(out, "  - ", if rule.is_alert() { "alert" } else { "record" }, &scalar(&rule.name));
+    write_line(out, "    ", "expr", &scalar(rule.query.text()));
     if !rule.hold().is_zero() {
-        line(out, "    ", "for", &span(rule.hold()));
+        write_line(out, "    ", "for", &format_duration(rule.hold()));
     }
     if !rule.keep_firing().is_zero() {
-        line(out, "    ", "keep_firing_for", &span(rule.keep_firing()));
+        write_line(out, "    ", "keep_firing_for", &format_duration(rule.keep_firing()));
     }
-    let is_group_label = |label: &(&str, &str)| group.labels().any(|one| one == *label);
+    let is_group_label =
+        |label: &(&str, &str)| group.labels().any(|group_label| group_label == *label);
     write_texts(out, "    ", "labels", rule.labels().filter(|label| !is_group_label(label)));
     write_texts(out, "    ", "annotations", rule.annotations());
 }
@@ -75,16 +76,21 @@ fn write_texts<'a>(
     for (name, text) in texts {
         let mark = if name.len() > LONGEST_SIMPLE_KEY { "? " } else { "" };
         let end = if mark.is_empty() { String::new() } else { format!("\n{indent}  ") };
-        line(out, &format!("{indent}  {mark}"), &format!("{}{end}", scalar(name)), &scalar(text));
+        write_line(
+            out,
+            &format!("{indent}  {mark}"),
+            &format!("{}{end}", scalar(name)),
+            &scalar(text),
+        );
     }
 }
 
-fn line(out: &mut String, indent: &str, key: &str, value: &str) {
+fn write_line(out: &mut String, indent: &str, key: &str, value: &str) {
     let _ = writeln!(out, "{indent}{key}: {value}");
 }
 
 /// Formats a duration. This cannot fail, because it has already been parsed or formatted once.
-fn span(duration: Duration) -> String {
+fn format_duration(duration: Duration) -> String {
     duration::format(duration).unwrap_or_default()
 }
 
@@ -142,7 +148,8 @@ mod tests {
 
     #[test]
     fn any_string_round_trips() {
-        let marks = "-?:,[]{}#&*!|>'\"%@`~=<. \\\n\t\r\0\u{7}\u{85}\u{2028}\u{FEFF}\u{FFFF}é漢🦀";
+        let special_chars =
+            "-?:,[]{}#&*!|>'\"%@`~=<. \\\n\t\r\0\u{7}\u{85}\u{2028}\u{FEFF}\u{FFFF}é漢🦀";
         let mut texts: Vec<String> = [
             "plain",
             "true",
@@ -158,7 +165,7 @@ mod tests {
         ]
         .map(str::to_owned)
         .to_vec();
-        for c in marks.chars() {
+        for c in special_chars.chars() {
             texts.extend([format!("{c}"), format!("{c}x"), format!("{c} x{c}y {c}")]);
         }
         for text in texts {
@@ -171,9 +178,9 @@ mod tests {
             let parse = |file: &str| {
                 RuleFile::parse("f", file).unwrap_or_else(|errors| panic!("{text:?}: {errors}"))
             };
-            let read = parse(&file);
+            let parsed = parse(&file);
             // Also check the output of `to_yaml`.
-            for file in [parse(&read.to_yaml()), read] {
+            for file in [parse(&parsed.to_yaml()), parsed] {
                 let found: Vec<_> = file.groups()[0].rules()[0].annotations().collect();
                 assert_eq!(found, [("a", &*text), ("b", &format!("{text}\n"))]);
             }

@@ -31,7 +31,7 @@ pub(crate) struct Node {
     pub(crate) kind: Kind,
     /// The number of values in this subtree, including the node itself.
     size: usize,
-    /// The length of all its scalars.
+    /// The total length of the scalars in this subtree.
     bytes: usize,
 }
 
@@ -83,8 +83,8 @@ struct OpenCollection {
 pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Position, String)> {
     let fail = |at: Position, reason: String| Err((at, reason));
     if text.len() > MAX_RULE_FILE_BYTES {
-        let begin = Position { line: 1, column: 1 };
-        return fail(begin, format!("the file is larger than {MAX_RULE_FILE_BYTES} bytes"));
+        let start = Position { line: 1, column: 1 };
+        return fail(start, format!("the file is larger than {MAX_RULE_FILE_BYTES} bytes"));
     }
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut open: Vec<OpenCollection> = Vec::new();
@@ -173,17 +173,18 @@ fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
     }
     // A mapping's own keys take precedence, followed by the merged mappings in order.
     let merged = merged.map(|value| match value.kind {
-        Kind::List(all) => all.to_vec(),
+        Kind::List(mappings) => mappings.to_vec(),
         _ => vec![value],
     });
-    for one in merged.into_iter().flatten() {
-        let what = one.kind_name();
-        let Kind::Map(more) = one.kind else {
-            let reason = format!("<< is {what}, but must be a mapping or a list of mappings");
-            return Err((one.at, reason));
+    for mapping in merged.into_iter().flatten() {
+        let found = mapping.kind_name();
+        let Kind::Map(merged_pairs) = mapping.kind else {
+            let reason = format!("<< is {found}, but must be a mapping or a list of mappings");
+            return Err((mapping.at, reason));
         };
         pairs.extend(
-            more.iter()
+            merged_pairs
+                .iter()
                 .filter(|(key, _)| seen.insert(key.text().into(), key.at.line).is_none())
                 .cloned(),
         );

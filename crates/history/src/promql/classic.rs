@@ -45,8 +45,10 @@ impl PartSelector {
         if selects(name) {
             return None;
         }
-        let label_matchers =
-            matchers.iter().filter(|matcher| ![METRIC_NAME, BOUND].contains(&matcher.name())).cloned();
+        let label_matchers = matchers
+            .iter()
+            .filter(|matcher| ![METRIC_NAME, BOUND].contains(&matcher.name()))
+            .cloned();
         let name = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
         Some(PartSelector { part, matchers: label_matchers.chain([name]).collect() })
     }
@@ -78,15 +80,25 @@ impl PartSelector {
             _ => Box::default(),
         };
         let negative_bounds = bounds.partition_point(|bound| *bound < 0.0).min(recorded.len());
-        let parent =
-            Arc::new(Histogram { histogram, bounds: recorded, negative_bounds, cached_rows: Mutex::default() });
+        let parent = Arc::new(Histogram {
+            histogram,
+            bounds: recorded,
+            negative_bounds,
+            cached_rows: Mutex::default(),
+        });
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         for (part, bound) in parts {
-            let suffix = match part { Part::Sum => "_sum", Part::Count => "_count", Part::Bucket(_) => "_bucket", };
+            let suffix = match part {
+                Part::Sum => "_sum",
+                Part::Count => "_count",
+                Part::Bucket(_) => "_bucket",
+            };
             let name = format!("{base_name}{suffix}");
-            let other_labels = parent.histogram.labels.iter().filter(|(key, _)| *key != METRIC_NAME);
+            let other_labels =
+                parent.histogram.labels.iter().filter(|(key, _)| *key != METRIC_NAME);
             let bound_label = bound.as_deref().map(|bound| (BOUND, bound));
-            let labels = Labels::new(other_labels.chain([(METRIC_NAME, &*name)]).chain(bound_label));
+            let labels =
+                Labels::new(other_labels.chain([(METRIC_NAME, &*name)]).chain(bound_label));
             if matchers.iter().all(|matcher| matcher.matches(&labels)) {
                 take(labels.bytes())?;
                 found.push(Arc::new(PartSeries { labels, part, parent: parent.clone() }));
@@ -106,9 +118,12 @@ pub(super) fn with_bounds(
     successor: Option<&Arc<Definition>>,
 ) -> Arc<Definition> {
     let definition = &series.key.definition;
-    let lacks_bounds = definition.kind == Kind::Histogram && definition.buckets == Buckets::Auto && !series.live;
+    let lacks_bounds =
+        definition.kind == Kind::Histogram && definition.buckets == Buckets::Auto && !series.live;
     match successor.filter(|_| lacks_bounds) {
-        Some(successor) => Arc::new(Definition { buckets: successor.buckets, ..(**definition).clone() }),
+        Some(successor) => {
+            Arc::new(Definition { buckets: successor.buckets, ..(**definition).clone() })
+        }
         None => definition.clone(),
     }
 }
@@ -156,7 +171,8 @@ impl Histogram {
                     self.bounds.partition_point(|bound| *bound < low).max(self.negative_bounds)
                 }
             };
-            for total in &mut cumulative.counts[first_bound..] { *total = total.wrapping_add(count);
+            for total in &mut cumulative.counts[first_bound..] {
+                *total = total.wrapping_add(count);
             }
         }
         cumulative.sum = cumulative.sum.wrapping_add(gain.sum);
@@ -164,7 +180,9 @@ impl Histogram {
 
     fn rows(&self, from_ms: i64, to_ms: i64) -> Arc<[Row]> {
         let mut cached_rows = self.cached_rows.lock();
-        if let Some((_, rows)) = cached_rows.as_ref().filter(|(range, _)| *range == (from_ms, to_ms)) {
+        if let Some((_, rows)) =
+            cached_rows.as_ref().filter(|(range, _)| *range == (from_ms, to_ms))
+        {
             return rows.clone();
         }
         let (mut rows, mut has_capacity) = (Vec::new(), true);

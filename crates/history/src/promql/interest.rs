@@ -53,7 +53,10 @@ impl Interest {
         let named = self.by_name.get(&definition.name).into_iter().flatten();
         let selecting = named.chain(&self.unnamed).filter(|selector| {
             (!selector.is_part || is_histogram(definition.kind))
-                && selector.matchers.iter().all(|matcher| matcher.matches_value(value(matcher.name())))
+                && selector
+                    .matchers
+                    .iter()
+                    .all(|matcher| matcher.matches_value(value(matcher.name())))
         });
         selecting.map(|selector| selector.reach).max().unwrap_or(0)
     }

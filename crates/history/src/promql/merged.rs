@@ -40,8 +40,11 @@ impl Series for MergedSeries {
         // If one series ends as the next starts, keep the sample and drop the staleness marker.
         all.sort_by_key(|(time, value)| (*time, is_stale(*value)));
         all.dedup_by_key(|(time, _)| *time);
-        let has_histogram_at = |time| self.0.iter().any(|series| series.latest_histogram(time, time).is_some());
-        out.extend(all.into_iter().filter(|(time, value)| !is_stale(*value) || !has_histogram_at(*time)));
+        let has_histogram_at =
+            |time| self.0.iter().any(|series| series.latest_histogram(time, time).is_some());
+        out.extend(
+            all.into_iter().filter(|(time, value)| !is_stale(*value) || !has_histogram_at(*time)),
+        );
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {

@@ -52,8 +52,9 @@ fn search<'a, T: AsRef<Labels>>(
         Some(None) => {
             for _ in 0..MAX_RUNS {
                 let Some(first) = all.first() else { return };
-                let (run, rest) =
-                    all.split_at(all.partition_point(|item| value(item, depth) == value(first, depth)));
+                let (run, rest) = all.split_at(
+                    all.partition_point(|item| value(item, depth) == value(first, depth)),
+                );
                 search(run, values, depth + 1, parts);
                 all = rest;
             }
@@ -90,7 +91,9 @@ mod tests {
             let found = narrow(&all, &Vec::from_iter(&matchers)).concat();
             assert_eq!(found.len(), candidates, "{pairs:?}");
             let [found, all] = [&found, &all].map(|list| {
-                Vec::from_iter(list.iter().filter(|item| matchers.iter().all(|matcher| matcher.matches(item))))
+                Vec::from_iter(
+                    list.iter().filter(|item| matchers.iter().all(|matcher| matcher.matches(item))),
+                )
             });
             assert_eq!(found, all, "{pairs:?}");
         }

@@ -108,15 +108,21 @@ impl Scrapes {
             let new = scrape.filter(|_| scrape != last_scrape);
             if value.is_none() {
                 if was_present {
-                    let time = scrapes.assign_time(new, row); scrapes.ends.push(time);
+                    let time = scrapes.assign_time(new, row);
+                    scrapes.ends.push(time);
                 }
                 return;
             }
             let repeats = |row: i64| scrape.map(|scrape| row.saturating_sub(scrape) / REPEAT_MS);
             if new.is_some() || scrape.is_none() || !was_present || repeats(row) > repeats(last_row)
             {
-                let time = scrapes.assign_time(new, row); scrapes.points.push(Point { time, row, is_scrape: new.is_some() });
-            } else if let Some(last) = scrapes.points.last_mut() { last.row = row; } }); scrapes
+                let time = scrapes.assign_time(new, row);
+                scrapes.points.push(Point { time, row, is_scrape: new.is_some() });
+            } else if let Some(last) = scrapes.points.last_mut() {
+                last.row = row;
+            }
+        });
+        scrapes
     }
 
     /// Returns the timestamp for a row's sample: the time of its `new` scrape, or the row's time if
@@ -208,7 +214,8 @@ impl<'a> Reader<'a> {
     /// source's scrape time does.
     fn infer_times(&mut self, series: &Series, reading: &SeriesData) -> Option<Arc<[Option<i64>]>> {
         let shared_label_count = |clock: &Series| {
-            let source_labels = || clock.key.labels.iter().filter(|label| label.0 != SCRAPE_TIME_SOURCE);
+            let source_labels =
+                || clock.key.labels.iter().filter(|label| label.0 != SCRAPE_TIME_SOURCE);
             let has_all = source_labels().all(|label| series.key.labels.contains(label));
             if has_all { source_labels().count() } else { 0 }
         };

@@ -115,7 +115,8 @@ impl SeriesCache {
         }
         if let Some(cached) = name.and_then(|name| self.names.get(name)) {
             // Usually there are no other matchers, so no label has to be read.
-            let others: Vec<_> = matchers.iter().filter(|matcher| matcher.metric() != name).collect();
+            let others: Vec<_> =
+                matchers.iter().filter(|matcher| matcher.metric() != name).collect();
             let all = &*cached.entries;
             let parts = if cached.is_uniform { narrow(all, &others) } else { vec![all] };
             let mut found = Vec::with_capacity(parts.iter().map(|part| part.len()).sum());
@@ -216,7 +217,8 @@ fn share_for(is_for_rules: bool) -> fn(Shares) -> usize {
 fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a Series> {
     let (name_matchers, others): (Vec<_>, Vec<_>) =
         matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
-    let all = store.series_named(move |name| name_matchers.iter().all(|matcher| matcher.matches_value(name)));
+    let all = store
+        .series_named(move |name| name_matchers.iter().all(|matcher| matcher.matches_value(name)));
     all.filter(move |series| {
         let value = |name: &str| series.key.label(name).unwrap_or_default();
         others.iter().all(|matcher| matcher.matches_value(value(matcher.name())))

@@ -159,8 +159,8 @@ impl SeriesData {
             }
             kept += (new.start..old.rows.end).len();
         }
-        let [old, new] =
-            [&previous.rows, &*current].map(|ranges| ranges.iter().map(|range| range.rows.len()).sum::<usize>());
+        let [old, new] = [&previous.rows, &*current]
+            .map(|ranges| ranges.iter().map(|range| range.rows.len()).sum::<usize>());
         if 2 * (old + new - 2 * kept) > new {
             return None;
         }

@@ -50,7 +50,8 @@ impl Distribution {
     /// Returns the explicit bounds at which both distributions can be compared, if at least one has
     /// two views and neither is exponential.
     pub(super) fn shared_bounds(&self, other: &Distribution) -> Option<Arc<[f64]>> {
-        let is_exponential = |distribution: &Self| matches!(distribution.layout, Layout::Exponential { .. });
+        let is_exponential =
+            |distribution: &Self| matches!(distribution.layout, Layout::Exponential { .. });
         match &self.explicit().or(other.explicit())?.layout {
             Layout::Custom(bounds) if !is_exponential(self) && !is_exponential(other) => {
                 Some(bounds.clone())
@@ -83,7 +84,9 @@ impl Distribution {
         let mut visible = std::mem::take(self);
         let (hidden, is_gauge) = (visible.hidden.take().map(|hidden| *hidden), visible.is_gauge);
         let (mut explicit, mut detail) = match visible.layout {
-            Layout::Free => (hidden.unwrap_or_else(|| visible.at_bounds(bounds).into_owned()), visible),
+            Layout::Free => {
+                (hidden.unwrap_or_else(|| visible.at_bounds(bounds).into_owned()), visible)
+            }
             _ => (visible, hidden.unwrap_or_default()),
         };
         let fit = explicit.merge_visible(&other.at_bounds(bounds), sign);
@@ -101,7 +104,12 @@ impl Distribution {
             return rank;
         };
         let total = |is_counted: &dyn Fn(&Bucket) -> bool| -> f64 {
-            explicit.buckets.iter().filter(|bucket| is_counted(bucket)).map(|bucket| bucket.count).sum()
+            explicit
+                .buckets
+                .iter()
+                .filter(|bucket| is_counted(bucket))
+                .map(|bucket| bucket.count)
+                .sum()
         };
         rank.max(total(&|bucket| bucket.upper <= value)).min(total(&|bucket| bucket.lower < value))
     }
@@ -121,7 +129,8 @@ mod tests {
     #[test]
     fn a_difference_has_detail_if_the_new_values_do() {
         let before = explicit_distribution(&BOUNDS, &[5, 0, 0], -5.0, Vec::new());
-        let mut after = explicit_distribution(&BOUNDS, &[5, 2, 0], -2.5, vec![fine_bucket(1.25, 2.0)]);
+        let mut after =
+            explicit_distribution(&BOUNDS, &[5, 2, 0], -2.5, vec![fine_bucket(1.25, 2.0)]);
         assert_eq!((after.quantile(6.0 / 7.0), after.is_reset_of(&before)), (1.5, false));
         after.sub(&before);
         assert_eq!((after.count(), after.sum(), after.quantile(0.5)), (2.0, 2.5, 1.25));

@@ -75,7 +75,10 @@ pub(super) fn common(
         (a, b) if a == b => (Fit::Compatible, None),
         (&Exponential { schema: a, zero: zero_a }, &Exponential { schema: b, zero: zero_b }) => (
             Fit::Compatible,
-            Some(Exponential { schema: a.min(b), zero: common_zero_threshold(zero_a, zero_b, buckets) }),
+            Some(Exponential {
+                schema: a.min(b),
+                zero: common_zero_threshold(zero_a, zero_b, buckets),
+            }),
         ),
         (Custom(a), Custom(b)) => {
             let shared = a.iter().filter(|bound| b.contains(bound)).copied().collect();
@@ -88,10 +91,12 @@ pub(super) fn common(
 
 /// Returns the threshold of a common zero bucket, which must not lie within a populated bucket.
 fn common_zero_threshold(
-    first: f64, second: f64,
+    first: f64,
+    second: f64,
     buckets: impl Iterator<Item = Bucket> + Clone,
 ) -> f64 {
-    let mut zero = first.max(second); if first == second {
+    let mut zero = first.max(second);
+    if first == second {
         return zero;
     }
     loop {

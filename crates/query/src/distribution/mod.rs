@@ -93,7 +93,9 @@ impl Distribution {
         let ascending =
             |a: &Bucket, b: &Bucket| a.upper < b.lower || precedes(a, b) && !overlap(a, b);
         if !buckets.is_sorted_by(ascending) {
-            buckets.sort_by(|a, b| a.lower.total_cmp(&b.lower).earlier_buckets(a.upper.total_cmp(&b.upper)));
+            buckets.sort_by(|a, b| {
+                a.lower.total_cmp(&b.lower).earlier_buckets(a.upper.total_cmp(&b.upper))
+            });
             let mut merged = Vec::with_capacity(buckets.len());
             for bucket in buckets {
                 push(&mut merged, bucket);
@@ -342,7 +344,8 @@ impl Distribution {
         }
         match (&self.layout, &earlier.layout) {
             (a, b) if a == b => any_bucket_decreased(&self.buckets, &earlier.buckets),
-            (Exponential { schema: a, zero: zero_a }, Exponential { schema: b, zero: zero_b }) if a > b || zero_a < zero_b =>
+            (Exponential { schema: a, zero: zero_a }, Exponential { schema: b, zero: zero_b })
+                if a > b || zero_a < zero_b =>
             {
                 true
             }
@@ -363,12 +366,16 @@ fn any_bucket_decreased(current: &[Bucket], earlier: &[Bucket]) -> bool {
     let mut rest = current;
     for bucket in earlier {
         let ending_before = rest.iter().take_while(|current| current.upper < bucket.upper).count();
-        let contained = rest[..ending_before].iter().filter(|current| current.lower >= bucket.lower);
+        let contained =
+            rest[..ending_before].iter().filter(|current| current.lower >= bucket.lower);
         let mut count: f64 = contained.map(|current| current.count).sum();
         rest = &rest[ending_before..];
-        let overlaps = |current: &&Bucket| current.lower < bucket.upper || current.lower == bucket.lower;
+        let overlaps =
+            |current: &&Bucket| current.lower < bucket.upper || current.lower == bucket.lower;
         if let Some(last) = rest.first().filter(overlaps) {
-            count += last.count; } if count < bucket.count {
+            count += last.count;
+        }
+        if count < bucket.count {
             return true;
         }
     }

@@ -32,7 +32,7 @@ struct BucketSum {
 #[derive(Debug)]
 struct Scaling {
     /// The number of histograms added.
-histograms: f64,
+    histograms: f64,
     /// Applied to every term. It is a power of two, so scaling does not round.
     factor: f64,
     /// An upper bound for the magnitude of every finite total.
@@ -179,7 +179,10 @@ impl HistogramSum {
 }
 
 /// Merges two ascending sequences of buckets, joining those that overlap.
-fn merged(existing: &[BucketSum], added: impl ExactSizeIterator<Item = BucketSum>) -> Vec<BucketSum> {
+fn merged(
+    existing: &[BucketSum],
+    added: impl ExactSizeIterator<Item = BucketSum>,
+) -> Vec<BucketSum> {
     let mut out: Vec<BucketSum> = Vec::with_capacity(existing.len().max(added.len()) + 8);
     let mut push = |next: BucketSum| match out.last_mut() {
         Some(last) if overlap(&last.bucket(), &next.bucket()) => {
@@ -190,7 +193,9 @@ fn merged(existing: &[BucketSum], added: impl ExactSizeIterator<Item = BucketSum
     };
     let mut existing = existing.iter().copied().peekable();
     for next in added {
-        while let Some(earlier) = existing.next_if(|existing| precedes(&existing.bucket(), &next.bucket())) {
+        while let Some(earlier) =
+            existing.next_if(|existing| precedes(&existing.bucket(), &next.bucket()))
+        {
             push(earlier);
         }
         push(next);

@@ -85,7 +85,12 @@ fn change<V: SampleValue>(
         _ => samples[previous].1.clone(),
     };
     let start = value(from_ms, first);
-    let stop_index = if samples[last].0 <= to_ms { last } else { last.saturating_sub(1) }; let stop = if samples[stop_index].0 >= to_ms { samples[stop_index].1.clone() } else { value(to_ms, stop_index) };
+    let stop_index = if samples[last].0 <= to_ms { last } else { last.saturating_sub(1) };
+    let stop = if samples[stop_index].0 >= to_ms {
+        samples[stop_index].1.clone()
+    } else {
+        value(to_ms, stop_index)
+    };
     let mut result = stop.clone();
     result.add(&start, -1.0);
     if is_counter {
@@ -138,7 +143,8 @@ pub(super) fn anchored<'a>(window: &Window<'a>) -> Option<Window<'a>> {
     if first_float == window.floats.len() && first_histogram == window.histograms.len() {
         return None;
     }
-    let float_time = first_float.checked_sub(1).map(|at| window.floats[at].0); let histogram_time = first_histogram.checked_sub(1).map(|at| window.histograms[at].0);
+    let float_time = first_float.checked_sub(1).map(|at| window.floats[at].0);
+    let histogram_time = first_histogram.checked_sub(1).map(|at| window.histograms[at].0);
     let is_float = float_time.is_some() && float_time >= histogram_time;
     let is_histogram = !is_float && histogram_time.is_some();
     Some(Window {

@@ -82,7 +82,7 @@ type Infos = HashMap<(u32, [String; 2]), Vec<(Labels, f64)>>;
 
 fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<Infos> {
     // The selector is evaluated twice: here for its values, and below for its timestamps.
-let values = evaluation.instant(selector, false)?;
+    let values = evaluation.instant(selector, false)?;
     let is_float = |point: &Point| point.value.as_float().is_some();
     if !values.iter().flat_map(|series| &series.points).all(is_float) {
         return Err(QueryError::execution(
@@ -113,14 +113,19 @@ let values = evaluation.instant(selector, false)?;
 
 /// Adds the info labels that `label_matchers` selects. Returns `None` if `label_matchers` requires a label and there is
 /// no info series.
-fn enriched(labels: &Labels, infos: &[(Labels, f64)], label_matchers: &[Matcher]) -> Result<Option<Labels>> {
+fn enriched(
+    labels: &Labels,
+    infos: &[(Labels, f64)],
+    label_matchers: &[Matcher],
+) -> Result<Option<Labels>> {
     if infos.is_empty() && !label_matchers.iter().all(|matcher| matcher.matches_value("")) {
         return Ok(None);
     }
     let mut added: Vec<(&str, &str)> = Vec::new();
     for (info, _) in infos {
         for (name, value) in info.iter().filter(|(name, _)| *name != METRIC_NAME) {
-            let is_selected = label_matchers.is_empty() || label_matchers.iter().any(|matcher| matcher.name() == name);
+            let is_selected = label_matchers.is_empty()
+                || label_matchers.iter().any(|matcher| matcher.name() == name);
             if !is_selected || labels.get(name).is_some() {
                 continue;
             }

@@ -133,7 +133,11 @@ pub(crate) fn median_deviation(window: &Window<'_>) -> Option<Sample> {
 }
 
 pub(crate) fn resets(window: &Window<'_>) -> Option<Sample> {
-    count_transitions(window, |previous, current| current < previous, |previous, current| current.is_reset_of(previous))
+    count_transitions(
+        window,
+        |previous, current| current < previous,
+        |previous, current| current.is_reset_of(previous),
+    )
 }
 
 pub(crate) fn changes(window: &Window<'_>) -> Option<Sample> {
@@ -157,7 +161,7 @@ fn count_transitions(
         return Some(Sample::Float((floats + histograms) as f64));
     }
     // Merge both types in time order. `Err` holds a float and `Ok` a histogram.
-let floats = window.floats.iter().map(|(time, value)| (*time, Err(*value)));
+    let floats = window.floats.iter().map(|(time, value)| (*time, Err(*value)));
     let histograms = window.histograms.iter().map(|(time, value)| (*time, Ok(&**value)));
     let mut all: Vec<(i64, std::result::Result<&Distribution, f64>)> =
         floats.chain(histograms).collect();

@@ -40,10 +40,7 @@ pub(crate) struct RangeFunction {
 #[derive(Clone, Copy, Debug)]
 enum Change {
     /// The change from the start of the window to its end.
-Total {
-is_counter: bool,
-        is_rate: bool,
-    },
+    Total { is_counter: bool, is_rate: bool },
     /// Counts transitions between consecutive samples.
     Transitions,
 }
@@ -53,9 +50,9 @@ is_counter: bool,
 enum HistogramInput {
     None,
     /// Only the increase over the window, as for `rate`.
-Increase,
-/// Every histogram in the window.
-Each,
+    Increase,
+    /// Every histogram in the window.
+    Each,
 }
 
 pub(crate) fn named(name: &str) -> Option<RangeFunction> {
@@ -106,9 +103,7 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
         "last_over_time" => value(|w| Some(over_time::last(w)?.1), |ends, _| Some(ends.last.1)),
         "mad_over_time" => floats(over_time::median_deviation),
         "max_over_time" => floats(|window| over_time::extreme(window, |value, max| value > max)),
-        "min_over_time" => {
-            floats(|window| over_time::extreme(window, |value, min| value < min))
-        }
+        "min_over_time" => floats(|window| over_time::extreme(window, |value, min| value < min)),
         "predict_linear" => floats(rate::predict_linear),
         "present_over_time" => {
             ends(|w| over_time::count(w).map(|_| Sample::Float(1.0)), |_, _| Some(1.0))
@@ -143,13 +138,17 @@ pub(super) fn check_ends(name: &str, ends: Boundary) -> Result<()> {
     let (is_supported, supported_functions) = match ends {
         Boundary::Samples => return Ok(()),
         Boundary::Anchored => (change.is_some(), "changes, delta, increase, rate, resets"),
-        Boundary::Smoothed => (matches!(change, Some(Change::Total { .. })), "delta, increase, rate"),
+        Boundary::Smoothed => {
+            (matches!(change, Some(Change::Total { .. })), "delta, increase, rate")
+        }
     };
     if is_supported {
         return Ok(());
     }
-    let reason =
-        format!("{} modifier can only be used with: {supported_functions} - not with {name}", ends.name());
+    let reason = format!(
+        "{} modifier can only be used with: {supported_functions} - not with {name}",
+        ends.name()
+    );
     Err(QueryError::invalid(reason))
 }
 
@@ -375,7 +374,8 @@ impl SlidingWindow {
         }
         // Always read the histograms of a mixed series, so that ignoring them can be reported.
         if content == Content::Mixed
-            || (content == Content::Histograms && (input == HistogramInput::Each || margin_before > 0))
+            || (content == Content::Histograms
+                && (input == HistogramInput::Each || margin_before > 0))
         {
             series.histograms(from, to, &mut self.histograms);
         }
@@ -395,7 +395,8 @@ impl SlidingWindow {
     ) -> Window<'a> {
         let to_ms = windows.end(time_ms);
         let (margin_before, margin_after) = windows.margin;
-        let oldest_ms = evaluation.settings.oldest(to_ms, windows.range_ms.saturating_add(margin_before));
+        let oldest_ms =
+            evaluation.settings.oldest(to_ms, windows.range_ms.saturating_add(margin_before));
         let [floats, histograms] = &mut self.bounds;
         advance(&self.floats, floats, oldest_ms, to_ms.saturating_add(margin_after));
         advance(&self.histograms, histograms, oldest_ms, to_ms.saturating_add(margin_after));

@@ -122,7 +122,8 @@ impl<'a> Parser<'a> {
             Token { kind: Kind::End, .. } => "the end".to_owned(),
             Token { kind: Kind::Word, text, .. } if !KEYWORDS.contains(&text) => {
                 // The previous word may be a misspelled keyword that was parsed as a metric name.
-                let previous = self.next.checked_sub(1).map_or("", |previous| self.tokens[previous].text);
+                let previous =
+                    self.next.checked_sub(1).map_or("", |previous| self.tokens[previous].text);
                 let hint = match suggestion(text, KEYWORDS) {
                     hint_for_word if hint_for_word.is_empty() && !KEYWORDS.contains(&previous) => {
                         suggestion(previous, KEYWORDS)

@@ -15,13 +15,18 @@ impl<'a> Parser<'a> {
         let start = name.unwrap_or(self.token());
         let name_matcher = name.map(|name| Matcher::new(METRIC_NAME, MatchOp::Equal, name.text));
         let name_matcher: Vec<_> = name_matcher.transpose()?.into_iter().collect();
-        let (mut alternatives, mut matchers): (Vec<Arc<[Matcher]>>, _) = (Vec::new(), name_matcher.clone());
+        let (mut alternatives, mut matchers): (Vec<Arc<[Matcher]>>, _) =
+            (Vec::new(), name_matcher.clone());
         if self.eat("{") {
             while !self.eat("}") {
                 matchers.push(self.matcher()?);
                 if self.eat("or") {
                     let finished = std::mem::replace(&mut matchers, name_matcher.clone());
-                    alternatives.push(self.validate_matchers(start, finished, name_matcher.len())?);
+                    alternatives.push(self.validate_matchers(
+                        start,
+                        finished,
+                        name_matcher.len(),
+                    )?);
                 } else if !self.token().is("}") && !self.eat(",") {
                     return Err(self.expected("\",\", \"or\" or \"}\""));
                 }

@@ -42,7 +42,8 @@ pub(super) enum Message {
 impl Mailbox {
     pub(super) fn new(interval: Duration) -> Mailbox {
         let (due, closing, stopping, is_busy) = Default::default();
-        let inner = Inner { due, overdue_at: overdue_deadline(interval), closing, stopping, is_busy };
+        let inner =
+            Inner { due, overdue_at: overdue_deadline(interval), closing, stopping, is_busy };
         let pace = Pace::new(Work::Rules);
         Mailbox { inner: Mutex::new(inner), changed: Condvar::new(), interval, pace }
     }
@@ -145,6 +146,9 @@ mod tests {
         let mailbox = Mailbox::new(Duration::from_millis(1));
         let started = Instant::now();
         assert_eq!([mailbox.take(), mailbox.take()], [Message::Overdue; 2]);
-        assert!(started.elapsed() >= Duration::from_millis(4), "the first wait is three intervals, and the second is one");
+        assert!(
+            started.elapsed() >= Duration::from_millis(4),
+            "the first wait is three intervals, and the second is one"
+        );
     }
 }

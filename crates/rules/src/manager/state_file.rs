@@ -132,7 +132,8 @@ impl StateFile {
             return Ok((None, None));
         }
         let write_lock = WriteLock::acquire(&self.path);
-        let is_busy = write_lock.as_ref().is_err_and(|error| error.kind() == ErrorKind::ResourceBusy);
+        let is_busy =
+            write_lock.as_ref().is_err_and(|error| error.kind() == ErrorKind::ResourceBusy);
         // A file that cannot be written may still be readable.
         let loaded = if ownership.was_read || is_busy {
             Ok((None, None))
@@ -151,8 +152,10 @@ impl StateFile {
                 Ok((None, None))
             }
             (Err(LoadError::Unsupported(problem)), _) => {
-                let reason =
-                    format!("{} {problem}; choose another file, or move it away", self.path.display());
+                let reason = format!(
+                    "{} {problem}; choose another file, or move it away",
+                    self.path.display()
+                );
                 self.write_status.set(Some(reason.clone()));
                 Err(Error::InvalidSetting { setting: "state_file", reason })
             }

@@ -101,7 +101,11 @@ fn format_duration(duration: Duration) -> Result<String, SettingError> {
 }
 
 fn offset_clause(offset: Duration) -> Result<String, SettingError> {
-    Ok(if offset.is_zero() { String::new() } else { format!(" offset {}", format_duration(offset)?) })
+    Ok(if offset.is_zero() {
+        String::new()
+    } else {
+        format!(" offset {}", format_duration(offset)?)
+    })
 }
 
 /// Formats a window, which must be at least a millisecond.

@@ -5,8 +5,9 @@ use super::value::Value;
 /// The largest width or precision. Go's limit is a million.
 const MAX_WIDTH: usize = 1_000;
 
-/// Formats like `%g`, with an exponent if that is below -4 or at least the precision. Without a
-/// precision, as for `%v`, it uses the shortest exact digits and a threshold of 6.
+/// Formats like `%g`, which uses scientific notation if the exponent is below -4 or at least the
+/// precision. Without a precision, as for `%v`, it prints the fewest digits that identify the value
+/// and switches at an exponent of 6.
 pub(crate) fn general(value: f64, precision: Option<usize>) -> String {
     match value {
         _ if value.is_nan() => return "NaN".to_owned(),
@@ -17,13 +18,13 @@ pub(crate) fn general(value: f64, precision: Option<usize>) -> String {
     let digits = precision.map(|precision| precision.max(1));
     let (mantissa, exponent) = scientific(value, digits.map(|digits| digits - 1));
     if exponent < -4 || exponent >= digits.unwrap_or(6) as i32 {
-        return format!("{}{}", trimmed(&mantissa), power(exponent));
+        return format!("{}{}", trim_zeros(&mantissa), format_exponent(exponent));
     }
     match digits {
         None => value.to_string(),
         Some(digits) => {
             let decimals = (digits as i32 - 1 - exponent).max(0) as usize;
-            trimmed(&format!("{value:.decimals$}")).to_owned()
+            trim_zeros(&format!("{value:.decimals$}")).to_owned()
         }
     }
 }
@@ -40,12 +41,12 @@ fn scientific(value: f64, decimals: Option<usize>) -> (String, i32) {
 }
 
 /// Removes trailing zeros from the fractional part.
-fn trimmed(text: &str) -> &str {
+fn trim_zeros(text: &str) -> &str {
     if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text }
 }
 
 /// Formats an exponent with at least two digits.
-fn power(exponent: i32) -> String {
+fn format_exponent(exponent: i32) -> String {
     let sign = if exponent < 0 { '-' } else { '+' };
     format!("e{sign}{:02}", exponent.abs())
 }
@@ -67,10 +68,10 @@ pub(crate) fn printf(format: &str, args: &[Value]) -> String {
         out += before;
         rest = after.trim_start_matches(['-', '+', '0', ' ', '#']);
         let flags = &after[..after.len() - rest.len()];
-        let mut verb = Verb { flags, width: number(&mut rest).unwrap_or(0), precision: None };
+        let mut verb = Verb { flags, width: take_number(&mut rest).unwrap_or(0), precision: None };
         if let Some(after) = rest.strip_prefix('.') {
             rest = after;
-            verb.precision = Some(number(&mut rest).unwrap_or(0));
+            verb.precision = Some(take_number(&mut rest).unwrap_or(0));
         }
         let Some(letter) = rest.chars().next() else {
             out += "%!(NOVERB)";
@@ -93,7 +94,8 @@ pub(crate) fn printf(format: &str, args: &[Value]) -> String {
     out
 }
 
-fn number(rest: &mut &str) -> Option<usize> {
+/// Consumes a width or precision from the start of `rest`.
+fn take_number(rest: &mut &str) -> Option<usize> {
     let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
     let number = rest[..digits].parse::<usize>().ok();
     *rest = &rest[digits..];
@@ -111,7 +113,7 @@ fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
         }
         ('e', Value::Float(value)) => {
             let (mantissa, exponent) = scientific(*value, verb.precision.or(Some(6)));
-            signed(verb, mantissa + &power(exponent))
+            signed(verb, mantissa + &format_exponent(exponent))
         }
         ('v' | 'd', Value::Int(value)) | ('d', Value::Named(value, _)) => {
             signed(verb, value.to_string())
@@ -151,15 +153,15 @@ fn signed(verb: &Verb<'_>, text: String) -> String {
 }
 
 fn padded(text: String, verb: &Verb<'_>, is_number: bool) -> String {
-    let missing = verb.width.saturating_sub(text.chars().count());
+    let padding = verb.width.saturating_sub(text.chars().count());
     if verb.flags.contains('-') {
-        return text + &" ".repeat(missing);
+        return text + &" ".repeat(padding);
     }
-    let zeros = verb.flags.contains('0');
-    if zeros && is_number && text.bytes().any(|byte| byte.is_ascii_digit()) {
+    let pads_with_zeros = verb.flags.contains('0');
+    if pads_with_zeros && is_number && text.bytes().any(|byte| byte.is_ascii_digit()) {
         let (sign, digits) = text.split_at(usize::from(text.starts_with(['-', '+', ' '])));
-        return format!("{sign}{}{digits}", "0".repeat(missing));
+        return format!("{sign}{}{digits}", "0".repeat(padding));
     }
-    let pad = if zeros && !is_number { "0" } else { " " };
-    pad.repeat(missing) + &text
+    let pad = if pads_with_zeros && !is_number { "0" } else { " " };
+    pad.repeat(padding) + &text
 }

@@ -46,15 +46,15 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
             other => Err(expected("string", other)),
         }
     };
-    let failed = |reason: String| format!("error calling {name}: {reason}");
+    let with_context = |reason: String| format!("error calling {name}: {reason}");
     let result = match name {
         // The caller short-circuits, so the result is the last argument.
         "and" | "or" => Ok(args[args.len() - 1].clone()),
         "print" => Ok(Value::Text(print(args))),
         "println" => Ok(Value::Text(joined(args) + "\n")),
         "printf" => Ok(Value::Text(printf(text(0)?, &args[1..]))),
-        "html" => Ok(Value::Text(html(&print(args)))),
-        "urlquery" => Ok(Value::Text(url_query(&print(args)))),
+        "html" => Ok(Value::Text(escape_html(&print(args)))),
+        "urlquery" => Ok(Value::Text(escape_url_query(&print(args)))),
         "js" => Ok(Value::Text(escape_js(&print(args)))),
         // Templates have no function values, so this always fails.
         "call" => Err(match &args[0] {
@@ -76,7 +76,9 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
             let value = |sample| Box::new(Value::from(sample));
             let samples = samples.iter();
             Value::List(
-                samples.map(|one| Value::Sample(one.labels.clone(), value(&one.value))).collect(),
+                samples
+                    .map(|sample| Value::Sample(sample.labels.clone(), value(&sample.value)))
+                    .collect(),
             )
         }),
         "first" => {
@@ -101,7 +103,7 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
         "now" => Ok(Value::Float(data.now_ms as f64 / 1e3)),
         "toTime" => number(&args[0]).and_then(time::of_seconds).map(Value::Time),
         "toDuration" => number(&args[0]).map(|seconds| Value::Span((seconds * 1e9) as i64, true)),
-        "urlQueryEscape" => Ok(Value::Text(url_query(text(0)?))),
+        "urlQueryEscape" => Ok(Value::Text(escape_url_query(text(0)?))),
         "title" => Ok(Value::Text(title(text(0)?))),
         "toUpper" => Ok(Value::Text(text(0)?.to_uppercase())),
         "toLower" => Ok(Value::Text(text(0)?.to_lowercase())),
@@ -115,7 +117,7 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
                 Err(format!("the output is longer than {MAX_TEMPLATE_BYTES} bytes"))
             }
         }),
-        "stripPort" => Ok(Value::Text(host_port(text(0)?).0.to_owned())),
+        "stripPort" => Ok(Value::Text(split_host_port(text(0)?).0.to_owned())),
         "stripDomain" => Ok(Value::Text(strip_domain(text(0)?))),
         "parseDuration" => {
             let text = text(0)?;
@@ -130,11 +132,11 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
         }
         "graphLink" | "tableLink" => {
             let tab = if name == "graphLink" { 0 } else { 1 };
-            Ok(Value::Text(format!("/graph?g0.expr={}&g0.tab={tab}", url_query(text(0)?))))
+            Ok(Value::Text(format!("/graph?g0.expr={}&g0.tab={tab}", escape_url_query(text(0)?))))
         }
         _ => number(&args[0]).and_then(|value| humanize(name, value)).map(Value::Text),
     };
-    result.map_err(failed)
+    result.map_err(with_context)
 }
 
 pub(super) fn expected(kind: &str, found: &Value) -> String {
@@ -176,20 +178,20 @@ fn print(args: &[Value]) -> String {
 }
 
 fn compare(name: &str, args: &[Value]) -> Result<bool, String> {
-    let by_equality = matches!(name, "eq" | "ne");
+    let is_equality = matches!(name, "eq" | "ne");
     let order = |a: &Value, b: &Value| match (a, b) {
         (Value::Int(a) | Value::Named(a, _), Value::Int(b) | Value::Named(b, _)) => {
             Ok(a.partial_cmp(b))
         }
-        (Value::Time(a), Value::Time(b)) if by_equality => Ok(a.partial_cmp(b)),
+        (Value::Time(a), Value::Time(b)) if is_equality => Ok(a.partial_cmp(b)),
         (Value::Span(a, false), Value::Span(b, false)) => Ok(a.partial_cmp(b)),
         (Value::Float(a), Value::Float(b)) => Ok(a.partial_cmp(b)),
         (Value::Text(a), Value::Text(b)) => Ok(a.partial_cmp(b)),
-        (Value::Bool(a), Value::Bool(b)) if by_equality => Ok(a.partial_cmp(b)),
+        (Value::Bool(a), Value::Bool(b)) if is_equality => Ok(a.partial_cmp(b)),
         (Value::Bool(_), Value::Bool(_)) => Err("invalid type for comparison".to_owned()),
-        (Value::Nil, Value::Nil) if by_equality => Ok(Some(Ordering::Equal)),
+        (Value::Nil, Value::Nil) if is_equality => Ok(Some(Ordering::Equal)),
         (Value::Map(_) | Value::List(_), _) | (_, Value::Map(_) | Value::List(_))
-            if by_equality =>
+            if is_equality =>
         {
             Err("non-comparable type".to_owned())
         }
@@ -236,8 +238,8 @@ fn slice(args: &[Value]) -> Result<Value, String> {
     let bound = |index: usize, default: usize| match args.get(index) {
         None => Ok(default),
         Some(Value::Int(at)) => {
-            let fine = usize::try_from(*at).ok().filter(|at| *at <= length);
-            fine.ok_or_else(|| format!("index out of range: {at}"))
+            let in_range = usize::try_from(*at).ok().filter(|at| *at <= length);
+            in_range.ok_or_else(|| format!("index out of range: {at}"))
         }
         Some(other) => Err(format!("cannot index slice/array with type {}", other.type_name())),
     };
@@ -264,24 +266,24 @@ fn regex(pattern: &str) -> Result<regex::Regex, String> {
 /// does not end a word.
 fn title(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    let (mut is_within, mut was_mark) = (false, false);
+    let (mut is_in_word, mut was_mark) = (false, false);
     for c in text.chars() {
         let is_mark = matches!(c, '.' | ':' | '\'' | '·' | '‘' | '’');
-        is_within &= !(was_mark && is_mark);
+        is_in_word &= !(was_mark && is_mark);
         was_mark = is_mark;
-        if (c.is_lowercase() || c.is_uppercase()) && !is_within {
+        if (c.is_lowercase() || c.is_uppercase()) && !is_in_word {
             out.extend(c.to_uppercase());
-            is_within = true;
+            is_in_word = true;
         } else {
             out.push(c);
-            is_within &= c.is_alphanumeric() || c == '_' || is_mark;
+            is_in_word &= c.is_alphanumeric() || c == '_' || is_mark;
         }
     }
     out
 }
 
 /// Splits an address into its host and its port, including the colon.
-fn host_port(text: &str) -> (&str, &str) {
+fn split_host_port(text: &str) -> (&str, &str) {
     match text.rsplit_once(':') {
         Some((host, _)) if host.starts_with('[') && host.ends_with(']') => {
             (&host[1..host.len() - 1], &text[host.len()..])
@@ -293,14 +295,14 @@ fn host_port(text: &str) -> (&str, &str) {
 }
 
 fn strip_domain(text: &str) -> String {
-    let (host, port) = host_port(text);
+    let (host, port) = split_host_port(text);
     if host.parse::<std::net::IpAddr>().is_ok() {
         return text.to_owned();
     }
     host.split('.').next().unwrap_or_default().to_owned() + port
 }
 
-fn html(text: &str) -> String {
+fn escape_html(text: &str) -> String {
     let text = text.replace('&', "&amp;").replace('"', "&#34;").replace('\'', "&#39;");
     text.replace('<', "&lt;").replace('>', "&gt;").replace('\0', "\u{fffd}")
 }
@@ -324,7 +326,7 @@ fn escape_js(text: &str) -> String {
     escaped.collect()
 }
 
-fn url_query(text: &str) -> String {
+fn escape_url_query(text: &str) -> String {
     let encoded = text.bytes().map(|byte| match byte {
         b' ' => "+".to_owned(),
         _ if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) => {

@@ -11,8 +11,8 @@ pub(super) fn number(value: &Value) -> Result<f64, String> {
         Value::Int(value) => Ok(*value as f64),
         Value::Span(ns, false) => Ok(*ns as f64 / 1e9),
         Value::Text(text) => {
-            let plain = text.parse::<f64>();
-            plain.map_err(|_| format!("strconv.ParseFloat: parsing {text:?}: invalid syntax"))
+            let parsed = text.parse::<f64>();
+            parsed.map_err(|_| format!("strconv.ParseFloat: parsing {text:?}: invalid syntax"))
         }
         other => Err(format!("can't convert {} to float", other.type_name())),
     }
@@ -20,23 +20,25 @@ pub(super) fn number(value: &Value) -> Result<f64, String> {
 
 /// Calls the function `name` of the `humanize` family.
 pub(super) fn humanize(name: &str, value: f64) -> Result<String, String> {
-    let plain = || general(value, Some(4));
+    let unscaled = || general(value, Some(4));
     Ok(match name {
         "humanizePercentage" => format!("{}%", general(value * 100.0, Some(4))),
-        _ if !value.is_finite() => plain(),
-        "humanize" if value == 0.0 => plain(),
-        "humanize" => scaled(value),
-        "humanize1024" if value.abs() <= 1.0 => plain(),
-        "humanize1024" => large(value, 1024.0, ["ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi"]),
-        "humanizeDuration" if value == 0.0 => plain() + "s",
-        "humanizeDuration" if value.abs() < 1.0 => scaled(value) + "s",
+        _ if !value.is_finite() => unscaled(),
+        "humanize" if value == 0.0 => unscaled(),
+        "humanize" => with_si_prefix(value),
+        "humanize1024" if value.abs() <= 1.0 => unscaled(),
+        "humanize1024" => {
+            scale_down(value, 1024.0, ["ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi"])
+        }
+        "humanizeDuration" if value == 0.0 => unscaled() + "s",
+        "humanizeDuration" if value.abs() < 1.0 => with_si_prefix(value) + "s",
         "humanizeDuration" => {
             let sign = if value < 0.0 { "-" } else { "" };
             let whole = value.abs() as i64;
             let (seconds, minutes, hours, days) =
                 (whole % 60, whole / 60 % 60, whole / 3_600 % 24, whole / 86_400);
             match (days, hours, minutes) {
-                (0, 0, 0) => plain() + "s",
+                (0, 0, 0) => unscaled() + "s",
                 (0, 0, _) => format!("{sign}{minutes}m {seconds}s"),
                 (0, ..) => format!("{sign}{hours}h {minutes}m {seconds}s"),
                 _ => format!("{sign}{days}d {hours}h {minutes}m {seconds}s"),
@@ -48,9 +50,9 @@ pub(super) fn humanize(name: &str, value: f64) -> Result<String, String> {
 }
 
 /// Formats a value with an SI prefix.
-fn scaled(mut value: f64) -> String {
+fn with_si_prefix(mut value: f64) -> String {
     if value.abs() >= 1.0 {
-        return large(value, 1000.0, ["k", "M", "G", "T", "P", "E", "Z", "Y"]);
+        return scale_down(value, 1000.0, ["k", "M", "G", "T", "P", "E", "Z", "Y"]);
     }
     let mut prefix = "";
     for next in ["m", "u", "n", "p", "f", "a", "z", "y"] {
@@ -63,7 +65,7 @@ fn scaled(mut value: f64) -> String {
     general(value, Some(4)) + prefix
 }
 
-fn large(mut value: f64, base: f64, prefixes: [&str; 8]) -> String {
+fn scale_down(mut value: f64, base: f64, prefixes: [&str; 8]) -> String {
     let mut prefix = "";
     for next in prefixes {
         if value.abs() < base {

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use tachometer_query::{InstantSample, Labels, Sample};
 use tree::Item;
 
-/// A parsed template. Clones share it.
+/// A parsed template. Clones share the syntax tree.
 #[derive(Clone, Debug)]
 pub(crate) struct Template {
     text: Arc<str>,

@@ -15,15 +15,15 @@ struct Frame<'a> {
     /// `if`, `with`, `range`, `define` or `block`.
     word: &'a str,
     pipe: Pipe,
-    /// If it defines a template: that template's name, and the variables of the enclosing scope.
+    /// For `define` and `block`: the template's name, and the variables of the enclosing scope.
     defines: Option<(String, Vec<String>)>,
-    /// The items that precede it.
+    /// The items that precede the structure.
     before: Vec<Item>,
-    /// The items of its first branch, once `else` has been reached.
+    /// The items of the first branch, once `else` has been reached.
     then: Option<Vec<Item>>,
-    /// The number of variables in scope before it, and at the start of its body.
+    /// The number of variables in scope before the structure, and at the start of its body.
     variables: (usize, usize),
-    /// Whether it is an `else if` or `else with`, which shares the enclosing frame's `end`.
+    /// Whether this is an `else if` or `else with`, which shares the enclosing frame's `end`.
     chained: bool,
 }
 
@@ -63,7 +63,7 @@ impl<'a> Parser<'a> {
         is_next
     }
 
-    fn spaces(&mut self) {
+    fn skip_spaces(&mut self) {
         self.at = self.text.len() - self.rest().trim_start_matches(SPACES).len();
     }
 
@@ -76,22 +76,22 @@ impl<'a> Parser<'a> {
     }
 
     fn run(mut self) -> Result<(Vec<Item>, Defined), String> {
-        let mut trim = false;
+        let mut trims_start = false;
         loop {
             let rest = self.rest();
             let (text, after) = rest.split_once("{{").unwrap_or((rest, ""));
-            let trims = after.strip_prefix('-').is_some_and(|after| after.starts_with(SPACES));
+            let trims_end = after.strip_prefix('-').is_some_and(|after| after.starts_with(SPACES));
             self.at += text.len();
-            let text = if trim { text.trim_start_matches(SPACES) } else { text };
-            let text = if trims { text.trim_end_matches(SPACES) } else { text };
+            let text = if trims_start { text.trim_start_matches(SPACES) } else { text };
+            let text = if trims_end { text.trim_end_matches(SPACES) } else { text };
             if !text.is_empty() {
                 self.items.push(Item::Text(text.to_owned()));
             }
             if !self.eat("{{") {
                 break;
             }
-            self.at += usize::from(trims);
-            self.spaces();
+            self.at += usize::from(trims_end);
+            self.skip_spaces();
             if self.rest().starts_with("/*") {
                 let Some(end) = self.rest().find("*/") else {
                     return self.fail("unclosed comment");
@@ -100,7 +100,7 @@ impl<'a> Parser<'a> {
             } else {
                 self.action()?;
             }
-            trim = self.close()?;
+            trims_start = self.close()?;
         }
         if self.frames.is_empty() {
             Ok((self.items, self.defined))
@@ -111,7 +111,7 @@ impl<'a> Parser<'a> {
 
     /// Consumes the end of an action. Returns `true` if it trims the following whitespace.
     fn close(&mut self) -> Result<bool, String> {
-        self.spaces();
+        self.skip_spaces();
         if self.text[..self.at].ends_with(SPACES) && self.eat("-}}") {
             return Ok(true);
         }
@@ -130,25 +130,26 @@ impl<'a> Parser<'a> {
     }
 
     fn action(&mut self) -> Result<(), String> {
-        let begin = self.at;
+        let start = self.at;
         match self.word() {
             word @ ("if" | "with" | "range") => return self.begin(word, false),
-            "else" => return self.otherwise(),
+            "else" => return self.else_branch(),
             "end" => return self.end(),
             word @ ("break" | "continue") => {
-                let around = self.frames.iter().rev().take_while(|frame| frame.defines.is_none());
-                if !around.clone().any(|frame| frame.word == "range") {
+                let enclosing =
+                    self.frames.iter().rev().take_while(|frame| frame.defines.is_none());
+                if !enclosing.clone().any(|frame| frame.word == "range") {
                     return self.fail(format!("{word} outside of a range"));
                 }
                 self.items.push(if word == "break" { Item::Break } else { Item::Continue });
             }
             word @ ("define" | "block") => return self.define(word),
             "template" => {
-                let (name, pipe) = self.named()?;
+                let (name, pipe) = self.name_and_pipe()?;
                 self.items.push(Item::Call(name, pipe));
             }
             _ => {
-                self.at = begin;
+                self.at = start;
                 let pipe = self.pipe(0)?;
                 self.items.push(Item::Print(pipe));
             }
@@ -156,7 +157,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn nest(&self) -> Result<(), String> {
+    fn check_depth(&self) -> Result<(), String> {
         if self.frames.len() < MAX_TEMPLATE_DEPTH {
             Ok(())
         } else {
@@ -165,25 +166,25 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses a quoted template name and an optional pipeline.
-    fn named(&mut self) -> Result<(String, Pipe), String> {
-        self.spaces();
+    fn name_and_pipe(&mut self) -> Result<(String, Pipe), String> {
+        self.skip_spaces();
         let at = self.at;
         let (name, length) = match quoted(self.rest()) {
             Ok(found) if self.rest().starts_with(['"', '`']) => found,
             _ => return self.fail("expected a quoted template name"),
         };
         self.at += length;
-        self.spaces();
+        self.skip_spaces();
         let pipe = if self.at_close() { Pipe::default() } else { self.pipe(0)? };
         Ok((name, Pipe { at, ..pipe }))
     }
 
     fn define(&mut self, word: &'a str) -> Result<(), String> {
-        self.nest()?;
+        self.check_depth()?;
         if word == "define" && !self.frames.is_empty() {
             return self.fail("define is not allowed within another action");
         }
-        let (name, pipe) = self.named()?;
+        let (name, pipe) = self.name_and_pipe()?;
         if (word == "block") == pipe.commands.is_empty() {
             return self.fail("define takes only a name, and block takes a name and a value");
         }
@@ -196,9 +197,9 @@ impl<'a> Parser<'a> {
     }
 
     fn begin(&mut self, word: &'a str, chained: bool) -> Result<(), String> {
-        self.nest()?;
+        self.check_depth()?;
         let before = self.variables.len();
-        self.spaces();
+        self.skip_spaces();
         if self.at_close() {
             return self.fail(format!("missing value for {word}"));
         }
@@ -212,7 +213,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn otherwise(&mut self) -> Result<(), String> {
+    fn else_branch(&mut self) -> Result<(), String> {
         let accepts_else = |frame: &&mut Frame<'_>| frame.then.is_none() && frame.defines.is_none();
         let Some(frame) = self.frames.last_mut().filter(accepts_else) else {
             return self.fail("unexpected {{else}}");
@@ -220,7 +221,7 @@ impl<'a> Parser<'a> {
         frame.then = Some(mem::take(&mut self.items));
         self.variables.truncate(frame.variables.1);
         let word = frame.word;
-        self.spaces();
+        self.skip_spaces();
         let after = self.at;
         if word != "range" && self.word() == word {
             return self.begin(word, true);
@@ -238,9 +239,9 @@ impl<'a> Parser<'a> {
                 if frame.word == "block" {
                     self.items.push(Item::Call(name.clone(), frame.pipe));
                 }
-                let known = self.defined.entry(name.clone()).or_default();
-                if known.is_empty() {
-                    *known = items;
+                let existing = self.defined.entry(name.clone()).or_default();
+                if existing.is_empty() {
+                    *existing = items;
                 } else if !items.is_empty() {
                     return self.fail(format!("multiple definition of template {name:?}"));
                 }
@@ -264,18 +265,18 @@ impl<'a> Parser<'a> {
     }
 
     fn pipe(&mut self, depth: usize) -> Result<Pipe, String> {
-        self.spaces();
+        self.skip_spaces();
         let at = self.at;
         let (variables, declares) = self.declarations()?;
         let mut commands = Vec::new();
         loop {
-            self.spaces();
+            self.skip_spaces();
             let command = self.command(depth)?;
             if !commands.is_empty() && matches!(command.args[0].kind, ArgKind::Constant(_)) {
                 return self.fail("a constant cannot be a later stage of a pipeline");
             }
             commands.push(command);
-            self.spaces();
+            self.skip_spaces();
             if !self.eat("|") {
                 break;
             }
@@ -293,25 +294,25 @@ impl<'a> Parser<'a> {
         let mut names = Vec::new();
         while names.len() < 2 && self.eat("$") {
             names.push(self.word().to_owned());
-            self.spaces();
+            self.skip_spaces();
             if self.eat(":=") {
                 return Ok((names, true));
             }
             if self.eat("=") {
-                names.iter().try_for_each(|name| self.defined(name))?;
+                names.iter().try_for_each(|name| self.check_declared(name))?;
                 return Ok((names, false));
             }
             if !self.eat(",") {
                 break;
             }
-            self.spaces();
+            self.skip_spaces();
         }
         self.at = start;
         Ok((Vec::new(), false))
     }
 
-    fn defined(&self, name: &str) -> Result<(), String> {
-        if self.variables.iter().any(|known| known == name) {
+    fn check_declared(&self, name: &str) -> Result<(), String> {
+        if self.variables.iter().any(|existing| existing == name) {
             Ok(())
         } else {
             self.fail(format!("undefined variable \"${name}\""))
@@ -323,7 +324,7 @@ impl<'a> Parser<'a> {
         let (at, mut end, mut args) = (self.at, self.at, Vec::new());
         loop {
             let before = self.at;
-            self.spaces();
+            self.skip_spaces();
             let rest = self.rest();
             if self.at_close() || rest.starts_with(['|', ')']) {
                 break;
@@ -346,7 +347,7 @@ impl<'a> Parser<'a> {
         let rest = self.rest();
         let kind = match rest.chars().next().unwrap_or(' ') {
             '.' if !rest[1..].starts_with(|c: char| c.is_ascii_digit()) => {
-                // A lone `.`, or its fields, which follow.
+                // Consume a lone `.` here. A `.` that starts a field is consumed below.
                 if !rest[1..].starts_with(is_name_start) {
                     self.at += 1;
                     if self.rest().starts_with('.') {
@@ -358,7 +359,7 @@ impl<'a> Parser<'a> {
             '$' => {
                 self.at += 1;
                 let name = self.word();
-                self.defined(name)?;
+                self.check_declared(name)?;
                 ArgKind::Variable(name.to_owned())
             }
             '"' | '`' => match quoted(rest) {

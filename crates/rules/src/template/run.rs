@@ -19,14 +19,16 @@ enum Flow {
 
 /// An error and its position.
 pub(crate) struct Failure {
+    /// The byte offset for the reported line and column.
     place: usize,
+    /// The start of the text that the error quotes.
     at: usize,
     end: usize,
     reason: String,
-    /// The name of the defined template in which it occurred, if any.
+    /// The name of the defined template in which the error occurred, if any.
     within: Option<String>,
-    /// Whether the error concerns a call of another template. The position is then that of its
-    /// name.
+    /// Whether the error concerns a call of another template. The position is then that of the
+    /// called template's name.
     is_call: bool,
 }
 
@@ -37,11 +39,11 @@ impl Failure {
     }
 
     /// Creates an error at an argument or, for a parenthesized pipeline, at its last argument.
-    fn of(arg: &Arg, reason: String) -> Failure {
+    fn at_arg(arg: &Arg, reason: String) -> Failure {
         if let ArgKind::Pipe(pipe) = &arg.kind
             && let Some(last) = pipe.commands.last().and_then(|command| command.args.last())
         {
-            return Failure::of(last, reason);
+            return Failure::at_arg(last, reason);
         }
         Failure { place: arg.place, ..Failure::new(arg.at, arg.end, reason) }
     }
@@ -108,12 +110,12 @@ impl Run<'_> {
 
     fn items(&mut self, items: &[Item], dot: &Value) -> Result<Flow, Failure> {
         self.depth += 1;
-        let flow = self.each(items, dot);
+        let flow = self.run_items(items, dot);
         self.depth -= 1;
         flow
     }
 
-    fn each(&mut self, items: &[Item], dot: &Value) -> Result<Flow, Failure> {
+    fn run_items(&mut self, items: &[Item], dot: &Value) -> Result<Flow, Failure> {
         for item in items {
             let depth = self.variables.len();
             let flow = match item {
@@ -121,10 +123,10 @@ impl Run<'_> {
                 Item::Print(pipe) => {
                     let value = self.pipe(pipe, dot)?;
                     if pipe.variables.is_empty() {
-                        let nothing = (value == Value::Nil).then(|| "<no value>".to_owned());
-                        self.print(&nothing.unwrap_or_else(|| value.plain()), pipe.at)?;
+                        let placeholder = (value == Value::Nil).then(|| "<no value>".to_owned());
+                        self.print(&placeholder.unwrap_or_else(|| value.plain()), pipe.at)?;
                     }
-                    // Variables that it declares stay in scope.
+                    // Variables that the pipeline declares stay in scope.
                     continue;
                 }
                 Item::If(pipe, then, otherwise) | Item::With(pipe, then, otherwise) => {
@@ -235,8 +237,8 @@ impl Run<'_> {
     }
 
     fn set(&mut self, name: &str, value: Value, declares: bool) {
-        match self.variables.iter_mut().rev().find(|(known, _)| known == name) {
-            Some((_, known)) if !declares => *known = value,
+        match self.variables.iter_mut().rev().find(|(existing, _)| existing == name) {
+            Some((_, existing)) if !declares => *existing = value,
             _ => self.variables.push((name.to_owned(), value)),
         }
     }
@@ -265,30 +267,32 @@ impl Run<'_> {
     ) -> Result<Value, Failure> {
         self.step(command.at, command.end)?;
         let Some((first, rest)) = command.args.split_first() else { return Ok(Value::Nil) };
-        let at_first = |reason| Failure::of(first, reason);
+        let error_at_first_arg = |reason| Failure::at_arg(first, reason);
         let ArgKind::Function(function) = &first.kind else {
             if !rest.is_empty() || last.is_some() {
                 let Some((method, fields)) = first.fields.split_last() else {
-                    return Err(at_first("can't give argument to non-function".to_owned()));
+                    return Err(error_at_first_arg(
+                        "can't give argument to non-function".to_owned(),
+                    ));
                 };
-                let of = self.arg(&Arg { fields: fields.to_vec(), ..first.clone() }, dot)?;
-                let given =
+                let receiver = self.arg(&Arg { fields: fields.to_vec(), ..first.clone() }, dot)?;
+                let method_args =
                     rest.iter().map(|arg| self.arg(arg, dot)).collect::<Result<Vec<_>, _>>()?;
-                let given: Vec<_> = given.into_iter().chain(last).collect();
-                return match time::call(&of, method, &given) {
+                let method_args: Vec<_> = method_args.into_iter().chain(last).collect();
+                return match time::call(&receiver, method, &method_args) {
                     Some(result) => result.map_err(|reason| match rest.last() {
                         Some(arg) if !reason.starts_with("wrong number") => {
-                            Failure::of(arg, reason)
+                            Failure::at_arg(arg, reason)
                         }
-                        _ => at_first(reason),
+                        _ => error_at_first_arg(reason),
                     }),
-                    None => Err(at_first(format!(
+                    None => Err(error_at_first_arg(format!(
                         "{method} has arguments but cannot be invoked as function"
                     ))),
                 };
             }
             if let ArgKind::Constant(Value::Nil) = first.kind {
-                return Err(at_first("nil is not a command".to_owned()));
+                return Err(error_at_first_arg("nil is not a command".to_owned()));
             }
             return self.arg(first, dot);
         };
@@ -307,11 +311,15 @@ impl Run<'_> {
             args.push(value);
         }
         args.extend(last);
-        let (least, most) = function.args;
-        if args.len() < least || args.len() > most {
-            let want = if least == most { least.to_string() } else { format!("at least {least}") };
+        let (min_args, max_args) = function.args;
+        if args.len() < min_args || args.len() > max_args {
+            let want = if min_args == max_args {
+                min_args.to_string()
+            } else {
+                format!("at least {min_args}")
+            };
             let (name, got) = (&function.name, args.len());
-            return Err(at_first(format!(
+            return Err(error_at_first_arg(format!(
                 "wrong number of args for {name}: want {want} got {got}"
             )));
         }
@@ -328,7 +336,7 @@ impl Run<'_> {
             ArgKind::Dot => dot.clone(),
             ArgKind::Constant(value) => value.clone(),
             ArgKind::Variable(name) => {
-                let found = self.variables.iter().rev().find(|(known, _)| known == name);
+                let found = self.variables.iter().rev().find(|(existing, _)| existing == name);
                 found.map_or(Value::Nil, |(_, value)| value.clone())
             }
             ArgKind::Function(_) => {
@@ -343,7 +351,7 @@ impl Run<'_> {
             }
         };
         let value = arg.fields.iter().try_fold(value, |value, name| self.field(&value, name));
-        value.map_err(|reason| Failure::of(arg, reason))
+        value.map_err(|reason| Failure::at_arg(arg, reason))
     }
 
     fn field(&self, value: &Value, name: &str) -> Result<Value, String> {
@@ -355,8 +363,8 @@ impl Run<'_> {
             (Value::Root, "Value") => Value::from(data.value),
             (Value::Sample(labels, _), "Labels") => Value::Map(labels.clone()),
             (Value::Sample(_, value), "Value") => (**value).clone(),
-            (Value::Histogram(of), "Count") => Value::Float(of.count()),
-            (Value::Histogram(of), "Sum") => Value::Float(of.sum()),
+            (Value::Histogram(histogram), "Count") => Value::Float(histogram.count()),
+            (Value::Histogram(histogram), "Sum") => Value::Float(histogram.sum()),
             (Value::Map(labels), name) => functions::label(labels, name),
             (Value::Args(args), name) => args.get(name).cloned().unwrap_or(Value::Nil),
             (Value::Nil, name) => return Err(format!("nil data; no entry for key \"{name}\"")),

@@ -4,7 +4,7 @@ use super::value::Value;
 use jiff::SignedDuration;
 use jiff::civil::{DateTime, date, datetime};
 
-const SECOND: i64 = 1_000_000_000;
+const SECOND_NS: i64 = 1_000_000_000;
 const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
 
 const MONTHS: [&str; 12] = [
@@ -25,7 +25,7 @@ const WEEKDAYS: [&str; 7] =
     ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 
 /// The default layout for times.
-const PLAIN: &str = "2006-01-02 15:04:05.999999999 -0700 MST";
+const DEFAULT_LAYOUT: &str = "2006-01-02 15:04:05.999999999 -0700 MST";
 
 /// The elements of a layout. Each precedes any element that is a prefix of it.
 const CHUNKS: [&str; 32] = [
@@ -120,7 +120,7 @@ fn format(ns: i64, layout: &str) -> String {
 
 /// Go's `Time.String`.
 pub(crate) fn format_default(ns: i64) -> String {
-    format(ns, PLAIN)
+    format(ns, DEFAULT_LAYOUT)
 }
 
 /// Go's `Duration.String`, such as `1h0m3.5s` or `1.5ms`.
@@ -156,16 +156,16 @@ pub(crate) fn of_seconds(seconds: f64) -> Result<i64, String> {
 
 /// Calls a method of a time or a duration. Returns `None` if there is no such method.
 pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<Value, String>> {
-    let wants = match (value, name) {
+    let arity = match (value, name) {
         (Value::Time(_), "Add" | "After" | "Before" | "Equal" | "Format" | "Sub") => 1,
         (Value::Time(_), "AddDate") => 3,
         _ => 0,
     };
     let result = match (value, name, args) {
-        _ if args.len() != wants => {
+        _ if args.len() != arity => {
             let got = args.len();
             method(value, name)?;
-            return Some(Err(format!("wrong number of args for {name}: want {wants} got {got}")));
+            return Some(Err(format!("wrong number of args for {name}: want {arity} got {got}")));
         }
         (Value::Time(ns), "Format", [layout]) => match layout {
             Value::Text(layout) => Value::Text(format(*ns, layout)),
@@ -174,8 +174,8 @@ pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<V
         (Value::Time(ns), "Add", [Value::Span(span, _) | Value::Int(span)]) => {
             Value::Time(ns.saturating_add(*span))
         }
-        (Value::Time(ns), "AddDate", [Value::Int(years), Value::Int(months), Value::Int(more)]) => {
-            Value::Time(add_date(*ns, [*years, *months, *more]))
+        (Value::Time(ns), "AddDate", [Value::Int(years), Value::Int(months), Value::Int(days)]) => {
+            Value::Time(add_date(*ns, [*years, *months, *days]))
         }
         (Value::Time(a), _, [Value::Time(b)]) => match name {
             "Sub" => Value::Span(a.saturating_sub(*b), false),
@@ -185,8 +185,8 @@ pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<V
         },
         (_, _, []) => return method(value, name).map(Ok),
         (_, _, [other, ..]) => {
-            let wanted = if name == "Add" { "time.Duration" } else { "time.Time" };
-            return Some(Err(super::functions::expected(wanted, other)));
+            let expected_type = if name == "Add" { "time.Duration" } else { "time.Time" };
+            return Some(Err(super::functions::expected(expected_type, other)));
         }
     };
     Some(Ok(result))
@@ -208,7 +208,7 @@ fn method(value: &Value, name: &str) -> Option<Value> {
                 "Minute" => Value::Int(time.minute().into()),
                 "Second" => Value::Int(time.second().into()),
                 "Nanosecond" => Value::Int(time.subsec_nanosecond().into()),
-                "Unix" => Value::Int(ns.div_euclid(SECOND)),
+                "Unix" => Value::Int(ns.div_euclid(SECOND_NS)),
                 "UnixMilli" => Value::Int(ns.div_euclid(1_000_000)),
                 "UnixMicro" => Value::Int(ns.div_euclid(1_000)),
                 "UnixNano" => Value::Int(*ns),
@@ -252,7 +252,7 @@ mod tests {
 
     #[test]
     fn adding_a_date_carries_over_and_saturates() {
-        let january_31 = (30 * 86_400 + 1) * SECOND;
+        let january_31 = (30 * 86_400 + 1) * SECOND_NS;
         let added = |amounts| format(add_date(january_31, amounts), "2006-01-02 15:04:05");
         assert_eq!(added([0, 1, 0]), "1970-03-03 00:00:01");
         assert_eq!(added([2, 1, 0]), "1972-03-02 00:00:01");

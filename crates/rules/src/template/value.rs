@@ -93,7 +93,7 @@ impl Value {
             Value::Map(labels) => map(labels.iter()),
             Value::Args(args) => map(args.iter().map(|(name, value)| (name, value.plain()))),
             Value::List(items) => format!("[{}]", joined(items)),
-            Value::Histogram(histogram) => distribution(histogram),
+            Value::Histogram(histogram) => format_histogram(histogram),
             Value::Sample(labels, value) => {
                 format!("&{{{} {}}}", map(labels.iter()), value.plain())
             }
@@ -116,11 +116,12 @@ fn map(pairs: impl Iterator<Item = (impl Display, impl Display)>) -> String {
 }
 
 /// Formats a native histogram as Prometheus does.
-fn distribution(of: &Distribution) -> String {
+fn format_histogram(histogram: &Distribution) -> String {
     let number = |value| general(value, None);
-    let mut out = format!("{{count:{}, sum:{}", number(of.count()), number(of.sum()));
-    for one in of.buckets() {
-        let (lower, upper, count) = (number(one.lower), number(one.upper), number(one.count));
+    let mut out = format!("{{count:{}, sum:{}", number(histogram.count()), number(histogram.sum()));
+    for bucket in histogram.buckets() {
+        let (lower, upper, count) =
+            (number(bucket.lower), number(bucket.upper), number(bucket.count));
         out += &format!(", ({lower},{upper}]:{count}");
     }
     out + "}"
