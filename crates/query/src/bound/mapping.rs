@@ -88,6 +88,28 @@ impl Mapping {
         Some(Vector { shape: self.shape.clone(), samples })
     }
 
+    /// Adds each sample of the first input to the accumulator of its ID. Returns the IDs in order
+    /// of first appearance, with their accumulators.
+    pub(super) fn accumulate<A>(
+        &self,
+        samples: &[(u32, f64)],
+        new: impl Fn() -> A,
+        add: impl Fn(&mut A, f64),
+    ) -> Vec<(u32, A)> {
+        let mut positions = vec![u32::MAX; self.count];
+        let mut accumulators = Vec::with_capacity(self.count.min(samples.len()));
+        for &(index, value) in samples {
+            let id = self.ids[0][index as usize];
+            let position = &mut positions[id as usize];
+            if *position == u32::MAX {
+                *position = accumulators.len() as u32;
+                accumulators.push((id, new()));
+            }
+            add(&mut accumulators[*position as usize].1, value);
+        }
+        accumulators
+    }
+
     /// Drops the metric name. Returns `None` if two samples would then have the same labels.
     pub(super) fn drop_name(&mut self, request: &Request, vector: Vector) -> super::Outcome {
         if vector.samples.is_empty() {

@@ -6,6 +6,7 @@ use crate::aggregate::Accumulator;
 use crate::binary::apply_to_floats;
 use crate::functions::label::absent_labels;
 use crate::functions::math::NumberFunction;
+use crate::functions::number::Sum;
 use crate::labels::is_metadata;
 use crate::plan::{Aggregate, AggregateOp, Binary, ManySide, Needs, Node, Op, Type};
 use crate::value::Sample;
@@ -51,22 +52,20 @@ impl Run<'_> {
         let (groups, request) = (&mut state.results, &self.general.request);
         groups.update_with_shape(request, &[&vector.shape], |name| expr.grouping.keeps(name))?;
         request.take(groups.count * size_of::<(u32, Accumulator)>())?;
-        // Groups are in order of first appearance.
-        let mut positions = vec![u32::MAX; groups.count];
-        let mut accumulators = Vec::with_capacity(groups.count.min(vector.samples.len()));
-        for (index, value) in vector.samples {
-            let group = groups.ids[0][index as usize];
-            let position = &mut positions[group as usize];
-            if *position == u32::MAX {
-                *position = accumulators.len() as u32;
-                accumulators.push((group, Accumulator::new(expr.op)));
-            }
-            accumulators[*position as usize].1.add(&Sample::Float(value));
-        }
-        let finish = |(group, accumulator): (u32, Accumulator)| {
-            Some((group, accumulator.finish(expr.op, param)?.as_float()?))
+        // A sum is the usual aggregation, and needs far less memory than an `Accumulator`.
+        let samples = if expr.op == AggregateOp::Sum {
+            let sums = groups.accumulate(&vector.samples, Sum::default, Sum::add);
+            sums.into_iter().map(|(group, sum)| (group, sum.total())).collect()
+        } else {
+            let add = |accumulator: &mut Accumulator, value| {
+                accumulator.add(&Sample::Float(value));
+            };
+            let finish = |(group, accumulator): (u32, Accumulator)| {
+                Some((group, accumulator.finish(expr.op, param)?.as_float()?))
+            };
+            let all = groups.accumulate(&vector.samples, || Accumulator::new(expr.op), add);
+            all.into_iter().filter_map(finish).collect()
         };
-        let samples = accumulators.into_iter().filter_map(finish).collect();
         Ok(Some(Vector { shape: groups.shape.clone(), samples }))
     }
 

@@ -6,6 +6,9 @@ use crate::source::{Ends, Series};
 use std::fmt;
 use std::sync::Arc;
 
+/// The number of buckets that [`Counts::quantile`] adds between comparisons.
+const SUMMED_BUCKETS: usize = 16;
+
 /// A list of distinct label sets. Shapes are compared by pointer, so a new allocation invalidates
 /// everything that was computed from the labels.
 pub type Shape = Arc<[Labels]>;
@@ -111,6 +114,15 @@ impl Counts<'_> {
         let scaled = |at: usize| f64::from(self.buckets[at]) * factor;
         let total = self.total as f64 * factor;
         let (target_rank, mut cumulative) = (total * q, scaled(at));
+        // The counts must be added in order, but the sum never decreases, so it need not be
+        // compared after each of them.
+        for block in self.buckets[at + 1..=last].chunks_exact(SUMMED_BUCKETS) {
+            let sum = block.iter().fold(cumulative, |sum, count| sum + f64::from(*count) * factor);
+            if sum >= target_rank {
+                break;
+            }
+            (at, cumulative) = (at + SUMMED_BUCKETS, sum);
+        }
         while cumulative < target_rank && at < last {
             at += 1;
             cumulative += scaled(at);

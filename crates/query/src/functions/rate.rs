@@ -113,6 +113,10 @@ fn change(ends: &Ends, span: Span, is_counter: bool, scale: f64) -> Option<f64> 
         // A counter restarts at zero, so add back its value before each reset.
         change += ends.lost?;
     }
+    // Most counters are idle, and extrapolating takes several divisions.
+    if change == 0.0 {
+        return Some(change);
+    }
     // A counter must not be extrapolated below zero.
     let to_zero = (is_counter && change > 0.0 && first >= 0.0).then_some(first / change);
     Some(change * extrapolation_factor(span, first_ms, last_ms, ends.samples, to_zero) * scale)
