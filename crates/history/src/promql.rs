@@ -8,6 +8,7 @@
 
 mod classic;
 mod ends;
+mod entries;
 pub(crate) mod interest;
 mod merged;
 mod narrow;
@@ -25,6 +26,7 @@ use crate::store::Store;
 use crate::store::axis::duration_from_millis;
 use crate::store::series::Series as StoredSeries;
 use crate::total::Total;
+use entries::Entry;
 use merged::MergedSeries;
 use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,10 +146,10 @@ impl Source for History {
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
         let store = self.store();
         let selected = self.shared.owner.series_cache().select(&store, matchers)?;
-        let mut found = Vec::with_capacity(selected.len());
-        let all = selected.iter().map(|(series, labels)| (*series, labels));
-        let push = |labels: &Labels, ends: &Ends| found.push((labels.clone(), *ends));
-        if store.each_ends(all, (from_ms, to_ms), push).is_none() {
+        let (entries, labels) = Entry::all(selected);
+        let mut found = Vec::with_capacity(entries.len());
+        let push = |index: u32, ends: &Ends| found.push((labels[index as usize].clone(), *ends));
+        if store.each_ends(&entries, (from_ms, to_ms), push).is_none() {
             return Ok(None);
         }
         Ok(self.parts(&store, matchers, found.is_empty())?.is_none().then_some(found))
@@ -163,13 +165,13 @@ impl Source for History {
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
         let store = self.store_for_latest((from_ms, to_ms));
         let selected = self.shared.owner.series_cache().select(&store, matchers)?;
-        let mut samples = Vec::with_capacity(selected.len());
-        let all = selected.iter().map(|(series, labels)| (*series, labels));
-        let push = |labels: &Labels, time_ms, value| {
-            let (labels, value) = (labels.clone(), Sample::Float(value));
+        let (entries, labels) = Entry::all(selected);
+        let mut samples = Vec::with_capacity(entries.len());
+        let push = |index: u32, time_ms, value| {
+            let (labels, value) = (labels[index as usize].clone(), Sample::Float(value));
             samples.push(InstantSample { labels, time_ms, value });
         };
-        if store.each_latest(all, (from_ms, to_ms), push).is_none() {
+        if store.each_latest(&entries, (from_ms, to_ms), push).is_none() {
             return Ok(None);
         }
         Ok(self.parts(&store, matchers, samples.is_empty())?.is_none().then_some(samples))

@@ -9,6 +9,7 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::sync::{Arc, LazyLock};
+use tachometer_engine::columns::prefetch;
 
 /// The name of the label that holds the metric name.
 pub const METRIC_NAME: &str = "__name__";
@@ -150,6 +151,7 @@ impl MetadataPosition {
 }
 
 impl PartialEq for Labels {
+    #[inline]
     fn eq(&self, other: &Labels) -> bool {
         if self.hash != other.hash {
             return false;
@@ -210,6 +212,7 @@ impl Labels {
         Labels { metadata: MetadataPosition::of(&pairs), pairs, skipped: 0, text_bytes, hash }
     }
 
+    #[inline]
     fn pairs(&self) -> &[SharedLabel] {
         &self.pairs[self.skipped as usize..]
     }
@@ -232,6 +235,7 @@ impl Labels {
     }
 
     /// Returns the number of labels.
+    #[inline]
     pub fn len(&self) -> usize {
         self.pairs().len()
     }
@@ -331,6 +335,21 @@ impl Labels {
         }
         SharedLabel::add_to(self, &[SharedLabel::new(name.into(), value.into())])
     }
+}
+
+/// Clones many label sets.
+///
+/// Incrementing a reference count waits for its memory, so the counts are requested in advance.
+pub fn clone_labels<'a>(
+    all: impl Iterator<Item = &'a Labels> + Clone,
+) -> impl Iterator<Item = Labels> {
+    let mut upcoming = all.clone().skip(prefetch::BATCH);
+    all.map(move |labels| {
+        if let Some(upcoming) = upcoming.next() {
+            prefetch::reference_counts(&upcoming.pairs);
+        }
+        labels.clone()
+    })
 }
 
 impl Default for Labels {

@@ -5,7 +5,8 @@
 //!
 //! - [`current`], [`Request`], [`ResponseLimit`] and [`SharedLabel`] are for sources and for the
 //!   HTTP API.
-//! - [`bound`] is for queries that are evaluated repeatedly, such as rules.
+//! - [`bound`], [`LabelMap`] and [`clone_labels`] are for queries that are evaluated repeatedly,
+//!   such as rules.
 //! - [`syntax`] is for code that analyses queries.
 //! - [`calendar`], [`duration`], [`literal`] and [`number`] parse and format values as Prometheus
 //!   does.
@@ -28,6 +29,7 @@ mod eval;
 mod explain;
 mod format;
 mod functions;
+mod label_map;
 mod labels;
 mod language;
 mod limits;
@@ -52,7 +54,8 @@ pub use context::Context;
 pub use distribution::{Bucket, Distribution, Layout, explicit_distribution};
 pub use error::QueryError;
 pub use functions::number::is_label_name;
-pub use labels::{Label, Labels, METRIC_NAME, SharedLabel};
+pub use label_map::LabelMap;
+pub use labels::{Label, Labels, METRIC_NAME, SharedLabel, clone_labels};
 pub use language::Language;
 pub use matcher::{MatchOp, Matcher};
 pub use notes::{Notes, noted};

@@ -2,7 +2,7 @@
 
 use super::alert::{Alert, AlertState, Transition};
 use super::binding::{Binding, BindingBudget};
-use super::evaluate::{Context, millis};
+use super::evaluate::{Context, Samples, millis};
 use super::file::{Group, RuleFile};
 use super::inputs::Inputs;
 use super::missing::Metrics;
@@ -97,10 +97,15 @@ impl Evaluation {
         self.transitions.push(Transition { time_ms, group, rule, from, to, alert, is_silenced });
     }
 
-    /// Records a sample, for later rules and for the application.
-    fn record(&mut self, recorded: &Recorded, labels: Labels, time_ms: i64, sample: Sample) {
-        recorded.write().append(&labels, time_ms, sample.clone());
-        self.recorded.push((labels, time_ms, sample));
+    /// Records samples, and staleness markers for the series that have `ended`, for later rules
+    /// and for the application.
+    fn record(&mut self, recorded: &Recorded, time_ms: i64, samples: Samples, ended: Vec<Labels>) {
+        let mut table = recorded.write();
+        let ended = ended.into_iter().map(|labels| (labels, Sample::Float(STALE)));
+        self.recorded.extend(samples.into_iter().chain(ended).map(|(labels, sample)| {
+            table.append(&labels, time_ms, sample.clone());
+            (labels, time_ms, sample)
+        }));
     }
 }
 
@@ -368,16 +373,11 @@ impl Rules {
                     out.changed(now_ms, (group, rule), from, alert, silences);
                 }
                 let ended = ended(&mut state.previous, &samples);
-                let ended = ended.into_iter().map(|labels| (labels, Sample::Float(STALE)));
-                for (labels, sample) in samples.into_iter().chain(ended) {
-                    out.record(recorded, labels, at_ms, sample);
-                }
+                out.record(recorded, at_ms, samples, ended);
             }
             group_state.last = Some((now_ms, elapsed().saturating_sub(group_began)));
         }
-        for labels in removed.ended(groups) {
-            out.record(recorded, labels, now_ms, Sample::Float(STALE));
-        }
+        out.record(recorded, now_ms, Samples::new(), removed.ended(groups));
         recorded.write().expire(now_ms, millis(settings.recorded_retention));
         self.check_metrics(now_ms, source);
         out

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_query::bound::Inputs;
 use tachometer_query::{
-    Answer, InstantSample, Labels, METRIC_NAME, Query, QueryError, Sample, Source,
+    Answer, InstantSample, Labels, METRIC_NAME, Query, QueryError, Sample, Source, clone_labels,
 };
 use tachometer_support::limits::MAX_RULE_ALERTS;
 
@@ -69,7 +69,7 @@ impl Context<'_> {
             return Err(format!("exceeded limit of {} with {} series", self.limit, series.len()));
         }
         let values = samples.into_iter().map(|sample| sample.value);
-        Ok(series.iter().cloned().zip(values).collect())
+        Ok(clone_labels(series.iter()).zip(values).collect())
     }
 
     /// Evaluates an alerting rule and updates its alerts. Returns the samples to record, the state

@@ -106,6 +106,18 @@ impl Chunk {
         }
     }
 
+    /// The encoded rows, whose format depends on the [`Body`].
+    #[cfg(feature = "promql")]
+    pub(crate) fn encoded(&self) -> &[u8] {
+        match &self.body {
+            Body::Same(_) => &[],
+            Body::Raw(values) => &values.packed,
+            Body::Pieces(bytes) | Body::DenseGains(bytes) => bytes,
+            Body::Packed(bytes) => bytes,
+            Body::Gains(gains) | Body::CompactGains(gains) => &gains.rows,
+        }
+    }
+
     /// Absorbs the chunk of the next block, which has `rows` rows, if the series did not change in
     /// it. Returns `true` in that case.
     pub(crate) fn extend(&mut self, next: &Chunk, rows: usize) -> bool {

@@ -56,12 +56,13 @@ impl Head {
         }
     }
 
-    /// The encoded rows of a histogram's gains.
+    /// The encoded rows: a histogram's gains, or the packed scalars.
     #[cfg(feature = "promql")]
-    pub(crate) fn gains(&self) -> &[u8] {
+    pub(crate) fn encoded(&self) -> &[u8] {
         match &self.body {
             OpenBody::Gains { rows, .. } => rows,
-            OpenBody::Same(_) | OpenBody::Values(_) => &[],
+            OpenBody::Values(values) => &values.packed,
+            OpenBody::Same(_) => &[],
         }
     }
 

@@ -19,7 +19,7 @@ const FULL_PIECE: usize = HISTORY_STAGED_ROWS * 3 / 4;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pieces {
     /// The pieces, concatenated.
-    packed: Vec<u8>,
+    pub(crate) packed: Vec<u8>,
     /// The number of values in all pieces.
     count: u16,
     /// The offset and the number of values of the last piece.

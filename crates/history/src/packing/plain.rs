@@ -38,7 +38,7 @@ pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
 /// A position between two rows. It stays valid when rows are appended.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Cursor {
-    offset: usize,
+    pub(crate) offset: usize,
     /// The number of the row before it.
     row: u32,
 }

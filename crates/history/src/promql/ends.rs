@@ -3,15 +3,19 @@
 //! Columns are read in place, under the store's lock. Those of series that did not change are not
 //! read at all.
 
+use super::entries::Entry;
 use crate::reading::{Cell, Rows, Stretch, stretches};
 use crate::store::Store;
-use crate::store::series::Series;
+use crate::store::series::{Key, Series};
 use crate::store::tier::Part;
 use crate::store::view::View;
 use std::ops::Range;
 use tachometer_engine::columns::is_counter;
 use tachometer_query::Ends;
 use tachometer_query::current::counts_from_zero;
+
+/// The number of series whose columns are prefetched together, unless they did not change.
+const BATCH: usize = 64;
 
 impl Store {
     /// Returns the time of the latest snapshot, if it is in the window and its values are the
@@ -21,49 +25,63 @@ impl Store {
         self.axis.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
     }
 
-    /// Calls `each` with the key, time and value of each series that the window's last row has. The
-    /// others have ended.
+    /// Calls `each` with the index, time and value of each series that the window's last row has.
+    /// The others have ended.
     ///
-    /// `selected` is sorted by labels, and equal labels have equal keys. Returns whether there was
-    /// a value, or `None` if a series must be read in the general way.
-    pub(super) fn each_latest<'a, K: Copy + PartialEq>(
-        &'a self,
-        selected: impl Iterator<Item = (&'a Series, K)>,
+    /// Returns whether there was a value, or `None` if a series must be read in the general way.
+    pub(super) fn each_latest(
+        &self,
+        entries: &[Entry],
         (from_ms, to_ms): (i64, i64),
-        mut each: impl FnMut(K, i64, f64),
+        mut each: impl FnMut(u32, i64, f64),
     ) -> Option<bool> {
         let Some(row_ms) = self.current_time((from_ms, to_ms)) else {
             let rows = self.even_rows(from_ms.saturating_sub(1), to_ms);
             let part = rows.parts.last().filter(|part| part.times[part.hi - 1] >= from_ms)?;
             let window = Window::new(self, vec![(part, part.hi - 1..part.hi)], None);
-            return window.each(selected, |key, ends| each(key, ends.last.0, ends.last.1));
+            return window.each(entries, |index, ends| each(index, ends.last.0, ends.last.1));
         };
         let mut has_data = false;
-        for (series, key) in selected {
-            if series.key.is_histogram() {
-                return None;
+        for entry in entries {
+            let key = self.float_key(entry)?;
+            if !entry.is_live {
+                continue;
             }
-            let Some(bits) = self.current_value(series) else { continue };
-            let time_ms = if self.may_be_scraped(series) {
-                self.last_scrape(series, row_ms).filter(|time| *time >= from_ms)?
-            } else {
-                row_ms
+            let time_ms = match self.scraped(entry) {
+                Some(series) => self.last_scrape(series, row_ms).filter(|time| *time >= from_ms)?,
+                None => row_ms,
             };
-            each(key, time_ms, series.key.exported(bits));
+            each(entry.index, time_ms, key.exported(self.values[entry.id as usize]));
             has_data = true;
         }
         Some(has_data)
     }
 
     /// Like [`Store::each_latest`], for the ends of each series that has samples in the window.
-    pub(super) fn each_ends<'a, K: Copy + PartialEq>(
+    pub(super) fn each_ends(
         &self,
-        selected: impl Iterator<Item = (&'a Series, K)>,
+        entries: &[Entry],
         (from_ms, to_ms): (i64, i64),
-        each: impl FnMut(K, &Ends),
+        each: impl FnMut(u32, &Ends),
     ) -> Option<bool> {
         let rows = self.even_rows(from_ms.saturating_sub(1), to_ms);
-        Window::of(self, &rows).each(selected, each)
+        Window::of(self, &rows).each(entries, each)
+    }
+
+    /// Returns a key with the definition of the entry's series, or `None` for a histogram.
+    #[inline]
+    fn float_key(&self, entry: &Entry) -> Option<&Key> {
+        debug_assert_eq!(*entry, entry.refreshed(self));
+        Some(&self.get(entry.prototype)?.key).filter(|key| !key.is_histogram())
+    }
+
+    /// Returns the entry's series if it may be scraped.
+    #[inline]
+    fn scraped(&self, entry: &Entry) -> Option<&Series> {
+        if !self.has_scrapes {
+            return None;
+        }
+        self.get(entry.id).filter(|series| self.may_be_scraped(series))
     }
 }
 
@@ -83,6 +101,7 @@ pub(super) struct Window<'a> {
 #[derive(Clone, Debug)]
 pub(super) struct Extent {
     pub(super) rows: Range<u64>,
+    pub(super) first_block: u32,
     first_ms: i64,
     pub(super) last_ms: i64,
 }
@@ -95,7 +114,20 @@ impl Extent {
         let number =
             |part: &Part, index| Some(store.tiers[0].first_row_of(part.block)? + index as u64);
         let rows = number(first, start)?..number(last, end)?;
-        Some(Extent { rows, first_ms: first.times[start], last_ms: last.times[end - 1] })
+        let (first_ms, last_ms) = (first.times[start], last.times[end - 1]);
+        Some(Extent { rows, first_block: first.block, first_ms, last_ms })
+    }
+
+    /// Returns the ends of a series that has the value `bits` in all rows.
+    #[inline]
+    fn constant(&self, key: &Key, bits: u64) -> Ends {
+        let value = key.exported(bits);
+        Ends {
+            first: (self.first_ms, value),
+            last: (self.last_ms, value),
+            samples: self.rows.end - self.rows.start,
+            lost: is_counter(key.definition.kind).then_some(0.0),
+        }
     }
 }
 
@@ -113,44 +145,43 @@ impl<'a> Window<'a> {
         Window { store, extent: Extent::of(store, &parts), parts, zeros, stretches: Vec::new() }
     }
 
-    fn each<'s: 'a, K: Copy + PartialEq>(
-        mut self,
-        selected: impl Iterator<Item = (&'s Series, K)>,
-        mut each: impl FnMut(K, &Ends),
-    ) -> Option<bool> {
+    fn each(mut self, entries: &[Entry], mut each: impl FnMut(u32, &Ends)) -> Option<bool> {
         let store = self.store;
         // A full store drops the older rows of some series.
         let trimmed = store.trimmed.map_or(i64::MIN, |time| store.axis.to_reader_time(time));
         let complete = self.extent.clone().filter(|extent| trimmed <= extent.first_ms);
-        let mut previous = None;
-        for (series, key) in selected {
-            // A window can have a series under both its old and its new definition.
-            if series.key.is_histogram() || store.may_be_scraped(series) || previous == Some(key) {
-                return None;
+        // Returns the extent if a series has had its current value since before the window. The
+        // current value of a recorded series is not in a row yet.
+        let constant_extent = |entry: &Entry| {
+            let staged = &store.tiers[0].staged;
+            let extent = complete.as_ref().filter(|_| entry.in_layout)?;
+            staged.is_idle_before(entry.id, extent.rows.start).then_some(extent)
+        };
+        let (mut previous, mut changed) = (None, Vec::new());
+        for batch in entries.chunks(BATCH) {
+            if let Some(extent) = &self.extent {
+                changed.clear();
+                changed.extend(batch.iter().filter(|entry| constant_extent(entry).is_none()));
+                let series = changed.iter().map(|entry: &&Entry| (entry.id, [0; 2]));
+                store.prefetch_columns(extent.first_block, series);
             }
-            let constant = complete.as_ref().and_then(|extent| self.constant(series, extent));
-            if let Some(ends) = constant.or_else(|| self.read(series)) {
-                each(key, &ends);
-                previous = Some(key);
+            for entry in batch {
+                let key = store.float_key(entry)?;
+                // A window can have a series under both its old and its new definition.
+                if store.scraped(entry).is_some() || previous == Some(entry.index) {
+                    return None;
+                }
+                let ends = match constant_extent(entry) {
+                    Some(extent) => Some(extent.constant(key, store.values[entry.id as usize])),
+                    None => self.read(store.get(entry.id)?),
+                };
+                if let Some(ends) = &ends {
+                    each(entry.index, ends);
+                    previous = Some(entry.index);
+                }
             }
         }
         Some(previous.is_some())
-    }
-
-    /// Returns the ends of a series that has had its current value since before the window.
-    #[inline]
-    fn constant(&self, series: &Series, extent: &Extent) -> Option<Ends> {
-        let is_idle = self.store.tiers[0].staged.is_idle_before(series.id, extent.rows.start);
-        // The current value of a recorded series is not in a row yet.
-        (is_idle && series.in_layout).then(|| {
-            let value = series.key.exported(self.store.values[series.id as usize]);
-            Ends {
-                first: (extent.first_ms, value),
-                last: (extent.last_ms, value),
-                samples: extent.rows.end - extent.rows.start,
-                lost: is_counter(series.key.definition.kind).then_some(0.0),
-            }
-        })
     }
 
     /// Finds the stretches of the window in which a series has no break.

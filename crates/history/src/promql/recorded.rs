@@ -8,17 +8,19 @@
 use crate::column::Origin;
 use crate::store::series::{Key, Series};
 use crate::store::{REFUSED, Store};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_engine::naming::{check_metric_name, checked_labels};
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
-use tachometer_query::{Labels, METRIC_NAME, Sample, is_stale};
+use tachometer_query::{LabelMap, Labels, METRIC_NAME, Sample, is_stale};
 use tachometer_support::limits::HISTORY_GAP;
 
 /// The series that rules record now.
 #[derive(Debug, Default)]
 pub(crate) struct RecordedSeries {
-    entries: HashMap<Labels, Entry, foldhash::fast::RandomState>,
+    entries: LabelMap<Entry>,
+    /// How often a series has started or ended.
+    pub(super) changes: u64,
     /// The number of series that were refused for lack of capacity.
     pub(crate) refused: usize,
     /// The memory that the stored series use, excluding their rows.
@@ -45,8 +47,8 @@ struct Entry {
 impl RecordedSeries {
     /// Marks the series that the store has evicted as refused.
     pub(crate) fn refuse(&mut self, is_removed: impl Fn(u32) -> bool) {
-        for entry in self.entries.values_mut().filter(|one| one.id != REFUSED && is_removed(one.id))
-        {
+        let entries = self.entries.iter_mut().map(|(_, entry)| entry);
+        for entry in entries.filter(|entry| entry.id != REFUSED && is_removed(entry.id)) {
             self.bytes -= entry.bytes.take().unwrap_or(0) as usize;
             entry.id = REFUSED;
             self.refused += 1;
@@ -61,7 +63,7 @@ impl RecordedSeries {
     /// Returns the memory used for the stored series. Refused series are excluded, because their
     /// number depends only on the rules.
     pub(crate) fn heap(&self) -> usize {
-        (self.entries.len() - self.refused) * 2 * size_of::<(Labels, Entry)>()
+        (self.entries.len() - self.refused) * LabelMap::<Entry>::ENTRY_BYTES
     }
 
     /// Returns the store's key for a series, or `None` if the engine would reject its name or
@@ -91,7 +93,12 @@ pub type Record = (Labels, i64, Sample);
 impl Store {
     pub(crate) fn record_all(&mut self, samples: &[Record]) {
         if std::mem::take(&mut self.recorded.retry) {
-            self.recorded.entries.retain(|_, entry| entry.bytes.is_some());
+            let entries = &mut self.recorded.entries;
+            for position in (0..entries.len()).rev() {
+                if entries[position].bytes.is_none() {
+                    entries.swap_remove(position);
+                }
+            }
             self.recorded.refused = 0;
         }
         for (labels, _, sample) in samples {
@@ -106,7 +113,8 @@ impl Store {
 
     fn record(&mut self, labels: &Labels, value: f64) {
         let (last_seen, after) = (self.counts.generations, self.axis.last());
-        let known = self.recorded.entries.get_mut(labels).map(|entry| {
+        let known = self.recorded.entries.find(labels).map(|position| {
+            let entry = &mut self.recorded.entries[position];
             (entry.last_seen, entry.after) = (last_seen, after);
             entry.id
         });
@@ -116,13 +124,14 @@ impl Store {
             let bytes = admitted.map(|id| self.get(id).map_or(0, Series::cost) as u32);
             self.recorded.bytes += bytes.unwrap_or(0) as usize;
             self.recorded.refused += usize::from(admitted.is_none());
-            self.recorded.entries.insert(labels.clone(), Entry { id, bytes, last_seen, after });
+            self.recorded.entries.push(labels.clone(), Entry { id, bytes, last_seen, after });
             id
         });
         let series = self.series.get_mut(id as usize).and_then(Option::as_mut);
         // If the application has a series with the same key, that series takes precedence.
         if let Some(series) = series.filter(|series| !series.in_layout) {
             if !std::mem::replace(&mut series.live, true) {
+                self.recorded.changes += 1;
                 self.restart(id, Origin::New);
             }
             self.set_value(id, value.to_bits());
@@ -145,7 +154,9 @@ impl Store {
     }
 
     fn end_recorded(&mut self, labels: &Labels) {
-        let Some(entry) = self.recorded.entries.remove(labels) else { return };
+        let Some(position) = self.recorded.entries.find(labels) else { return };
+        let entry = self.recorded.entries.swap_remove(position);
+        self.recorded.changes += 1;
         self.recorded.bytes -= entry.bytes.unwrap_or(0) as usize;
         self.recorded.refused -= usize::from(entry.bytes.is_none());
         self.admission.has_ended = true;
@@ -164,7 +175,7 @@ impl Store {
         let is_expired = |entry: &Entry| {
             entry.after != last && entry.after.is_none_or(|after| time - after > lookback)
         };
-        let all = self.recorded.entries.iter();
+        let all = self.recorded.entries.iter_mut();
         let expired: Vec<Labels> =
             all.filter(|(_, entry)| is_expired(entry)).map(|(labels, _)| labels.clone()).collect();
         for labels in &expired {

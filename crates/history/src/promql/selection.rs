@@ -3,11 +3,12 @@
 
 use super::QuerySeries;
 use super::ends::Window;
+use super::entries::{Entry, Version};
 use super::sliding::SlidingWindow;
 use super::windows::WindowCache;
 use crate::History;
-use crate::store::Store;
 use crate::store::series::Series;
+use crate::store::{BATCH, Store};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_query::bound::{Bind, Found, Gained, Selection, Shape};
@@ -31,64 +32,53 @@ struct SelectedSeries {
     /// The store's cache of windows and its size limit. The cache also identifies the store, which
     /// is replaced once the history has loaded.
     cache: (Arc<WindowCache>, usize),
-    /// How many series the store had inserted and removed at the last update.
-    version: (u64, u64),
+    /// The store's version at the last update.
+    version: Version,
     /// Sorted by labels.
     entries: Vec<Entry>,
+    /// The [`Series::serial`] of each entry.
+    serials: Vec<u64>,
     shape: Shape,
     /// The window of each entry, if the selection is read as histograms.
     windows: Vec<SlidingWindow>,
     window_bytes: usize,
 }
 
-#[derive(Clone, Copy)]
-struct Entry {
-    id: u32,
-    /// The index of its labels in the shape. A series whose definition changed has several entries.
-    index: u32,
-    /// See [`Series::serial`].
-    serial: u64,
-}
-
 impl SelectedSeries {
-    /// Updates the entries if the store has added or removed series since the last call.
+    /// Updates the entries if series were added, removed, started or ended since the last call.
     fn update(&mut self, history: &History, store: &Store) -> Option<()> {
         let mut series_cache = history.shared.owner.series_cache();
         let cache = series_cache.windows(store);
-        let version = (store.admission.inserted, store.admission.removed);
         if !Arc::ptr_eq(&cache.0, &self.cache.0) {
             *self = SelectedSeries { matchers: self.matchers.clone(), ..SelectedSeries::default() };
         }
         self.cache = cache;
-        if self.version == version {
-            return Some(());
-        }
-        let selected = series_cache.select(store, &self.matchers).ok()?;
-        self.version = version;
-        let serials = || self.entries.iter().map(|entry| entry.serial);
-        if selected.iter().map(|(series, _)| series.serial).eq(serials()) {
-            return Some(());
-        }
-        if !self.windows.is_empty() {
-            let mut old: HashMap<_, _> = serials().zip(self.windows.drain(..)).collect();
-            let kept = selected.iter().map(|(series, _)| old.remove(&series.serial));
-            self.windows = kept.map(Option::unwrap_or_default).collect();
-        }
-        let mut shape: Vec<Labels> = Vec::with_capacity(selected.len());
-        let entry = |(series, labels): (&Series, Labels)| {
-            if shape.last() != Some(&labels) {
-                shape.push(labels);
+        let version = store.version();
+        if self.version.series != version.series {
+            self.replace(series_cache.select(store, &self.matchers).ok()?);
+        } else if self.version.presence != version.presence || version.presence.is_none() {
+            for entry in &mut self.entries {
+                *entry = entry.refreshed(store);
             }
-            Entry { id: series.id, index: shape.len() as u32 - 1, serial: series.serial }
-        };
-        self.entries = selected.into_iter().map(entry).collect();
-        self.entries.shrink_to_fit();
-        self.shape = shape.into();
+        }
+        self.version = version;
         Some(())
     }
 
-    fn iter<'a>(&self, store: &'a Store) -> impl Iterator<Item = (&'a Series, u32)> {
-        self.entries.iter().filter_map(move |entry| Some((store.get(entry.id)?, entry.index)))
+    /// Replaces the entries. The shape and the windows are kept as far as possible.
+    fn replace(&mut self, selected: Vec<(&Series, Labels)>) {
+        let serials: Vec<u64> = selected.iter().map(|(series, _)| series.serial).collect();
+        let (entries, labels) = Entry::all(selected);
+        self.entries = entries;
+        if serials == self.serials {
+            return;
+        }
+        if !self.windows.is_empty() {
+            let mut old: HashMap<_, _> = self.serials.iter().zip(self.windows.drain(..)).collect();
+            let kept = serials.iter().map(|serial| old.remove(serial));
+            self.windows = kept.map(Option::unwrap_or_default).collect();
+        }
+        (self.serials, self.shape) = (serials, labels.into());
     }
 
     /// See [`Selection::increases`].
@@ -108,7 +98,16 @@ impl SelectedSeries {
         let extent = window.extent.clone()?;
         let (mut previous, mut has_data) = (None, false);
         self.windows.resize_with(self.entries.len(), SlidingWindow::default);
-        for (entry, sliding) in self.entries.iter().zip(&mut self.windows) {
+        for (at, entry) in self.entries.iter().enumerate() {
+            if at % BATCH == 0 {
+                let batch = self.entries[at..].iter().zip(&self.windows[at..]).take(BATCH);
+                let series = batch.map(|(entry, sliding)| (entry.id, sliding.offsets()));
+                store.prefetch_columns(extent.first_block, series);
+            }
+            if let Some(upcoming) = self.windows.get(at + 2) {
+                upcoming.prefetch();
+            }
+            let sliding = &mut self.windows[at];
             let series = store.get(entry.id)?;
             if !series.key.is_histogram() || store.may_be_scraped(series) {
                 return None;
@@ -152,7 +151,7 @@ impl Selection for BoundSelection {
         let BoundSelection { history, series } = self;
         let store = history.store_for_latest((from_ms, to_ms));
         series.update(history, &store)?;
-        let has_data = store.each_latest(series.iter(&store), (from_ms, to_ms), each)?;
+        let has_data = store.each_latest(&series.entries, (from_ms, to_ms), each)?;
         series.found(history, &store, has_data)
     }
 
@@ -165,7 +164,7 @@ impl Selection for BoundSelection {
         let BoundSelection { history, series } = self;
         let store = history.store();
         series.update(history, &store)?;
-        let has_data = store.each_ends(series.iter(&store), (from_ms, to_ms), each)?;
+        let has_data = store.each_ends(&series.entries, (from_ms, to_ms), each)?;
         series.found(history, &store, has_data)
     }
 
@@ -183,7 +182,7 @@ impl Selection for BoundSelection {
     }
 
     fn bytes(&self) -> usize {
-        let SelectedSeries { entries, shape, window_bytes, .. } = &self.series;
-        size_of_val(&**entries) + size_of_val(&**shape) + window_bytes
+        let SelectedSeries { entries, serials, shape, window_bytes, .. } = &self.series;
+        size_of_val(&**entries) + size_of_val(&**serials) + size_of_val(&**shape) + window_bytes
     }
 }

@@ -13,7 +13,7 @@ use crate::store::view::View;
 use crate::total::exported_bounds;
 use std::ops::Range;
 use tachometer_engine::Kind;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::{Gain, prefetch};
 use tachometer_query::bound::Counts;
 
 /// The maximum distance from the lowest to the highest populated bucket. It covers a ratio of 2³²
@@ -136,6 +136,16 @@ impl SlidingWindow {
         }
     }
 
+    /// Returns the byte offsets of the next rows to leave and to enter the window.
+    pub(super) fn offsets(&self) -> [usize; 2] {
+        [self.cursors[0].1.offset, self.cursors[1].1.offset]
+    }
+
+    /// Requests the memory of the counts.
+    pub(super) fn prefetch(&self) {
+        prefetch::slice(&self.buckets.counts);
+    }
+
     /// Discards the counts, so that the next read recomputes them.
     pub(super) fn clear(&mut self) {
         *self = SlidingWindow { overflow_end: self.overflow_end, ..SlidingWindow::default() };
@@ -169,7 +179,7 @@ fn each_gain(
                 chunk.gained_from(cursor, span.block, precision, (rows, true), each);
             }
             View::Open(Some(head), _) => {
-                plain::rows_from(head.gains(), cursor, start.into()..end.into(), each);
+                plain::rows_from(head.encoded(), cursor, start.into()..end.into(), each);
             }
             View::Open(None, _) => {}
         }

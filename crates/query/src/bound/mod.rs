@@ -19,7 +19,7 @@ use crate::context::Context;
 use crate::error::{QueryError, Result};
 use crate::eval::{Evaluation, too_many_points};
 use crate::functions::Rule;
-use crate::labels::Labels;
+use crate::labels::{Labels, clone_labels};
 use crate::plan::{Needs, Node, Type};
 use crate::settings::Settings;
 use crate::source::Source;
@@ -79,12 +79,11 @@ impl Bindings {
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
             let general = Evaluation::new(inputs.source, &context, query.text(), steps, None);
             if let Some(vector) = (Run { general, inputs }).try_bound(&mut self.0, &query.root)? {
-                let sample = |&(index, value): &(u32, f64)| InstantSample {
-                    labels: vector.shape[index as usize].clone(),
-                    time_ms,
-                    value: Sample::Float(value),
-                };
-                return Ok(Answer::Vector(vector.samples.iter().map(sample).collect()));
+                let labels = vector.samples.iter().map(|&(index, _)| &vector.shape[index as usize]);
+                let samples = clone_labels(labels).zip(&vector.samples).map(|(labels, sample)| {
+                    InstantSample { labels, time_ms, value: Sample::Float(sample.1) }
+                });
+                return Ok(Answer::Vector(samples.collect()));
             }
         }
         query.instant_in(inputs.source, time_ms, &context)

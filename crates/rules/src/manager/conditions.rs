@@ -31,7 +31,7 @@ pub(super) struct Conditions {
 struct LastReport {
     /// The time of the oldest snapshot that has arrived since an evaluation began.
     waiting_ms: i64,
-    /// See [`RecordedTable::losses`](crate::recorded::RecordedTable::losses).
+    /// See [`RecordedTable::losses`](crate::recorded::table::RecordedTable::losses).
     losses: u64,
 }
 

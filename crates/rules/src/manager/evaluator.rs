@@ -10,7 +10,7 @@ use crate::engine::GroupState;
 use crate::evaluate::millis;
 use crate::reach::beyond_retention;
 use crate::recorded::Recorded;
-use crate::recorded::retention::{Reach, selectors};
+use crate::recorded::retention::selectors;
 use crate::{AlertState, Evaluation, RuleObserver, Rules};
 use arc_swap::ArcSwap;
 use std::fmt;
@@ -180,8 +180,7 @@ impl Evaluator {
         selectors(&rules.groups, |matchers, back_ms| interest.add(matchers, back_ms));
         let priority = prioritize(history, interest);
         *self.priority.lock() = Some(priority);
-        let mut recorded = self.recorded.write();
-        (recorded.reach, recorded.is_in_history) = (Reach::of(&rules.groups), true);
+        self.recorded.write().share_with_history(&rules.groups);
     }
 
     /// The main loop of the manager's thread.

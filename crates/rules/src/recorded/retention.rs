@@ -1,47 +1,22 @@
 //! Limits the age and the memory of recorded samples.
 
-use super::{RecordedSeries, RecordedTable};
+use super::table::{RecordedSeries, RecordedTable};
 use crate::limits::MAX_RECORDED_BYTES;
-use std::collections::HashMap;
 use tachometer_engine::resources::within_cgroup;
 #[cfg(feature = "history")]
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Sample, SharedLabel, is_stale};
 #[cfg(feature = "history")]
-use {crate::engine::GroupState, crate::evaluate::millis, tachometer_query::Matcher};
+use {
+    super::table::Reach, crate::engine::GroupState, crate::evaluate::millis,
+    tachometer_query::Matcher,
+};
 
 /// Above this size, samples that a history also stores are kept only as far back as rules read
 /// them.
 const DUPLICATED_BYTES: usize = 2 << 20;
 /// The size of a series and its map entry, apart from labels and samples.
 const SERIES_BYTES: usize = 256;
-
-/// How far back rules read each metric, in milliseconds.
-#[derive(Debug, Default)]
-pub(crate) struct Reach {
-    by_name: HashMap<String, i64>,
-    /// The reach of selectors without a metric name.
-    unnamed: i64,
-}
-
-impl Reach {
-    #[cfg(feature = "history")]
-    pub(crate) fn of(groups: &[GroupState]) -> Reach {
-        let mut reach = Reach::default();
-        selectors(groups, |matchers, back_ms| {
-            let known = match matchers.iter().find_map(Matcher::metric) {
-                Some(name) => reach.by_name.entry(name.to_owned()).or_default(),
-                None => &mut reach.unnamed,
-            };
-            *known = back_ms.max(*known);
-        });
-        reach
-    }
-
-    fn of_name(&self, name: &str) -> i64 {
-        self.by_name.get(name).copied().unwrap_or(0).max(self.unnamed)
-    }
-}
 
 /// Calls `each` with every selector of the rules and how many milliseconds it looks back.
 #[cfg(feature = "history")]
@@ -57,6 +32,24 @@ pub(crate) fn selectors(groups: &[GroupState], mut each: impl FnMut(&[Matcher], 
 }
 
 impl RecordedTable {
+    /// Declares that a history stores the float samples too, so that only the rules of `groups`
+    /// need them.
+    #[cfg(feature = "history")]
+    pub(crate) fn share_with_history(&mut self, groups: &[GroupState]) {
+        let mut reach = Reach::default();
+        selectors(groups, |matchers, back_ms| {
+            let known = match matchers.iter().find_map(Matcher::metric) {
+                Some(name) => reach.by_name.entry(name.to_owned()).or_default(),
+                None => &mut reach.unnamed,
+            };
+            *known = back_ms.max(*known);
+        });
+        for (labels, series) in self.series.iter_mut() {
+            series.reach_ms = reach.of_series(labels);
+        }
+        (self.reach, self.is_in_history) = (reach, true);
+    }
+
     /// Drops samples older than `retention_ms`, and younger ones if they take too much memory.
     pub(crate) fn expire(&mut self, now_ms: i64, retention_ms: i64) {
         let oldest_ms = now_ms.saturating_sub(retention_ms);
@@ -79,32 +72,33 @@ impl RecordedTable {
     /// Trims all series; see [`RecordedSeries::trim`]. Returns the remaining bytes and the time of
     /// the oldest sample.
     fn trim(&mut self, now_ms: i64, oldest_ms: i64, from_ms: i64) -> (usize, i64) {
-        let (mut bytes, mut first_ms) = (0, now_ms);
-        self.series.retain(|name, named| {
-            let read_ms = now_ms.saturating_sub(self.reach.of_name(name));
+        let (mut bytes, mut first_ms, mut empty) = (0, now_ms, Vec::new());
+        for position in 0..self.series.len() {
+            self.prefetch_after(position);
+            let label_bytes = self.series.labels(position).len() * size_of::<SharedLabel>();
+            let series = &mut self.series[position];
+            let read_ms = now_ms.saturating_sub(series.reach_ms);
             let floats_ms = if self.trims_floats { read_ms.max(from_ms) } else { from_ms };
-            named.retain(|_, series| {
-                let Some((size, first)) = series.trim(oldest_ms, from_ms, floats_ms) else {
-                    return false;
-                };
-                (bytes, first_ms) = (bytes + size, first_ms.min(first));
-                true
-            });
-            if named.capacity() > 4 * named.len() {
-                named.shrink_to_fit();
-            }
-            !named.is_empty()
-        });
+            let Some((size, first)) = series.trim(oldest_ms, from_ms, floats_ms) else {
+                empty.push(position);
+                continue;
+            };
+            bytes += size + label_bytes + SERIES_BYTES;
+            first_ms = first_ms.min(first);
+        }
+        for position in empty.into_iter().rev() {
+            self.swap_remove(position);
+        }
         (bytes, first_ms)
     }
 }
 
 impl RecordedSeries {
     /// Drops all samples before `oldest_ms`, and those that a query from `from_ms` on does not
-    /// need; for a float series, from `floats_ms` on. Returns the remaining bytes and the time of
-    /// the first sample, or `None` if nothing remains.
-    fn trim(&self, oldest_ms: i64, from_ms: i64, floats_ms: i64) -> Option<(usize, i64)> {
-        let mut samples = self.samples.write();
+    /// need; for a float series, from `floats_ms` on. Returns the bytes of the remaining samples
+    /// and the time of the first, or `None` if nothing remains.
+    fn trim(&mut self, oldest_ms: i64, from_ms: i64, floats_ms: i64) -> Option<(usize, i64)> {
+        let samples = &mut self.samples;
         let histogram = [samples.back()?, samples.front()?].map(|one| one.1.as_histogram());
         let histogram_bytes = histogram.into_iter().flatten().map(|one| one.bytes()).max();
         let from_ms = if histogram_bytes.is_some() { from_ms } else { floats_ms };
@@ -121,10 +115,8 @@ impl RecordedSeries {
         if samples.capacity() > count + count / 4 + 4 {
             samples.shrink_to(count + count / 8 + 2);
         }
-        let bytes = samples.capacity() * size_of::<(i64, Sample)>()
-            + count * histogram_bytes.unwrap_or(0)
-            + self.labels.len() * size_of::<SharedLabel>()
-            + SERIES_BYTES;
+        let bytes =
+            samples.capacity() * size_of::<(i64, Sample)>() + count * histogram_bytes.unwrap_or(0);
         Some((bytes, first_ms))
     }
 }

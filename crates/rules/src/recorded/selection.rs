@@ -1,6 +1,7 @@
 //! Binds selectors to both the recorded series and the underlying source.
 
-use super::{Layers, Map, Recorded, RecordedSeries};
+use super::table::RecordedTable;
+use super::{Layers, Map, Recorded};
 use std::sync::Arc;
 use tachometer_query::bound::{Bind, Found, Gained, Selection, Shape};
 use tachometer_query::{Ends, Labels, Matcher};
@@ -11,6 +12,7 @@ impl Bind for Layers<&Recorded, &dyn Bind> {
             base: self.base.bind(matchers),
             recorded: self.recorded.clone(),
             matchers: matchers.clone(),
+            version: 0,
             selected: Vec::new(),
             union: None,
         })
@@ -22,8 +24,11 @@ struct OverlaySelection {
     base: Box<dyn Selection>,
     recorded: Recorded,
     matchers: Arc<[Matcher]>,
-    /// The recorded series that match, in the order of their table.
-    selected: Vec<Arc<RecordedSeries>>,
+    /// The [version](RecordedTable::version) of the table at the last update.
+    version: u64,
+    /// The positions of the recorded series that match. They do not change during a read, because
+    /// only the evaluating thread writes to the table.
+    selected: Vec<usize>,
     union: Option<Union>,
 }
 
@@ -31,14 +36,14 @@ struct OverlaySelection {
 struct Union {
     base: Shape,
     shape: Shape,
-    /// For each series of `shape`, its index in `base` and in [`OverlaySelection::selected`].
+    /// For each series of `shape`, its index in `base` and its position in the table.
     indices: Vec<[Option<u32>; 2]>,
 }
 
 impl Union {
-    fn new(base: Shape, selected: &[Arc<RecordedSeries>]) -> Union {
-        let mut recorded: Map<_, _> =
-            selected.iter().map(|series| &series.labels).zip(0..).collect();
+    fn new(base: Shape, table: &RecordedTable, selected: &[usize]) -> Union {
+        let entry = |&position: &usize| (table.series.labels(position), position as u32);
+        let mut recorded: Map<_, _> = selected.iter().map(entry).collect();
         let below = base.iter().zip(0..);
         let mut all: Vec<(&Labels, _)> =
             below.map(|(labels, index)| (labels, [Some(index), recorded.remove(labels)])).collect();
@@ -58,9 +63,9 @@ impl OverlaySelection {
     /// Updates the list of recorded series, and returns `true` if there are any.
     fn select(&mut self) -> bool {
         let table = self.recorded.read();
-        let current = || table.select(&self.matchers).map(|(_, series)| series);
-        if !current().map(Arc::as_ptr).eq(self.selected.iter().map(Arc::as_ptr)) {
-            (self.selected, self.union) = (current().cloned().collect(), None);
+        let version = table.version(&self.matchers);
+        if std::mem::replace(&mut self.version, version) != version {
+            (self.selected, self.union) = (table.select(&self.matchers).collect(), None);
         }
         !self.selected.is_empty()
     }
@@ -76,18 +81,24 @@ impl Selection for OverlaySelection {
         if !self.select() {
             return self.base.latest(from_ms, to_ms, each);
         }
-        let mut below = Vec::new();
+        let mut below = Vec::with_capacity(self.selected.len());
         let mut push = |index, time_ms, value| below.push((index, (time_ms, value)));
         let base = self.base.latest(from_ms, to_ms, &mut push)?.shape;
         self.union.take_if(|union| !Arc::ptr_eq(&union.base, &base));
-        let union = self.union.get_or_insert_with(|| Union::new(base, &self.selected));
+        let table = self.recorded.read();
+        let union = self.union.get_or_insert_with(|| Union::new(base, &table, &self.selected));
         let (mut below, mut has_data) = (below.into_iter().peekable(), false);
         for (&[in_base, in_recorded], index) in union.indices.iter().zip(0..) {
             let stored = below.next_if(|(index, _)| Some(*index) == in_base);
             // A recorded sample takes precedence over the source's, which is older.
-            let recorded = in_recorded.and_then(|at| self.selected[at as usize].last_until(to_ms));
+            let recorded = in_recorded.and_then(|position| {
+                table.prefetch_after(position as usize);
+                table.series[position as usize].last_until(to_ms)
+            });
             let (time_ms, value) = match (recorded, stored) {
-                (Some((time_ms, sample)), _) if time_ms >= from_ms => (time_ms, sample.as_float()?),
+                (Some((time_ms, sample)), _) if *time_ms >= from_ms => {
+                    (*time_ms, sample.as_float()?)
+                }
                 (None, Some((_, sample))) => sample,
                 _ => continue,
             };

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::catalogue::raft::{RaftMetrics, Rpc, RpcError};
 use tachometer::query::{Answer, Matcher, Query, QueryError, Series, Settings, Source};
-use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, Rules};
+use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSettings, Rules};
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
 use tachometer_query::bound::{Bindings, Inputs};
 use test_support::by_hand_with;
@@ -315,5 +315,66 @@ fn a_replaced_expression_is_bound_again() {
         manager.replace([file(name)]);
         host.snapshot();
         assert_eq!(manager.read(|rules| rules.alerts().next().unwrap().2.value), value);
+    }
+}
+
+/// Recorded series change their positions when others expire, and the history ends and restarts
+/// them without a new layout.
+#[test]
+fn rules_that_read_recorded_series_match_the_general_evaluator() {
+    let mut host = Host::new(5);
+    let text = "groups: [{name: g, rules: [\
+        {record: 'level:positive', expr: level > 0}, \
+        {alert: Low, expr: level <= 0}, \
+        {record: 'jobs:rate', expr: 'rate(jobs_total[3s]) > 0'}, \
+        {record: both, expr: 'level:positive + jobs:rate'}, \
+        {record: earlier, expr: 'jobs:rate{b=\"x\"} offset 2s'}, \
+        {record: alerts, expr: count by (a) (ALERTS)}, \
+        {record: unnamed, expr: 'count({a=\"0\", __name__=~\".+:.+\"})'}]}]";
+    let file = RuleFile::parse("rules.yml", text).unwrap();
+    let settings =
+        RuleSettings { recorded_retention: Duration::from_secs(8), ..RuleSettings::default() };
+    let [general, bound] = [(); 2].map(|()| Arc::new(Last::default()));
+    let builder = |last: &Arc<Last>| {
+        RuleManager::builder().settings(settings.clone()).file(file.clone()).observer(last.clone())
+    };
+    let source = Arc::new(host.history.clone());
+    let _general = builder(&general).start_over(&host.engine, source).unwrap();
+    let _bound = builder(&bound).start(&host.engine, &host.history).unwrap();
+    let mut stored = ["level:positive", "ALERTS", "delta(jobs:rate[4s])"].map(unbound);
+    let mut samples = [0; 3];
+    for second in 1..=300 {
+        host.work();
+        host.snapshot();
+        assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
+        for (query, samples) in stored.iter_mut().zip(&mut samples) {
+            *samples += compare(&host, query, &Settings::default()).unwrap_or(0);
+        }
+    }
+    assert!(samples.iter().all(|samples| *samples > 100), "{samples:?}");
+}
+
+#[test]
+fn selections_of_several_batches_match_the_general_evaluator() {
+    let mut host = Host::new(2);
+    let metric = |name: &str| host.registry.metric(name, "Test.");
+    let jobs = metric("jobs_total").family::<Counter, 1>(["a"]).unwrap();
+    let wait = metric("wait").family::<Histogram, 1>(["a"]).unwrap();
+    let mut queries =
+        ["jobs_total", "rate(jobs_total[5s])", "histogram_quantile(0.99, rate(wait[5s]))"]
+            .map(unbound);
+    for second in 0..12 {
+        for index in (0..70).filter(|index| second < 2 || index % 3 > 0) {
+            let label = index.to_string();
+            jobs.at([&label]).add(host.random.below(3));
+            for _ in 0..20 {
+                wait.at([&label]).record(1_000 + host.random.below(3_000));
+            }
+        }
+        host.snapshot();
+        for query in &mut queries {
+            let samples = compare(&host, query, &Settings::default());
+            assert!(samples == Some(70) || second == 0, "{:?} at {second}: {samples:?}", query.0);
+        }
     }
 }

@@ -1,0 +1,114 @@
+//! The selected series, in a form that is cheap to scan.
+//!
+//! Reading thousands of series mostly waits for memory. An [`Entry`] has enough to read the current
+//! value of a series from the store's dense tables, without loading the [`Series`]. If its columns
+//! are needed, [`Store::prefetch_columns`] lets the waits of many series overlap.
+
+use crate::store::Store;
+use crate::store::series::Series;
+use std::sync::Arc;
+use tachometer_engine::columns::prefetch;
+use tachometer_query::Labels;
+
+/// The number of bytes that are prefetched at each position in a column.
+const PREFETCHED_BYTES: usize = 96;
+
+/// A selected series. It is valid until the store's [`Version`] changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Entry {
+    pub(super) id: u32,
+    /// The ID of a series with the same definition. Most entries of a selection share it, so it
+    /// stays in the CPU's cache.
+    pub(super) prototype: u32,
+    /// The index of its labels. A series whose definition changed has several entries.
+    pub(super) index: u32,
+    /// See [`Series::live`].
+    pub(super) is_live: bool,
+    /// See [`Series::in_layout`].
+    pub(super) in_layout: bool,
+}
+
+impl Entry {
+    /// Returns the entries of `selected`, which is sorted by labels, and the distinct labels.
+    pub(super) fn all(selected: Vec<(&Series, Labels)>) -> (Vec<Entry>, Vec<Labels>) {
+        let mut entries = Vec::with_capacity(selected.len());
+        let mut distinct = Vec::with_capacity(selected.len());
+        let mut previous: Option<&Series> = None;
+        for (series, labels) in selected {
+            if distinct.last() != Some(&labels) {
+                distinct.push(labels);
+            }
+            previous.take_if(|other| !Arc::ptr_eq(&other.key.definition, &series.key.definition));
+            entries.push(Entry {
+                id: series.id,
+                prototype: previous.get_or_insert(series).id,
+                index: distinct.len() as u32 - 1,
+                is_live: series.live,
+                in_layout: series.in_layout,
+            });
+        }
+        (entries, distinct)
+    }
+
+    /// Returns the entry with the current state of its series, which must still be in the store.
+    pub(super) fn refreshed(self, store: &Store) -> Entry {
+        let Some(series) = store.get(self.id) else { return self };
+        Entry { is_live: series.live, in_layout: series.in_layout, ..self }
+    }
+}
+
+/// Changes whenever the entries of a selection may have changed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Version {
+    /// How many series the store has inserted and removed.
+    pub(super) series: (u64, u64),
+    /// The ID of the layout, and how often a recorded series has started or ended. `None` without a
+    /// layout, because loading a log also starts and ends series.
+    pub(super) presence: Option<(u64, u64)>,
+}
+
+impl Store {
+    pub(super) fn version(&self) -> Version {
+        Version {
+            series: (self.admission.inserted, self.admission.removed),
+            presence: (self.layout.id > 0).then_some((self.layout.id, self.recorded.changes)),
+        }
+    }
+
+    /// Requests the memory for reading a window of the finest tier that starts in `first_block`.
+    /// Each series has an ID, and the byte offsets at which its first and last columns are read.
+    ///
+    /// Each pass follows one more pointer, so that the cache misses of all series overlap.
+    pub(super) fn prefetch_columns(
+        &self,
+        first_block: u32,
+        series: impl Iterator<Item = (u32, [usize; 2])> + Clone,
+    ) {
+        for (id, _) in series.clone() {
+            prefetch::value(&self.series[id as usize]);
+        }
+        let tracks = series.filter_map(|(id, offsets)| Some((&self.get(id)?.tracks[0], offsets)));
+        for (track, _) in tracks.clone() {
+            prefetch::value(track);
+        }
+        for (track, [first, last]) in tracks.clone() {
+            prefetch_at(track.head.encoded(), last);
+            if track.head.block <= first_block {
+                prefetch_at(track.head.encoded(), first);
+            } else if let Some(chunk) = track.chunks.back() {
+                prefetch::value(chunk);
+            }
+        }
+        for (track, [first, _]) in tracks.filter(|(track, _)| track.head.block > first_block) {
+            if let Some(chunk) = track.chunks.back() {
+                prefetch_at(chunk.encoded(), first);
+            }
+        }
+    }
+}
+
+fn prefetch_at(bytes: &[u8], offset: usize) {
+    if let Some(rest) = bytes.get(offset..).filter(|rest| !rest.is_empty()) {
+        prefetch::slice(&rest[..rest.len().min(PREFETCHED_BYTES)]);
+    }
+}

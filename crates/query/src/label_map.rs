@@ -1,0 +1,153 @@
+//! [`LabelMap`], a map for label sets that are looked up in the same order again and again.
+
+use crate::labels::Labels;
+use foldhash::fast::RandomState;
+use std::collections::HashMap;
+use std::ops::{Index, IndexMut};
+
+/// A map from label sets to values, which are stored contiguously and have positions.
+///
+/// Rules record the same series in the same order at each evaluation, and probing a hash table for
+/// each of them would miss the CPU's cache. Each entry therefore remembers which one was found
+/// after it, and [`LabelMap::find`] tries that one first.
+#[derive(Debug)]
+pub struct LabelMap<V> {
+    entries: Vec<Entry<V>>,
+    positions: HashMap<Labels, u32, RandomState>,
+    /// The position that was last found or inserted. Like [`Entry::next`], it is only a hint.
+    last: usize,
+}
+
+#[derive(Debug)]
+struct Entry<V> {
+    labels: Labels,
+    value: V,
+    /// The position that was found after this one.
+    next: u32,
+}
+
+impl<V> Default for LabelMap<V> {
+    fn default() -> Self {
+        LabelMap { entries: Vec::new(), positions: HashMap::default(), last: 0 }
+    }
+}
+
+impl<V> LabelMap<V> {
+    /// The average memory per entry, including spare capacity.
+    pub const ENTRY_BYTES: usize = size_of::<Entry<V>>() * 9 / 8 + 2 * size_of::<(Labels, u32)>();
+
+    /// Returns the number of entries. Their positions are below this number.
+    pub fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    /// Returns `true` if there are no entries.
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// Returns the value for `labels`, without affecting the order that [`LabelMap::find`] expects.
+    pub fn get(&self, labels: &Labels) -> Option<&V> {
+        Some(&self[*self.positions.get(labels)? as usize])
+    }
+
+    /// Returns the position of `labels`.
+    #[inline]
+    pub fn find(&mut self, labels: &Labels) -> Option<usize> {
+        let expected = self.entries.get(self.last).map_or(0, |entry| entry.next as usize);
+        if self.entries.get(expected).is_some_and(|entry| entry.labels == *labels) {
+            self.last = expected;
+        } else {
+            self.advance_to(*self.positions.get(labels)?);
+        }
+        Some(self.last)
+    }
+
+    /// Adds an entry for `labels`, which must not have one yet, and returns its position.
+    pub fn push(&mut self, labels: Labels, value: V) -> usize {
+        let position = self.entries.len();
+        if position == self.entries.capacity() {
+            self.entries.reserve_exact(position / 8 + 1);
+        }
+        let replaced = self.positions.insert(labels.clone(), position as u32);
+        debug_assert!(replaced.is_none());
+        self.entries.push(Entry { labels, value, next: 0 });
+        self.advance_to(position as u32);
+        position
+    }
+
+    fn advance_to(&mut self, position: u32) {
+        if let Some(previous) = self.entries.get_mut(self.last) {
+            previous.next = position;
+        }
+        self.last = position as usize;
+    }
+
+    /// Removes the entry at `position`, and moves the last entry there.
+    pub fn swap_remove(&mut self, position: usize) -> V {
+        let removed = self.entries.swap_remove(position);
+        self.positions.remove(&removed.labels);
+        if let Some(moved) = self.entries.get(position) {
+            self.positions.insert(moved.labels.clone(), position as u32);
+        }
+        if self.entries.capacity() > 4 * self.entries.len() {
+            self.entries.shrink_to_fit();
+            self.positions.shrink_to_fit();
+        }
+        removed.value
+    }
+
+    /// Returns the labels of the entry at `position`.
+    pub fn labels(&self, position: usize) -> &Labels {
+        &self.entries[position].labels
+    }
+
+    /// Returns all entries, by position.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&Labels, &mut V)> {
+        self.entries.iter_mut().map(|entry| (&entry.labels, &mut entry.value))
+    }
+}
+
+impl<V> Index<usize> for LabelMap<V> {
+    type Output = V;
+
+    fn index(&self, position: usize) -> &V {
+        &self.entries[position].value
+    }
+}
+
+impl<V> IndexMut<usize> for LabelMap<V> {
+    fn index_mut(&mut self, position: usize) -> &mut V {
+        &mut self.entries[position].value
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn it_behaves_like_a_hash_map(steps in prop::collection::vec((0..6u8, 0..4u8), 0..100)) {
+            let (mut map, mut model) = (LabelMap::default(), HashMap::new());
+            for (step, (key, action)) in steps.into_iter().enumerate() {
+                let labels = Labels::new([("key", key.to_string())]);
+                prop_assert_eq!(map.get(&labels), model.get(&key));
+                let position = map.find(&labels);
+                prop_assert_eq!(position.map(|position| &map[position]), model.get(&key));
+                match position {
+                    Some(position) if action == 0 => {
+                        prop_assert_eq!(Some(map.swap_remove(position)), model.remove(&key));
+                    }
+                    Some(position) => prop_assert_eq!(map.labels(position), &labels),
+                    None => {
+                        map.push(labels, step);
+                        model.insert(key, step);
+                    }
+                }
+                prop_assert_eq!(map.len(), model.len());
+            }
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! [`RecordedTable`], which holds the samples of all recorded series.
+
+use foldhash::fast::RandomState;
+use std::collections::{HashMap, HashSet, VecDeque};
+use tachometer_engine::columns::prefetch;
+use tachometer_engine::resources::Allowance;
+use tachometer_query::{LabelMap, Labels, Matcher, Sample};
+use tachometer_support::limits::MAX_RECORDED_SERIES;
+
+/// A series that rules record.
+#[derive(Debug)]
+pub(super) struct RecordedSeries {
+    pub(super) samples: VecDeque<(i64, Sample)>,
+    /// How far back rules read it, in milliseconds.
+    pub(super) reach_ms: i64,
+}
+
+impl RecordedSeries {
+    /// Returns its last sample at or before `to_ms`, which may be a staleness marker.
+    #[inline]
+    pub(super) fn last_until(&self, to_ms: i64) -> Option<&(i64, Sample)> {
+        let samples = &self.samples;
+        samples.back().filter(|(time, _)| *time <= to_ms).or_else(|| {
+            samples.get(samples.partition_point(|(time, _)| *time <= to_ms).checked_sub(1)?)
+        })
+    }
+}
+
+/// How far back rules read each metric, in milliseconds.
+#[derive(Debug, Default)]
+pub(super) struct Reach {
+    pub(super) by_name: HashMap<String, i64>,
+    /// The reach of selectors without a metric name.
+    pub(super) unnamed: i64,
+}
+
+impl Reach {
+    pub(super) fn of_series(&self, labels: &Labels) -> i64 {
+        self.by_name.get(name_of(labels)).copied().unwrap_or(0).max(self.unnamed)
+    }
+}
+
+/// The series that have one metric name.
+#[derive(Debug, Default)]
+struct Metric {
+    positions: HashSet<usize, RandomState>,
+    /// The table's version when `positions` last changed.
+    version: u64,
+}
+
+/// The recorded series. They are stored contiguously, because each evaluation visits all of them.
+#[derive(Debug, Default)]
+pub(crate) struct RecordedTable {
+    pub(super) series: LabelMap<RecordedSeries>,
+    /// Nearly all queries select one name, and usually one that no rule records.
+    by_name: HashMap<Box<str>, Metric, RandomState>,
+    /// How often a series was added, moved or removed.
+    version: u64,
+    pub(crate) dropped: u64,
+    /// How often a limit has refused a series or shortened the retention.
+    pub(crate) losses: u64,
+    pub(super) reach: Reach,
+    /// Whether a history stores the float samples too.
+    pub(super) is_in_history: bool,
+    /// Whether the float samples are retained only as far back as rules read them.
+    pub(super) trims_floats: bool,
+    pub(super) allowance: Allowance,
+    /// Whether the series exceed the memory limit even without older samples.
+    pub(super) is_full: bool,
+}
+
+impl RecordedTable {
+    /// Returns the positions of the series that satisfy all `matchers`.
+    pub(super) fn select(&self, matchers: &[Matcher]) -> impl Iterator<Item = usize> {
+        let name = matchers.iter().find_map(Matcher::metric);
+        let named = name.and_then(|name| self.by_name.get(name));
+        let named = named.into_iter().flat_map(|metric| metric.positions.iter().copied());
+        let all = 0..if name.is_none() { self.series.len() } else { 0 };
+        let others = matchers.iter().filter(move |one| name.is_none() || one.metric() != name);
+        named.chain(all).filter(move |&position| {
+            others.clone().all(|matcher| matcher.matches(self.series.labels(position)))
+        })
+    }
+
+    /// Returns a number that changes whenever the result of [`RecordedTable::select`] does. It is
+    /// zero only if that result is empty.
+    pub(super) fn version(&self, matchers: &[Matcher]) -> u64 {
+        match matchers.iter().find_map(Matcher::metric) {
+            Some(name) => self.by_name.get(name).map_or(0, |metric| metric.version),
+            None => self.version,
+        }
+    }
+
+    /// Appends a sample. It is dropped and counted if it is not newer than the last sample of its
+    /// series, or if it would add a series beyond the limit.
+    pub(crate) fn append(&mut self, labels: &Labels, time_ms: i64, sample: Sample) {
+        let Some(position) = self.series.find(labels).or_else(|| self.insert(labels)) else {
+            self.dropped += 1;
+            self.losses += 1;
+            return;
+        };
+        self.prefetch_after(position);
+        let samples = &mut self.series[position].samples;
+        if samples.back().is_some_and(|(last, _)| *last >= time_ms) {
+            self.dropped += 1;
+            return;
+        }
+        // Doubling could exceed the memory limit by far, because all series grow at the same time.
+        if samples.len() == samples.capacity() {
+            samples.reserve_exact(samples.len() / 8 + 2);
+        }
+        samples.push_back((time_ms, sample));
+    }
+
+    /// Requests the samples of a series that is soon visited after the one at `position`. Series are
+    /// usually visited in the order of their positions.
+    #[inline]
+    pub(super) fn prefetch_after(&self, position: usize) {
+        let upcoming = (position + prefetch::BATCH).min(self.series.len() - 1);
+        let samples = &self.series[upcoming].samples;
+        for sample in [samples.front(), samples.back()].into_iter().flatten() {
+            prefetch::value(sample);
+        }
+    }
+
+    /// Adds an empty series and returns its position, unless a limit has been reached.
+    fn insert(&mut self, labels: &Labels) -> Option<usize> {
+        if self.is_full || self.series.len() >= MAX_RECORDED_SERIES {
+            return None;
+        }
+        let reach_ms = self.reach.of_series(labels);
+        let series = RecordedSeries { samples: VecDeque::new(), reach_ms };
+        let position = self.series.push(labels.clone(), series);
+        self.add_to_index(position);
+        Some(position)
+    }
+
+    /// Removes the series at `position`, and moves the last series there.
+    pub(super) fn swap_remove(&mut self, position: usize) {
+        let last = self.series.len() - 1;
+        self.remove_from_index(position);
+        self.remove_from_index(last);
+        self.series.swap_remove(position);
+        if position < last {
+            self.add_to_index(position);
+        }
+    }
+
+    fn add_to_index(&mut self, position: usize) {
+        self.version += 1;
+        let metric = self.by_name.entry(name_of(self.series.labels(position)).into()).or_default();
+        metric.positions.insert(position);
+        metric.version = self.version;
+    }
+
+    fn remove_from_index(&mut self, position: usize) {
+        self.version += 1;
+        let name = name_of(self.series.labels(position));
+        let Some(metric) = self.by_name.get_mut(name) else { return };
+        metric.positions.remove(&position);
+        metric.version = self.version;
+        if metric.positions.is_empty() {
+            self.by_name.remove(name);
+        } else if metric.positions.capacity() > 4 * metric.positions.len() {
+            metric.positions.shrink_to_fit();
+        }
+    }
+
+    /// Shifts the timestamps of all samples by the same amount.
+    #[cfg_attr(not(feature = "history"), allow(dead_code, reason = "only a manager has a clock"))]
+    pub(crate) fn shift(&mut self, by_ms: i64) {
+        for (time, _) in self.series.iter_mut().flat_map(|(_, series)| &mut series.samples) {
+            *time += by_ms;
+        }
+    }
+}
+
+fn name_of(labels: &Labels) -> &str {
+    labels.metric().unwrap_or_default()
+}
