@@ -41,8 +41,8 @@ pub trait Inspect {
         }
     }
 
-    /// Returns `true` if `predicate` returns `true` for any selector. `predicate` receives the selector's
-    /// matchers and how far back it reads, in milliseconds.
+    /// Returns `true` if `predicate` returns `true` for any selector. `predicate` receives the
+    /// selector's matchers and how far back it reads, in milliseconds.
     fn any_selector(&self, mut predicate: impl FnMut(&[Matcher], i64) -> bool) -> bool {
         self.root().any_selector(0, &mut predicate)
     }

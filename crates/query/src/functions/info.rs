@@ -94,7 +94,7 @@ fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<In
         let target = target(&labels);
         for Point { step, value } in points {
             let Sample::Float(time) = value else { continue };
-            evaluation.request.take(labels.bytes())?;
+            evaluation.request.charge(labels.bytes())?;
             let others = infos.entry((step, target.clone())).or_default();
             match others.iter_mut().find(|(other, _)| other.metric() == labels.metric()) {
                 Some((other, other_time)) if *other_time == time => {
@@ -111,8 +111,8 @@ fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<In
     Ok(infos)
 }
 
-/// Adds the info labels that `label_matchers` selects. Returns `None` if `label_matchers` requires a label and there is
-/// no info series.
+/// Adds the info labels that `label_matchers` selects. Returns `None` if `label_matchers` requires
+/// a label and there is no info series.
 fn enriched(
     labels: &Labels,
     infos: &[(Labels, f64)],

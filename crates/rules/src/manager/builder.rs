@@ -174,7 +174,7 @@ impl RuleManagerBuilder {
                 if let Some(metrics) = &metrics
                     && (damaged.is_some() || !is_written)
                 {
-                    metrics.unsaved.inc();
+                    metrics.state_failures.inc();
                 }
                 file.found = SavedState { restored, damaged };
                 Some(file)
@@ -196,7 +196,7 @@ impl RuleManagerBuilder {
             priority: Mutex::default(),
             state,
         });
-        evaluator.adopt(&mut evaluator.rules());
+        evaluator.configure_history(&mut evaluator.rules());
         let thread = if handle.is_manual() {
             Worker::without_thread()
         } else {

@@ -39,7 +39,7 @@ tachometer_engine::bundle! {
         /// timestamp.
         dropped: Gauge = "dropped_samples";
         /// Failed attempts to write or read the rule state.
-        pub(super) unsaved: Counter = "state_failures_total";
+        pub(super) state_failures: Counter = "state_failures_total";
     }
 }
 
