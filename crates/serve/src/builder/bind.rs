@@ -10,6 +10,7 @@ use std::io;
 #[cfg(feature = "promql")]
 use std::net::SocketAddr;
 use std::net::{TcpListener, ToSocketAddrs};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
 use tachometer_engine::diagnostics::{Level, Part};
@@ -128,10 +129,16 @@ impl ListenerBuilder {
             Arc::new(engine.handle().condition(Part::Http, format!("{name} works again")));
         let condition = failure.clone();
         let run = move || {
-            if let Err(error) = worker.run() {
-                let advice = "other code may have closed its file descriptors; bind a new listener";
-                condition.raise(Level::Warn, format_args!("{name} has stopped: {error}; {advice}"));
-            }
+            // Custom encoders are application code and may panic. The panic hook reports it.
+            let reason = match catch_unwind(AssertUnwindSafe(|| worker.run())) {
+                Ok(Ok(())) => return,
+                Ok(Err(error)) => {
+                    format!("{error}; other code may have closed its file descriptors")
+                }
+                Err(_) => "its thread panicked; see the panic message on standard error".to_owned(),
+            };
+            let problem = format!("{name} has stopped: {reason}; bind a new listener");
+            condition.raise(Level::Warn, problem);
         };
         let thread = OwnThread::spawn("tachometer-http", attempt, run)?;
         Ok(Listener { address, waker, stopping, thread, _failure: failure })

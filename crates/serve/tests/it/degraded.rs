@@ -8,6 +8,8 @@ use tachometer::{Budget, History, Listener, ManualClock, Registry};
 use tachometer_engine::diagnostics::{Level, Part};
 use tachometer_engine::resources::Room;
 use tachometer_engine::runtime::EngineExt as _;
+use test_support::http::client::Client;
+use test_support::loopback::wait_until;
 use test_support::{by_hand, by_hand_with, own_process};
 
 fn json(responder: &Responder, path: &str) -> Value {
@@ -40,6 +42,77 @@ fn health_lists_problems_and_stays_ready() {
     assert_eq!(json(&responder, "/health/live")["status"], "ok");
     target.clear();
     assert_eq!(json(&responder, "/health")["status"], "ok");
+}
+
+/// Waits until `/health` reports that `listener` has stopped, and returns the reason. Also checks
+/// that dropping the listener ends the problem.
+fn reason_for_stopping(responder: &Responder, listener: Listener) -> String {
+    wait_until("the listener to fail", || json(responder, "/health")["status"] == "degraded");
+    let problems = json(responder, "/health")["degraded"].clone();
+    assert_eq!(problems.as_array().unwrap().len(), 1, "{problems}");
+    assert_eq!(problems[0]["part"], "http");
+    let prefix = format!("the listener on {} has stopped: ", listener.address());
+    let reason = problems[0]["what"].as_str().unwrap().strip_prefix(&prefix);
+    drop(listener);
+    assert_eq!(json(responder, "/health")["status"], "ok");
+    reason.unwrap_or_else(|| panic!("{problems}")).to_owned()
+}
+
+#[test]
+fn a_panic_in_the_listener_thread_is_reported() {
+    let engine = by_hand(&Registry::new());
+    let responder = Responder::new(&engine).unwrap();
+    let builder = Listener::builder().format("text/x-broken", || panic!("a broken encoder"));
+    let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
+    let mut client = Client::connect(listener.local_addr());
+    assert_eq!(client.get("/metrics").status, 200);
+    assert_eq!(json(&responder, "/health")["status"], "ok");
+
+    client.send("GET /metrics HTTP/1.1\r\nHost: test\r\nAccept: text/x-broken\r\n\r\n");
+    assert!(client.has_ended());
+    assert_eq!(
+        reason_for_stopping(&responder, listener),
+        "its thread panicked; see the panic message on standard error; bind a new listener"
+    );
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_failed_poll_is_reported() {
+    use std::fs;
+    use std::os::fd::{AsRawFd as _, RawFd};
+
+    // In a separate process, the only epoll descriptor is the listener's.
+    own_process(|| {
+        let engine = by_hand(&Registry::new());
+        let responder = Responder::new(&engine).unwrap();
+        let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
+        let mut client = Client::connect(listener.local_addr());
+        assert_eq!(client.get("/metrics").status, 200);
+        assert_eq!(json(&responder, "/health")["status"], "ok");
+
+        let mut polls: Vec<RawFd> = Vec::new();
+        for entry in fs::read_dir("/proc/self/fd").unwrap() {
+            let entry = entry.unwrap();
+            let target = fs::read_link(entry.path()).unwrap_or_default();
+            if target.to_str() == Some("anon_inode:[eventpoll]") {
+                polls.push(entry.file_name().to_str().unwrap().parse().unwrap());
+            }
+        }
+        assert_eq!(polls.len(), 1, "{polls:?}");
+        let null = fs::File::open("/dev/null").unwrap();
+        // SAFETY: the listener's descriptor stays open, so the listener can still close it.
+        assert_eq!(unsafe { libc::dup2(null.as_raw_fd(), polls[0]) }, polls[0]);
+        // A poll that is already waiting is unaffected. This ends it, and the next one fails.
+        drop(client);
+        assert_eq!(
+            reason_for_stopping(&responder, listener),
+            format!(
+                "{}; other code may have closed its file descriptors; bind a new listener",
+                std::io::Error::from_raw_os_error(libc::EINVAL)
+            )
+        );
+    });
 }
 
 #[test]
