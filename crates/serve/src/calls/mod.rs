@@ -54,6 +54,16 @@ pub(crate) struct Calls {
     inline_queries: AtomicUsize,
 }
 
+/// Decrements the number of queries in progress when dropped, even if the query panics.
+struct QuerySlot<'a>(&'a AtomicUsize);
+
+impl Drop for QuerySlot<'_> {
+    fn drop(&mut self) {
+        // Relaxed: the count publishes no other data.
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
 impl Calls {
     pub(crate) fn new(api: Option<Box<dyn QueryHandler>>, custom: CustomEndpoints) -> Calls {
         Calls { api, custom, inline_queries: AtomicUsize::new(0) }
@@ -99,9 +109,8 @@ impl Calls {
         }
         // Relaxed: the count publishes no other data.
         let in_progress = self.inline_queries.fetch_add(1, Ordering::Relaxed);
-        let reply = if in_progress < MAX_HTTP_QUERIES { answer() } else { too_many_queries() };
-        self.inline_queries.fetch_sub(1, Ordering::Relaxed);
-        reply
+        let _slot = QuerySlot(&self.inline_queries);
+        if in_progress < MAX_HTTP_QUERIES { answer() } else { too_many_queries() }
     }
 
     /// Handles a call within `timeout`. Fails soon after `requester` is dropped.

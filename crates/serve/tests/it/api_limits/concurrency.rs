@@ -188,3 +188,18 @@ fn alerts_and_the_dashboard_do_not_wait_for_queries() {
     let mut cheap = open_dashboard("vector(42)");
     cheap.read_a_little();
 }
+
+#[test]
+fn panicking_calls_do_not_use_up_the_query_limit_of_a_responder() {
+    let engine = test_support::by_hand(&tachometer::Registry::new());
+    let responder = tachometer::Listener::builder()
+        .endpoint("/broken", |_| std::panic::resume_unwind(Box::new("a broken endpoint")))
+        .endpoint("/working", |_| Ok(tachometer::serve::EndpointAnswer::json("1")))
+        .responder(&engine)
+        .unwrap();
+    for _ in 0..MAX_HTTP_QUERIES {
+        let call = std::panic::AssertUnwindSafe(|| responder.respond("GET", "/broken", []));
+        assert!(std::panic::catch_unwind(call).is_err());
+    }
+    assert_eq!(responder.respond("GET", "/working", []).status(), 200);
+}
