@@ -78,8 +78,7 @@ fn name_of<T: PartialEq>(names: &[(&'static str, T)], value: T) -> &'static str 
 
 /// The OpenMetrics family name of [`REJECTED`], which omits the `_total` suffix.
 const REJECTED_FAMILY: &str = "tachometer_rejected_records";
-const REJECTED_HELP: &str =
-    "What static handles recorded that could not be registered as they stand.";
+const REJECTED_HELP: &str = "Updates of static handles that could not be registered.";
 
 /// Encodes snapshots in one format.
 ///

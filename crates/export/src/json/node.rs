@@ -139,13 +139,13 @@ impl Node<'_> {
 
     /// Returns an unsigned integer, written as a number or a string.
     pub fn unsigned(&self) -> Result<u64, Error> {
-        self.digits(self.as_u64(), "an integer from 0 to 2^64-1, as a number or a string,")
+        self.digits(self.as_u64(), "an integer from 0 to 2^64-1 (as a number or a string)")
     }
 
     pub(crate) fn signed(&self) -> Result<i64, Error> {
         self.digits(
             self.value.as_number().and_then(|number| number.as_i64()),
-            "an integer from -2^63 to 2^63-1, as a number or a string,",
+            "an integer from -2^63 to 2^63-1 (as a number or a string)",
         )
     }
 
@@ -166,7 +166,10 @@ impl Node<'_> {
 
     /// Returns a histogram's sum, which is bounded by the maximum count times the maximum value.
     pub(crate) fn sum(&self) -> Result<u128, Error> {
-        let sum = self.digits(self.as_u64().map(u128::from), "an integer, as a string,")?;
+        let sum = self.digits(
+            self.as_u64().map(u128::from),
+            "a non-negative integer (as a number or a string)",
+        )?;
         let max = u128::from(MAX_JSON_COUNT) << 64;
         if sum > max { Err(self.error(format!("the value exceeds {max}"))) } else { Ok(sum) }
     }

@@ -267,7 +267,8 @@ fn read_float_histogram(
         return Err(list.error(format!("expected {} counts, one for each bound", bounds.len())));
     }
     if !cumulative.iter().chain([&count]).is_sorted() {
-        return Err(list.error(format!("the counts must not fall, nor exceed the count, {count}")));
+        return Err(list
+            .error(format!("the counts must not decrease or exceed the total count of {count}")));
     }
     let detail = read_histogram(&node.field("detail")?, unit, allowance)?;
     charge(allowance, explicit_bytes(bounds), node)?;

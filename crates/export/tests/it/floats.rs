@@ -218,8 +218,8 @@ fn json_round_trips_float_metrics_and_uses_version_2_only_for_them() {
         ("[-1,0.3]", "[-1,\"+Inf\"]", "bounds: a list of at most"),
         ("\"bounds\"", "\"other\"", "the field \"bounds\" is missing"),
         ("[1,3]", "[1]", "cumulative: expected 2 counts"),
-        ("[1,3]", "[3,1]", "cumulative: the counts must not fall"),
-        ("[1,3]", "[1,4]", "nor exceed the count, 3"),
+        ("[1,3]", "[3,1]", "cumulative: the counts must not decrease"),
+        ("[1,3]", "[1,4]", "exceed the total count of 3"),
         ("\"count\":3", "\"count\":\"18446744073709551615\"", "count: the value exceeds"),
     ] {
         let found = JsonSnapshot::parse(page.replace(valid, invalid).as_bytes()).unwrap_err();

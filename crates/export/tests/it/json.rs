@@ -203,7 +203,7 @@ fn omitted_optional_fields_are_derived() {
         (format!("\"count\":\"{count}\",{HDR}{hdr}\""), ": the field \"sum\" is missing"),
         (
             format!("\"count\":\"{count}\",\"sum\":\"-1\",{HDR}{hdr}\""),
-            ".sum: an integer, as a string, was expected, not \"-1\"",
+            ".sum: a non-negative integer (as a number or a string) was expected, not \"-1\"",
         ),
         (
             format!("\"count\":\"{count}\",\"sum\":\"{}\",{HDR}{hdr}\"", u128::MAX),

@@ -69,7 +69,7 @@ pub(super) fn answer(
         parameter_names.iter().filter_map(|name| Some((*name, form.first(name)?))).collect();
     let is_too_long = |query: &str| query.len() > MAX_QUERY_BYTES;
     if parameter_names.contains(&"query") && form.first("query").is_some_and(is_too_long) {
-        let reason = format!("more than {MAX_QUERY_BYTES} bytes in a query; split it");
+        let reason = format!("the query exceeds {MAX_QUERY_BYTES} bytes; split it");
         return Err(ApiError::parameter("query", reason));
     }
     if shape == Shape::Result {

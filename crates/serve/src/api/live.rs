@@ -142,8 +142,9 @@ impl Api {
         let queries: Vec<&str> = form.all("query").collect();
         let heatmaps: Vec<&str> = form.all("heatmap").collect();
         if queries.len() + heatmaps.len() > MAX_HTTP_LIVE_QUERIES {
-            let reason =
-                format!("more than {MAX_HTTP_LIVE_QUERIES} queries and heat maps in one dashboard");
+            let reason = format!(
+                "a dashboard can have at most {MAX_HTTP_LIVE_QUERIES} queries and heat maps"
+            );
             return Err(ApiError::bad_data(reason));
         }
         let quantiles = quantiles(form)?;

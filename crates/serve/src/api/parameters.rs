@@ -32,8 +32,7 @@ pub(super) fn parse_range(form: &Form) -> Result<((i64, i64), i64), ApiError> {
     let step = times::duration(step).map_err(|reason| ApiError::parameter("step", reason))?;
     let step_ms = step / 1_000_000;
     if step_ms <= 0 {
-        let reason = "zero or negative query resolution step widths are not accepted, nor those below a millisecond. \
-                   Try a positive integer";
+        let reason = "the step must be at least one millisecond";
         return Err(ApiError::parameter("step", reason));
     }
     if (end - start) / step_ms >= MAX_QUERY_STEPS as i64 {

@@ -100,7 +100,7 @@ impl Server {
                 return Err(CallError { error, text: Some(text) });
             }
             (404 | 405, None) => {
-                denied("there is no such endpoint; check the URL's path, which precedes /api/v1")
+                denied("there is no such endpoint; check the part of the URL before /api/v1")
             }
             (429, None) => denied("the backend is limiting the rate of requests"),
             (502..=504, None) => denied("the backend is starting, or a proxy cannot reach it"),

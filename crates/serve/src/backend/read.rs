@@ -72,7 +72,7 @@ fn parse_success<T>(
     }
     // VictoriaMetrics: a node did not respond.
     if root.get("isPartial").and_then(Json::as_bool) == Some(true) {
-        partial_reason.get_or_insert_with(|| "isPartial is true".to_owned());
+        partial_reason.get_or_insert_with(|| "the response sets isPartial".to_owned());
     }
     match optional_field(root, "data") {
         Some(data) if status == "success" => Ok((read(data, &allowance)?, partial_reason)),
@@ -178,7 +178,7 @@ fn histogram_point(
             [Some(_boundaries), Some(lower), Some(upper), Some(count), None] => {
                 Ok(Bucket { lower: number(lower)?, upper: number(upper)?, count: number(count)? })
             }
-            _ => Err(type_error("a bucket", "a list of four")),
+            _ => Err(type_error("a bucket", "a list of four elements")),
         }
     };
     allowance.take(size_of::<Distribution>())?;
@@ -208,7 +208,7 @@ fn instant_sample(series: Json<'_>, allowance: &Allowance) -> Result<InstantSamp
             }
             (None, Some(pair)) => histogram_point(pair, allowance)
                 .map(|(time, value)| (time, Sample::Histogram(value)))?,
-            _ => return Err("a series has one value".to_owned()),
+            _ => return Err("a series must have either a value or a histogram".to_owned()),
         };
     Ok(InstantSample { labels, time_ms, value })
 }

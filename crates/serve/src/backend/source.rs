@@ -27,10 +27,10 @@ impl Source for Backend {
         let ranges = match self.query_instant_complete(&format!("{selector}[{window}ms]"), to_ms)? {
             Answer::Matrix(ranges) if ranges.is_empty() => return Ok(Vec::new()),
             Answer::Matrix(ranges) => ranges,
-            _ => return Err(self.unexpected_result_type("samples of a range")),
+            _ => return Err(self.unexpected_result_type("a range vector")),
         };
         let Answer::Vector(present) = self.query_instant_complete(&selector, to_ms)? else {
-            return Err(self.unexpected_result_type("series at a moment"));
+            return Err(self.unexpected_result_type("an instant vector"));
         };
         let present: HashSet<Labels> = present.into_iter().map(|sample| sample.labels).collect();
         let to_series = |range: SampleRange| {
@@ -116,7 +116,7 @@ impl Backend {
     }
 
     fn unexpected_result_type(&self, expected: &str) -> QueryError {
-        QueryError::Source { reason: format!("{} has no {expected}", self.address()) }
+        QueryError::Source { reason: format!("{} did not return {expected}", self.address()) }
     }
 
     fn fetch_names(

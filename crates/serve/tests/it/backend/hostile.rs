@@ -207,7 +207,7 @@ fn forwards_only_standard_and_configured_parameters() {
     let (status, raw) =
         crate::backend::ask(proxy.address(), "POST", "/api/v1/query", head, body.as_bytes())
             .unwrap();
-    assert!(status == 400 && raw.contains("bytes in a query"), "{raw}");
+    assert!(status == 400 && raw.contains("the query exceeds"), "{raw}");
     for target in [
         "query?query=1&time=x",
         "query?query=1&timeout=x",
