@@ -57,10 +57,13 @@ fn a_snapshot_round_trips() {
     assert_same(&JsonSnapshot::parse(&to_json(&snapshot)).unwrap(), &snapshot);
     // The encoder caches its template, and renders it again when series are added.
     let mut encoder = JsonEncoder::new();
+    let initial_len = snapshot.len();
     for round in 0..3 {
         registry.counter(&format!("late_{round}_total"), "Late.").unwrap().add(1);
-        registry.histogram("size", "Sizes.").err();
+        // `size` already has fixed buckets, so this definition is rejected and adds no series.
+        assert!(matches!(registry.histogram("size", "Sizes."), Err(Error::Conflict { .. })));
         let snapshot = engine.refresh();
+        assert_eq!(snapshot.len(), initial_len + round + 1);
         assert_same(&JsonSnapshot::parse(&encoder.to_vec(&snapshot)).unwrap(), &snapshot);
     }
     let empty_snapshot = by_hand(&Registry::new()).refresh();
