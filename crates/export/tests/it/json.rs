@@ -230,11 +230,7 @@ fn omitted_optional_fields_are_derived() {
     for (fields, reason) in invalid {
         let error = JsonSnapshot::parse(&external_json(&fields)).unwrap_err().to_string();
         let prefix = "cannot read this JSON snapshot at $.families[0].series[0].value";
-        assert!(
-            error.starts_with(&format!("{prefix}{reason}")) || error.contains(reason),
-            "{error}"
-        );
-        assert!(error.starts_with(prefix), "{error}");
+        assert!(error.starts_with(&format!("{prefix}{reason}")), "{error}");
     }
 }
 
