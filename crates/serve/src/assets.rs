@@ -109,6 +109,7 @@ impl Asset {
 }
 
 /// A compressed file and its `ETag`.
+#[derive(Clone)]
 struct Compressed {
     bytes: Arc<Vec<u8>>,
     etag: String,
@@ -129,18 +130,14 @@ fn compressed_file(index: usize, coding: Coding) -> Option<&'static Compressed> 
 }
 
 pub(super) fn reply(request: &AssetRequest) -> Reply {
-    let (content_type, bytes, etag) = match &request.asset {
+    let (content_type, compressed) = match &request.asset {
         Asset::Index { root } => {
-            let page = INDEX.replace(ROOT, root);
-            let Some(page) = compress(page.as_bytes(), request.coding) else {
-                return out_of_memory();
-            };
-            (HTML, page.bytes, page.etag)
+            (HTML, compress(INDEX.replace(ROOT, root).as_bytes(), request.coding))
         }
-        Asset::File(index) => match compressed_file(*index, request.coding) {
-            Some(file) => (FILES[*index].1, file.bytes.clone(), file.etag.clone()),
-            None => return out_of_memory(),
-        },
+        Asset::File(index) => (FILES[*index].1, compressed_file(*index, request.coding).cloned()),
+    };
+    let Some(Compressed { bytes, etag }) = compressed else {
+        return Reply::error(Code::Unavailable, "not enough memory to compress the dashboard");
     };
     let is_cached = request
         .if_none_match
@@ -167,10 +164,6 @@ pub(super) fn reply(request: &AssetRequest) -> Reply {
         headers.push(("Content-Encoding", coding.to_owned()));
     }
     Reply { code: Code::Ok, headers, body: Body::Shared(bytes), reservation: None }
-}
-
-fn out_of_memory() -> Reply {
-    Reply::error(Code::Unavailable, "not enough memory to compress the dashboard")
 }
 
 /// Whether `etag` matches an `If-None-Match` list by weak comparison (RFC 9110, 13.1.2).

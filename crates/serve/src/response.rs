@@ -13,6 +13,7 @@ use tachometer_engine::resources::Room;
 const MAX_INLINE_BYTES: usize = 16 << 10;
 
 /// Data that has yet to be sent to a client.
+#[derive(Default)]
 pub(super) struct Outbox {
     /// The head and a short body, or one chunk of a streaming body.
     text: Vec<u8>,
@@ -62,14 +63,7 @@ impl Outbox {
         // file.
         let length = (reply.code != Code::NotModified).then(|| reply.body.length());
         let text = format_head(&reply, length, keep_alive);
-        let mut out = Outbox {
-            text,
-            shared_body: None,
-            scrape_id: None,
-            streaming: None,
-            sent: 0,
-            reservation: reply.reservation,
-        };
+        let mut out = Outbox { text, reservation: reply.reservation, ..Outbox::default() };
         match reply.body {
             _ if is_head => {}
             Body::Scrape(scrape) => {
@@ -89,14 +83,7 @@ impl Outbox {
     /// Starts a response that ends when the connection closes.
     pub(super) fn stream(reply: &Reply, preamble: &[u8]) -> Outbox {
         let text = [&format_head(reply, None, false), preamble].concat();
-        Outbox {
-            text,
-            shared_body: None,
-            scrape_id: None,
-            streaming: None,
-            sent: 0,
-            reservation: None,
-        }
+        Outbox { text, ..Outbox::default() }
     }
 
     /// Returns the ID of the scrape response that this outbox keeps in memory.

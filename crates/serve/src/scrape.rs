@@ -4,6 +4,7 @@ use super::coding::Coding;
 use super::formats::Formats;
 use super::query::Query;
 use super::service::Service;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 use tachometer_engine::Snapshot;
@@ -67,24 +68,7 @@ pub(super) struct ScrapeRenderer {
 /// The last response for each format and coding. Cleared when another request needs the memory.
 #[derive(Default)]
 struct ScrapeCache {
-    entries: Mutex<Vec<(usize, Scrape)>>,
-}
-
-impl ScrapeCache {
-    fn get(&self, format: usize, coding: Coding) -> Option<Scrape> {
-        let entries = self.entries.lock();
-        entries
-            .iter()
-            .find(|(f, scrape)| (*f, scrape.coding) == (format, coding))
-            .map(|entry| entry.1.clone())
-    }
-
-    fn remove(&self, format: usize, coding: Coding) -> Option<Scrape> {
-        let mut entries = self.entries.lock();
-        let index =
-            entries.iter().position(|(f, scrape)| (*f, scrape.coding) == (format, coding))?;
-        Some(entries.swap_remove(index).1)
-    }
+    entries: Mutex<HashMap<(usize, Coding), Scrape>>,
 }
 
 impl Cache for ScrapeCache {
@@ -97,10 +81,8 @@ impl ScrapeRenderer {
     pub(super) fn new(service: &Service) -> ScrapeRenderer {
         let formats = service.config.formats.clone();
         let encoders = (0..formats.len()).map(|_| None).collect();
-        let (sums, cache) = (
-            LabelSums::new(&service.engine, &service.config.sum_over),
-            Arc::<ScrapeCache>::default(),
-        );
+        let sums = LabelSums::new(&service.engine, &service.config.sum_over);
+        let cache = Arc::<ScrapeCache>::default();
         let weak = Arc::downgrade(&cache);
         register_cache(weak);
         ScrapeRenderer {
@@ -138,7 +120,8 @@ impl ScrapeRenderer {
         coding: Coding,
     ) -> Scrape {
         let is_current = |scrape: &Scrape| scrape.generation == snapshot.0.generation();
-        if let Some(scrape) = self.cache.get(format, coding).filter(is_current) {
+        let cached = self.cache.entries.lock().get(&(format, coding)).cloned();
+        if let Some(scrape) = cached.filter(is_current) {
             return Scrape { taken_at: snapshot.1, ..scrape };
         }
         let scrape = if coding == Coding::Identity {
@@ -150,13 +133,13 @@ impl ScrapeRenderer {
                 None => return uncompressed,
             }
         };
-        self.cache.remove(format, coding);
-        self.cache.entries.lock().push((format, scrape.clone()));
+        self.cache.entries.lock().insert((format, coding), scrape.clone());
         scrape
     }
 
     fn encode(&mut self, snapshot: &TimedSnapshot, format: usize) -> Scrape {
-        let mut bytes = match self.cache.remove(format, Coding::Identity) {
+        let previous = self.cache.entries.lock().remove(&(format, Coding::Identity));
+        let mut bytes = match previous {
             Some(scrape) => match Arc::try_unwrap(scrape.bytes) {
                 Ok(bytes) => bytes,
                 // A connection is still sending the old response.

@@ -19,10 +19,6 @@ use tachometer_engine::columns::{is_counter, is_gauge};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot};
 
-/// The prefix and suffix that enclose the parts of a request.
-pub(super) const OPEN: &[u8] = b"{\"resourceMetrics\":[";
-pub(super) const CLOSE: &[u8] = b"]}";
-
 #[derive(Debug, Default)]
 pub(super) struct Json {
     /// The prefix of a part, up to its first metric.
@@ -33,6 +29,9 @@ pub(super) struct Json {
 }
 
 impl Format for Json {
+    const OPEN: &'static [u8] = b"{\"resourceMetrics\":[";
+    const CLOSE: &'static [u8] = b"]}";
+
     fn begin_layout(&mut self, settings: &Settings, _: &Layout) {
         self.metrics.clear();
         let part = &mut self.part;
@@ -66,14 +65,6 @@ impl Format for Json {
             points.push(from..self.metrics.len());
         }
         text
-    }
-
-    fn open(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(OPEN);
-    }
-
-    fn close(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(CLOSE);
     }
 
     fn open_part(&self, out: &mut Vec<u8>, first: bool) {

@@ -62,6 +62,10 @@ pub(super) struct Point {
 /// An OTLP encoding. Bytes that depend only on the layout are rendered once, and the rest are
 /// written for each snapshot.
 pub(super) trait Format {
+    /// The prefix and suffix that enclose the parts of a request.
+    const OPEN: &'static [u8] = b"";
+    const CLOSE: &'static [u8] = b"";
+
     /// Clears all cached state, and renders the resource and scope for `layout`.
     fn begin_layout(&mut self, settings: &Settings, layout: &Layout);
 
@@ -73,10 +77,6 @@ pub(super) trait Format {
         series: &[&SeriesLayout],
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize>;
-
-    /// Opens a request, which `close` ends.
-    fn open(&self, _: &mut Vec<u8>) {}
-    fn close(&self, _: &mut Vec<u8>) {}
 
     /// Opens a `ResourceMetrics` with one `ScopeMetrics`. Pass the offset at which the part starts
     /// to `close_part`.

@@ -1,6 +1,7 @@
 //! Splits a snapshot into requests of a limited size, and tracks which of them were delivered.
 
-use super::{Encoding, OtlpEncoder, Temporality, json};
+use super::plan::Format as _;
+use super::{Encoding, Json, OtlpEncoder, Protobuf, Temporality};
 use crate::Encoder as _;
 use tachometer_engine::Snapshot;
 
@@ -45,8 +46,8 @@ impl OtlpRequests {
     pub fn encode(&mut self, snapshot: &Snapshot, max_bytes: usize) -> Vec<Vec<u8>> {
         let encoded = self.encoder.to_vec(snapshot);
         let (open, close) = match self.encoder.encoding {
-            Encoding::Protobuf(_) => (&b""[..], &b""[..]),
-            Encoding::Json(_) => (json::OPEN, json::CLOSE),
+            Encoding::Protobuf(_) => (Protobuf::OPEN, Protobuf::CLOSE),
+            Encoding::Json(_) => (Json::OPEN, Json::CLOSE),
         };
         let part_ends = &self.encoder.part_ends;
         let (mut bodies, mut from) = (Vec::new(), open.len());
@@ -91,7 +92,7 @@ impl OtlpRequests {
         for &(to, delivered) in &self.requests {
             for metric in plan.metrics[from..to].iter().filter(|_| !delivered) {
                 let points = &plan.points[metric.points.clone()];
-                for point in points.iter() {
+                for point in points {
                     cursor.rollback_series(metric.kind, point.value);
                 }
             }

@@ -125,7 +125,7 @@ impl<F: Format> Walk<'_, F> {
     pub(super) fn write(&mut self, sink: &mut Sink<'_>) -> io::Result<()> {
         let (plan, ended) = (self.plan, self.ended);
         let time = nanoseconds(self.snapshot.unix_time());
-        self.format.open(sink.buffer);
+        sink.buffer.extend_from_slice(F::OPEN);
         let mut parts = Parts::default();
         self.part_ends.clear();
         for (index, metric) in plan.metrics.iter().enumerate() {
@@ -154,7 +154,7 @@ impl<F: Format> Walk<'_, F> {
         }
         parts.close(self.format, sink.buffer);
         self.part_ends.push((sink.buffer.len(), plan.metrics.len()));
-        self.format.close(sink.buffer);
+        sink.buffer.extend_from_slice(F::CLOSE);
         Ok(())
     }
 

@@ -18,18 +18,13 @@
 //! target's expression, `$window` is a placeholder for the window of a rate. The query API accepts
 //! it as is.
 
-use super::{ApiError, Data};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tachometer_engine::Kind;
 use tachometer_engine::declare::{Alert, Bundle, Panel, PanelKind, PanelUnit, Series, WINDOW};
 
-pub(super) fn data(bundles: &[Arc<Bundle>]) -> Data {
-    let values: Vec<Value> = bundles.iter().map(|bundle| bundle_json(bundle)).collect();
-    let text = serde_json::to_string(&values);
-    // This cannot fail: the values are strings, numbers and maps with string keys.
-    let text = text.map_err(|reason| ApiError { kind: "internal", reason: reason.to_string() })?;
-    Ok(text)
+pub(super) fn data(bundles: &[Arc<Bundle>]) -> String {
+    Value::from_iter(bundles.iter().map(|bundle| bundle_json(bundle))).to_string()
 }
 
 fn bundle_json(bundle: &Bundle) -> Value {

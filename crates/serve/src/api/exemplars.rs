@@ -1,7 +1,7 @@
 //! `/api/v1/query_exemplars`: the exemplars of the histograms that an expression selects. They come
 //! from the latest snapshot, because the history does not store exemplars.
 
-use super::parameters::{query, time};
+use super::parameters::{matches_any, query, time};
 use super::write::{number, to_json};
 use super::{Api, ApiError, Data, Form, times};
 use crate::json::raw;
@@ -35,10 +35,7 @@ impl Api {
             let labels = [name.clone(), format!("{name}_bucket")].into_iter().find_map(|name| {
                 let pairs = series.labels.iter().map(|(name, value)| (&**name, &**value));
                 let labels = Labels::new(pairs.chain([(METRIC_NAME, &*name)]));
-                let selects = |selector: &Vec<Matcher>| {
-                    selector.iter().all(|matcher| matcher.matches(&labels))
-                };
-                selectors.iter().any(selects).then_some(labels)
+                matches_any(&selectors, &labels).then_some(labels)
             })?;
             let divisor = definition.unit.divisor() as f64;
             let in_range = |exemplar: &&Exemplar| {

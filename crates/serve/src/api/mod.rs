@@ -348,7 +348,7 @@ impl Api {
             Endpoint::ParseQuery => syntax::parse(form),
             Endpoint::Rules => self.rules_provider()?.rules(form),
             Endpoint::Alerts => Ok(format!("{{\"alerts\":{}}}", self.rules_provider()?.alerts()?)),
-            Endpoint::Bundles => bundles::data(&self.dashboard.bundles()),
+            Endpoint::Bundles => Ok(bundles::data(&self.dashboard.bundles())),
             Endpoint::Heatmap => self.heatmap(context, form),
             Endpoint::Live => self.tick(request, context, form),
             Endpoint::Status(name) => self.status(name, request, form),

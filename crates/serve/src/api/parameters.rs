@@ -5,7 +5,7 @@ use crate::query::excerpt;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tachometer_query::syntax::Inspect;
-use tachometer_query::{Context, Matcher, Query, QueryError, Settings};
+use tachometer_query::{Context, Labels, Matcher, Query, QueryError, Settings};
 use tachometer_support::limits::MAX_QUERY_STEPS;
 
 pub(super) fn time(form: &Form, name: &str) -> Result<Option<i64>, ApiError> {
@@ -94,6 +94,11 @@ pub(super) fn selection(form: &Form) -> Result<Selection, ApiError> {
         Ok(matchers.to_vec())
     });
     Ok((matchers.collect::<Result<_, _>>()?, (start, end)))
+}
+
+/// Whether `labels` satisfy all matchers of at least one selector.
+pub(super) fn matches_any(selectors: &[Vec<Matcher>], labels: &Labels) -> bool {
+    selectors.iter().any(|selector| selector.iter().all(|matcher| matcher.matches(labels)))
 }
 
 pub(super) fn limit(form: &Form) -> Result<usize, ApiError> {

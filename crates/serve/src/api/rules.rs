@@ -2,7 +2,7 @@
 //! last evaluation and never wait for the next.
 
 use super::causes::{Entry, summarize};
-use super::parameters::selection;
+use super::parameters::{matches_any, selection};
 use super::write::{plain, quoted, to_json};
 use super::{ActiveAlerts, ApiError, Data, Form, Listing, RulesProvider};
 use crate::events::{Events, LazyEvent};
@@ -204,12 +204,7 @@ impl<'a> RuleFilter<'a> {
     fn matches_rule(&self, rule: &Rule) -> bool {
         self.alerts.is_none_or(|alerts| alerts == rule.is_alert())
             && (self.names.is_empty() || self.names.contains(&rule.name()))
-            && (self.labels.is_empty() || {
-                let labels = Labels::new(rule.labels());
-                self.labels
-                    .iter()
-                    .any(|selector| selector.iter().all(|matcher| matcher.matches(&labels)))
-            })
+            && (self.labels.is_empty() || matches_any(&self.labels, &Labels::new(rule.labels())))
     }
 }
 

@@ -5,13 +5,13 @@
 //!   "duration":0.31,"stages":[{"name":"waiting","duration":0.01},{"name":"log_write","duration":0.3}]}]
 //! ```
 
-use super::parameters::{limit, selection, time};
+use super::parameters::{limit, matches_any, selection, time};
 use super::write::to_json;
 use super::{Api, ApiError, Data, Form};
 use crate::json::{Json, Value, list, object};
 use std::cmp::Reverse;
 use tachometer_engine::SlowOperation;
-use tachometer_query::{Labels, METRIC_NAME, Matcher, Request};
+use tachometer_query::{Labels, METRIC_NAME, Request};
 
 const DEFAULT_RANGE_MS: i64 = 5 * 60 * 1_000;
 const DEFAULT_LIMIT: usize = 20;
@@ -28,8 +28,7 @@ impl Api {
         let (metric, (selectors, _)) = (form.first("metric"), selection(form)?);
         let is_selected = |operation: &SlowOperation| {
             let labels = Labels::new(operation.labels().chain([(METRIC_NAME, operation.metric())]));
-            let selects = |all: &Vec<Matcher>| all.iter().all(|matcher| matcher.matches(&labels));
-            selectors.is_empty() || selectors.iter().any(selects)
+            selectors.is_empty() || matches_any(&selectors, &labels)
         };
         let mut all = self.source.slowest_operations(start, end)?;
         all.retain(|operation| metric.is_none_or(|metric| metric == operation.metric()));

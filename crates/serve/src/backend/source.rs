@@ -56,11 +56,7 @@ impl Source for Backend {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<String>, QueryError> {
-        if !is_label_name(name) {
-            return Err(QueryError::Invalid {
-                reason: format!("{name:?} is not a valid label name"),
-            });
-        }
+        check_label_name(name)?;
         let path = format!("/api/v1/label/{name}/values");
         self.fetch_names(&path, false, matchers, (from_ms, to_ms))
     }
@@ -138,16 +134,19 @@ impl Backend {
     }
 }
 
+fn check_label_name(name: &str) -> Result<(), QueryError> {
+    if !is_label_name(name) {
+        return Err(QueryError::Invalid { reason: format!("{name:?} is not a valid label name") });
+    }
+    Ok(())
+}
+
 /// Formats matchers as a PromQL selector, which needs at least one non-empty matcher.
 pub(super) fn selector(matchers: &[Matcher]) -> Result<String, QueryError> {
     let mut parts = Vec::with_capacity(matchers.len() + 1);
     for matcher in matchers {
         let (name, op) = (matcher.name(), matcher.op().as_str());
-        if !is_label_name(name) {
-            return Err(QueryError::Invalid {
-                reason: format!("{name:?} is not a valid label name"),
-            });
-        }
+        check_label_name(name)?;
         let value = matcher.value().replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
         parts.push(format!("{name}{op}\"{value}\""));
     }
