@@ -12,6 +12,7 @@ use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, History, Listener, ManualClock, Registry, Unit};
 use test_support::http::client::{Client, get};
 
+const TYPES: &str = include_str!("types.ts");
 const START: u64 = 1_700_000_000;
 const RULES: &str = "groups: [{name: g, rules: [{record: 'a:b', expr: level, labels: {x: y}}, {alert: High, expr: level > 1}]}]";
 
@@ -20,9 +21,10 @@ fn types_directory() -> std::path::PathBuf {
     test_support::folders::tool("grafana-prometheus")
 }
 
-/// Declares each response as a constant of its type, and returns the compiler's errors.
+/// Declares each response as a constant of its type, on one line each after [`TYPES`], and returns
+/// the compiler's errors.
 fn type_errors(types_dir: &Path, name: &str, responses: &[(&str, String)]) -> String {
-    let mut program = include_str!("types.ts").to_owned();
+    let mut program = TYPES.to_owned();
     for (index, (type_name, response)) in responses.iter().enumerate() {
         writeln!(program, "export const answer{index}: {type_name} = {response};").unwrap();
     }
@@ -150,7 +152,7 @@ fn responses_match_the_data_source_types() {
     assert_eq!(exemplar["labels"]["trace_id"], "07".repeat(16), "{exemplars}");
 }
 
-/// Shows that the type check can fail.
+/// Shows that the type check can fail: each response is rejected for its own defect.
 #[test]
 #[ignore = "needs TypeScript and Grafana's types"]
 fn type_check_rejects_wrong_responses() {
@@ -159,22 +161,38 @@ fn type_check_rejects_wrong_responses() {
         (
             "Query",
             r#"{"status":"success","data":{"resultType":"vector","result":[{"metric":{},"value":[1,2]}]}}"#,
+            "Type 'number' is not assignable to type 'string'",
         ),
-        ("Metadata", r#"{"status":"success","data":{"a":{"type":"counter","help":""}}}"#),
-        ("Labels", r#"{"status":"success","data":[1]}"#),
-        ("BuildInfo", r#"{"status":"success","data":{"version":"3.14.0"}}"#),
-        ("Rules", r#"{"status":"success","data":{"groups":[{"name":"g"}]}}"#),
+        (
+            "Metadata",
+            r#"{"status":"success","data":{"a":{"type":"counter","help":""}}}"#,
+            "does not exist in type 'PromMetricsMetadataItem[]'",
+        ),
+        (
+            "Labels",
+            r#"{"status":"success","data":[1]}"#,
+            "Type 'number' is not assignable to type 'string'",
+        ),
+        (
+            "BuildInfo",
+            r#"{"status":"success","data":{"version":"3.14.0"}}"#,
+            "Property 'revision' is missing",
+        ),
+        (
+            "Rules",
+            r#"{"status":"success","data":{"groups":[{"name":"g"}]}}"#,
+            "Property 'file' is missing",
+        ),
     ];
-    let output = type_errors(
-        types_dir,
-        "wrong",
-        &cases.map(|(type_name, response)| (type_name, response.to_owned())),
-    );
-    for index in 0..cases.len() {
-        assert!(
-            output.contains(&format!("answer{index}"))
-                || output.matches("error TS").count() >= cases.len(),
-            "{output}"
-        );
+    let responses = cases.map(|(type_name, response, _)| (type_name, response.to_owned()));
+    let output = type_errors(types_dir, "wrong", &responses);
+    // Each error starts with `wrong.ts(LINE,COLUMN)`, and may continue on further lines.
+    let errors: Vec<&str> = output.split("wrong.ts(").skip(1).collect();
+    assert_eq!(errors.len(), cases.len(), "{output}");
+    let first_line = TYPES.lines().count() + 1;
+    for (index, (type_name, _, reason)) in cases.into_iter().enumerate() {
+        let error = errors[index];
+        assert!(error.starts_with(&format!("{},", first_line + index)), "{type_name}: {output}");
+        assert!(error.contains(reason), "{type_name}: {output}");
     }
 }
