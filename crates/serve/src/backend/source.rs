@@ -27,10 +27,10 @@ impl Source for Backend {
         let ranges = match self.query_instant_complete(&format!("{selector}[{window}ms]"), to_ms)? {
             Answer::Matrix(ranges) if ranges.is_empty() => return Ok(Vec::new()),
             Answer::Matrix(ranges) => ranges,
-            _ => return Err(self.unexpected_result_type("samples of a range")),
+            _ => return Err(self.unexpected_result_type("a range vector")),
         };
         let Answer::Vector(present) = self.query_instant_complete(&selector, to_ms)? else {
-            return Err(self.unexpected_result_type("series at a moment"));
+            return Err(self.unexpected_result_type("an instant vector"));
         };
         let present: HashSet<Labels> = present.into_iter().map(|sample| sample.labels).collect();
         let to_series = |range: SampleRange| {
@@ -56,11 +56,7 @@ impl Source for Backend {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<String>, QueryError> {
-        if !is_label_name(name) {
-            return Err(QueryError::Invalid {
-                reason: format!("{name:?} is not a valid label name"),
-            });
-        }
+        check_label_name(name)?;
         let path = format!("/api/v1/label/{name}/values");
         self.fetch_names(&path, false, matchers, (from_ms, to_ms))
     }
@@ -116,7 +112,7 @@ impl Backend {
     }
 
     fn unexpected_result_type(&self, expected: &str) -> QueryError {
-        QueryError::Source { reason: format!("{} has no {expected}", self.address()) }
+        QueryError::Source { reason: format!("{} did not return {expected}", self.address()) }
     }
 
     fn fetch_names(
@@ -138,16 +134,19 @@ impl Backend {
     }
 }
 
+fn check_label_name(name: &str) -> Result<(), QueryError> {
+    if !is_label_name(name) {
+        return Err(QueryError::Invalid { reason: format!("{name:?} is not a valid label name") });
+    }
+    Ok(())
+}
+
 /// Formats matchers as a PromQL selector, which needs at least one non-empty matcher.
 pub(super) fn selector(matchers: &[Matcher]) -> Result<String, QueryError> {
     let mut parts = Vec::with_capacity(matchers.len() + 1);
     for matcher in matchers {
         let (name, op) = (matcher.name(), matcher.op().as_str());
-        if !is_label_name(name) {
-            return Err(QueryError::Invalid {
-                reason: format!("{name:?} is not a valid label name"),
-            });
-        }
+        check_label_name(name)?;
         let value = matcher.value().replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
         parts.push(format!("{name}{op}\"{value}\""));
     }
