@@ -26,14 +26,14 @@ fn thread_cpu_time() -> Duration {
 }
 
 /// Returns the nanoseconds per update. One update in four is to the histogram.
-fn record(counters: &[Counter], latency: &Histogram) -> f64 {
+fn ns_per_update(counters: &[Counter], latency: &Histogram) -> f64 {
     let began = thread_cpu_time();
     let mut value = 1_u64;
-    for at in 0..UPDATES / 4 {
-        let from = (at as usize * 3) % (counters.len() - 3);
-        counters[from].inc();
-        counters[from + 1].inc();
-        counters[from + 2].inc();
+    for round in 0..UPDATES / 4 {
+        let first = (round as usize * 3) % (counters.len() - 3);
+        counters[first].inc();
+        counters[first + 1].inc();
+        counters[first + 2].inc();
         value = value.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         latency.record(1_000 + (value >> 48));
     }
@@ -41,17 +41,17 @@ fn record(counters: &[Counter], latency: &Histogram) -> f64 {
 }
 
 /// Performs one step of the given kind of abuse.
-fn abuse(kind: &str, step: usize, address: SocketAddr, state: &mut Vec<TcpStream>) {
+fn abuse(kind: &str, step: usize, address: SocketAddr, slow_clients: &mut Vec<TcpStream>) {
     let connect = || TcpStream::connect(address);
     match kind {
         "1,000 clients, a byte a second" => {
-            if state.len() < 1_000 {
+            if slow_clients.len() < 1_000 {
                 let Ok(client) = connect() else { return };
                 let _ = client.set_nonblocking(true);
-                return state.push(client);
+                return slow_clients.push(client);
             }
             let request = b"GET /metrics HTTP/1.1\r\nHost: slow\r\n\r\n";
-            let Some(client) = state.get_mut(step % 1_000) else { return };
+            let Some(client) = slow_clients.get_mut(step % 1_000) else { return };
             // Reconnect a client that the listener has disconnected.
             if client.write(&request[step / 1_000 % request.len()..][..1]).is_err()
                 && let Ok(reconnected) = connect()
@@ -83,14 +83,15 @@ fn abuse(kind: &str, step: usize, address: SocketAddr, state: &mut Vec<TcpStream
 
 fn main() {
     let registry = Registry::new();
-    let counter = |at| registry.counter(&format!("events_{at}_total"), "Events.").expect("fresh");
+    let counter =
+        |at| registry.counter(&format!("events_{at}_total"), "Events.").expect("a new name");
     let counters: Vec<Counter> = (0..64).map(counter).collect();
     let metric = registry.metric("wait_seconds", "Waits.").unit(Unit::Nanoseconds);
-    let latency = metric.histogram().expect("fresh");
+    let latency = metric.histogram().expect("a new name");
     let engine = Engine::builder().registry(&registry).start().expect("a fresh registry");
     let listener = Listener::bind(&engine, "127.0.0.1:0").expect("a port");
     let address = listener.local_addr();
-    record(&counters, &latency);
+    ns_per_update(&counters, &latency);
 
     println!("| abuse | steps | ns a record at rest | under abuse | ratio, median (quartiles) |");
     println!("|---|---:|---:|---:|---:|");
@@ -107,30 +108,31 @@ fn main() {
         let mut trials = Vec::new();
         std::thread::scope(|scope| {
             scope.spawn(|| {
-                let mut state = Vec::new();
+                let mut slow_clients = Vec::new();
                 // Relaxed is enough, because the flags publish no other data.
                 while !is_done.load(Ordering::Relaxed) {
                     if is_abusing.load(Ordering::Relaxed) {
                         let step = steps.fetch_add(1, Ordering::Relaxed);
-                        abuse(kind, step as usize, address, &mut state);
+                        abuse(kind, step as usize, address, &mut slow_clients);
                     } else {
-                        state.clear();
+                        slow_clients.clear();
                         std::thread::sleep(Duration::from_millis(1));
                     }
                 }
             });
             for _ in 0..TRIALS {
-                let rest = record(&counters, &latency);
+                let idle = ns_per_update(&counters, &latency);
                 is_abusing.store(true, Ordering::Relaxed);
                 std::thread::sleep(Duration::from_millis(100));
-                trials.push((rest, record(&counters, &latency)));
+                trials.push((idle, ns_per_update(&counters, &latency)));
                 is_abusing.store(false, Ordering::Relaxed);
                 std::thread::sleep(Duration::from_millis(100));
             }
             is_done.store(true, Ordering::Relaxed);
         });
-        let quantile = |pick: fn(&(f64, f64)) -> f64, at: f64| {
-            let mut all: Vec<f64> = trials.iter().map(pick).collect();
+        // Each trial is a pair of times: idle, and under abuse.
+        let quantile = |value_of: fn(&(f64, f64)) -> f64, at: f64| {
+            let mut all: Vec<f64> = trials.iter().map(value_of).collect();
             all.sort_by(f64::total_cmp);
             all[((all.len() - 1) as f64 * at).round() as usize]
         };

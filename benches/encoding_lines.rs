@@ -13,13 +13,13 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
     let counters: Vec<_> = (0..counters)
         .map(|i| {
             let metric = registry.metric(format!("c{}_total", i % 100), "A counter.");
-            metric.label("index", format!("{i}")).counter().expect("fresh")
+            metric.label("index", format!("{i}")).counter().expect("a new name")
         })
         .collect();
     let histograms: Vec<_> = (0..histograms)
         .map(|i| {
             let metric = registry.metric(format!("h{i}_seconds"), "A histogram.");
-            metric.unit(Unit::Nanoseconds).histogram().expect("fresh")
+            metric.unit(Unit::Nanoseconds).histogram().expect("a new name")
         })
         .collect();
     for histogram in &histograms {

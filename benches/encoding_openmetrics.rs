@@ -14,11 +14,13 @@ fn scrapes(counters: usize, histograms: usize, exemplars: bool) -> Scrapes {
     let (registry, mut series) = (Registry::new(), Series::default());
     for i in 0..counters {
         let metric = registry.metric(format!("c{}_total", i / 10), "A counter.");
-        series.counters.push(metric.label("peer", (i % 10).to_string()).counter().expect("fresh"));
+        series
+            .counters
+            .push(metric.label("peer", (i % 10).to_string()).counter().expect("a new name"));
     }
     for i in 0..histograms {
         let metric = registry.metric(format!("h{}", i / 10), "A histogram.");
-        let histogram = metric.label("peer", (i % 10).to_string()).histogram().expect("fresh");
+        let histogram = metric.label("peer", (i % 10).to_string()).histogram().expect("a new name");
         for value in (1..1_000u64).map(|i| i * i / 10) {
             if exemplars {
                 histogram.record_with_exemplar(value, [1; 16], [2; 8])
@@ -46,23 +48,28 @@ fn measure(c: &mut Criterion, name: &str, mut encoder: impl Encoder, scrapes: &m
 }
 
 fn encoding(c: &mut Criterion) {
-    let bare = || OpenMetricsEncoder::new().created(false);
+    let without_created = || OpenMetricsEncoder::new().created(false);
     let counters = &mut scrapes(COUNTERS, 0, false);
     measure(c, "OpenMetrics, 10,000 counters", OpenMetricsEncoder::new(), counters);
-    measure(c, "OpenMetrics, 10,000 counters, without _created", bare(), counters);
+    measure(c, "OpenMetrics, 10,000 counters, without _created", without_created(), counters);
     measure(c, "Prometheus text, 10,000 counters", TextEncoder::new(), counters);
     let histograms = &mut scrapes(0, HISTOGRAMS, false);
     measure(c, "OpenMetrics, 1,000 histograms", OpenMetricsEncoder::new(), histograms);
-    measure(c, "OpenMetrics, 1,000 histograms, without _created", bare(), histograms);
+    measure(c, "OpenMetrics, 1,000 histograms, without _created", without_created(), histograms);
     measure(c, "Prometheus text, 1,000 histograms", TextEncoder::new(), histograms);
-    let traced = &mut scrapes(0, HISTOGRAMS, true);
-    measure(c, "OpenMetrics, 1,000 histograms with exemplars", OpenMetricsEncoder::new(), traced);
+    let with_exemplars = &mut scrapes(0, HISTOGRAMS, true);
+    measure(
+        c,
+        "OpenMetrics, 1,000 histograms with exemplars",
+        OpenMetricsEncoder::new(),
+        with_exemplars,
+    );
 }
 
 /// Measures the extra cost of recording an exemplar.
 fn recording(c: &mut Criterion) {
     let registry = Registry::new();
-    let histogram = registry.histogram("h", "A histogram.").expect("fresh");
+    let histogram = registry.histogram("h", "A histogram.").expect("a new name");
     let mut value = 0u64;
     c.bench_function("record", |b| {
         b.iter(|| {

@@ -9,12 +9,12 @@ use tachometer::{Encoder, Engine, ManualClock, OtlpEncoder, Registry, Temporalit
 fn scrapes(counters: usize, histograms: usize) -> Scrapes {
     let registry = Registry::new();
     let counters: Vec<_> = (0..counters)
-        .map(|at| registry.counter(&format!("c{at}_total"), "A counter.").expect("fresh"))
+        .map(|at| registry.counter(&format!("c{at}_total"), "A counter.").expect("a new name"))
         .collect();
     let histograms: Vec<_> = (0..histograms)
         .map(|at| {
             let metric = registry.metric(format!("h{at}_seconds"), "A histogram.");
-            metric.unit(Unit::Nanoseconds).histogram().expect("fresh")
+            metric.unit(Unit::Nanoseconds).histogram().expect("a new name")
         })
         .collect();
     for histogram in &histograms {
@@ -55,9 +55,13 @@ fn requests(c: &mut Criterion) {
 fn exemplars(c: &mut Criterion) {
     let registry = Registry::new();
     let metric = registry.metric("wait_seconds", "A histogram.").unit(Unit::Nanoseconds);
-    let histogram = metric.histogram().expect("fresh");
+    let histogram = metric.histogram().expect("a new name");
     let clock = ManualClock::at(Duration::ZERO);
-    let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("fresh");
+    let engine = Engine::builder()
+        .registry(&registry)
+        .manual(&clock)
+        .start()
+        .expect("the registry has no other engine");
     let snapshots: [_; 2] = std::array::from_fn(|_| {
         for bit in 10..20 {
             histogram.record_with_exemplar(1 << bit, [7; 16], [1; 8]);

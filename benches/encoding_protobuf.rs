@@ -15,14 +15,14 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
     let mut series = Series::default();
     for i in 0..counters {
         let metric = registry.metric("requests_total", "Requests.").label("peer", i.to_string());
-        let counter = metric.counter().expect("fresh");
+        let counter = metric.counter().expect("a new name");
         counter.add(i as u64);
         series.counters.push(counter);
     }
     let mut random = 0x9E37_79B9_7F4A_7C15_u64;
     for i in 0..histograms {
         let metric = registry.metric("latency_seconds", "Latency.").unit(Unit::Nanoseconds);
-        let histogram = metric.label("peer", i.to_string()).histogram().expect("fresh");
+        let histogram = metric.label("peer", i.to_string()).histogram().expect("a new name");
         for _ in 0..10_000 {
             // The sum of twelve uniform numbers is approximately normal, and is used as the
             // logarithm.

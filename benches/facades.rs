@@ -23,13 +23,13 @@ impl metrics::CounterFn for NoopCounter {
 
 fn counters(criterion: &mut Criterion, registry: &Registry) {
     let native = registry.counter("own_total", "The engine's own.").expect("a new name");
-    let (noop, kept) =
+    let (noop, retained) =
         (metrics::Counter::from_arc(Arc::new(NoopCounter)), metrics::counter!("kept_total"));
     let (a, b) = (String::from("get"), String::from("/users/{id}"));
     let owned = || (black_box(&a).clone(), black_box(&b).clone());
     criterion.bench_function("counter own", |b| b.iter(|| black_box(&native).add(1)));
     criterion.bench_function("counter nothing", |b| b.iter(|| black_box(&noop).increment(1)));
-    criterion.bench_function("counter kept", |b| b.iter(|| black_box(&kept).increment(1)));
+    criterion.bench_function("counter kept", |b| b.iter(|| black_box(&retained).increment(1)));
     criterion.bench_function("counter!", |b| b.iter(|| metrics::counter!("c_total").increment(1)));
     criterion.bench_function("counter! two labels", |b| {
         b.iter(|| metrics::counter!("l_total", "a" => "b", "c" => "d").increment(1));
@@ -52,19 +52,19 @@ fn counters(criterion: &mut Criterion, registry: &Registry) {
 
 fn gauges_and_histograms(criterion: &mut Criterion, registry: &Registry) {
     let native = registry.gauge("own", "The engine's own.").expect("a new name");
-    let kept = metrics::gauge!("kept");
+    let retained = metrics::gauge!("kept");
     criterion.bench_function("gauge own", |b| b.iter(|| black_box(&native).set(black_box(1.5))));
-    criterion.bench_function("gauge kept", |b| b.iter(|| black_box(&kept).set(black_box(1.5))));
+    criterion.bench_function("gauge kept", |b| b.iter(|| black_box(&retained).set(black_box(1.5))));
     criterion.bench_function("gauge!", |b| b.iter(|| metrics::gauge!("g").set(black_box(1.5))));
 
     let seconds = registry.metric("own_seconds", "The engine's own.").unit(Unit::Nanoseconds);
     let native = seconds.histogram().expect("a new name");
-    let kept = metrics::histogram!("kept_seconds");
+    let retained = metrics::histogram!("kept_seconds");
     criterion.bench_function("histogram own", |b| {
         b.iter(|| black_box(&native).record(black_box(1500)));
     });
     criterion.bench_function("histogram kept", |b| {
-        b.iter(|| black_box(&kept).record(black_box(1.5e-6)));
+        b.iter(|| black_box(&retained).record(black_box(1.5e-6)));
     });
     criterion.bench_function("histogram!", |b| {
         b.iter(|| metrics::histogram!("h_seconds").record(black_box(1.5e-6)));
@@ -75,7 +75,7 @@ fn gauges_and_histograms(criterion: &mut Criterion, registry: &Registry) {
 fn open_telemetry(criterion: &mut Criterion, registry: &Registry) {
     use opentelemetry::{KeyValue, metrics::MeterProvider as _};
     use tachometer::facade::opentelemetry::MeterProvider;
-    let meter = MeterProvider::new(registry).expect("a registry of its own").meter("bench");
+    let meter = MeterProvider::new(registry).expect("an unused registry").meter("bench");
     let attributes = [KeyValue::new("a", "b"), KeyValue::new("c", "d")];
     let counter = meter.u64_counter("otel").build();
     let bound = counter.bind(&attributes);
@@ -96,7 +96,10 @@ fn open_telemetry(criterion: &mut Criterion, registry: &Registry) {
 
 fn facades(criterion: &mut Criterion) {
     let registry = Registry::new();
-    Recorder::new(&registry).expect("a registry of its own").install().expect("the only one");
+    Recorder::new(&registry)
+        .expect("an unused registry")
+        .install()
+        .expect("no other recorder is installed");
     counters(criterion, &registry);
     gauges_and_histograms(criterion, &registry);
     #[cfg(feature = "opentelemetry-bound")]

@@ -6,8 +6,8 @@
 //! - `watch GROUPS SECONDS`: the memory and CPU time of monitoring.
 //! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium
 //!   shows the dashboard.
-//! - `scrape GROUPS`: the size of `/metrics` in full, with `sum_over`, and with the ten worst groups.
-//!   `worst GROUPS` measures only the last.
+//! - `scrape GROUPS`: the size of `/metrics` in full, with `sum_over`, and with the ten worst
+//!   groups. `worst GROUPS` measures only the last.
 //! - `open GROUPS SECONDS`: the CPU time to open a history directory and read its alerts, as
 //!   `tacho open` does, and then to replay the rules, as `tacho open --rules` does.
 //!
@@ -118,7 +118,7 @@ impl Node {
     }
 
     /// Records one second of work, and returns the CPU time of the snapshot after it.
-    fn second(&mut self, second: u64) -> Duration {
+    fn run_one_second(&mut self, second: u64) -> Duration {
         self.work(second);
         let before = cpu_time();
         self.engine.refresh();
@@ -169,7 +169,7 @@ fn shipped_rules() -> Result<RuleFile> {
 }
 
 /// Fails unless every evaluation succeeded and exactly the groups without a leader are firing.
-fn check(manager: &RuleManager, groups: usize) -> Result {
+fn check_alerts(manager: &RuleManager, groups: usize) -> Result {
     manager.read(|rules| {
         let mut all = rules.status().flat_map(|(_, _, rules)| rules);
         if let Some(status) = all.find(|status| status.failures > 0) {
@@ -186,20 +186,21 @@ fn check(manager: &RuleManager, groups: usize) -> Result {
 }
 
 fn watch(groups: usize, seconds: u64) -> Result {
-    let empty = status_bytes("VmRSS:")?;
+    let initial_resident = status_bytes("VmRSS:")?;
     let mut node = Node::start(groups)?;
     let history = History::builder().start(&node.engine)?;
     let manager = RuleManager::builder().file(shipped_rules()?).start(&node.engine, &history)?;
     let (mut times, mut history_bytes) = (Vec::new(), 0);
     for second in 1..=seconds {
-        times.push(node.second(second));
+        times.push(node.run_one_second(second));
         history_bytes = history.bytes().max(history_bytes);
     }
-    check(&manager, groups)?;
-    let (snapshot, peak) = (node.engine.snapshot(), status_bytes("VmHWM:")? - empty);
+    check_alerts(&manager, groups)?;
+    let (snapshot, peak) = (node.engine.snapshot(), status_bytes("VmHWM:")? - initial_resident);
     let steady = &times[times.len() / 2..];
     let mean = steady.iter().sum::<Duration>().as_secs_f64() / steady.len() as f64;
-    let share =
+    // Dividing by 1e7 converts nanoseconds per second to percent.
+    let percent_of_run =
         |name| -> Result<f64> { Ok(snapshot.histogram(name)?.sum() as f64 / 1e7 / seconds as f64) };
     let (from, to) = history.kept().ok_or("the history is empty")?;
     println!("{groups} groups for {seconds} s: {} series", snapshot.len());
@@ -213,15 +214,15 @@ fn watch(groups: usize, seconds: u64) -> Result {
     println!("  CPU time in the second half: {:.1} % of a core", 100.0 * mean);
     println!(
         "  elapsed time over the whole run: history {:.1} %, rules {:.1} %",
-        share("tachometer_history_append_seconds")?,
-        share("tachometer_rule_evaluation_duration_seconds")?
+        percent_of_run("tachometer_history_append_seconds")?,
+        percent_of_run("tachometer_rule_evaluation_duration_seconds")?
     );
     Ok(())
 }
 
 fn dashboard(groups: usize, seconds: u64) -> Result {
-    const LOADING: u64 = 15;
-    const MEASURED: u64 = 60;
+    const LOADING_SECONDS: u64 = 15;
+    const MEASURED_SECONDS: u64 = 60;
     let mut node = Node::start(groups)?;
     let history = History::builder().start(&node.engine)?;
     let health = Health::builder().start(&node.engine)?;
@@ -232,7 +233,7 @@ fn dashboard(groups: usize, seconds: u64) -> Result {
         Listener::builder().query(manager.source(), settings).rules(&manager).health(&health);
     let listener = listener.bind(&node.engine, "127.0.0.1:0")?;
     for second in 1..=seconds {
-        node.second(second);
+        node.run_one_second(second);
     }
 
     let profile = std::env::temp_dir().join(format!("tachometer-groups-{}", std::process::id()));
@@ -247,33 +248,36 @@ fn dashboard(groups: usize, seconds: u64) -> Result {
         .stderr(Stdio::null())
         .spawn()
         .map_err(|error| format!("cannot run chromium: {error}"))?;
-    let (mut snapshots, mut serving) = (Duration::ZERO, Duration::ZERO);
-    for second in 1..=LOADING + MEASURED {
+    let (mut total_snapshot_time, mut serving_time) = (Duration::ZERO, Duration::ZERO);
+    for second in 1..=LOADING_SECONDS + MEASURED_SECONDS {
         let began = Instant::now();
-        let snapshot = node.second(seconds + second);
+        let snapshot_time = node.run_one_second(seconds + second);
         let before = cpu_time();
         std::thread::sleep(Duration::from_secs(1).saturating_sub(began.elapsed()));
-        if second > LOADING {
-            snapshots += snapshot;
-            serving += cpu_time() - before;
+        if second > LOADING_SECONDS {
+            total_snapshot_time += snapshot_time;
+            serving_time += cpu_time() - before;
         }
     }
     signal(&browser, libc::SIGTERM);
     browser.wait()?;
     wait_until("Chromium's processes stop writing", || std::fs::remove_dir_all(&profile).is_ok());
 
-    check(&manager, groups)?;
+    check_alerts(&manager, groups)?;
     let queries = [("path", "/api/v1"), ("code", "200")];
     let snapshot = node.engine.snapshot();
     if snapshot.counter_with("tachometer_http_requests_total", &queries)? == 0 {
         return Err("the dashboard sent no query".into());
     }
-    let share = |time: Duration| 100.0 * time.as_secs_f64() / MEASURED as f64;
-    println!("{groups} groups with one dashboard, for {MEASURED} s after {} s", seconds + LOADING);
+    let percent_of_core = |time: Duration| 100.0 * time.as_secs_f64() / MEASURED_SECONDS as f64;
+    println!(
+        "{groups} groups with one dashboard, for {MEASURED_SECONDS} s after {} s",
+        seconds + LOADING_SECONDS
+    );
     println!(
         "  CPU time: {:.1} % of a core, of which {:.1} % between snapshots, for the dashboard",
-        share(snapshots + serving),
-        share(serving)
+        percent_of_core(total_snapshot_time + serving_time),
+        percent_of_core(serving_time)
     );
     Ok(())
 }
@@ -281,7 +285,7 @@ fn dashboard(groups: usize, seconds: u64) -> Result {
 fn scrape(groups: usize) -> Result {
     let mut node = Node::start(groups)?;
     for second in 1..=60 {
-        node.second(second);
+        node.run_one_second(second);
     }
     let summed = Listener::builder().sum_over("group", ["raft_*"]);
     for (name, builder) in [("all series", Listener::builder()), ("with sum_over", summed)] {
@@ -301,8 +305,8 @@ fn worst(groups: usize) -> Result {
     let mut node = Node::start_with(groups, engine)?;
     let responder = Listener::builder().responder(&node.engine)?;
     for second in 1..=5 * SCRAPE_INTERVAL.as_secs() {
-        let slow = if second > 2 * SCRAPE_INTERVAL.as_secs() { COUNT } else { 0 };
-        for (raft, _) in node.groups.iter().rev().take(slow) {
+        let slow_groups = if second > 2 * SCRAPE_INTERVAL.as_secs() { COUNT } else { 0 };
+        for (raft, _) in node.groups.iter().rev().take(slow_groups) {
             raft.commit_latency.record(100_000_000);
         }
         node.work(second);
@@ -334,7 +338,7 @@ fn write(groups: usize, seconds: u64, directory: &Path) -> Result {
     let history = History::builder().directory(directory).start(&node.engine)?;
     let _manager = RuleManager::builder().file(shipped_rules()?).start(&node.engine, &history)?;
     for second in 1..=seconds {
-        node.second(second);
+        node.run_one_second(second);
         history.flush(Duration::from_secs(60))?;
     }
     let bytes = history.persistence().map_or(0, |log| log.bytes);
@@ -354,12 +358,12 @@ fn open(groups: usize, directory: &Path) -> Result {
     if !matches!(&stored, Answer::Vector(alerts) if alerts.len() == expected) {
         return Err(format!("expected {expected} stored alerts, found {stored:?}").into());
     }
-    let read = cpu_time();
+    let alerts_read = cpu_time();
     println!(
         "  CPU time: {:.2} s to open {} series, {:.3} s to read the stored alerts",
         (opened - began).as_secs_f64(),
         history.series(),
-        (read - opened).as_secs_f64()
+        (alerts_read - opened).as_secs_f64()
     );
     let clock = ManualClock::at(from);
     let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start()?;
@@ -368,7 +372,7 @@ fn open(groups: usize, directory: &Path) -> Result {
     while engine.refresh().unix_time() < to {
         clock.advance((to - engine.snapshot().unix_time()).min(Duration::from_secs(5)));
     }
-    check(&manager, groups)?;
-    println!("  CPU time to replay the rules: {:.2} s", (cpu_time() - read).as_secs_f64());
+    check_alerts(&manager, groups)?;
+    println!("  CPU time to replay the rules: {:.2} s", (cpu_time() - alerts_read).as_secs_f64());
     Ok(())
 }

@@ -45,7 +45,7 @@ fn fixture_with(own_metrics: bool, directory: Option<&Path>) -> Fixture {
     // This time is aligned to a step of the coarse tier.
     let clock = ManualClock::at(Duration::from_secs(1_700_000_010));
     let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(own_metrics);
-    let engine = builder.start().expect("its own registry");
+    let engine = builder.start().expect("the registry has no other engine");
     let builder = History::builder().max_bytes(4 << 30).disk_bytes(16 << 30);
     let builder = match directory {
         Some(directory) => builder.directory(directory),
@@ -67,10 +67,10 @@ impl Fixture {
 
     /// Takes a day of snapshots, 15 s apart. Returns the peak memory while the last two blocks grow
     /// and are compressed.
-    fn day(&self, mut each: impl FnMut(u64)) -> Bytes {
-        let (before, mut peak) = (self.history.bytes(), Bytes { history: 0, resident: 0 });
+    fn run_day(&self, mut update: impl FnMut(u64)) -> MemoryUse {
+        let (before, mut peak) = (self.history.bytes(), MemoryUse { history: 0, resident: 0 });
         for step in 0..5_760 {
-            each(step);
+            update(step);
             self.step(Duration::from_secs(15));
             if step >= 5_760 - 480 {
                 peak.history = peak.history.max(self.history.bytes() - before);
@@ -81,7 +81,7 @@ impl Fixture {
     }
 }
 
-struct Bytes {
+struct MemoryUse {
     /// The memory that the history accounts for, without allocator overhead.
     history: usize,
     /// The resident memory of the whole process.
@@ -90,26 +90,26 @@ struct Bytes {
 
 const SERIES: usize = 20;
 
-fn counters(random: &mut Random, mut grow: impl FnMut(&mut Random) -> f64) -> Bytes {
+fn counters(random: &mut Random, mut increment: impl FnMut(&mut Random) -> f64) -> MemoryUse {
     let fixture = fixture();
     let counter = |at: usize| {
         fixture.registry.metric("work_total", "Work.").label("at", at.to_string()).counter()
     };
     let all: Vec<_> = (0..SERIES).map(|at| counter(at).expect("a counter")).collect();
-    fixture.day(|_| {
+    fixture.run_day(|_| {
         for counter in &all {
-            counter.add(grow(random) as u64);
+            counter.add(increment(random) as u64);
         }
     })
 }
 
-fn gauges(random: &mut Random, mut next: impl FnMut(&mut Random, f64) -> f64) -> Bytes {
+fn gauges(random: &mut Random, mut next: impl FnMut(&mut Random, f64) -> f64) -> MemoryUse {
     let fixture = fixture();
     let gauge =
         |at: usize| fixture.registry.metric("level", "Level.").label("at", at.to_string()).gauge();
     let all: Vec<Gauge> = (0..SERIES).map(|at| gauge(at).expect("a gauge")).collect();
     let mut levels = [40.0; SERIES];
-    fixture.day(|_| {
+    fixture.run_day(|_| {
         for (series, level) in all.iter().zip(&mut levels) {
             *level = next(random, *level);
             series.set(*level);
@@ -117,16 +117,16 @@ fn gauges(random: &mut Random, mut next: impl FnMut(&mut Random, f64) -> f64) ->
     })
 }
 
-/// Series are compressed one at a time, and that buffer is part of the total. More series therefore
-/// give a more accurate cost per series.
-fn histograms(series: usize, values: usize, random: &mut Random) -> Bytes {
+/// The total includes one compression buffer that all series share, so more series give a more
+/// accurate cost per series.
+fn histograms(series: usize, values: usize, random: &mut Random) -> MemoryUse {
     let fixture = fixture();
     let histogram = |at: usize| {
         let metric = fixture.registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
         metric.label("at", at.to_string()).histogram()
     };
     let all: Vec<Histogram> = (0..series).map(|at| histogram(at).expect("a histogram")).collect();
-    fixture.day(|_| {
+    fixture.run_day(|_| {
         for series in &all {
             for _ in 0..values {
                 series.record(random.latency());
@@ -136,14 +136,14 @@ fn histograms(series: usize, values: usize, random: &mut Random) -> Bytes {
 }
 
 /// The metrics of a small program: eight counters and seven gauges.
-fn small_program(random: &mut Random) -> Bytes {
+fn small_program(random: &mut Random) -> MemoryUse {
     let fixture = fixture();
     let counter =
         |at| fixture.registry.counter(&format!("work{at}_total"), "Work.").expect("a counter");
     let gauge = |at| fixture.registry.gauge(&format!("level{at}"), "Level.").expect("a gauge");
     let (counters, gauges): (Vec<_>, Vec<_>) =
         ((0..8).map(counter).collect(), (0..7).map(gauge).collect());
-    fixture.day(|_| {
+    fixture.run_day(|_| {
         for series in counters.iter() {
             series.add((1_000.0 + 32.0 * random.normal()) as u64);
         }
@@ -154,7 +154,7 @@ fn small_program(random: &mut Random) -> Bytes {
 }
 
 /// A row of the memory table. It has 20 series unless its name gives another number.
-type MemoryRow = (&'static str, fn(&mut Random) -> Bytes);
+type MemoryRow = (&'static str, fn(&mut Random) -> MemoryUse);
 
 const MEMORY_ROWS: [MemoryRow; 19] = [
     ("counters, 1,000 ± 32 per step", |r| counters(r, |r| 1_000.0 + 32.0 * r.normal())),
@@ -199,12 +199,12 @@ fn memory() {
 fn memory_row(name: &str) {
     let (_, measure) = MEMORY_ROWS.iter().find(|row| row.0 == name).expect("a row of the table");
     let before = fresh::resident_bytes();
-    let Bytes { history, resident } = measure(&mut Random(88_172_645_463_325_252));
+    let MemoryUse { history, resident } = measure(&mut Random(88_172_645_463_325_252));
     println!("{name:<48} {history:>14} {:>28}", resident.saturating_sub(before));
 }
 
 /// 10,000 scalars, half of them counters, and 1,000 histograms, all of which change.
-struct Busy {
+struct BusyProcess {
     fixture: Fixture,
     counters: Vec<tachometer::Counter>,
     gauges: Vec<Gauge>,
@@ -212,7 +212,7 @@ struct Busy {
     random: Random,
 }
 
-impl Busy {
+impl BusyProcess {
     fn new(directory: Option<&Path>) -> Self {
         let fixture = fixture_with(true, directory);
         let label = |at: usize| at.to_string();
@@ -224,7 +224,7 @@ impl Busy {
         let counters = (0..5_000).map(|at| counter(at).expect("a counter")).collect();
         let gauges = (0..5_000).map(|at| gauge(at).expect("a gauge")).collect();
         let histograms = (0..1_000).map(|at| histogram(at).expect("a histogram")).collect();
-        Busy { fixture, counters, gauges, histograms, random: Random(7) }
+        BusyProcess { fixture, counters, gauges, histograms, random: Random(7) }
     }
 
     fn record(&mut self) {
@@ -251,14 +251,17 @@ impl Busy {
 
     /// Takes `count` snapshots, `interval_s` apart. Returns each append's duration, from the
     /// history's own metrics, and the kind of work it did.
-    fn appends(&mut self, count: u64, interval_s: u64) -> Vec<(Duration, Appended)> {
+    fn appends(&mut self, count: u64, interval_s: u64) -> Vec<(Duration, AppendKind)> {
         let (mut all, mut last) = (Vec::new(), 0);
         for at in 0..=count {
             self.record();
             self.fixture.step(Duration::from_secs(interval_s));
             if at % 100 == 0 {
                 // Let the disk catch up, because snapshots come much faster here than in real time.
-                self.fixture.history.flush(Duration::from_secs(600)).expect("a disk with room");
+                self.fixture
+                    .history
+                    .flush(Duration::from_secs(600))
+                    .expect("the disk has free space");
             }
             let now = self.fixture.engine.snapshot();
             let append = now.histogram("tachometer_history_append_seconds").expect("own metrics");
@@ -268,9 +271,9 @@ impl Busy {
             let previous = at.saturating_sub(1);
             let steps = |snapshots: u64| snapshots * interval_s / 15;
             let kind = match (steps(previous + 1) > steps(previous), previous % 240 == 239) {
-                (_, true) => Appended::Closed,
-                (true, _) => Appended::Coarse,
-                _ => Appended::Plain,
+                (_, true) => AppendKind::Closed,
+                (true, _) => AppendKind::Coarse,
+                _ => AppendKind::Plain,
             };
             if at > 1 {
                 all.push((elapsed, kind));
@@ -282,7 +285,7 @@ impl Busy {
 
 /// The work that an append does in addition to adding a row to the finest tier.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Appended {
+enum AppendKind {
     Plain,
     Coarse,
     Closed,
@@ -297,11 +300,11 @@ fn appending(directory: Option<&Path>) {
     // A coarse block closes after an hour. With snapshots 15 s apart, the blocks of both tiers
     // close in the same append.
     for (count, interval_s) in [(4_000, 1), (1_000, 15)] {
-        let mut appends = Busy::new(directory).appends(count, interval_s);
+        let mut appends = BusyProcess::new(directory).appends(count, interval_s);
         appends.sort_by_key(|append| append.0);
-        let all = |_: &&(Duration, Appended)| true;
+        let all = |_: &&(Duration, AppendKind)| true;
         print_appends(interval_s, "All", appends.iter().filter(all));
-        for kind in [Appended::Plain, Appended::Coarse, Appended::Closed] {
+        for kind in [AppendKind::Plain, AppendKind::Coarse, AppendKind::Closed] {
             let of_kind = appends.iter().filter(|append| append.1 == kind);
             print_appends(interval_s, &format!("{kind:?}"), of_kind);
         }
@@ -312,11 +315,11 @@ fn appending(directory: Option<&Path>) {
 fn print_appends<'a>(
     interval_s: u64,
     kind: &str,
-    times: impl Iterator<Item = &'a (Duration, Appended)>,
+    times: impl Iterator<Item = &'a (Duration, AppendKind)>,
 ) {
     let times: Vec<Duration> = times.map(|append| append.0).collect();
-    let at = |part: f64| {
-        let index = (part * times.len().saturating_sub(1) as f64) as usize;
+    let at = |quantile: f64| {
+        let index = (quantile * times.len().saturating_sub(1) as f64) as usize;
         times.get(index).copied().unwrap_or_default()
     };
     let [p50, p90, p99, max] = [0.5, 0.9, 0.99, 1.0].map(at);
@@ -340,7 +343,7 @@ fn reopening(directory: &Path) {
     let gauges: Vec<_> = (0..1_000).map(|at| gauge(at).expect("a gauge")).collect();
     let histograms: Vec<_> = (0..100).map(|at| histogram(at).expect("a histogram")).collect();
     let mut random = Random(23);
-    fixture.day(|step| {
+    fixture.run_day(|step| {
         for series in counters.iter() {
             series.add((1_000.0 + 32.0 * random.normal()) as u64);
         }
@@ -353,14 +356,16 @@ fn reopening(directory: &Path) {
             }
         }
         if step % 100 == 0 {
-            fixture.history.flush(Duration::from_secs(600)).expect("a disk with room");
+            fixture.history.flush(Duration::from_secs(600)).expect("the disk has free space");
         }
     });
-    fixture.history.sync(Duration::from_secs(600)).expect("a disk with room");
-    let disk = fixture.history.persistence().expect("it has a directory");
+    fixture.history.sync(Duration::from_secs(600)).expect("the disk has free space");
+    let disk = fixture.history.persistence().expect("the history has a directory");
     drop(fixture);
-    let reopened =
-        fixture_with(false, Some(directory)).history.persistence().expect("it has a directory");
+    let reopened = fixture_with(false, Some(directory))
+        .history
+        .persistence()
+        .expect("the history has a directory");
     println!(
         "opening a day of 2,000 scalars and 100 histograms, all of them changed each 15 s: {:?}, {} rows, {} bytes in \
          {} segments",
@@ -369,21 +374,22 @@ fn reopening(directory: &Path) {
 }
 
 /// Calls `run` with a temporary directory, and removes it afterwards.
-fn on_disk(run: impl FnOnce(&Path)) {
+fn with_temp_directory(run: impl FnOnce(&Path)) {
     let path = std::env::temp_dir().join(format!("tachometer-bench-{}", std::process::id()));
     run(&path);
-    std::fs::remove_dir_all(&path).expect("a directory of its own");
+    std::fs::remove_dir_all(&path).expect("the directory can be removed");
 }
 
 fn reading(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("history/reading");
-    let mut busy = Busy::new(None);
+    let mut busy = BusyProcess::new(None);
     busy.take_snapshots(900);
     let history = &busy.fixture.history;
-    let minutes = Duration::from_secs(300);
+    let five_minutes = Duration::from_secs(300);
     let at = &[("at", "17")];
     group.bench_function("p99 of one histogram over 5 min, generations of 1 s", |bencher| {
-        bencher.iter(|| history.window("wait_seconds", at, black_box(minutes))?.quantile(0.99));
+        bencher
+            .iter(|| history.window("wait_seconds", at, black_box(five_minutes))?.quantile(0.99));
     });
     drop(busy);
     let many = fixture();
@@ -400,7 +406,7 @@ fn reading(criterion: &mut Criterion) {
     }
     group.bench_function("rate of 1,000 series over 5 min, generations of 1 s", |bencher| {
         let rates = || -> Result<Vec<f64>, tachometer::Error> {
-            let window = many.history.window("work_total", &[], black_box(minutes))?;
+            let window = many.history.window("work_total", &[], black_box(five_minutes))?;
             let seconds = window.span().as_secs_f64();
             window.series().map(|series| Ok(series.increase()? as f64 / seconds)).collect()
         };
@@ -413,7 +419,7 @@ fn reading(criterion: &mut Criterion) {
         .unit(Unit::Nanoseconds)
         .histogram()
         .expect("a histogram");
-    day.day(|_| {
+    day.run_day(|_| {
         for _ in 0..1_000 {
             wait.record(random.latency());
         }
@@ -422,8 +428,8 @@ fn reading(criterion: &mut Criterion) {
         let span = Duration::from_secs(86_000);
         bencher.iter(|| day.history.window("wait_seconds", &[], black_box(span))?.quantile(0.99));
     });
-    // Add two hours, so that the window starts in a typical block. The benchmark then cycles the
-    // window's start through that block's rows.
+    // Add two hours, so that the window starts in a typical block. The benchmark then starts the
+    // window at each of that block's rows in turn.
     for _ in 0..480 {
         for _ in 0..1_000 {
             wait.record(random.latency());
@@ -452,19 +458,19 @@ fn main() {
     // `append-disk` and `reopen`), or is a criterion filter.
     let arguments: Vec<String> =
         std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let wanted =
+    let is_selected =
         |part: &str| arguments.is_empty() || arguments.iter().any(|argument| argument == part);
-    if wanted("memory") {
+    if is_selected("memory") {
         memory();
     }
-    if wanted("append") || arguments.iter().any(|argument| argument == "append-memory") {
+    if is_selected("append") || arguments.iter().any(|argument| argument == "append-memory") {
         appending(None);
     }
-    if wanted("append") || arguments.iter().any(|argument| argument == "append-disk") {
-        on_disk(|path| appending(Some(path)));
+    if is_selected("append") || arguments.iter().any(|argument| argument == "append-disk") {
+        with_temp_directory(|path| appending(Some(path)));
     }
-    if wanted("append") || arguments.iter().any(|argument| argument == "reopen") {
-        on_disk(reopening);
+    if is_selected("append") || arguments.iter().any(|argument| argument == "reopen") {
+        with_temp_directory(reopening);
     }
     let tables = ["memory", "append", "append-memory", "append-disk", "reopen"];
     if arguments.iter().any(|argument| tables.contains(&argument.as_str())) {

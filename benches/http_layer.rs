@@ -50,12 +50,14 @@ fn layers(criterion: &mut Criterion) {
 
     let mut bare = Bare;
     criterion.bench_function("bare", |b| {
-        b.iter(|| poll_once(bare.call(Request::new(()))).expect("it answers"));
+        b.iter(|| poll_once(bare.call(Request::new(()))).expect("the service is infallible"));
     });
     for (name, layer) in [("layer", &plain), ("layer of the event store", &bundled)] {
         let mut service = layer.layer(Bare);
         criterion.bench_function(name, |b| {
-            b.iter(|| poll_once(service.call(Request::new(()))).expect("it answers"));
+            b.iter(|| {
+                poll_once(service.call(Request::new(()))).expect("the service is infallible")
+            });
         });
     }
 
@@ -64,7 +66,8 @@ fn layers(criterion: &mut Criterion) {
         criterion.bench_function(name, |b| {
             b.iter(|| {
                 let request = Request::builder().uri("/users/7").body(Body::empty());
-                poll_once(router.call(request.expect("a request"))).expect("it answers")
+                poll_once(router.call(request.expect("a request")))
+                    .expect("the service is infallible")
             });
         });
     }

@@ -26,7 +26,7 @@ type BenchResult<T> = Result<T, Box<dyn std::error::Error>>;
 type Case = (&'static str, fn() -> BenchResult<()>);
 
 const CASES: [Case; 10] = [
-    ("cuts", million),
+    ("cuts", snapshot_million_series),
     ("scrapes", export),
     ("aggregated-15", || aggregated(15)),
     ("aggregated-1000", || aggregated(1_000)),
@@ -77,8 +77,9 @@ fn manual_engine(registry: &Registry) -> BenchResult<(Engine, ManualClock)> {
     Ok((engine, clock))
 }
 
-/// Times snapshots of a million counters, for several shares of them updated in between.
-fn million() -> BenchResult<()> {
+/// Times snapshots of a million counters, with different fractions of them updated between
+/// snapshots.
+fn snapshot_million_series() -> BenchResult<()> {
     const SERIES: usize = 1_000_000;
     let registry = Registry::new();
     let counter = |at: usize| {
@@ -87,7 +88,7 @@ fn million() -> BenchResult<()> {
     };
     let counters = (0..SERIES).map(counter).collect::<Result<Vec<_>, _>>()?;
     let (engine, _clock) = manual_engine(&registry)?;
-    let cut = |recorded: &str, record: &mut dyn FnMut()| {
+    let time_snapshots = |recorded: &str, record: &mut dyn FnMut()| {
         let mut times: Vec<Duration> = (0..41)
             .map(|_| {
                 record();
@@ -102,17 +103,17 @@ fn million() -> BenchResult<()> {
     };
     let mut random = 1_u64;
     for _ in 0..3 {
-        cut("all recorded in:", &mut || counters.iter().for_each(Counter::inc));
-        cut("1 % of neighbours:", &mut || {
+        time_snapshots("all recorded in:", &mut || counters.iter().for_each(Counter::inc));
+        time_snapshots("1 % of neighbours:", &mut || {
             counters[SERIES / 2..][..SERIES / 100].iter().for_each(Counter::inc)
         });
-        cut("1 % here and there:", &mut || {
+        time_snapshots("1 % here and there:", &mut || {
             for _ in 0..SERIES / 100 {
                 random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                 counters[(random >> 33) as usize % SERIES].inc();
             }
         });
-        cut("none:", &mut || ());
+        time_snapshots("none:", &mut || ());
     }
     Ok(())
 }
@@ -132,7 +133,7 @@ fn export() -> BenchResult<()> {
         series.gauges.push(metric_for("lag_seconds").gauge()?);
     }
     let (mut scrapes, mut body) = (Scrapes::new(&registry, series), Vec::new());
-    let mut show = |name: &str, encoder: &mut dyn Encoder| {
+    let mut measure = |name: &str, encoder: &mut dyn Encoder| {
         let mut scrape = |change| {
             scrapes.time(1, change, |snapshot| {
                 body.clear();
@@ -146,9 +147,9 @@ fn export() -> BenchResult<()> {
             println!("{SERIES} series as {name:<11} {change}:  median {median:?}, max {max:?}");
         }
     };
-    show("text", &mut TextEncoder::new());
-    show("OpenMetrics", &mut OpenMetricsEncoder::new());
-    show("protobuf", &mut ProtobufEncoder::new());
+    measure("text", &mut TextEncoder::new());
+    measure("OpenMetrics", &mut OpenMetricsEncoder::new());
+    measure("protobuf", &mut ProtobufEncoder::new());
     Ok(())
 }
 
@@ -172,15 +173,15 @@ fn aggregated(series: usize) -> BenchResult<()> {
     let settings = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
     let listener = Listener::builder().query(history, settings).bind(&engine, "127.0.0.1:0")?;
     for step in 0..600u64 {
-        for (series, by) in counters.iter().zip(1..) {
-            series.add(step % 17 * by);
+        for (series, factor) in counters.iter().zip(1..) {
+            series.add(step % 17 * factor);
         }
-        for (series, by) in gauges.iter().zip(1..) {
-            series.set((step * by % 101) as f64);
+        for (series, factor) in gauges.iter().zip(1..) {
+            series.set((step * factor % 101) as f64);
         }
-        for (series, by) in waits.iter().zip(1..) {
-            for more in 0..10 {
-                series.record((step * 7_919 + more * by * 104_729) % 900_000);
+        for (series, factor) in waits.iter().zip(1..) {
+            for observation in 0..10 {
+                series.record((step * 7_919 + observation * factor * 104_729) % 900_000);
             }
         }
         clock.advance(Duration::from_secs(1));
@@ -327,7 +328,7 @@ fn threads(threads: usize) -> BenchResult<()> {
     };
     let mut times = Vec::new();
     let snapshot = || times.push(timed(1, || drop(engine.refresh())).0);
-    let alive = with_threads(threads, INTERVALS, record, snapshot, resident_bytes);
+    let bytes_with_threads = with_threads(threads, INTERVALS, record, snapshot, resident_bytes);
     for _ in 0..4 {
         drop(engine.refresh());
     }
@@ -336,7 +337,7 @@ fn threads(threads: usize) -> BenchResult<()> {
     println!(
         "{threads} threads, 1,000 histograms, {INTERVALS} snapshots: median {median:?}, max {max:?}; {} MiB, {} MiB after the \
          threads ended",
-        mib(alive),
+        mib(bytes_with_threads),
         mib(resident_bytes())
     );
     Ok(())
@@ -349,7 +350,7 @@ fn events() -> BenchResult<()> {
     let raft = RaftMetrics::register(&registry)?;
     let peers = [raft.peer("n2"), raft.peer("n3")];
     let mut at = 0;
-    let mut million = || {
+    let mut record_million = || {
         for _ in 0..100 {
             for _ in 0..10_000 {
                 at += 1;
@@ -359,10 +360,10 @@ fn events() -> BenchResult<()> {
             engine.refresh();
         }
     };
-    million();
+    record_million();
     let before = resident_bytes();
     for _ in 0..5 {
-        million();
+        record_million();
     }
     println!(
         "five million events after the first million: {} bytes more resident",

@@ -9,15 +9,16 @@ use tachometer::query::{Answer, Bucket, Distribution, Query, Settings};
 use tachometer::{Engine, History, ManualClock, Registry, Unit};
 use test_support::promql::memory::Memory;
 
-const END: i64 = 1_700_003_600_000;
+const END_MS: i64 = 1_700_003_600_000;
 
 /// Creates `count` counters with a sample every 15 s for an hour, and one histogram per hundred
 /// counters.
 fn series(count: usize) -> Memory {
     let mut memory = Memory::default();
     for index in 0..count {
-        let sample =
-            |step: i64| (END - 3_600_000 + step * 15_000, (step * (index as i64 % 7 + 1)) as f64);
+        let sample = |step: i64| {
+            (END_MS - 3_600_000 + step * 15_000, (step * (index as i64 % 7 + 1)) as f64)
+        };
         let samples: Vec<_> = (0..=240).map(sample).collect();
         let (instance, job) = (index.to_string(), (index % 10).to_string());
         let labels = [("__name__", "requests_total"), ("instance", &*instance), ("job", &*job)];
@@ -56,7 +57,7 @@ fn instant(c: &mut Criterion) {
         let query = Query::parse(text).expect(text);
         let name = format!("instant, 1,000 series: {text}");
         c.bench_function(&name, |b| {
-            b.iter(|| black_box(query.instant(&memory, END, &settings).expect(text)))
+            b.iter(|| black_box(query.instant(&memory, END_MS, &settings).expect(text)))
         });
     }
     c.bench_function("parse sum by (job) (rate(requests_total[5m]))", |b| {
@@ -73,34 +74,34 @@ fn range(c: &mut Criterion) {
     ] {
         let query = Query::parse(text).expect(text);
         let name = format!("an hour at 15 s, 100 series: {text}");
-        let times = (END - 3_600_000, END);
+        let times = (END_MS - 3_600_000, END_MS);
         c.bench_function(&name, |b| {
             b.iter(|| black_box(query.range(&memory, times, 15_000, &settings).expect(text)))
         });
     }
 }
 
-/// Fills a history with `snapshots` snapshots that are `every` apart, and times each query at the
-/// last one. `fill` registers the metrics, and returns a function that updates them before each
+/// Fills a history with `snapshots` snapshots that are `interval` apart, and times each query at
+/// the last one. `fill` registers the metrics, and returns a function that updates them before each
 /// snapshot.
 fn bench_over_history(
     c: &mut Criterion,
     snapshots: u64,
-    every: Duration,
+    interval: Duration,
     fill: impl FnOnce(&Registry) -> Box<dyn FnMut(u64)>,
     queries: &[(&str, usize)],
 ) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
-    let engine = engine.start().expect("its own registry");
+    let engine = engine.start().expect("the registry has no other engine");
     let history = History::builder().max_bytes(4 << 30).start(&engine).expect("default settings");
     let mut record = fill(&registry);
     for snapshot in 0..snapshots {
         record(snapshot);
-        clock.advance(every);
+        clock.advance(interval);
         engine.refresh();
     }
-    let (_, end) = history.kept().expect("generations");
+    let (_, end) = history.kept().expect("the history has snapshots");
     let (end, settings) = (end.as_millis() as i64, Settings::default());
     for (text, series) in queries {
         let query = Query::parse(text).expect(text);
@@ -108,7 +109,7 @@ fn bench_over_history(
             panic!("{text} is no vector")
         };
         assert_eq!(samples.len(), *series, "{text}");
-        let name = format!("a history with a generation each {every:?}: {text}");
+        let name = format!("a history with a generation each {interval:?}: {text}");
         c.bench_function(&name, |b| {
             b.iter(|| black_box(query.instant(&history, end, &settings).expect(text)))
         });
@@ -118,8 +119,8 @@ fn bench_over_history(
 /// Returns a reproducible latency in nanoseconds, from 100 µs to 10 ms and mostly below 1 ms.
 fn latency(seed: &mut u64) -> u64 {
     *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-    let part = (*seed >> 33) as f64 / (1u64 << 31) as f64;
-    (100_000.0 * 100f64.powf(part * part)) as u64
+    let uniform = (*seed >> 33) as f64 / (1u64 << 31) as f64;
+    (100_000.0 * 100f64.powf(uniform * uniform)) as u64
 }
 
 fn history(c: &mut Criterion) {
@@ -130,8 +131,8 @@ fn history(c: &mut Criterion) {
         };
         let all: Vec<_> = (0..1_000).map(counter).collect();
         Box::new(move |snapshot| {
-            for (at, one) in (0u64..).zip(&all) {
-                one.add(900 + (snapshot * 31 + at * 17) % 200);
+            for (at, series) in (0u64..).zip(&all) {
+                series.add(900 + (snapshot * 31 + at * 17) % 200);
             }
         })
     };
@@ -184,14 +185,16 @@ fn dashboard(c: &mut Criterion) {
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }
-    let (_, end) = history.kept().expect("generations");
+    let (_, end) = history.kept().expect("the history has snapshots");
     let (end, settings) = (end.as_millis() as i64, Settings::default());
     let bundles = registry.bundles();
-    let panels = bundles.iter().flat_map(|bundle| bundle.series()).flat_map(|one| one.panels());
+    let panels =
+        bundles.iter().flat_map(|bundle| bundle.series()).flat_map(|series| series.panels());
     let mut texts: Vec<String> = panels
         .flat_map(|panel| {
             let columns = panel.histogram.map(|name| format!("increase({name}[2s])"));
-            let lines: Vec<_> = panel.targets.iter().map(|one| one.expression("5s")).collect();
+            let lines: Vec<_> =
+                panel.targets.iter().map(|target| target.expression("5s")).collect();
             lines.into_iter().chain(columns)
         })
         .collect();

@@ -11,12 +11,12 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
     for i in 0..counters {
         series
             .counters
-            .push(registry.counter(&format!("c{i}_total"), "A counter.").expect("fresh"));
+            .push(registry.counter(&format!("c{i}_total"), "A counter.").expect("a new name"));
     }
     for i in 0..histograms {
         let metric =
             registry.metric(format!("h{i}_seconds"), "A histogram.").unit(Unit::Nanoseconds);
-        let histogram = metric.histogram().expect("fresh");
+        let histogram = metric.histogram().expect("a new name");
         for i in 1..1_000 {
             histogram.record(i * i);
         }

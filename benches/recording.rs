@@ -101,9 +101,9 @@ fn groups_and_families(c: &mut Criterion) {
 /// Hardware lower bounds: for an update with a store before and after it, and for timing a span and
 /// storing the result.
 #[cfg(target_arch = "x86_64")]
-fn floors(c: &mut Criterion) {
+fn lower_bounds(c: &mut Criterion) {
     // SAFETY: every x86-64 processor has the instruction.
-    let stamp = || unsafe { core::arch::x86_64::_rdtsc() };
+    let read_tsc = || unsafe { core::arch::x86_64::_rdtsc() };
     let mut one = [0u64; 64];
     c.bench_function("floor: one cell", |b| b.iter(|| *black_box(&mut one[7]) += 1));
     let mut cells = [0u64; 4096];
@@ -120,14 +120,14 @@ fn floors(c: &mut Criterion) {
     });
     c.bench_function("floor: two time stamps", |b| {
         b.iter(|| {
-            let start = stamp();
-            stamp() - start
+            let start = read_tsc();
+            read_tsc() - start
         });
     });
     c.bench_function("floor: two time stamps, in nanoseconds, to a cell", |b| {
         b.iter(|| {
-            let start = stamp();
-            let ticks = stamp().saturating_sub(start);
+            let start = read_tsc();
+            let ticks = read_tsc().saturating_sub(start);
             let ns = (u128::from(ticks) * u128::from(black_box(1_756_000_000u64))) >> 32;
             *black_box(&mut cells[ns as usize & 4095]) += 1;
         });
@@ -135,7 +135,7 @@ fn floors(c: &mut Criterion) {
 }
 
 #[cfg(not(target_arch = "x86_64"))]
-fn floors(_: &mut Criterion) {}
+fn lower_bounds(_: &mut Criterion) {}
 
-criterion_group!(benches, handles, timers, stages, groups_and_families, floors);
+criterion_group!(benches, handles, timers, stages, groups_and_families, lower_bounds);
 criterion_main!(benches);

@@ -1,5 +1,5 @@
 //! The cost of many Raft groups in one registry: registration, memory, and snapshots while groups
-//! come and go.
+//! are added and removed.
 //!
 //! A group is the Raft bundle in a scope of its own, with two peers. Each case runs in a fresh
 //! process. Times are CPU time.
@@ -85,7 +85,8 @@ fn scale(count: usize, node: &str) -> Result<()> {
     let active = per_group();
 
     let refresh = || timed(|| drop(engine.refresh())).1;
-    let (mut unchanged, mut added, mut removed, mut ended) = (vec![], vec![], vec![], vec![]);
+    let (mut unchanged, mut added, mut removed, mut unregistration) =
+        (vec![], vec![], vec![], vec![]);
     for id in count..count + 5 {
         for _ in 0..3 {
             drop(engine.refresh());
@@ -93,15 +94,16 @@ fn scale(count: usize, node: &str) -> Result<()> {
         unchanged.push(refresh());
         let group = Group::register(&registry, id)?;
         added.push(refresh());
-        ended.push(timed(|| group.raft.unregister()).1);
+        unregistration.push(timed(|| group.raft.unregister()).1);
         engine.refresh();
         removed.push(refresh());
         assert_eq!(engine.snapshot().len(), series);
     }
-    let [unchanged, added, removed, ended] = [unchanged, added, removed, ended].map(median);
+    let [unchanged, added, removed, unregistration] =
+        [unchanged, added, removed, unregistration].map(median);
     let label = if node.is_empty() { "" } else { ", with a constant label on the engine" };
     println!("{count} groups, {series} series{label}");
-    println!("  registration: {registration:.2?}; unregistering one group: {ended:.1?}");
+    println!("  registration: {registration:.2?}; unregistering one group: {unregistration:.1?}");
     println!(
         "  resident KB per group: {registered:.1} registered, {idle:.1} with snapshots, {active:.1} with writes"
     );

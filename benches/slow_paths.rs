@@ -32,17 +32,17 @@ fn report(case: &str, times: impl IntoIterator<Item = Duration>) {
 /// Runs `measure` on several new threads, one at a time. They all stay alive, so that no shard is
 /// reused.
 fn on_new_threads(measure: impl Fn() -> Duration + Sync) -> Vec<Duration> {
-    let (end, (sender, results)) = (Barrier::new(THREADS + 1), std::sync::mpsc::channel());
+    let (all_measured, (sender, results)) = (Barrier::new(THREADS + 1), std::sync::mpsc::channel());
     std::thread::scope(|scope| {
-        let one = |_| {
+        let measure_on_thread = |_| {
             scope.spawn(|| {
                 sender.send(measure()).expect("the receiver is waiting");
-                end.wait();
+                all_measured.wait();
             });
             results.recv().expect("the sender exists")
         };
-        let times = (0..THREADS).map(one).collect();
-        end.wait();
+        let times = (0..THREADS).map(measure_on_thread).collect();
+        all_measured.wait();
         times
     })
 }

@@ -72,6 +72,11 @@ fn report(what: &str, mut poll: impl FnMut()) {
         .collect();
     all.sort();
     let ms = |span: Duration| format!("{:.3} ms", span.as_secs_f64() * 1e3);
-    let at = |part: f64| all[((POLLS - 1) as f64 * part) as usize];
-    println!("{what:<40} {:>10} {:>10} {:>10}", ms(at(0.5)), ms(at(0.99)), ms(at(1.0)));
+    let quantile = |fraction: f64| all[((POLLS - 1) as f64 * fraction) as usize];
+    println!(
+        "{what:<40} {:>10} {:>10} {:>10}",
+        ms(quantile(0.5)),
+        ms(quantile(0.99)),
+        ms(quantile(1.0))
+    );
 }

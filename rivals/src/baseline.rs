@@ -70,7 +70,8 @@ fn add_to_slot(slot: usize) {
     if block.is_null() {
         no_block();
     }
-    // SAFETY: only `with_block` sets the pointer, to a block that lives until it has reset it.
+    // SAFETY: only `with_block` sets the pointer, and it resets the pointer before the block is
+    // freed.
     let cell = unsafe { &(*block).0[slot & (SLOTS - 1)] };
     cell.store(cell.load(Relaxed).wrapping_add(1), Relaxed);
 }
@@ -86,9 +87,9 @@ fn with_block(total: &AtomicU64, work: impl FnOnce()) {
 
 /// Two borrowed label values, for looking up an owned pair in a map.
 #[derive(Hash)]
-struct Borrowed<'a>(&'a str, &'a str);
+struct BorrowedLabels<'a>(&'a str, &'a str);
 
-impl Equivalent<(String, String)> for Borrowed<'_> {
+impl Equivalent<(String, String)> for BorrowedLabels<'_> {
     fn equivalent(&self, key: &(String, String)) -> bool {
         self.0 == key.0 && self.1 == key.1
     }
@@ -121,7 +122,7 @@ impl Rival for ThreadLocalSlot {
                 let series: HashMap<(String, String), usize> =
                     label_pairs().iter().cloned().zip(0..).collect();
                 with_block(total, || {
-                    lap.label_pairs(|rpc, peer| add_to_slot(series[&Borrowed(rpc, peer)]));
+                    lap.label_pairs(|rpc, peer| add_to_slot(series[&BorrowedLabels(rpc, peer)]));
                 });
             },
             |total| total.load(Relaxed),

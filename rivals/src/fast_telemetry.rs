@@ -88,18 +88,18 @@ fn scrape<M: PrometheusExport + 'static>(
     families: Rc<[(String, M)]>,
     update: impl Fn(&M, &[(&str, &str)], u64) + 'static,
 ) -> Scrape {
-    let (updated, mut page) = (families.clone(), String::new());
+    let (updated, mut body) = (families.clone(), String::new());
     Scrape {
         update: Box::new(move |family, pair, value| {
             let (rpc, peer) = label_pair(pair);
             update(&updated[family].1, &labels(rpc, peer), value);
         }),
         render: Box::new(move |deliver| {
-            page.clear();
+            body.clear();
             for (name, metric) in &*families {
-                metric.export_prometheus(&mut page, name, workload::HELP);
+                metric.export_prometheus(&mut body, name, workload::HELP);
             }
-            deliver(page.as_bytes());
+            deliver(body.as_bytes());
         }),
     }
 }

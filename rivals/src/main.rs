@@ -100,7 +100,7 @@ impl Options {
         self.rounds.unwrap_or(if self.workload.is_some() { 3 } else { 7 })
     }
 
-    fn wants(&self, row: &str) -> bool {
+    fn is_selected(&self, row: &str) -> bool {
         let matches = |text: &String| if self.exact { row == text } else { row.contains(text) };
         self.only.is_empty() || self.only.iter().any(matches)
     }
@@ -174,7 +174,7 @@ fn main() -> ExitCode {
         started: machine::now(),
         load_at_start: machine::load(),
     };
-    let mut rows = calibrated(&options);
+    let mut rows = calibrate_rows(&options);
     for round in 0..run.rounds {
         eprintln!("round {} of {}", round + 1, run.rounds);
         measure_round(&mut rows, round);
@@ -194,11 +194,11 @@ fn main() -> ExitCode {
 /// Prints the table of the application workload, or measures one case of it in a child process.
 fn run_application_workload(options: &Options) -> std::io::Result<()> {
     let mut libraries: Vec<(&str, Register)> = vec![("nothing", Nothing::register)];
-    if options.wants("plain struct") {
+    if options.is_selected("plain struct") {
         libraries.push(("plain struct", register::<PlainStruct>));
     }
-    let wanted = rivals().into_iter().filter(|rival| options.wants(rival.name()));
-    libraries.extend(wanted.filter_map(|rival| Some((rival.name(), rival.application()?))));
+    let selected = rivals().into_iter().filter(|rival| options.is_selected(rival.name()));
+    libraries.extend(selected.filter_map(|rival| Some((rival.name(), rival.application()?))));
     match fresh::case() {
         Some(case) => application::measure_case(&case, &libraries),
         None => application::table(&libraries, options.rounds()),
@@ -208,8 +208,8 @@ fn run_application_workload(options: &Options) -> std::io::Result<()> {
 /// Prints the table of the shapes, or measures one case of it in a child process.
 fn run_shapes(options: &Options) -> std::io::Result<()> {
     let mut libraries: Vec<(&str, shapes::Register)> = vec![("nothing", shapes::Nothing::register)];
-    let wanted = rivals().into_iter().filter(|rival| options.wants(rival.name()));
-    libraries.extend(wanted.filter_map(|rival| Some((rival.name(), rival.shapes()?))));
+    let selected = rivals().into_iter().filter(|rival| options.is_selected(rival.name()));
+    libraries.extend(selected.filter_map(|rival| Some((rival.name(), rival.shapes()?))));
     match fresh::case() {
         Some(case) => shapes::measure_case(&case, &libraries),
         None => shapes::table(&libraries, options.rounds()),
@@ -217,7 +217,7 @@ fn run_shapes(options: &Options) -> std::io::Result<()> {
 }
 
 /// Returns the selected rows, with the number of calls for each workload but no samples yet.
-fn calibrated(options: &Options) -> Vec<Row> {
+fn calibrate_rows(options: &Options) -> Vec<Row> {
     let calibrate = |rival: Box<dyn Rival>| {
         eprintln!("calibrating {}", rival.name());
         let cell = |workload| {
@@ -227,7 +227,7 @@ fn calibrated(options: &Options) -> Vec<Row> {
         let cells = WORKLOADS.iter().map(cell).collect();
         Row { rival, cells }
     };
-    rivals().into_iter().filter(|rival| options.wants(rival.name())).map(calibrate).collect()
+    rivals().into_iter().filter(|rival| options.is_selected(rival.name())).map(calibrate).collect()
 }
 
 /// Runs one lap for every cell. All rivals run the same workload consecutively, and each round

@@ -17,7 +17,7 @@ use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle, Prometheu
 use crate::harness::workload::{
     self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pair, seconds,
 };
-use crate::harness::{Recording, Rival, Scrape, page};
+use crate::harness::{Recording, Rival, Scrape, exposition};
 
 pub struct Metrics;
 
@@ -54,7 +54,7 @@ impl Rival for Metrics {
         Some(Recording::new(
             (recorder.handle(), counters),
             |(_, counters), lap| lap.in_turn(counters, |counter| counter.increment(1)),
-            |(handle, _)| page::sum_of(&handle.render(), ""),
+            |(handle, _)| exposition::sum_of(&handle.render(), ""),
         ))
     }
 
@@ -64,7 +64,7 @@ impl Rival for Metrics {
         Some(Recording::new(
             (recorder.handle(), histogram),
             |(_, histogram), lap| lap.latencies_in_seconds(histogram, Histogram::record),
-            |(handle, _)| page::sum_of(&handle.render(), "_count"),
+            |(handle, _)| exposition::sum_of(&handle.render(), "_count"),
         ))
     }
 
@@ -77,7 +77,7 @@ impl Rival for Metrics {
                         .increment(1);
                 });
             },
-            |handle| page::sum_of(&handle.render(), "calls_total"),
+            |handle| exposition::sum_of(&handle.render(), "calls_total"),
         ))
     }
 
@@ -118,15 +118,15 @@ fn labels(pair: usize) -> [(&'static str, String); 2] {
 }
 
 fn scrape(recorder: PrometheusRecorder, update: impl Fn(usize, usize, u64) + 'static) -> Scrape {
-    let (handle, mut page) = (recorder.handle(), Vec::new());
+    let (handle, mut body) = (recorder.handle(), Vec::new());
     Scrape {
         update: Box::new(move |family, pair, value| {
             with_local_recorder(&recorder, || update(family, pair, value));
         }),
         render: Box::new(move |deliver| {
-            page.clear();
-            handle.render_to_write(&mut page).expect("writing to memory");
-            deliver(&page);
+            body.clear();
+            handle.render_to_write(&mut body).expect("writing to memory");
+            deliver(&body);
         }),
     }
 }
@@ -183,6 +183,6 @@ impl Library for InApplication {
     }
 
     fn observations(&self, _: &[Group<Self>]) -> u64 {
-        page::sum_of(&self.recorder.handle().render(), "_count")
+        exposition::sum_of(&self.recorder.handle().render(), "_count")
     }
 }

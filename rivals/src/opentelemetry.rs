@@ -28,19 +28,19 @@ use prost::Message as _;
 use crate::harness::workload::{
     self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pair, seconds,
 };
-use crate::harness::{Format, Recording, Rival, Scrape, Update, page};
+use crate::harness::{Format, Recording, Rival, Scrape, Update, exposition};
 
 pub struct Bound;
 
 pub struct Plain;
 
 /// A provider with a Prometheus reader, and the registry that the reader fills.
-struct Pages {
+struct PrometheusPipeline {
     registry: Registry,
     provider: SdkMeterProvider,
 }
 
-impl Pages {
+impl PrometheusPipeline {
     fn new() -> Self {
         let registry = Registry::new();
         let exporter = opentelemetry_prometheus::exporter()
@@ -63,25 +63,25 @@ impl Pages {
         histogram(&self.meter(), name)
     }
 
-    fn render(&self, page: &mut String) {
+    fn render(&self, body: &mut String) {
         let families = self.registry.gather();
-        TextEncoder::new().encode_utf8(&families, page).expect("valid families");
+        TextEncoder::new().encode_utf8(&families, body).expect("valid families");
     }
 
     fn sum_of(&self, suffix: &str) -> u64 {
-        let mut page = String::new();
-        self.render(&mut page);
-        page::sum_of(&page, suffix)
+        let mut body = String::new();
+        self.render(&mut body);
+        exposition::sum_of(&body, suffix)
     }
 
     fn scrape(self, series: fn(&Meter) -> Update) -> Scrape {
-        let mut page = String::new();
+        let mut body = String::new();
         Scrape {
             update: series(&self.meter()),
             render: Box::new(move |deliver| {
-                page.clear();
-                self.render(&mut page);
-                deliver(page.as_bytes());
+                body.clear();
+                self.render(&mut body);
+                deliver(body.as_bytes());
             }),
         }
     }
@@ -127,22 +127,22 @@ impl MetricReader for Reader {
 fn otlp(series: fn(&Meter) -> Update) -> Scrape {
     let reader = Reader(Arc::new(ManualReader::default()));
     let provider = SdkMeterProvider::builder().with_reader(reader.clone()).build();
-    let (mut collected, mut page) = (ResourceMetrics::default(), Vec::new());
+    let (mut collected, mut body) = (ResourceMetrics::default(), Vec::new());
     Scrape {
         update: series(&provider.meter("rivals")),
         render: Box::new(move |deliver| {
             // Capture the provider, because the reader needs it to stay alive.
             let _alive = &provider;
             reader.collect(&mut collected).expect("a pipeline");
-            page.clear();
+            body.clear();
             let request = ExportMetricsServiceRequest::from(&collected);
-            request.encode(&mut page).expect("memory has room");
-            deliver(&page);
+            request.encode(&mut body).expect("memory has room");
+            deliver(&body);
         }),
     }
 }
 
-fn page_of_counters(meter: &Meter) -> Update {
+fn counter_series(meter: &Meter) -> Update {
     let family = |family| counter(meter, workload::counter_family(family));
     let families: Vec<_> = (0..COUNTER_FAMILIES).map(family).collect();
     Box::new(move |family, pair, value| {
@@ -151,7 +151,7 @@ fn page_of_counters(meter: &Meter) -> Update {
     })
 }
 
-fn page_of_histograms(meter: &Meter) -> Update {
+fn histogram_series(meter: &Meter) -> Update {
     let family = |family| histogram(meter, workload::histogram_family(family));
     let families: Vec<_> = (0..HISTOGRAM_FAMILIES).map(family).collect();
     Box::new(move |family, pair, ns| {
@@ -170,7 +170,7 @@ impl Rival for Bound {
     }
 
     fn counters(&self, count: usize) -> Option<Recording> {
-        let pipeline = Pages::new();
+        let pipeline = PrometheusPipeline::new();
         let counter = |i| pipeline.counter(format!("counter_{i}")).bind(&[]);
         let counters: Vec<BoundCounter<u64>> = (0..count).map(counter).collect();
         Some(Recording::new(
@@ -181,7 +181,7 @@ impl Rival for Bound {
     }
 
     fn histogram(&self) -> Option<Recording> {
-        let pipeline = Pages::new();
+        let pipeline = PrometheusPipeline::new();
         let histogram: BoundHistogram<f64> = pipeline.histogram("latency".to_owned()).bind(&[]);
         Some(Recording::new(
             (pipeline, histogram),
@@ -205,7 +205,7 @@ impl Rival for Plain {
     }
 
     fn counters(&self, count: usize) -> Option<Recording> {
-        let pipeline = Pages::new();
+        let pipeline = PrometheusPipeline::new();
         let counters: Vec<Counter<u64>> =
             (0..count).map(|i| pipeline.counter(format!("counter_{i}"))).collect();
         Some(Recording::new(
@@ -216,7 +216,7 @@ impl Rival for Plain {
     }
 
     fn histogram(&self) -> Option<Recording> {
-        let pipeline = Pages::new();
+        let pipeline = PrometheusPipeline::new();
         let histogram = pipeline.histogram("latency".to_owned());
         Some(Recording::new(
             (pipeline, histogram),
@@ -228,7 +228,7 @@ impl Rival for Plain {
     }
 
     fn labels(&self) -> Option<Recording> {
-        let pipeline = Pages::new();
+        let pipeline = PrometheusPipeline::new();
         let counter = pipeline.counter("calls".to_owned());
         Some(Recording::new(
             (pipeline, counter),
@@ -240,19 +240,19 @@ impl Rival for Plain {
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
-        Some(Pages::new().scrape(page_of_counters))
+        Some(PrometheusPipeline::new().scrape(counter_series))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
-        Some(Pages::new().scrape(page_of_histograms))
+        Some(PrometheusPipeline::new().scrape(histogram_series))
     }
 
     fn encode_counters(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Otlp).then(|| otlp(page_of_counters))
+        (format == Format::Otlp).then(|| otlp(counter_series))
     }
 
     fn encode_histograms(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Otlp).then(|| otlp(page_of_histograms))
+        (format == Format::Otlp).then(|| otlp(histogram_series))
     }
 }
 
@@ -261,9 +261,9 @@ fn attributes(rpc: &str, peer: &str) -> [KeyValue; 2] {
 }
 
 /// Instruments that are bound to their group.
-struct InApplication(Pages);
+struct InApplication(PrometheusPipeline);
 
-fn of_group(group: usize) -> [KeyValue; 1] {
+fn group_attributes(group: usize) -> [KeyValue; 1] {
     [KeyValue::new("group", group.to_string())]
 }
 
@@ -273,19 +273,19 @@ impl Library for InApplication {
     type Gauge = BoundGauge<u64>;
 
     fn start() -> Self {
-        Self(Pages::new())
+        Self(PrometheusPipeline::new())
     }
 
     fn counter(&self, group: usize, index: usize) -> Self::Counter {
-        self.0.counter(format!("c{index}")).bind(&of_group(group))
+        self.0.counter(format!("c{index}")).bind(&group_attributes(group))
     }
 
     fn histogram(&self, group: usize, index: usize) -> Self::Histogram {
-        self.0.histogram(format!("h{index}")).bind(&of_group(group))
+        self.0.histogram(format!("h{index}")).bind(&group_attributes(group))
     }
 
     fn gauge(&self, group: usize, index: usize) -> Self::Gauge {
-        self.0.meter().u64_gauge(format!("g{index}")).build().bind(&of_group(group))
+        self.0.meter().u64_gauge(format!("g{index}")).build().bind(&group_attributes(group))
     }
 
     #[inline]

@@ -35,17 +35,17 @@ impl Rival for Prerendered {
             }
         }
         let lines: Rc<[_]> = lines.into();
-        let (updated, mut page) = (lines.clone(), Vec::new());
+        let (updated, mut body) = (lines.clone(), Vec::new());
         Some(Scrape {
             update: Box::new(move |family, pair, value| {
                 updated[family * LABEL_PAIRS + pair].1.fetch_add(value, Relaxed);
             }),
             render: Box::new(move |deliver| {
-                page.clear();
+                body.clear();
                 for (prefix, value) in &*lines {
-                    append(&mut page, prefix, value.load(Relaxed));
+                    append(&mut body, prefix, value.load(Relaxed));
                 }
-                deliver(&page);
+                deliver(&body);
             }),
         })
     }
@@ -61,15 +61,17 @@ impl Rival for Prerendered {
             }
         }
         let histograms: Rc<[_]> = histograms.into();
-        let (updated, mut page) = (histograms.clone(), Vec::new());
+        let (updated, mut body) = (histograms.clone(), Vec::new());
         Some(Scrape {
             update: Box::new(move |family, pair, ns| {
                 updated[family * LABEL_PAIRS + pair].record(ns)
             }),
             render: Box::new(move |deliver| {
-                page.clear();
-                histograms.iter().for_each(|histogram| histogram.append_to(&mut page));
-                deliver(&page);
+                body.clear();
+                for histogram in &*histograms {
+                    histogram.append_to(&mut body);
+                }
+                deliver(&body);
             }),
         })
     }
@@ -79,10 +81,10 @@ fn heading(name: &str, kind: &str) -> String {
     format!("# HELP {name} {}\n# TYPE {name} {kind}\n", workload::HELP)
 }
 
-fn append(page: &mut Vec<u8>, prefix: &str, value: u64) {
-    page.extend_from_slice(prefix.as_bytes());
-    page.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
-    page.push(b'\n');
+fn append(body: &mut Vec<u8>, prefix: &str, value: u64) {
+    body.extend_from_slice(prefix.as_bytes());
+    body.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
+    body.push(b'\n');
 }
 
 /// A histogram's values, each with the text that precedes it.
@@ -115,16 +117,16 @@ impl PrerenderedHistogram {
         self.sum.1.fetch_add(ns, Relaxed);
     }
 
-    fn append_to(&self, page: &mut Vec<u8>) {
+    fn append_to(&self, body: &mut Vec<u8>) {
         let mut count = 0;
         for (prefix, value) in &self.buckets {
             count += value.load(Relaxed);
-            append(page, prefix, count);
+            append(body, prefix, count);
         }
         // Write nanoseconds as seconds with a decimal exponent, which avoids formatting a float.
-        append(page, &self.sum.0, self.sum.1.load(Relaxed));
-        page.pop();
-        page.extend_from_slice(b"e-9\n");
-        append(page, &self.count, count);
+        append(body, &self.sum.0, self.sum.1.load(Relaxed));
+        body.pop();
+        body.extend_from_slice(b"e-9\n");
+        append(body, &self.count, count);
     }
 }

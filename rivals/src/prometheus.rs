@@ -85,19 +85,19 @@ impl Rival for Shared {
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
-        Some(scrape(page_of_counters()))
+        Some(scrape(counter_series()))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
-        Some(scrape(page_of_histograms()))
+        Some(scrape(histogram_series()))
     }
 
     fn encode_counters(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Protobuf).then(|| protobuf(page_of_counters()))
+        (format == Format::Protobuf).then(|| protobuf(counter_series()))
     }
 
     fn encode_histograms(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Protobuf).then(|| protobuf(page_of_histograms()))
+        (format == Format::Protobuf).then(|| protobuf(histogram_series()))
     }
 
     fn application(&self) -> Option<Register> {
@@ -160,7 +160,7 @@ impl shapes::Library for Vectors {
     }
 }
 
-fn page_of_counters() -> (Registry, Update) {
+fn counter_series() -> (Registry, Update) {
     let registry = Registry::new();
     let family = |family| {
         let counters = counter_vec(format!("{}_total", workload::counter_family(family)));
@@ -175,7 +175,7 @@ fn page_of_counters() -> (Registry, Update) {
     (registry, Box::new(update))
 }
 
-fn page_of_histograms() -> (Registry, Update) {
+fn histogram_series() -> (Registry, Update) {
     let registry = Registry::new();
     let family = |family| {
         let name = format!("{}_seconds", workload::histogram_family(family));
@@ -192,25 +192,25 @@ fn page_of_histograms() -> (Registry, Update) {
 }
 
 fn protobuf((registry, update): (Registry, Update)) -> Scrape {
-    let mut page = Vec::new();
+    let mut body = Vec::new();
     Scrape {
         update,
         render: Box::new(move |deliver| {
-            page.clear();
-            ProtobufEncoder::new().encode(&registry.gather(), &mut page).expect("valid families");
-            deliver(&page);
+            body.clear();
+            ProtobufEncoder::new().encode(&registry.gather(), &mut body).expect("valid families");
+            deliver(&body);
         }),
     }
 }
 
 fn scrape((registry, update): (Registry, Update)) -> Scrape {
-    let mut page = String::new();
+    let mut body = String::new();
     Scrape {
         update,
         render: Box::new(move |deliver| {
-            page.clear();
-            TextEncoder::new().encode_utf8(&registry.gather(), &mut page).expect("valid families");
-            deliver(page.as_bytes());
+            body.clear();
+            TextEncoder::new().encode_utf8(&registry.gather(), &mut body).expect("valid families");
+            deliver(body.as_bytes());
         }),
     }
 }
@@ -272,7 +272,9 @@ impl Rival for Local {
             |counters, lap| {
                 let locals: Vec<_> = counters.iter().map(IntCounter::local).collect();
                 lap.in_turn(&locals, |counter| counter.inc());
-                locals.iter().for_each(|counter| counter.flush());
+                for counter in &locals {
+                    counter.flush();
+                }
             },
             |counters| total_of(counters),
         ))

@@ -14,7 +14,7 @@ use prometheus_client::registry::{Registry, Unit};
 use crate::harness::workload::{
     self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, bounds_seconds, label_pair, seconds,
 };
-use crate::harness::{Format, Recording, Rival, Scrape, Update, page};
+use crate::harness::{Format, Recording, Rival, Scrape, Update, exposition};
 
 pub struct PrometheusClient;
 
@@ -29,7 +29,7 @@ impl Call {
         Self { rpc: rpc.to_owned(), peer: peer.to_owned() }
     }
 
-    fn of_pair(pair: usize) -> Self {
+    fn from_pair(pair: usize) -> Self {
         let (rpc, peer) = label_pair(pair);
         Self::new(rpc, peer)
     }
@@ -40,9 +40,9 @@ fn histogram() -> Histogram {
 }
 
 fn render(registry: &Registry) -> String {
-    let mut page = String::new();
-    text::encode(&mut page, registry).expect("writing to memory");
-    page
+    let mut body = String::new();
+    text::encode(&mut body, registry).expect("writing to memory");
+    body
 }
 
 impl Rival for PrometheusClient {
@@ -70,7 +70,7 @@ impl Rival for PrometheusClient {
         Some(Recording::new(
             (registry, histogram),
             |(_, histogram), lap| lap.latencies_in_seconds(histogram, Histogram::observe),
-            |(registry, _)| page::sum_of(&render(registry), "_count"),
+            |(registry, _)| exposition::sum_of(&render(registry), "_count"),
         ))
     }
 
@@ -83,7 +83,7 @@ impl Rival for PrometheusClient {
             |(_, calls), lap| {
                 lap.label_pairs(|rpc, peer| _ = calls.get_or_create(&Call::new(rpc, peer)).inc());
             },
-            |(registry, _)| page::sum_of(&render(registry), "calls_total"),
+            |(registry, _)| exposition::sum_of(&render(registry), "calls_total"),
         ))
     }
 
@@ -96,7 +96,7 @@ impl Rival for PrometheusClient {
         };
         let families: Vec<_> = (0..COUNTER_FAMILIES).map(family).collect();
         let update = move |family: usize, pair, value| {
-            families[family].get_or_create(&Call::of_pair(pair)).inc_by(value);
+            families[family].get_or_create(&Call::from_pair(pair)).inc_by(value);
         };
         Some(scrape(registry, Box::new(update)))
     }
@@ -111,7 +111,7 @@ impl Rival for PrometheusClient {
         };
         let families: Vec<_> = (0..HISTOGRAM_FAMILIES).map(family).collect();
         let update = move |family: usize, pair, ns| {
-            families[family].get_or_create(&Call::of_pair(pair)).observe(seconds(ns));
+            families[family].get_or_create(&Call::from_pair(pair)).observe(seconds(ns));
         };
         Some(scrape(registry, Box::new(update)))
     }
@@ -131,13 +131,13 @@ impl Rival for PrometheusClient {
 }
 
 fn scrape(registry: Registry, update: Update) -> Scrape {
-    let mut page = String::new();
+    let mut body = String::new();
     Scrape {
         update,
         render: Box::new(move |deliver| {
-            page.clear();
-            text::encode(&mut page, &registry).expect("writing to memory");
-            deliver(page.as_bytes());
+            body.clear();
+            text::encode(&mut body, &registry).expect("writing to memory");
+            deliver(body.as_bytes());
         }),
     }
 }
@@ -183,6 +183,6 @@ impl Library for PrometheusClient {
         for histogram in Group::histograms(groups) {
             registry.register("h", workload::HELP, histogram.clone());
         }
-        page::sum_of(&render(&registry), "_count")
+        exposition::sum_of(&render(&registry), "_count")
     }
 }

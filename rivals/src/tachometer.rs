@@ -78,19 +78,19 @@ impl Rival for Tachometer {
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
-        Some(scrape(page_of_counters(), TextEncoder::new()))
+        Some(scrape(counter_series(), TextEncoder::new()))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
-        Some(scrape(page_of_histograms(), TextEncoder::new()))
+        Some(scrape(histogram_series(), TextEncoder::new()))
     }
 
     fn encode_counters(&self, format: Format) -> Option<Scrape> {
-        Some(encode(page_of_counters(), format))
+        Some(encode(counter_series(), format))
     }
 
     fn encode_histograms(&self, format: Format) -> Option<Scrape> {
-        Some(encode(page_of_histograms(), format))
+        Some(encode(histogram_series(), format))
     }
 
     fn application(&self) -> Option<Register> {
@@ -102,7 +102,7 @@ impl Rival for Tachometer {
     }
 }
 
-fn page_of_counters() -> (Registry, Update) {
+fn counter_series() -> (Registry, Update) {
     let registry = Registry::new();
     let family = |family| {
         let name = format!("{}_total", workload::counter_family(family));
@@ -116,7 +116,7 @@ fn page_of_counters() -> (Registry, Update) {
     (registry, Box::new(update))
 }
 
-fn page_of_histograms() -> (Registry, Update) {
+fn histogram_series() -> (Registry, Update) {
     let registry = Registry::new();
     let bounds: &'static [f64] = bounds_seconds().to_vec().leak();
     let family = |family| {
@@ -142,13 +142,13 @@ fn encode(series: (Registry, Update), format: Format) -> Scrape {
 }
 
 fn scrape((registry, update): (Registry, Update), mut encoder: impl Encoder + 'static) -> Scrape {
-    let (engine, mut page) = (engine(&registry), Vec::new());
+    let (engine, mut body) = (engine(&registry), Vec::new());
     Scrape {
         update,
         render: Box::new(move |deliver| {
-            page.clear();
-            encoder.encode(&engine.refresh(), &mut page);
-            deliver(&page);
+            body.clear();
+            encoder.encode(&engine.refresh(), &mut body);
+            deliver(&body);
         }),
     }
 }

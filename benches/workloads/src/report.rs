@@ -5,17 +5,17 @@ use std::str::FromStr;
 
 use crate::fresh;
 
-const WIDTH: usize = 7;
+const COLUMN_COUNT: usize = 7;
 
 /// Heading and decimal places of each column.
-pub(crate) type Columns = [(&'static str, usize); WIDTH];
+pub(crate) type Columns = [(&'static str, usize); COLUMN_COUNT];
 
 /// One measurement, with a figure for each column.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Figures(pub(crate) [f64; WIDTH]);
+pub(crate) struct Figures(pub(crate) [f64; COLUMN_COUNT]);
 
 impl Figures {
-    /// The median of each column. Of an even number of rounds, the higher middle value.
+    /// The median of each column. With an even number of rounds, this is the higher middle value.
     fn median(rounds: &[Figures]) -> Figures {
         Figures(std::array::from_fn(|column| {
             let mut values: Vec<f64> = rounds.iter().map(|round| round.0[column]).collect();
@@ -83,7 +83,8 @@ pub(crate) fn table(
     Ok(())
 }
 
-/// Measures the case for which [`table`] started this process, and prints its figures. A case without figures gets no row.
+/// Measures the case for which [`table`] started this process, and prints its figures. A case
+/// without figures gets no row.
 pub(crate) fn measure_case<S: Copy, L: Copy>(
     case: &str,
     scenarios: &[(&str, S)],
@@ -91,12 +92,12 @@ pub(crate) fn measure_case<S: Copy, L: Copy>(
     measure: impl FnOnce(S, L) -> Option<Figures>,
 ) -> io::Result<()> {
     let found = case.split_once('/').and_then(|(scenario, library)| {
-        let scenario = scenarios.iter().find(|(known, _)| *known == scenario)?.1;
-        Some((scenario, libraries.iter().find(|(known, _)| *known == library)?.1))
+        let scenario = scenarios.iter().find(|(name, _)| *name == scenario)?.1;
+        Some((scenario, libraries.iter().find(|(name, _)| *name == library)?.1))
     });
     let (scenario, library) = found.ok_or(io::Error::other(format!("unknown case {case:?}")))?;
     if let Some(figures) = measure(scenario, library) {
-        println!("{}", figures.format(&[("", 3); WIDTH]));
+        println!("{}", figures.format(&[("", 3); COLUMN_COUNT]));
     }
     Ok(())
 }
@@ -110,7 +111,7 @@ mod tests {
         let rounds = ["1 9 5 0 0 0.5 3", "2 7 4 0 0 1.5 1", "3 8 6 0 0 2.5 2"];
         let median = Figures::median(&rounds.map(|line| line.parse().unwrap()));
         assert_eq!(median, Figures([2.0, 8.0, 5.0, 0.0, 0.0, 1.5, 2.0]));
-        assert_eq!(median.format(&[("", 1); WIDTH]).parse::<Figures>().unwrap(), median);
+        assert_eq!(median.format(&[("", 1); COLUMN_COUNT]).parse::<Figures>().unwrap(), median);
         assert!("1 2 3".parse::<Figures>().is_err());
     }
 }

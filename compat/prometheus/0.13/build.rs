@@ -1,7 +1,8 @@
 //! Detects a checkout without symbolic links, which is the default on Windows.
 //!
-//! `src/shared` is a link to the source that both versions share, and `cargo vendor` copies its target into the package. In such a
-//! checkout it is a plain file, so the source is read from outside the package.
+//! `src/shared` is a link to the source that both versions share, and `cargo vendor` copies its
+//! target into the package. Without symbolic links it is a plain file, so the source is read from
+//! outside the package.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

@@ -1,4 +1,5 @@
-//! Runs four published crates, unchanged, on the `prometheus` packages. `.ci/prometheus` builds it outside the workspace.
+//! Runs four published crates, unchanged, on the `prometheus` packages. `.ci/prometheus` builds it
+//! outside the workspace.
 
 use prometheus_metric_storage::MetricStorage;
 #[cfg(feature = "substrate")]

@@ -11,7 +11,7 @@ fn main() {
     let sizes = register_histogram!("job_bytes", "Job sizes.", vec![10.0, 100.0]).unwrap();
     let durations = register_histogram!("job_seconds", "Job durations.").unwrap();
 
-    // More than 32 bits hold.
+    // This value does not fit in 32 bits.
     jobs.with_label_values(&["read"]).inc_by(5_000_000_000);
     let local = jobs.with_label_values(&["write"]).local();
     local.inc();

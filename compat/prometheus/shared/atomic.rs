@@ -34,7 +34,7 @@ number!(i64, u64, f64);
 pub trait Atomic: Send + Sync + 'static {
     /// The type of the number.
     type T: Number;
-    /// Creates one with the value `val`.
+    /// Creates an atomic number with the value `val`.
     fn new(val: Self::T) -> Self;
     /// Replaces the value.
     fn set(&self, val: Self::T);

@@ -1,4 +1,4 @@
-//! Shows a registry in the snapshots of tachometer's engine.
+//! Includes a registry in the snapshots of tachometer's engine.
 //!
 //! Nothing is exported or allocated until an engine runs on the target. The metrics of this crate
 //! then become ordinary series of the target. Each custom collector is called separately before
@@ -33,10 +33,11 @@ impl Drop for Bridge {
 }
 
 impl Registry {
-    /// Includes this registry's metrics in each snapshot of `target`, a `tachometer::Registry`, with their names, types and buckets.
+    /// Includes this registry's metrics in each snapshot of `target`, a `tachometer::Registry`,
+    /// with their names, types and buckets.
     ///
-    /// `target` keeps this registry alive. Calling this again with the same target does nothing. The original crate does not have
-    /// this method.
+    /// `target` keeps this registry alive. Calling this again with the same target does nothing.
+    /// The original crate does not have this method.
     pub fn include_in(&self, target: &tachometer_engine::Registry) {
         let new = || Bridge { source: self.clone(), started: Once::new() };
         let bridge = attached(target, &self.address().to_string(), new);
@@ -66,27 +67,27 @@ impl Decoration {
 }
 
 /// Keeps a collector's series in the snapshots of one target until it is dropped.
-pub(super) enum Shown {
-    Included(#[allow(dead_code, reason = "it is only kept")] Inclusion),
+pub(super) enum Export {
+    Included(#[allow(dead_code, reason = "it is held for its destructor")] Inclusion),
     Collected(tachometer_engine::Collector, Arc<Publisher>),
 }
 
-impl Drop for Shown {
+impl Drop for Export {
     fn drop(&mut self) {
-        if let Shown::Collected(callback, publisher) = self {
+        if let Export::Collected(callback, publisher) = self {
             callback.unregister();
-            // A callback that is blocked still has the publisher.
+            // Close explicitly, because a blocked callback still holds the publisher.
             publisher.close();
         }
     }
 }
 
-impl Shown {
+impl Export {
     pub(super) fn new(
         registered: &Registered,
         decoration: &Decoration,
         target: &tachometer_engine::Registry,
-    ) -> Shown {
+    ) -> Export {
         if let Some(native) = &registered.native {
             let desc = &native.desc;
             let constant = desc.const_label_pairs.iter();
@@ -98,13 +99,14 @@ impl Shown {
                 constant: constant.chain(decoration.labels.iter().cloned()).collect(),
                 keys: desc.variable_labels.clone(),
             };
-            return Shown::Included(Inclusion::new(target, native.metric.clone(), description));
+            return Export::Included(Inclusion::new(target, native.metric.clone(), description));
         }
-        let name = registered.names.first().map_or("a collector without descriptors", |it| it);
+        let name =
+            registered.names.first().map_or("a collector without descriptors", String::as_str);
         let name = decoration.name(name);
         let (collector, decoration) = (registered.collector.clone(), decoration.clone());
-        let kept = Arc::new(Publisher::new(target));
-        let publisher = kept.clone();
+        let shared_publisher = Arc::new(Publisher::new(target));
+        let publisher = shared_publisher.clone();
         let callback = add_named_collector(target, &name, move || {
             let families = catch_unwind(AssertUnwindSafe(|| collector.collect()));
             let families = families.unwrap_or_else(|panic| {
@@ -113,9 +115,9 @@ impl Shown {
                 resume_unwind(panic)
             });
             let families = families.into_iter();
-            publisher.publish(&Vec::from_iter(families.map(|it| convert(it, &decoration))));
+            publisher.publish(&Vec::from_iter(families.map(|family| convert(family, &decoration))));
         });
-        Shown::Collected(callback, kept)
+        Export::Collected(callback, shared_publisher)
     }
 }
 
@@ -150,7 +152,7 @@ fn value(metric: &Metric, metric_type: MetricType) -> CollectedValue {
             let summary = metric.get_summary();
             let quantiles = summary.get_quantile().iter();
             CollectedValue::Summary {
-                quantiles: quantiles.map(|one| (one.quantile(), one.value())).collect(),
+                quantiles: quantiles.map(|entry| (entry.quantile(), entry.value())).collect(),
                 sum: summary.sample_sum(),
                 count: summary.sample_count(),
             }

@@ -1,6 +1,6 @@
 //! Counters.
 
-use super::metric::{Native, cast, desc_of, family, is, new_series, scalar};
+use super::metric::{Native, cast, desc_of, family, is_same_type, new_series, scalar};
 use crate::core::{
     Atomic, AtomicF64, AtomicU64, Collector, Desc, Metric, MetricVec, MetricVecBuilder, Number,
 };
@@ -33,10 +33,10 @@ super::vec::scalar_metric!(GenericCounter, CounterVecBuilder, COUNTER);
 impl<P: Atomic> GenericCounter<P> {
     #[inline(always)]
     fn engine_type() -> Option<Type> {
-        if is::<P, AtomicU64>() {
+        if is_same_type::<P, AtomicU64>() {
             Some(Type::Counter)
         } else {
-            is::<P, AtomicF64>().then_some(Type::FloatCounter)
+            is_same_type::<P, AtomicF64>().then_some(Type::FloatCounter)
         }
     }
 

@@ -7,8 +7,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// The name, help text and labels of a metric.
 ///
-/// In one registry, descriptors of the same name must have the same help text and label names, and differ in the value of a constant
-/// label.
+/// In one registry, descriptors of the same name must have the same help text and label names, and
+/// differ in the value of a constant label.
 #[derive(Clone, Debug)]
 pub struct Desc {
     /// The name, with its namespace and subsystem.
@@ -32,7 +32,8 @@ pub trait Describer {
 }
 
 impl Desc {
-    /// Creates a descriptor. Returns an error if the help text is empty, a name is invalid, or a label is repeated.
+    /// Creates a descriptor. Returns an error if the help text is empty, a name is invalid, or a
+    /// label is repeated.
     pub fn new(
         fq_name: String,
         help: String,
@@ -42,11 +43,13 @@ impl Desc {
         if help.is_empty() {
             return Err(Error::Msg(format!("the help text of {fq_name:?} is empty")));
         }
-        if !is_name(&fq_name, b"_:") {
+        if !is_valid_name(&fq_name, b"_:") {
             return Err(Error::Msg(format!("'{fq_name}' is not a valid metric name")));
         }
         let constant: BTreeMap<_, _> = const_labels.into_iter().collect();
-        if let Some(name) = constant.keys().chain(&variable_labels).find(|it| !is_name(it, b"_")) {
+        if let Some(name) =
+            constant.keys().chain(&variable_labels).find(|name| !is_valid_name(name, b"_"))
+        {
             return Err(Error::Msg(format!("'{name}' is not a valid label name")));
         }
         let mut variable = BTreeSet::new();
@@ -56,12 +59,12 @@ impl Desc {
         let id = hash((&fq_name, Vec::from_iter(constant.values())));
         let dim_hash = hash((&help, Vec::from_iter(constant.keys()), variable));
         let const_label_pairs =
-            constant.into_iter().map(|(name, value)| LabelPair::of(name, value)).collect();
+            constant.into_iter().map(|(name, value)| LabelPair::from_parts(name, value)).collect();
         Ok(Desc { fq_name, help, const_label_pairs, variable_labels, id, dim_hash })
     }
 
     /// Returns an error unless `got` is the number of variable labels.
-    pub(crate) fn check_width(&self, got: usize) -> Result<()> {
+    pub(crate) fn check_label_count(&self, got: usize) -> Result<()> {
         match self.variable_labels.len() {
             expect if expect == got => Ok(()),
             expect => Err(Error::InconsistentCardinality { expect, got }),
@@ -69,9 +72,9 @@ impl Desc {
     }
 }
 
-fn is_name(name: &str, also: &[u8]) -> bool {
+fn is_valid_name(name: &str, punctuation: &[u8]) -> bool {
     name.bytes().next().is_some_and(|first| !first.is_ascii_digit())
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || also.contains(&byte))
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || punctuation.contains(&byte))
 }
 
 fn hash(value: impl Hash) -> u64 {

@@ -1,4 +1,5 @@
-//! Encoders of the exposition formats (<https://prometheus.io/docs/instrumenting/exposition_formats/>).
+//! Encoders of the exposition formats
+//! (<https://prometheus.io/docs/instrumenting/exposition_formats/>).
 
 use crate::proto::{Metric, MetricFamily, MetricType};
 use crate::{Error, Result};
@@ -22,7 +23,7 @@ pub trait Encoder {
     fn format_type(&self) -> &str;
 }
 
-fn check(family: &MetricFamily) -> Result<()> {
+fn check_family(family: &MetricFamily) -> Result<()> {
     match (family.name(), family.get_metric()) {
         (name, []) => Err(Error::Msg(format!("the metric family {name:?} has no metrics"))),
         ("", _) => Err(Error::Msg(format!("a metric family has no name: {family:?}"))),
@@ -48,9 +49,9 @@ impl Encoder for ProtobufEncoder {
     fn encode<W: Write>(&self, mfs: &[MetricFamily], writer: &mut W) -> Result<()> {
         use crate::proto::wire;
         for family in mfs {
-            check(family)?;
+            check_family(family)?;
             let mut bytes = Vec::new();
-            wire::delimited(&wire::encode(family), &mut bytes);
+            wire::write_delimited(&wire::encode(family), &mut bytes);
             writer.write_all(&bytes)?;
         }
         Ok(())
@@ -73,7 +74,9 @@ impl TextEncoder {
 
     /// Like [`Encoder::encode`], but appends to a string.
     pub fn encode_utf8(&self, metric_families: &[MetricFamily], buf: &mut String) -> Result<()> {
-        metric_families.iter().try_for_each(|family| check(family).map(|()| render(family, buf)))
+        metric_families
+            .iter()
+            .try_for_each(|family| check_family(family).map(|()| render(family, buf)))
     }
 
     /// Like [`Encoder::encode`], but returns a string.
@@ -110,7 +113,7 @@ fn render(family: &MetricFamily, out: &mut String) {
     for metric in family.get_metric() {
         let mut line = |suffix, extra: Option<(&str, &str)>, value| {
             out.extend([name, suffix]);
-            sample(metric, extra, value, out);
+            write_sample(metric, extra, value, out);
         };
         let (sum, count) = match metric_type {
             MetricType::HISTOGRAM => {
@@ -119,15 +122,16 @@ fn render(family: &MetricFamily, out: &mut String) {
                     let bound = bucket.upper_bound().to_string();
                     line("_bucket", Some(("le", &bound)), bucket.cumulative_count() as f64);
                 }
-                if histogram.get_bucket().iter().all(|it| it.upper_bound() != f64::INFINITY) {
+                if histogram.get_bucket().iter().all(|bucket| bucket.upper_bound() != f64::INFINITY)
+                {
                     line("_bucket", Some(("le", "+Inf")), histogram.sample_count() as f64);
                 }
                 (histogram.sample_sum(), histogram.sample_count())
             }
             MetricType::SUMMARY => {
                 let summary = metric.get_summary();
-                for one in summary.get_quantile() {
-                    line("", Some(("quantile", &one.quantile().to_string())), one.value());
+                for entry in summary.get_quantile() {
+                    line("", Some(("quantile", &entry.quantile().to_string())), entry.value());
                 }
                 (summary.sample_sum(), summary.sample_count())
             }
@@ -142,7 +146,7 @@ fn render(family: &MetricFamily, out: &mut String) {
 }
 
 /// Writes the part of a line after the name.
-fn sample(metric: &Metric, extra: Option<(&str, &str)>, value: f64, out: &mut String) {
+fn write_sample(metric: &Metric, extra: Option<(&str, &str)>, value: f64, out: &mut String) {
     let labels = metric.get_label().iter().map(|label| (label.name(), label.value()));
     let mut separator = "{";
     for (name, value) in labels.chain(extra) {

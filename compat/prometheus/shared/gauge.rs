@@ -1,6 +1,6 @@
 //! Gauges. Each is one word that all threads share.
 
-use super::metric::{Native, cast, desc_of, family, is, new_series, scalar};
+use super::metric::{Native, cast, desc_of, family, is_same_type, new_series, scalar};
 use crate::core::{
     Atomic, AtomicF64, AtomicI64, AtomicU64, Collector, Desc, Describer, Metric, MetricVec,
     MetricVecBuilder, Number,
@@ -36,18 +36,22 @@ super::vec::scalar_metric!(GenericGauge, GaugeVecBuilder, GAUGE);
 #[inline(always)]
 fn bits(value: impl Number) -> u64 {
     let signed = || cast(value).map(i64::cast_unsigned);
-    cast(value).map(f64::to_bits).or_else(signed).or(cast(value)).expect("it is one of these")
+    cast(value)
+        .map(f64::to_bits)
+        .or_else(signed)
+        .or(cast(value))
+        .expect("the value is an f64, i64 or u64")
 }
 
 impl<P: Atomic> GenericGauge<P> {
     #[inline(always)]
     fn engine_type() -> Option<Type> {
-        if is::<P, AtomicF64>() {
+        if is_same_type::<P, AtomicF64>() {
             Some(Type::Gauge)
-        } else if is::<P, AtomicI64>() {
+        } else if is_same_type::<P, AtomicI64>() {
             Some(Type::SignedGauge)
         } else {
-            is::<P, AtomicU64>().then_some(Type::UnsignedGauge)
+            is_same_type::<P, AtomicU64>().then_some(Type::UnsignedGauge)
         }
     }
 

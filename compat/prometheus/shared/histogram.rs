@@ -20,35 +20,37 @@ pub struct Histogram(HistogramHandle);
 /// [`Histogram`]s by label values.
 pub type HistogramVec = MetricVec<HistogramVecBuilder>;
 
-/// Writes the timer methods of a histogram that has `observe`.
+/// Defines the timer methods of a histogram that has `observe`.
 macro_rules! timer_methods {
     ($timer:ident) => {
         /// Starts a timer that records the elapsed seconds when it is stopped or dropped.
         #[inline]
         pub fn start_timer(&self) -> $timer {
-            $timer::new(self.shared().clone(), Start::now())
+            $timer::new(self.shared().clone(), TimerStart::now())
         }
 
-        /// Like [`start_timer`](Self::start_timer), with a clock that is faster to read and slightly less accurate.
+        /// Like [`start_timer`](Self::start_timer), with a clock that is faster to read and
+        /// slightly less accurate.
         #[cfg(feature = "nightly")]
         #[inline]
         pub fn start_coarse_timer(&self) -> $timer {
-            $timer::new(self.shared().clone(), Start::coarse())
+            $timer::new(self.shared().clone(), TimerStart::coarse())
         }
 
         /// Runs `f` and records the seconds that it took.
         #[inline]
         pub fn observe_closure_duration<F: FnOnce() -> T, T>(&self, f: F) -> T {
-            let (start, result) = (Start::now(), f());
+            let (start, result) = (TimerStart::now(), f());
             self.observe(start.seconds());
             result
         }
 
-        /// Like [`observe_closure_duration`](Self::observe_closure_duration), with the faster clock.
+        /// Like [`observe_closure_duration`](Self::observe_closure_duration), with the faster
+        /// clock.
         #[cfg(feature = "nightly")]
         #[inline]
         pub fn observe_closure_duration_coarse<F: FnOnce() -> T, T>(&self, f: F) -> T {
-            let (start, result) = (Start::coarse(), f());
+            let (start, result) = (TimerStart::coarse(), f());
             self.observe(start.seconds());
             result
         }
@@ -65,12 +67,12 @@ macro_rules! timer {
         pub struct $name {
             /// `None` once the timer has stopped.
             histogram: Option<Histogram>,
-            start: Start,
+            start: TimerStart,
         }
 
         impl $name {
             #[inline]
-            fn new(histogram: Histogram, start: Start) -> Self {
+            fn new(histogram: Histogram, start: TimerStart) -> Self {
                 $name { histogram: Some(histogram), start }
             }
 
@@ -108,42 +110,44 @@ macro_rules! timer {
 pub(crate) use timer;
 
 timer! {
-    /// A running timer of a [`Histogram`]. It records the elapsed seconds when it is stopped or dropped.
+    /// A running timer of a [`Histogram`]. It records the elapsed seconds when it is stopped or
+    /// dropped.
     HistogramTimer
 }
 
 /// When a timer started.
 #[derive(Debug)]
-pub(crate) enum Start {
+pub(crate) enum TimerStart {
     System(TimerInstant),
     #[cfg(feature = "nightly")]
     Coarse(tachometer_engine::Stamp),
 }
 
-impl Start {
+impl TimerStart {
     #[inline]
-    pub(crate) fn now() -> Start {
-        Start::System(TimerInstant::now())
+    pub(crate) fn now() -> TimerStart {
+        TimerStart::System(TimerInstant::now())
     }
 
     #[cfg(feature = "nightly")]
     #[inline]
-    pub(crate) fn coarse() -> Start {
-        Start::Coarse(tachometer_engine::Stamp::now())
+    pub(crate) fn coarse() -> TimerStart {
+        TimerStart::Coarse(tachometer_engine::Stamp::now())
     }
 
     #[inline]
     pub(crate) fn seconds(&self) -> f64 {
         match self {
-            Start::System(start) => start.elapsed().as_secs_f64(),
+            TimerStart::System(start) => start.elapsed().as_secs_f64(),
             #[cfg(feature = "nightly")]
-            Start::Coarse(start) => start.elapsed_ns() as f64 / 1e9,
+            TimerStart::Coarse(start) => start.elapsed_ns() as f64 / 1e9,
         }
     }
 }
 
 impl Histogram {
-    /// Creates a histogram. Returns an error if the options are invalid or the bounds do not ascend.
+    /// Creates a histogram. Returns an error if the options are invalid or the bounds do not
+    /// ascend.
     pub fn with_opts(opts: HistogramOpts) -> Result<Histogram> {
         HistogramVecBuilder {}.series(&opts, &[""; 0])
     }
@@ -156,12 +160,14 @@ impl Histogram {
 
     timer_methods!(HistogramTimer);
 
-    /// Returns the sum of all values. This takes no lock, but reads from each thread that records in it.
+    /// Returns the sum of all values. This takes no lock, but reads the storage of each thread that
+    /// records in the histogram.
     pub fn get_sample_sum(&self) -> f64 {
         f64::from_bits(self.0.bits())
     }
 
-    /// Returns the number of values. This takes no lock, but reads from each thread that records in it.
+    /// Returns the number of values. This takes no lock, but reads the storage of each thread that
+    /// records in the histogram.
     pub fn get_sample_count(&self) -> u64 {
         self.0.count()
     }
@@ -236,7 +242,8 @@ impl MetricVecBuilder for HistogramVecBuilder {
 }
 
 impl HistogramVec {
-    /// Creates an empty vector with the given label names. Returns an error if the options or names are invalid.
+    /// Creates an empty vector with the given label names. Returns an error if the options or names
+    /// are invalid.
     ///
     /// The bounds are checked when the first series is created.
     pub fn new(mut opts: HistogramOpts, label_names: &[&str]) -> Result<HistogramVec> {
@@ -245,7 +252,8 @@ impl HistogramVec {
     }
 }
 
-/// Returns `count` bounds from `start` on, `width` apart. Returns an error if `count` is zero or `width` is not positive.
+/// Returns `count` bounds from `start` on, `width` apart. Returns an error if `count` is zero or
+/// `width` is not positive.
 pub fn linear_buckets(start: f64, width: f64, count: usize) -> Result<Vec<f64>> {
     if count == 0 || width <= 0.0 {
         let given = format!("the count is {count} and the width is {width}");

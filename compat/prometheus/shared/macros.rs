@@ -8,7 +8,8 @@ macro_rules! labels {
     };
 }
 
-/// Creates [`Opts`](crate::Opts) from a name, a help text and any number of maps of constant labels.
+/// Creates [`Opts`](crate::Opts) from a name, a help text and any number of maps of constant
+/// labels.
 #[macro_export]
 macro_rules! opts {
     ($name:expr, $help:expr $(, $labels:expr)* $(,)?) => {
@@ -21,10 +22,11 @@ macro_rules! opts {
     };
 }
 
-/// Converts a label's name or value in [`opts!`]: with `Into<String>` if the original crate would, and otherwise with `ToString`.
+/// Converts a label's name or value in [`opts!`]: with `Into<String>` if the original crate would,
+/// and otherwise with `ToString`.
 ///
-/// This uses autoderef specialization: if `T` does not meet the bounds of this type's `text`, method resolution falls back to the
-/// `Deref` target.
+/// This uses autoderef specialization: if `T` does not meet the bounds of this type's `text`,
+/// method resolution falls back to the `Deref` target.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct LabelText<'a, T>(DisplayedLabel<'a, T>);
@@ -59,7 +61,8 @@ impl<T: ToString> DisplayedLabel<'_, T> {
     }
 }
 
-/// Creates [`HistogramOpts`](crate::HistogramOpts) from a name, a help text, and optionally bounds and constant labels.
+/// Creates [`HistogramOpts`](crate::HistogramOpts) from a name, a help text, and optionally bounds
+/// and constant labels.
 #[macro_export]
 macro_rules! histogram_opts {
     ($name:expr, $help:expr $(, $buckets:expr $(, $labels:expr)?)? $(,)?) => {
@@ -78,58 +81,60 @@ macro_rules! __register {
     }};
 }
 
-/// Declares the macros of one type of metric, and of its vector. `$d` is a dollar sign, and `$buckets` is given for histograms.
+/// Declares the macros of one type of metric, and of its vector. `$d` is a dollar sign, and
+/// `$buckets` is given for histograms.
 macro_rules! declare {
     (
         $d:tt $opts:ident $($buckets:ident)?,
-        $type:ident: $one:ident $one_in:ident,
-        $vec_type:ident: $vec:ident $vec_in:ident
+        $type:ident: $single:ident $single_with_registry:ident,
+        $vec_type:ident: $vec:ident $vec_with_registry:ident
     ) => {
         #[doc = concat!("Creates a `", stringify!($type), "` and adds it to the default registry.")]
         ///
         /// Takes options, or a name and a help text. A histogram's bounds may follow these two.
         #[macro_export]
-        macro_rules! $one {
+        macro_rules! $single {
             ($d ($d argument:expr),+ $d (,)?) => {
-                $crate::$one_in!($d ($d argument,)+ $crate::default_registry())
+                $crate::$single_with_registry!($d ($d argument,)+ $crate::default_registry())
             };
         }
 
-        #[doc = concat!("Like `", stringify!($one), "!`, with a registry as the last argument.")]
+        #[doc = concat!("Like `", stringify!($single), "!`, with a registry as the last argument.")]
         #[macro_export]
-        macro_rules! $one_in {
+        macro_rules! $single_with_registry {
             ($d options:expr, $d registry:expr $d (,)?) => {
                 $crate::__register!($crate::$type::with_opts($d options), $d registry)
             };
             ($d name:expr, $d help:expr, $d registry:expr $d (,)?) => {
-                $crate::$one_in!($crate::$opts::new($d name, $d help), $d registry)
+                $crate::$single_with_registry!($crate::$opts::new($d name, $d help), $d registry)
             };
             $(($d name:expr, $d help:expr, $d bounds:expr, $d registry:expr $d (,)?) => {
-                $crate::$one_in!($crate::$opts::new($d name, $d help).$buckets($d bounds), $d registry)
+                $crate::$single_with_registry!($crate::$opts::new($d name, $d help).$buckets($d bounds), $d registry)
             };)?
         }
 
         #[doc = concat!("Creates a `", stringify!($vec_type), "` and adds it to the default registry.")]
         ///
-        /// Takes options and label names, or a name, a help text and label names. A histogram's bounds may follow these three.
+        /// Takes options and label names, or a name, a help text and label names. A histogram's
+        /// bounds may follow these three.
         #[macro_export]
         macro_rules! $vec {
             ($d ($d argument:expr),+ $d (,)?) => {
-                $crate::$vec_in!($d ($d argument,)+ $crate::default_registry())
+                $crate::$vec_with_registry!($d ($d argument,)+ $crate::default_registry())
             };
         }
 
         #[doc = concat!("Like `", stringify!($vec), "!`, with a registry as the last argument.")]
         #[macro_export]
-        macro_rules! $vec_in {
+        macro_rules! $vec_with_registry {
             ($d options:expr, $d labels:expr, $d registry:expr $d (,)?) => {
                 $crate::__register!($crate::$vec_type::new($d options, $d labels), $d registry)
             };
             ($d name:expr, $d help:expr, $d labels:expr, $d registry:expr $d (,)?) => {
-                $crate::$vec_in!($crate::$opts::new($d name, $d help), $d labels, $d registry)
+                $crate::$vec_with_registry!($crate::$opts::new($d name, $d help), $d labels, $d registry)
             };
             $(($d name:expr, $d help:expr, $d labels:expr, $d bounds:expr, $d registry:expr $d (,)?) => {
-                $crate::$vec_in!(
+                $crate::$vec_with_registry!(
                     $crate::$opts::new($d name, $d help).$buckets($d bounds), $d labels, $d registry
                 )
             };)?

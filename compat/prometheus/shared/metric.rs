@@ -11,7 +11,8 @@ pub trait Collector: Sync + Send {
     /// Returns the descriptors of its metrics.
     fn desc(&self) -> Vec<&Desc>;
 
-    /// Returns the current values. Called by each [`gather`](crate::Registry::gather), and before each snapshot of an engine.
+    /// Returns the current values. Called by each [`gather`](crate::Registry::gather), and before
+    /// each snapshot of an engine.
     fn collect(&self) -> Vec<MetricFamily>;
 
     /// Returns the series if this is one of this crate's metrics, which are read from a cut instead
@@ -55,13 +56,13 @@ impl Native {
 
 /// Creates a series that belongs to no vector.
 pub(crate) fn new_series(
-    of: impl FnOnce() -> Result<Type>,
+    value_type: impl FnOnce() -> Result<Type>,
     opts: &impl Describer,
     values: &[impl AsRef<str>],
 ) -> Result<Arc<Series>> {
     let desc = Arc::new(opts.describe()?);
-    desc.check_width(values.len())?;
-    Ok(standalone::Metric::series_of(of()?, desc, values))
+    desc.check_label_count(values.len())?;
+    Ok(standalone::Metric::series_of(value_type()?, desc, values))
 }
 
 pub(crate) fn desc_of(series: &Series) -> &Arc<Desc> {
@@ -73,7 +74,7 @@ fn labelled(series: &Series) -> proto::Metric {
     let desc = desc_of(series);
     let mut labels = Vec::with_capacity(desc.variable_labels.len() + desc.const_label_pairs.len());
     for (name, value) in desc.variable_labels.iter().zip(series.label_values()) {
-        labels.push(LabelPair::of(name.clone(), value.to_owned()));
+        labels.push(LabelPair::from_parts(name.clone(), value.to_owned()));
     }
     labels.extend_from_slice(&desc.const_label_pairs);
     labels.sort();
@@ -114,7 +115,7 @@ pub(crate) fn cast<T: Copy + 'static>(value: impl std::any::Any) -> Option<T> {
 
 /// Returns `true` if `A` and `B` are the same type. The check is optimized away.
 #[inline(always)]
-pub(crate) fn is<A: 'static, B: 'static>() -> bool {
+pub(crate) fn is_same_type<A: 'static, B: 'static>() -> bool {
     std::any::TypeId::of::<A>() == std::any::TypeId::of::<B>()
 }
 

@@ -1,7 +1,7 @@
 //! The implementation, which each package compiles with its own `by_version!` and `runtime`.
 //!
-//! The versions share source rather than a crate, because their traits and messages are different types, and each has its own default
-//! registry.
+//! The versions share source rather than a crate, because their traits and messages are different
+//! types, and each has its own default registry.
 
 mod atomic;
 mod bridge;

@@ -26,7 +26,8 @@ pub struct Opts {
 pub struct HistogramOpts {
     /// The options that all metrics have.
     pub common_opts: Opts,
-    /// The inclusive upper bounds of the buckets, ascending. `+Inf` is implied. If empty, [`DEFAULT_BUCKETS`] are used.
+    /// The inclusive upper bounds of the buckets, ascending. `+Inf` is implied. If empty,
+    /// [`DEFAULT_BUCKETS`] are used.
     pub buckets: Vec<f64>,
 }
 
@@ -80,7 +81,8 @@ impl Opts {
 
     setters!();
 
-    /// Joins the namespace, subsystem and name with `_`, leaving out empty parts. Without a name, the result is empty.
+    /// Joins the namespace, subsystem and name with `_`, leaving out empty parts. Without a name,
+    /// the result is empty.
     pub fn fq_name(&self) -> String {
         let parts = [&self.namespace, &self.subsystem, &self.name].map(String::as_str);
         let parts = parts.into_iter().filter(|part| !part.is_empty() && !self.name.is_empty());

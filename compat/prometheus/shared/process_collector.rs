@@ -49,22 +49,27 @@ impl ProcessCollector {
         let stat = String::from_utf8_lossy(&stat);
         // The second field is the program's name in parentheses, which can contain anything.
         let rest = stat.rsplit_once(')').unwrap_or_default().1;
+        // Fields are numbered as in proc_pid_stat(5), and `rest` starts at field 3.
         let field = |number: usize| rest.split_whitespace().nth(number - 3)?.parse::<u64>().ok();
         // SAFETY: `sysconf` has no preconditions.
         let setting = |name| unsafe { libc::sysconf(name) }.max(1) as u64;
-        let (ticks, page) = (setting(libc::_SC_CLK_TCK), setting(libc::_SC_PAGESIZE));
-        let cpu =
-            field(14).zip(field(15)).map(|(user, system)| (user + system) as f64 / ticks as f64);
+        let (ticks_per_second, page_size) =
+            (setting(libc::_SC_CLK_TCK), setting(libc::_SC_PAGESIZE));
+        let cpu = field(14)
+            .zip(field(15))
+            .map(|(user, system)| (user + system) as f64 / ticks_per_second as f64);
         let started = number_after("/proc/stat", "btime").zip(field(22));
-        let whole = |value: Option<u64>| value.map(|value| value as f64);
+        let to_float = |value: Option<u64>| value.map(|value| value as f64);
         [
             cpu,
             fs::read_dir(path("fd")).ok().map(|entries| entries.count() as f64),
-            whole(number_after(&path("limits"), "Max open files")),
-            whole(field(23)),
-            whole(field(24).map(|pages| pages * page)),
-            whole(started.map(|(boot, since)| boot + since / ticks)),
-            whole(field(20)),
+            to_float(number_after(&path("limits"), "Max open files")),
+            to_float(field(23)),
+            to_float(field(24).map(|pages| pages * page_size)),
+            to_float(
+                started.map(|(boot, ticks_since_boot)| boot + ticks_since_boot / ticks_per_second),
+            ),
+            to_float(field(20)),
         ]
     }
 }

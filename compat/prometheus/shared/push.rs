@@ -33,8 +33,9 @@ macro_rules! push_functions {
     ($(#[$doc:meta])* $metrics:ident, $collectors:ident, $method:ident) => {
         $(#[$doc])*
         ///
-        /// `url` is the gateway's address, with `http://` implied. Returns an error if the request fails, if `job` or a value of
-        /// `grouping` contains a `/`, or if a series has the label `job` or one of `grouping`.
+        /// `url` is the gateway's address, with `http://` implied. Returns an error if the request
+        /// fails, if `job` or a value of `grouping` contains a `/`, or if a series has the label
+        /// `job` or one of `grouping`.
         pub fn $metrics<S: BuildHasher>(
             job: &str,
             grouping: HashMap<String, String, S>,
@@ -82,7 +83,7 @@ fn send(
     for family in families {
         let mut labels = family.get_metric().iter().flat_map(|metric| metric.get_label());
         if let Some(label) =
-            labels.find(|it| it.name() == "job" || grouping.contains_key(it.name()))
+            labels.find(|label| label.name() == "job" || grouping.contains_key(label.name()))
         {
             let (name, label) = (family.name(), label.name());
             return Err(Error::Msg(format!("{name:?} has the label {label:?} of its push group")));

@@ -1,6 +1,6 @@
 //! Registries.
 
-use super::bridge::{Decoration, Shown};
+use super::bridge::{Decoration, Export};
 use super::metric::Native;
 use crate::core::{Collector, Desc};
 use crate::proto::{self, LabelPair, MetricFamily};
@@ -37,13 +37,14 @@ struct Tables {
 }
 
 /// The locked tables of a registry.
-struct Locked<'a> {
+struct TablesGuard<'a> {
     tables: MutexGuard<'a, Tables>,
-    /// Keeps the targets until the lock is released, because the destructor of a target takes that lock.
+    /// Keeps the targets alive until the lock is released, because the destructor of a target takes
+    /// that lock.
     _targets: Vec<tachometer_engine::Registry>,
 }
 
-impl Deref for Locked<'_> {
+impl Deref for TablesGuard<'_> {
     type Target = Tables;
 
     fn deref(&self) -> &Tables {
@@ -51,7 +52,7 @@ impl Deref for Locked<'_> {
     }
 }
 
-impl DerefMut for Locked<'_> {
+impl DerefMut for TablesGuard<'_> {
     fn deref_mut(&mut self) -> &mut Tables {
         &mut self.tables
     }
@@ -69,16 +70,16 @@ pub(super) struct Registered {
     pub(super) native: Option<Native>,
     /// The names in its descriptors.
     pub(super) names: Vec<String>,
-    /// Its inclusion in each target, with the target's ID.
-    shown: Vec<(usize, Shown)>,
+    /// The collector's export to each target, with the target's ID.
+    exports: Vec<(usize, Export)>,
 }
 
 impl Registered {
-    fn show_in(&mut self, target: &Target, decoration: &Decoration, excluded: &HashSet<String>) {
+    fn export_to(&mut self, target: &Target, decoration: &Decoration, excluded: &HashSet<String>) {
         if !self.names.iter().any(|name| excluded.contains(name))
             && let Some(registry) = target.registry.upgrade()
         {
-            self.shown.push((target.id, Shown::new(self, decoration, &registry)));
+            self.exports.push((target.id, Export::new(self, decoration, &registry)));
         }
     }
 }
@@ -95,7 +96,8 @@ impl Registry {
         Registry::default()
     }
 
-    /// Creates a registry that puts `prefix` and `_` before each name, and adds `labels` to each series.
+    /// Creates a registry that puts `prefix` and `_` before each name, and adds `labels` to each
+    /// series.
     ///
     /// Returns an error if the prefix is empty.
     pub fn new_custom(
@@ -113,21 +115,21 @@ impl Registry {
         })))
     }
 
-    fn tables(&self) -> Locked<'_> {
+    fn tables(&self) -> TablesGuard<'_> {
         let tables = self.0.tables.lock().unwrap_or_else(PoisonError::into_inner);
         let targets = tables.targets.iter().filter_map(|target| target.registry.upgrade());
-        Locked { _targets: targets.collect(), tables }
+        TablesGuard { _targets: targets.collect(), tables }
     }
 
     /// Adds a collector.
     ///
-    /// Returns [`Error::AlreadyReg`] if the registry has one of its metrics, and another error if one of its names was registered
-    /// with other label names or another help text.
+    /// Returns [`Error::AlreadyReg`] if the registry has one of its metrics, and another error if
+    /// one of its names was registered with other label names or another help text.
     pub fn register(&self, c: Box<dyn Collector>) -> Result<()> {
         let collector: Arc<dyn Collector> = c.into();
         let (descs, native) = (collector.desc(), collector.tachometer_series());
         let tables = &mut *self.tables();
-        let (mut own_ids, mut dimensions) = (HashSet::new(), HashMap::new());
+        let (mut new_ids, mut dimensions) = (HashSet::new(), HashMap::new());
         for Desc { fq_name, id, dim_hash, .. } in descs.iter().copied() {
             if tables.ids.contains(id) {
                 return Err(Error::AlreadyReg);
@@ -138,26 +140,27 @@ impl Registry {
                     "{fq_name:?} was previously registered with different label names or a different help string"
                 )));
             }
-            if !own_ids.insert(*id) {
+            if !new_ids.insert(*id) {
                 return Err(Error::Msg(format!("the collector describes {fq_name:?} twice")));
             }
         }
-        let Entry::Vacant(place) = tables.collectors.entry(ids(&descs)) else {
+        let Entry::Vacant(vacant) = tables.collectors.entry(ids(&descs)) else {
             return Err(Error::AlreadyReg);
         };
         let names = descs.iter().map(|desc| desc.fq_name.clone()).collect();
         let registered =
-            Registered { collector: collector.clone(), native, names, shown: Vec::new() };
-        let registered = place.insert(registered);
+            Registered { collector: collector.clone(), native, names, exports: Vec::new() };
+        let registered = vacant.insert(registered);
         for target in &tables.targets {
-            registered.show_in(target, &self.0.decoration, &tables.excluded);
+            registered.export_to(target, &self.0.decoration, &tables.excluded);
         }
-        tables.ids.extend(own_ids);
+        tables.ids.extend(new_ids);
         tables.dimensions.extend(dimensions);
         Ok(())
     }
 
-    /// Removes the collector that has the same descriptors as `c`. Returns an error if there is none.
+    /// Removes the collector that has the same descriptors as `c`. Returns an error if there is
+    /// none.
     pub fn unregister(&self, c: Box<dyn Collector>) -> Result<()> {
         let descs = c.desc();
         let mut ids = ids(&descs);
@@ -170,9 +173,10 @@ impl Registry {
         for id in &ids {
             tables.ids.remove(id);
         }
-        // Under the lock, so that its series have ended before they can be registered again.
-        removed.shown.clear();
-        // The collector's destructor may use the registry.
+        // Clear these under the lock, so that the collector's series end before they can be
+        // registered again.
+        removed.exports.clear();
+        // Unlock first, because the collector's destructor may use the registry.
         drop(tables);
         Ok(())
     }
@@ -180,15 +184,15 @@ impl Registry {
     /// Excludes every collector that describes the metric `name` from tachometer's snapshots,
     /// including collectors that are registered later.
     ///
-    /// An engine calls custom collectors before each snapshot. Use this for one that must be called only by
-    /// [`gather`](Registry::gather), for example because it resets a value when it is read. `name` is without the registry's prefix.
-    /// The original crate does not have this method.
+    /// An engine calls custom collectors before each snapshot. Use this for one that must be called
+    /// only by [`gather`](Registry::gather), for example because it resets a value when it is read.
+    /// `name` does not include the registry's prefix. The original crate does not have this method.
     pub fn exclude_from_snapshots(&self, name: &str) {
         let mut tables = self.tables();
         tables.excluded.insert(name.to_owned());
         for registered in tables.collectors.values_mut() {
-            if registered.names.iter().any(|own| own == name) {
-                registered.shown.clear();
+            if registered.names.iter().any(|described| described == name) {
+                registered.exports.clear();
             }
         }
     }
@@ -196,7 +200,7 @@ impl Registry {
     pub(super) fn add_target(&self, target: Target) {
         let tables = &mut *self.tables();
         for registered in tables.collectors.values_mut() {
-            registered.show_in(&target, &self.0.decoration, &tables.excluded);
+            registered.export_to(&target, &self.0.decoration, &tables.excluded);
         }
         tables.targets.push(target);
     }
@@ -205,58 +209,63 @@ impl Registry {
         let mut tables = self.tables();
         tables.targets.retain(|target| target.id != id);
         for registered in tables.collectors.values_mut() {
-            registered.shown.retain(|(target, _)| *target != id);
+            registered.exports.retain(|(target, _)| *target != id);
         }
     }
 
-    /// Collects all metrics. Families are sorted by name and their series by label values; those without series are left out.
+    /// Collects all metrics. Families are sorted by name and their series by label values; those
+    /// without series are left out.
     ///
-    /// The counters, gauges and histograms that are registered directly are read as one consistent cut: if one update happened
-    /// before another, the result does not have the later one without the earlier one. Custom collectors are called before that.
+    /// The counters, gauges and histograms that are registered directly are read as one consistent
+    /// cut: if one update happened before another, the result does not have the later one without
+    /// the earlier one. Custom collectors are called before the cut.
     pub fn gather(&self) -> Vec<MetricFamily> {
         let tables = self.tables();
-        let custom = tables.collectors.values().filter(|it| it.native.is_none());
-        let custom: Vec<_> = custom.map(|it| it.collector.clone()).collect();
-        // A collector may use the registry.
+        let custom = tables.collectors.values().filter(|entry| entry.native.is_none());
+        let custom: Vec<_> = custom.map(|entry| entry.collector.clone()).collect();
+        // Unlock first, because a collector may use the registry.
         drop(tables);
-        let mut collected: Vec<_> = custom.iter().flat_map(|it| it.collect()).collect();
+        let mut collected: Vec<_> =
+            custom.iter().flat_map(|collector| collector.collect()).collect();
 
         let totals = Totals::of_all();
         let native = self
             .tables()
             .collectors
             .values()
-            .filter_map(|it| it.native.clone())
+            .filter_map(|entry| entry.native.clone())
             .collect::<Vec<_>>();
         collected.extend(native.iter().map(|it| it.read(it.metric.series(), &totals)));
 
         let mut families = BTreeMap::new();
         for mut family in collected.into_iter().filter(|family| !family.get_metric().is_empty()) {
             match families.entry(family.name().to_owned()) {
-                Entry::Vacant(place) => drop(place.insert(family)),
-                Entry::Occupied(known) => {
-                    known.into_mut().mut_metric().extend(family.take_metric())
+                Entry::Vacant(vacant) => drop(vacant.insert(family)),
+                Entry::Occupied(occupied) => {
+                    occupied.into_mut().mut_metric().extend(family.take_metric())
                 }
             }
         }
-        families.into_values().map(|family| self.finish(family)).collect()
+        families.into_values().map(|family| self.sort_and_decorate(family)).collect()
     }
 
     /// Sorts the series, and applies the prefix and the labels.
-    fn finish(&self, mut family: MetricFamily) -> MetricFamily {
+    fn sort_and_decorate(&self, mut family: MetricFamily) -> MetricFamily {
         fn values(metric: &proto::Metric) -> impl Iterator<Item = &str> {
             metric.get_label().iter().map(LabelPair::value)
         }
         family.mut_metric().sort_by(|a, b| {
-            let by_width = a.get_label().len().cmp(&b.get_label().len());
-            by_width
+            let by_label_count = a.get_label().len().cmp(&b.get_label().len());
+            by_label_count
                 .then_with(|| values(a).cmp(values(b)))
                 .then(a.timestamp_ms().cmp(&b.timestamp_ms()))
         });
         family.set_name(self.0.decoration.name(family.name()));
         for metric in family.mut_metric().iter_mut() {
             let labels = self.0.decoration.labels.iter();
-            metric.mut_label().extend(labels.map(|(k, v)| LabelPair::of(k.clone(), v.clone())));
+            metric
+                .mut_label()
+                .extend(labels.map(|(k, v)| LabelPair::from_parts(k.clone(), v.clone())));
         }
         family
     }
@@ -278,7 +287,8 @@ impl fmt::Debug for Registry {
 impl std::panic::UnwindSafe for Registry {}
 impl std::panic::RefUnwindSafe for Registry {}
 
-/// Returns the registry of the `register_*!` macros. It is [included](Registry::include_in) in tachometer's global registry.
+/// Returns the registry of the `register_*!` macros. It is [included](Registry::include_in) in
+/// tachometer's global registry.
 ///
 /// With the feature `process` on Linux, it starts with a collector of the process's metrics.
 pub fn default_registry() -> &'static Registry {

@@ -23,7 +23,7 @@ pub fn now_millis() -> u64 {
     RECENT.fetch_max(now, Ordering::Relaxed).max(now)
 }
 
-/// Returns the latest result of [`now_millis`]. Where no thread can update it, this reads the clock.
+/// Returns the latest result of [`now_millis`]. On targets without threads, this reads the clock.
 #[inline]
 pub fn recent_millis() -> u64 {
     if HAS_THREADS { RECENT.load(Ordering::Relaxed) } else { now_millis() }

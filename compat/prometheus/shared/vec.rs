@@ -28,13 +28,14 @@ pub trait MetricVecBuilder: Send + Sync + Clone {
         }
     }
 
-    /// Returns the type of the series if the engine can create them, in which case `build` is not called.
+    /// Returns the type of the series if the engine can create them, in which case `build` is not
+    /// called.
     #[doc(hidden)]
     fn tachometer_type(_: &Self::P) -> Option<Private<Type>> {
         None
     }
 
-    /// Wraps a series of that type.
+    /// Wraps a series of the type that `tachometer_type` returned.
     #[doc(hidden)]
     fn tachometer_handle(_: Private<Arc<Series>>) -> Self::M {
         unreachable!("only the builders of this crate have a type")
@@ -45,7 +46,7 @@ pub trait MetricVecBuilder: Send + Sync + Clone {
 #[derive(Debug)]
 pub struct Private<T>(pub(crate) T);
 
-/// Implements [`MetricVecBuilder::build`] by the method `series`.
+/// Implements [`MetricVecBuilder::build`] by calling the builder's `series` method.
 macro_rules! build_by_series {
     () => {
         by_version! {
@@ -64,7 +65,8 @@ macro_rules! build_by_series {
 }
 pub(crate) use build_by_series;
 
-/// A metric with one series for each combination of label values. There is no limit on their number.
+/// A metric with one series for each combination of label values. There is no limit on their
+/// number.
 ///
 /// Finding an existing series takes no lock. Clones share the same series.
 #[derive(Clone)]
@@ -80,7 +82,8 @@ struct Inner<T: MetricVecBuilder> {
 
 enum Storage<M> {
     Engine(Arc<SeriesMap>),
-    /// The series of another crate's builder or number type, whose code must not run during the engine's lookups.
+    /// The series of another crate's builder or number type, whose code must not run during the
+    /// engine's lookups.
     Custom(RwLock<BTreeMap<Vec<String>, Arc<M>>>),
 }
 
@@ -103,12 +106,14 @@ macro_rules! label_methods {
             self.find(vals).map_or_else(|| self.create_series(vals), Ok)
         }
 
-        /// Like [`get_metric_with_label_values`](Self::get_metric_with_label_values), with values by label name.
+        /// Like [`get_metric_with_label_values`](Self::get_metric_with_label_values), with values
+        /// by label name.
         pub fn get_metric_with<$($map)*>(&self, labels: &$labels) -> Result<T::M> {
-            self.get_metric_with_label_values(&self.in_order(labels)?)
+            self.get_metric_with_label_values(&self.values_in_order(labels)?)
         }
 
-        /// Like [`get_metric_with_label_values`](Self::get_metric_with_label_values), but panics on an error.
+        /// Like [`get_metric_with_label_values`](Self::get_metric_with_label_values), but panics on
+        /// an error.
         #[inline]
         #[track_caller]
         pub fn with_label_values<$($list)*>(&self, vals: &[$value]) -> T::M {
@@ -124,11 +129,12 @@ macro_rules! label_methods {
             self.expect(self.get_metric_with(labels))
         }
 
-        /// Removes the series with the label values `vals`. Its handles keep working, but are no longer exported.
+        /// Removes the series with the label values `vals`. Its handles keep working, but are no
+        /// longer exported.
         ///
         /// Returns an error if there is no such series.
         pub fn remove_label_values<$($list)*>(&self, vals: &[$value]) -> Result<()> {
-            self.0.desc.check_width(vals.len())?;
+            self.0.desc.check_label_count(vals.len())?;
             let values: Vec<&str> = vals.iter().map(AsRef::as_ref).collect();
             if self.remove_series(&values) {
                 return Ok(());
@@ -138,7 +144,7 @@ macro_rules! label_methods {
 
         /// Like [`remove_label_values`](Self::remove_label_values), with values by label name.
         pub fn remove<$($map)*>(&self, labels: &$labels) -> Result<()> {
-            self.remove_label_values(&self.in_order(labels)?)
+            self.remove_label_values(&self.values_in_order(labels)?)
         }
     };
 }
@@ -148,7 +154,9 @@ impl<T: MetricVecBuilder> MetricVec<T> {
     pub fn create(metric_type: MetricType, new_metric: T, opts: T::P) -> Result<MetricVec<T>> {
         let desc = Arc::new(opts.describe()?);
         let series = match T::tachometer_type(&opts) {
-            Some(Private(of)) => Storage::Engine(Arc::new(SeriesMap::new(of, desc.clone()))),
+            Some(Private(value_type)) => {
+                Storage::Engine(Arc::new(SeriesMap::new(value_type, desc.clone())))
+            }
             None => Storage::Custom(RwLock::default()),
         };
         Ok(MetricVec(Arc::new(Inner { series, desc, metric_type, builder: new_metric, opts })))
@@ -164,7 +172,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
         match &self.0.series {
             Storage::Engine(map) => map.clear(),
             Storage::Custom(map) => {
-                // Dropped after the lock.
+                // The series are dropped after the lock is released.
                 let _removed =
                     std::mem::take(&mut *map.write().unwrap_or_else(PoisonError::into_inner));
             }
@@ -197,7 +205,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
 
     #[cold]
     fn create_series(&self, values: &[impl AsRef<str>]) -> Result<T::M> {
-        self.0.desc.check_width(values.len())?;
+        self.0.desc.check_label_count(values.len())?;
         let values: Vec<&str> = values.iter().map(AsRef::as_ref).collect();
         match &self.0.series {
             Storage::Engine(map) => Ok(T::tachometer_handle(Private(map.get_or_create(&values)))),
@@ -225,12 +233,12 @@ impl<T: MetricVecBuilder> MetricVec<T> {
     }
 
     /// The values of `labels`, in the order of the vector's label names.
-    fn in_order<'a>(
+    fn values_in_order<'a>(
         &self,
         labels: &'a HashMap<&str, impl AsRef<str>, impl BuildHasher>,
     ) -> Result<Vec<&'a str>> {
         let desc = &self.0.desc;
-        desc.check_width(labels.len())?;
+        desc.check_label_count(labels.len())?;
         let value = |name: &String| {
             let found = labels.iter().find(|(key, _)| *key == name);
             let missing = || Error::Msg(format!("{:?} needs the label {name:?}", desc.fq_name));
@@ -291,7 +299,8 @@ macro_rules! scalar_metric {
                 $builder(std::marker::PhantomData).series(&opts, &[""; 0])
             }
 
-            /// Returns the value. This takes no lock, but a counter reads one word of each thread that records in it.
+            /// Returns the value. This takes no lock, but a counter reads one word of each thread
+            /// that records in it.
             #[inline]
             pub fn get(&self) -> P::T {
                 if let Some(custom) = self.custom() {
@@ -342,9 +351,9 @@ macro_rules! scalar_metric {
 
         impl<P: Atomic> $builder<P> {
             fn series(&self, opts: &Opts, values: &[impl AsRef<str>]) -> Result<$name<P>> {
-                let of = $name::<P>::engine_type();
-                let custom = of.is_none().then(|| Arc::new(P::new(P::T::from_i64(0))));
-                let series = new_series(|| Ok(of.unwrap_or(Type::Counter)), opts, values)?;
+                let value_type = $name::<P>::engine_type();
+                let custom = value_type.is_none().then(|| Arc::new(P::new(P::T::from_i64(0))));
+                let series = new_series(|| Ok(value_type.unwrap_or(Type::Counter)), opts, values)?;
                 Ok($name { series: series.into(), custom })
             }
         }
@@ -371,7 +380,8 @@ macro_rules! scalar_metric {
         }
 
         impl<P: Atomic> MetricVec<$builder<P>> {
-            /// Creates an empty vector with the given label names. Returns an error if the options or names are invalid.
+            /// Creates an empty vector with the given label names. Returns an error if the options
+            /// or names are invalid.
             pub fn new(opts: Opts, label_names: &[&str]) -> Result<Self> {
                 let builder = $builder(std::marker::PhantomData);
                 Self::create(MetricType::$metric_type, builder, opts.with_label_names(label_names))

@@ -27,12 +27,13 @@ const OVERRUN_CALLS: usize = 256;
 /// Synchronizes the threads of one measurement.
 pub struct LapSync {
     start: Barrier,
-    timed: AtomicUsize,
+    /// The number of threads that are still in their timed calls.
+    unfinished: AtomicUsize,
 }
 
 impl LapSync {
     pub fn new(threads: usize) -> Self {
-        Self { start: Barrier::new(threads), timed: AtomicUsize::new(threads) }
+        Self { start: Barrier::new(threads), unfinished: AtomicUsize::new(threads) }
     }
 }
 
@@ -63,38 +64,38 @@ impl<'a> Lap<'a> {
         self.time.expect("the rival ran its lap")
     }
 
-    /// Calls `call` with each of the handles in turn. There are 1, 16 or 64.
+    /// Calls `call` with each of the handles in turn. There must be 1, 16 or 64 handles.
     pub fn in_turn<H>(&mut self, handles: &[H], call: impl Fn(&H)) {
         match handles.len() {
             1 => self.run(|_| call(black_box(&handles[0]))),
-            16 => self.in_turn_of::<H, 16>(handles, call),
-            64 => self.in_turn_of::<H, 64>(handles, call),
+            16 => self.in_turn_n::<H, 16>(handles, call),
+            64 => self.in_turn_n::<H, 64>(handles, call),
             other => panic!("no workload has {other} handles"),
         }
     }
 
     /// The length is a constant, so that the index is a mask without a bounds check.
-    fn in_turn_of<H, const N: usize>(&mut self, handles: &[H], call: impl Fn(&H)) {
+    fn in_turn_n<H, const N: usize>(&mut self, handles: &[H], call: impl Fn(&H)) {
         let handles: &[H; N] = handles.try_into().expect("N handles");
-        self.run(|turn| call(black_box(&handles[turn & (N - 1)])));
+        self.run(|iteration| call(black_box(&handles[iteration & (N - 1)])));
     }
 
     /// Calls `call` with a shared handle and successive latencies, in nanoseconds.
     pub fn latencies<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, u64)) {
         let values = latencies_ns();
-        self.run(|turn| call(black_box(handle), values[turn & (LATENCIES - 1)]));
+        self.run(|iteration| call(black_box(handle), values[iteration & (LATENCIES - 1)]));
     }
 
     /// Like [`Lap::latencies`], with a handle that the thread owns.
     pub fn latencies_mut<H: ?Sized>(&mut self, handle: &mut H, call: impl Fn(&mut H, u64)) {
         let values = latencies_ns();
-        self.run(|turn| call(black_box(&mut *handle), values[turn & (LATENCIES - 1)]));
+        self.run(|iteration| call(black_box(&mut *handle), values[iteration & (LATENCIES - 1)]));
     }
 
     /// Like [`Lap::latencies`], with the latencies in seconds.
     pub fn latencies_in_seconds<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, f64)) {
         let values = latencies_seconds();
-        self.run(|turn| call(black_box(handle), values[turn & (LATENCIES - 1)]));
+        self.run(|iteration| call(black_box(handle), values[iteration & (LATENCIES - 1)]));
     }
 
     /// Calls `call` with successive combinations of label values.
@@ -120,8 +121,8 @@ impl<'a> Lap<'a> {
         let mut all_calls = WARM_UP_CALLS + self.calls;
         // Relaxed is enough: the count only signals when to stop, and the threads are joined before
         // any result is read.
-        self.sync.timed.fetch_sub(1, Ordering::Relaxed);
-        while self.sync.timed.load(Ordering::Relaxed) > 0 {
+        self.sync.unfinished.fetch_sub(1, Ordering::Relaxed);
+        while self.sync.unfinished.load(Ordering::Relaxed) > 0 {
             call = repeat(call, OVERRUN_CALLS);
             all_calls += OVERRUN_CALLS;
         }
@@ -134,8 +135,8 @@ impl<'a> Lap<'a> {
 /// so that the call is inlined once and what the closure captured can stay in registers.
 #[inline(never)]
 fn repeat<F: FnMut(usize)>(mut call: F, calls: usize) -> F {
-    for turn in 0..calls {
-        call(turn);
+    for iteration in 0..calls {
+        call(iteration);
     }
     call
 }

@@ -79,8 +79,8 @@ fn civil_date(days: i64) -> (i64, i64, i64) {
 /// Returns the locked version of a direct dependency, or `None` if `name` is not one.
 pub fn version_of(name: &str) -> Option<String> {
     // If two versions are locked, this package's entry names the one that it uses directly.
-    let own = package("tachometer-rivals")?;
-    let direct = own.lines().find_map(|line| {
+    let this_package = package("tachometer-rivals")?;
+    let direct = this_package.lines().find_map(|line| {
         let dependency = line.trim().trim_end_matches(',').trim_matches('"');
         (dependency.split(' ').next() == Some(name)).then_some(dependency)
     })?;

@@ -36,8 +36,8 @@ fn subject(rival: &dyn Rival, workload: &Workload) -> Option<Subject> {
         Kind::Counters { count } => rival.counters(count).map(Subject::Recording),
         Kind::Histogram => rival.histogram().map(Subject::Recording),
         Kind::Labels => rival.labels().map(Subject::Recording),
-        Kind::Scrape { page, format, change } => {
-            Scraper::new(rival, page, format, change).map(Subject::Scrape)
+        Kind::Scrape { scrape_kind, format, change } => {
+            Scraper::new(rival, scrape_kind, format, change).map(Subject::Scrape)
         }
     }
 }
@@ -56,8 +56,8 @@ pub fn calibrate(rival: &dyn Rival, workload: &Workload, length: Duration) -> Op
             if let Subject::Scrape(scraper) = &mut subject {
                 scraper.check();
             }
-            let wanted = length.as_nanos() as f64 / elapsed_ns * calls as f64;
-            return Some((wanted as usize).max(1));
+            let calls_per_lap = length.as_nanos() as f64 / elapsed_ns * calls as f64;
+            return Some((calls_per_lap as usize).max(1));
         }
         calls *= 4;
     }
@@ -65,7 +65,8 @@ pub fn calibrate(rival: &dyn Rival, workload: &Workload, length: Duration) -> Op
 
 /// Builds the workload afresh and runs one lap of it.
 pub fn measure(rival: &dyn Rival, workload: &Workload, calls: usize) -> Sample {
-    let mut subject = subject(rival, workload).expect("calibrated, so it is offered");
+    let mut subject =
+        subject(rival, workload).expect("calibration showed that the rival supports the workload");
     time(&mut subject, workload, calls)
 }
 

@@ -6,28 +6,32 @@ use opentelemetry_proto::tonic::metrics::v1::number_data_point::Value;
 use prometheus::proto::{Metric, MetricFamily};
 use prost::Message as _;
 
-use super::workload::Page;
-use super::{Format, page};
+use super::workload::ScrapeKind;
+use super::{Format, exposition};
 
 /// The number of series, and the sum of their values or histogram counts.
-type Found = (usize, u64);
+type CountAndSum = (usize, u64);
 
 /// Panics unless the response has all series, and their values or counts add up to `total`.
-pub fn check(page: Page, format: Option<Format>, bytes: &[u8], total: u64) {
-    let value = |metric: &Metric| match page {
-        Page::Counters => metric.get_counter().value() as u64,
-        Page::Histograms => metric.get_histogram().sample_count(),
+pub fn check(scrape_kind: ScrapeKind, format: Option<Format>, bytes: &[u8], total: u64) {
+    let value = |metric: &Metric| match scrape_kind {
+        ScrapeKind::Counters => metric.get_counter().value() as u64,
+        ScrapeKind::Histograms => metric.get_histogram().sample_count(),
     };
-    let found = match (format, page) {
-        (None | Some(Format::OpenMetrics), Page::Counters) => page::counters(bytes),
-        (None | Some(Format::OpenMetrics), Page::Histograms) => page::histograms(bytes),
-        (Some(Format::Protobuf), _) => found(prometheus_series(bytes).iter().map(value)),
-        (Some(Format::Otlp), _) => found(otlp_series(bytes).into_iter()),
+    let found = match (format, scrape_kind) {
+        (None | Some(Format::OpenMetrics), ScrapeKind::Counters) => exposition::counters(bytes),
+        (None | Some(Format::OpenMetrics), ScrapeKind::Histograms) => exposition::histograms(bytes),
+        (Some(Format::Protobuf), _) => count_and_sum(prometheus_series(bytes).iter().map(value)),
+        (Some(Format::Otlp), _) => count_and_sum(otlp_series(bytes).into_iter()),
     };
-    assert_eq!(found, (page.series(), total), "series, and the sum of their values or counts");
+    assert_eq!(
+        found,
+        (scrape_kind.series(), total),
+        "series, and the sum of their values or counts"
+    );
 }
 
-fn found(values: impl Iterator<Item = u64>) -> Found {
+fn count_and_sum(values: impl Iterator<Item = u64>) -> CountAndSum {
     values.fold((0, 0), |(series, sum), value| (series + 1, sum + value))
 }
 

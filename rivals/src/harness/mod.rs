@@ -1,11 +1,11 @@
 //! The harness, which is independent of any measured crate: the trait that rivals implement, the
 //! timed loop, the workloads and the report.
 
+pub mod exposition;
 pub mod lap;
 pub mod machine;
 pub mod measure;
 mod messages;
-pub mod page;
 mod processor;
 pub mod report;
 pub mod rival;

@@ -24,11 +24,11 @@ mod system {
             return false;
         };
         // SAFETY: as above.
-        let mut wanted: libc::cpu_set_t = unsafe { MaybeUninit::zeroed().assume_init() };
-        // SAFETY: as above; the kernel reads at most the given size from `wanted`.
+        let mut single_core: libc::cpu_set_t = unsafe { MaybeUninit::zeroed().assume_init() };
+        // SAFETY: as above; the kernel reads at most the given size from `single_core`.
         unsafe {
-            libc::CPU_SET(core, &mut wanted);
-            libc::sched_setaffinity(0, size_of::<libc::cpu_set_t>(), &wanted) == 0
+            libc::CPU_SET(core, &mut single_core);
+            libc::sched_setaffinity(0, size_of::<libc::cpu_set_t>(), &single_core) == 0
         }
     }
 

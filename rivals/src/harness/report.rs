@@ -51,15 +51,19 @@ pub struct Run {
 /// Formats the Markdown tables: one for recording, and one for scrapes at each share of changed
 /// series. A table lists the rivals that support any of its workloads.
 pub fn table(rows: &[Row]) -> String {
-    let mut tables = format!("Recording, ns:\n\n{}", part(rows, |workload| !workload.is_scrape()));
+    let mut tables =
+        format!("Recording, ns:\n\n{}", table_for(rows, |workload| !workload.is_scrape()));
     for change in Change::BOTH {
-        let pages = part(rows, |workload| workload.change() == Some(change));
-        _ = write!(tables, "\nScrapes of 10k counters or 1k histograms, {change}, ms:\n\n{pages}");
+        let scrapes = table_for(rows, |workload| workload.change() == Some(change));
+        _ = write!(
+            tables,
+            "\nScrapes of 10k counters or 1k histograms, {change}, ms:\n\n{scrapes}"
+        );
     }
     tables
 }
 
-fn part(rows: &[Row], include: impl Fn(&Workload) -> bool) -> String {
+fn table_for(rows: &[Row], include: impl Fn(&Workload) -> bool) -> String {
     let columns = || WORKLOADS.iter().enumerate().filter(|(_, workload)| include(workload));
     let mut lines = vec![vec![String::from("rival")]];
     lines[0].extend(columns().map(|(_, workload)| workload.title.to_owned()));

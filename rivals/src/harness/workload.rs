@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use bench_workloads::scrape::Change::{self, All, OnePercent};
 
 use super::Format::{self, OpenMetrics, Otlp, Protobuf};
-use Page::{Counters, Histograms};
+use ScrapeKind::{Counters, Histograms};
 
 /// The number of distinct latencies in the histogram workloads. It must be a power of two.
 pub const LATENCIES: usize = 1 << 16;
@@ -36,24 +36,24 @@ pub enum Kind {
     /// Incrementing a counter that is looked up by two borrowed label values.
     Labels,
     /// Updating series and rendering them: as Prometheus text, unless there is a format.
-    Scrape { page: Page, format: Option<Format>, change: Change },
+    Scrape { scrape_kind: ScrapeKind, format: Option<Format>, change: Change },
 }
 
 /// The series in a scrape.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Page {
+pub enum ScrapeKind {
     /// 10,000 counters.
     Counters,
     /// 1,000 histograms of 16 buckets.
     Histograms,
 }
 
-impl Page {
+impl ScrapeKind {
     pub fn series(self) -> usize {
         LABEL_PAIRS
             * match self {
-                Page::Counters => COUNTER_FAMILIES,
-                Page::Histograms => HISTOGRAM_FAMILIES,
+                ScrapeKind::Counters => COUNTER_FAMILIES,
+                ScrapeKind::Histograms => HISTOGRAM_FAMILIES,
             }
     }
 }
@@ -92,11 +92,11 @@ const fn column(id: &'static str, title: &'static str, kind: Kind, threads: usiz
 const fn scrape(
     id: &'static str,
     title: &'static str,
-    page: Page,
+    scrape_kind: ScrapeKind,
     format: Option<Format>,
     change: Change,
 ) -> Workload {
-    column(id, title, Kind::Scrape { page, format, change }, 1)
+    column(id, title, Kind::Scrape { scrape_kind, format, change }, 1)
 }
 
 /// The columns from left to right.

@@ -1,10 +1,10 @@
 //! The cost of recording inside an application whose own work evicts the metrics from the caches.
 //!
 //! One step is what a consensus loop records for one write: 8 counters, 5 histograms and 2 gauges
-//! of one group. Each step is timed on its own, with its stores drained. The library [`Nothing`]
-//! measures the overhead of that timing.
+//! of one group. Each step is timed on its own, including the time to drain the store buffer. The
+//! library [`Nothing`] measures the overhead of that timing.
 //!
-//! This workload is the yardstick for changes to the recording core. Do not change it to meet a
+//! This workload is the reference for changes to the recording core. Do not change it to meet a
 //! target.
 
 mod library;
@@ -82,13 +82,13 @@ impl Application {
         Duration::from_secs_f64(total as f64 * run.ns_per_tick / 1e9)
     }
 
-    /// Calls `timed` with the number of each step and the ticks that it took.
+    /// Calls `on_step` with the number of each step and the ticks that it took.
     fn run(
         &mut self,
         metrics: &mut dyn Metrics,
         max_steps: usize,
         duration: Duration,
-        mut timed: impl FnMut(usize, u64),
+        mut on_step: impl FnMut(usize, u64),
     ) -> Run {
         let (start, first_tick, mut steps) = (Instant::now(), ticks(), 0);
         while start.elapsed() < duration && steps < max_steps {
@@ -100,7 +100,7 @@ impl Application {
             let group = black_box(self.random.next() as usize % self.scenario.groups);
             let before = ticks();
             metrics.step(group, &values);
-            timed(steps, ticks() - before);
+            on_step(steps, ticks() - before);
             steps += 1;
         }
         let seconds = start.elapsed().as_secs_f64();

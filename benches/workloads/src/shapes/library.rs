@@ -24,7 +24,7 @@ pub trait Library: Sized + 'static {
     /// What the application keeps for one group.
     type Handles;
 
-    /// Whether it implements [`Library::look_up_and_record`].
+    /// Whether the library implements [`Library::look_up_and_record`].
     const HAS_LABELS: bool = true;
 
     /// Creates the families and starts any background threads.
@@ -36,10 +36,10 @@ pub trait Library: Sized + 'static {
     /// Runs on the recording thread once all series exist.
     fn prepare(&self) {}
 
-    /// Makes one step through handles.
+    /// Records one step through handles.
     fn record(handles: &Self::Handles, values_ns: [u64; 2]);
 
-    /// Makes one step, and looks up `labels` for each of its updates.
+    /// Records one step, and looks up `labels` for each of its updates.
     fn look_up_and_record(&self, labels: [&'static str; 2], values_ns: [u64; 2]);
 
     /// Returns the number of values that a reader sees in all histograms.
@@ -114,7 +114,8 @@ impl Metrics for Nothing {
     }
 }
 
-/// tachometer on a prepared thread, with a background aggregator that takes a snapshot every second.
+/// tachometer on a prepared thread, with a background aggregator that takes a snapshot every
+/// second.
 #[derive(Debug)]
 pub struct Tachometer {
     engine: Engine,

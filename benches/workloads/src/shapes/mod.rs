@@ -4,7 +4,7 @@
 //! One step records 3 counters, 2 histograms and a gauge of one group. `cpu_ns` is the mean step
 //! plus the other threads' CPU time per step, so work that is moved to a background thread counts.
 //!
-//! These workloads are a yardstick for changes to the recording core. Do not change them to meet a
+//! These workloads are a reference for changes to the recording core. Do not change them to meet a
 //! target.
 
 mod library;
@@ -71,10 +71,11 @@ const HEAP_BYTES: usize = 128 << 20;
 const CACHE_LINE_BYTES: usize = 64;
 const VALUES: usize = 65_536;
 const CHOICES: usize = 1 << 20;
-/// A saturated thread is timed in batches of this many steps, so that the timing does not set the pace.
+/// A saturated thread is timed in batches of this many steps, so that the timing does not set the
+/// pace.
 const BATCH: usize = 1_000;
 /// The time between registration and the first step, in which the first snapshot is taken.
-const SETTLE: Duration = Duration::from_millis(1_200);
+const SETTLE_TIME: Duration = Duration::from_millis(1_200);
 
 /// The simulated application: its memory, and the groups and values that it records.
 #[derive(Debug)]
@@ -91,15 +92,15 @@ impl Application {
     /// Allocates and touches all of the application's own memory.
     pub fn new(shape: Shape) -> Self {
         let mut random = XorShift(0x2545_F491_4F6C_DD1D);
-        let mut unit = || random.next() as f64 / u64::MAX as f64;
+        let mut uniform = || random.next() as f64 / u64::MAX as f64;
         // Two modes, a cache hit and a disk write, over five decades.
-        let value = |_| match unit() < 0.8 {
-            true => (2e3 * 30f64.powf(unit())) as u64,
-            false => (1e6 * 100f64.powf(unit())) as u64,
+        let value = |_| match uniform() < 0.8 {
+            true => (2e3 * 30f64.powf(uniform())) as u64,
+            false => (1e6 * 100f64.powf(uniform())) as u64,
         };
         let values_ns = (0..VALUES).map(value).collect();
         let count = shape.groups as u32;
-        let group = |_| (f64::from(count + 1).powf(unit()) as u32 - 1).min(count - 1);
+        let group = |_| (f64::from(count + 1).powf(uniform()) as u32 - 1).min(count - 1);
         let groups = (0..CHOICES).map(group).collect();
         Self { shape, values_ns, groups, heap: vec![1; HEAP_BYTES], position: 0, next_step: 0 }
     }
@@ -115,8 +116,13 @@ impl Application {
         if self.shape.interval_us == 0 { BATCH } else { 1 }
     }
 
-    /// Calls `timed` with the ticks of each batch. Returns the nanoseconds of one tick.
-    fn run(&mut self, metrics: &mut dyn Metrics, steps: usize, mut timed: impl FnMut(u64)) -> f64 {
+    /// Calls `on_batch` with the ticks of each batch. Returns the nanoseconds of one tick.
+    fn run(
+        &mut self,
+        metrics: &mut dyn Metrics,
+        steps: usize,
+        mut on_batch: impl FnMut(u64),
+    ) -> f64 {
         let (start, first_tick, batch) = (Instant::now(), ticks(), self.batch());
         for done in (0..steps).step_by(batch) {
             while start.elapsed() < Duration::from_micros(self.shape.interval_us * done as u64) {}
@@ -129,7 +135,7 @@ impl Application {
                 let (group, values) = self.input(step);
                 metrics.step(group, values);
             }
-            timed(ticks() - before);
+            on_batch(ticks() - before);
             self.next_step += len;
         }
         black_box(&self.heap);
@@ -176,7 +182,7 @@ fn measure(shape: Shape, register: Register) -> Option<Figures> {
     batches.clear();
     let peak_before_kib = Usage::of_process().peak_resident_kib;
     let mut metrics = black_box(register(shape)?);
-    std::thread::sleep(SETTLE);
+    std::thread::sleep(SETTLE_TIME);
     let (process_before, thread_before) = (Usage::of_process(), Usage::of_thread());
     let ns_per_tick =
         application.run(&mut *metrics, shape.steps, |ticks| batches.push(ticks as u32));
@@ -188,9 +194,9 @@ fn measure(shape: Shape, register: Register) -> Option<Figures> {
     batches.sort_unstable();
     let step_ns = |ticks: u32| f64::from(ticks) * ns_per_tick / batch as f64;
     let quantile = |q: f64| step_ns(batches[(q * batches.len() as f64) as usize]);
-    // The slowest ten-thousandth is mostly preemption.
-    let kept = &batches[..(batches.len() * 9_999).div_ceil(10_000)];
-    let mean_ns = kept.iter().copied().map(step_ns).sum::<f64>() / kept.len() as f64;
+    // Leave the slowest 0.01 % of batches out of the mean, because they are mostly preemptions.
+    let trimmed = &batches[..(batches.len() * 9_999).div_ceil(10_000)];
+    let mean_ns = trimmed.iter().copied().map(step_ns).sum::<f64>() / trimmed.len() as f64;
     let other_seconds = (process.cpu_seconds - process_before.cpu_seconds)
         - (thread.cpu_seconds - thread_before.cpu_seconds);
     let other_ns = other_seconds.max(0.0) * 1e9 / shape.steps as f64;

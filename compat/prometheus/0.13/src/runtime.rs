@@ -1,8 +1,8 @@
 //! Connects the data model to version 2 of the `protobuf` crate.
 
-pub(crate) use crate::shared::proto::plain::{Child, Shown, TypeField, metric_type};
+pub(crate) use crate::shared::proto::plain::{Child, ChildView, TypeField, metric_type};
 pub(crate) use protobuf::{
-    ProtobufError as Error, RepeatedField as List, UnknownFields as Special,
+    ProtobufError as Error, RepeatedField as List, UnknownFields as SpecialFields,
 };
 
 macro_rules! runtime_traits {
@@ -75,7 +75,7 @@ impl protobuf::ProtobufEnum for TypeField {
     }
 
     fn from_i32(number: i32) -> Option<Self> {
-        Self::of(number)
+        Self::from_number(number)
     }
 
     fn values() -> &'static [Self] {

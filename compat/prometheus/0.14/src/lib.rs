@@ -1,7 +1,8 @@
 //! The API of the `prometheus` crate, version 0.14, on tachometer's engine.
 //!
-//! Counters and histograms record in per-thread storage. Everything works without an engine. While one runs on tachometer's global
-//! registry, its snapshots include the [default registry](default_registry); [`Registry::include_in`] adds any other.
+//! Counters and histograms record in per-thread storage. Everything works without an engine. While
+//! an engine runs on tachometer's global registry, its snapshots include the [default
+//! registry](default_registry); [`Registry::include_in`] adds any other registry.
 
 #![warn(missing_docs, missing_debug_implementations, clippy::undocumented_unsafe_blocks)]
 

@@ -2,9 +2,7 @@
 
 use crate::proto::MetricType;
 
-pub(crate) use protobuf::{
-    Error, MessageField as Child, MessageField as Shown, SpecialFields as Special,
-};
+pub(crate) use protobuf::{Error, MessageField as Child, MessageField as ChildView, SpecialFields};
 pub(crate) use std::vec::Vec as List;
 
 pub(crate) type TypeField = protobuf::EnumOrUnknown<MetricType>;
@@ -90,11 +88,11 @@ impl protobuf::Enum for MetricType {
     }
 
     fn from_i32(number: i32) -> Option<Self> {
-        Self::of(number)
+        Self::from_number(number)
     }
 
     fn from_str(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|one| format!("{one:?}") == name)
+        Self::ALL.iter().copied().find(|variant| format!("{variant:?}") == name)
     }
 }
 

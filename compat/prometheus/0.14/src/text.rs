@@ -52,7 +52,11 @@ impl Printer<'_, '_> {
         self.name(name)?;
         self.out.write_str(" {")?;
         self.end_line()?;
-        message.print_fields(&mut Printer { out: self.out, depth: self.depth + 1, is_first: true })?;
+        message.print_fields(&mut Printer {
+            out: self.out,
+            depth: self.depth + 1,
+            is_first: true,
+        })?;
         self.indent()?;
         self.out.write_char('}')?;
         self.end_line()
@@ -87,7 +91,7 @@ impl Field for Option<String> {
 impl Field for Option<TypeField> {
     fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
         match self.map(|field| field.enum_value()) {
-            Some(Ok(known)) => printer.scalar(name, format_args!("{known:?}")),
+            Some(Ok(variant)) => printer.scalar(name, format_args!("{variant:?}")),
             Some(Err(number)) => printer.scalar(name, number),
             None => Ok(()),
         }

@@ -1,7 +1,9 @@
-//! Memory and CPU time of a large program, with the original crate, with only the patch, and with a monitor.
+//! Memory and CPU time of a large program, with the original crate, with only the patch, and with a
+//! monitor.
 //!
-//! The program has 190,000 counters and 10,000 histograms of 25 bounds, which 64 threads update about 100,000 times a second in all.
-//! Each variant runs in a fresh process. Linux only. Usage: `large [SECONDS]`; the default is 60 for each variant.
+//! The program has 190,000 counters and 10,000 histograms of 25 bounds, which 64 threads update
+//! about 100,000 times a second in all. Each variant runs in a fresh process. Linux only. Usage:
+//! `large [SECONDS]`; the default is 60 for each variant.
 
 use std::hint::black_box;
 use std::process::Command;
@@ -10,9 +12,9 @@ use std::time::{Duration, Instant};
 const VARIANTS: [&str; 3] = ["original", "patched", "monitored"];
 const THREADS: usize = 64;
 
-/// The CPU time of the process, or of the calling thread.
-fn cpu_time(of: &str) -> f64 {
-    let stat = std::fs::read_to_string(format!("/proc/{of}/stat")).unwrap();
+/// Returns the CPU seconds of the process ("self") or of the calling thread ("thread-self").
+fn cpu_time(proc_entry: &str) -> f64 {
+    let stat = std::fs::read_to_string(format!("/proc/{proc_entry}/stat")).unwrap();
     let fields = stat.rsplit_once(')').unwrap().1.split_whitespace();
     fields.skip(11).take(2).map(|ticks| ticks.parse::<f64>().unwrap() / 100.0).sum()
 }
@@ -23,7 +25,8 @@ fn memory_mib(field: &str) -> u64 {
     line.split_whitespace().next().unwrap().parse::<u64>().unwrap() / 1024
 }
 
-/// The median and the largest time of `read` in nanoseconds, over three seconds. The clock's own cost is included.
+/// The median and the largest time of `read` in nanoseconds, over three seconds. The clock's own
+/// cost is included.
 fn read_times(read: impl Fn() -> u64) -> (u128, u128) {
     let (began, mut times) = (Instant::now(), Vec::new());
     while began.elapsed() < Duration::from_secs(3) {
@@ -80,11 +83,11 @@ macro_rules! run {
         }
         let (began, before) = (Instant::now(), cpu_time("self"));
         std::thread::sleep(Duration::from_secs($seconds));
-        let share = (cpu_time("self") - before) / began.elapsed().as_secs_f64();
+        let cores_used = (cpu_time("self") - before) / began.elapsed().as_secs_f64();
         println!(
             "  without scrapes: {} MiB, {:.1} % of a core",
             memory_mib("VmRSS:"),
-            100.0 * share
+            100.0 * cores_used
         );
         let reads = [
             ("get() on a hot counter", read_times(|| hot_counter.get())),
@@ -100,13 +103,16 @@ macro_rules! run {
             assert!(black_box(gather()).len() >= 202);
             std::thread::sleep(Duration::from_millis(200));
         }
-        let each = (cpu_time("thread-self") - before) / 10.0;
-        println!("  gather(): {each:.3} s of CPU; peak with scrapes: {} MiB", memory_mib("VmHWM:"));
+        let cpu_per_gather = (cpu_time("thread-self") - before) / 10.0;
+        println!(
+            "  gather(): {cpu_per_gather:.3} s of CPU; peak with scrapes: {} MiB",
+            memory_mib("VmHWM:")
+        );
     }};
 }
 
 fn main() {
-    let arguments: Vec<_> = std::env::args().skip(1).filter(|it| it != "--bench").collect();
+    let arguments: Vec<_> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     let seconds = arguments.first().map_or(60, |seconds| seconds.parse().expect("seconds"));
     match arguments.get(1).map(String::as_str) {
         Some("original") => run!(real14, seconds),
@@ -114,7 +120,10 @@ fn main() {
         Some(_) => {
             let monitor = tachometer::start("127.0.0.1:0").unwrap();
             run!(ours14, seconds);
-            println!("  history: {} MiB", monitor.history().map_or(0, |it| it.bytes() >> 20));
+            println!(
+                "  history: {} MiB",
+                monitor.history().map_or(0, |history| history.bytes() >> 20)
+            );
             println!("  health: {:?}", monitor.health().report());
         }
         None => {

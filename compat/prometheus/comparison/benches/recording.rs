@@ -1,6 +1,8 @@
-//! The cost of an update with the original crate and with ours: `cargo bench -p prometheus-comparison`.
+//! The cost of an update with the original crate and with ours: `cargo bench -p
+//! prometheus-comparison`.
 //!
-//! All threads update the same series, while an engine takes a snapshot each second. A row is the median of alternating rounds.
+//! All threads update the same series, while an engine takes a snapshot each second. A row is the
+//! median of alternating rounds.
 
 use std::hint::black_box;
 use std::sync::Barrier;
@@ -13,7 +15,8 @@ const ROUTES: [&str; 8] = ["get", "put", "scan", "delete", "append", "vote", "sn
 /// Latencies from 50 µs to 3 s, evenly spread on a logarithmic scale, in random order.
 fn latencies() -> Vec<f64> {
     let next = |state: &u64| Some(state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1));
-    let fractions = std::iter::successors(Some(1), next).map(|it| (it >> 40) as f64 / 16_777_216.0);
+    let fractions =
+        std::iter::successors(Some(1), next).map(|bits| (bits >> 40) as f64 / 16_777_216.0);
     fractions.map(|fraction| 50e-6 * 60_000f64.powf(fraction)).take(4096).collect()
 }
 
@@ -58,36 +61,44 @@ macro_rules! rows {
         let histogram = |name| register_histogram!(name, "Help.", bounds());
         let histograms = |name| register_histogram_vec!(name, "Help.", &["route"], bounds());
         let rows: [Row; 13] = [
-            row!("IntCounter::inc", register_int_counter!("a", "Help."), clone, |it, _, _| it
-                .inc()),
-            row!("Counter::inc_by", register_counter!("b", "Help."), clone, |it, _, v| it
+            row!("IntCounter::inc", register_int_counter!("a", "Help."), clone, |metric, _, _| {
+                metric.inc()
+            }),
+            row!("Counter::inc_by", register_counter!("b", "Help."), clone, |metric, _, v| metric
                 .inc_by(v)),
             row!(
                 "Histogram::observe, 11 bounds",
                 register_histogram!("c", "Help."),
                 clone,
-                |it, _, v| it.observe(v)
+                |metric, _, v| metric.observe(v)
             ),
-            row!("Histogram::observe, 26 bounds", histogram("d"), clone, |it, _, v| it.observe(v)),
-            row!("Histogram::observe, one value", histogram("e"), clone, |it, _, _| it
-                .observe(black_box(0.001))),
-            row!("Histogram::start_timer", histogram("f"), clone, |it, _, _| drop(
-                it.start_timer()
-            )),
-            row!("IntCounterVec, lookup and inc", counters("g"), clone, |it, at, _| it
-                .with_label_values(&[ROUTES[at % 8]])
-                .inc()),
-            row!("HistogramVec, lookup and observe", histograms("h"), clone, |it, at, v| it
-                .with_label_values(&[ROUTES[at % 8]])
+            row!("Histogram::observe, 26 bounds", histogram("d"), clone, |metric, _, v| metric
                 .observe(v)),
-            row!("Gauge::set", register_gauge!("i", "Help."), clone, |it, _, v| it.set(v)),
-            row!("IntGauge::inc", register_int_gauge!("j", "Help."), clone, |it, _, _| it.inc()),
-            row!("LocalIntCounter::inc", register_int_counter!("k", "Help."), local, |it, _, _| it
-                .inc()),
-            row!("LocalHistogram::observe", histogram("l"), local, |it, _, v| it.observe(v)),
-            row!("LocalIntCounterVec, lookup and inc", counters("m"), local, |it, at, _| it
+            row!("Histogram::observe, one value", histogram("e"), clone, |metric, _, _| metric
+                .observe(black_box(0.001))),
+            row!("Histogram::start_timer", histogram("f"), clone, |metric, _, _| drop(
+                metric.start_timer()
+            )),
+            row!("IntCounterVec, lookup and inc", counters("g"), clone, |metric, at, _| metric
                 .with_label_values(&[ROUTES[at % 8]])
                 .inc()),
+            row!("HistogramVec, lookup and observe", histograms("h"), clone, |metric, at, v| {
+                metric.with_label_values(&[ROUTES[at % 8]]).observe(v)
+            }),
+            row!("Gauge::set", register_gauge!("i", "Help."), clone, |metric, _, v| metric.set(v)),
+            row!("IntGauge::inc", register_int_gauge!("j", "Help."), clone, |metric, _, _| metric
+                .inc()),
+            row!(
+                "LocalIntCounter::inc",
+                register_int_counter!("k", "Help."),
+                local,
+                |metric, _, _| metric.inc()
+            ),
+            row!("LocalHistogram::observe", histogram("l"), local, |metric, _, v| metric
+                .observe(v)),
+            row!("LocalIntCounterVec, lookup and inc", counters("m"), local, |metric, at, _| {
+                metric.with_label_values(&[ROUTES[at % 8]]).inc()
+            }),
         ];
         rows
     }};

@@ -1,4 +1,5 @@
-//! Handles to thread-local metrics that flush themselves. `prometheus-static-metric` generates the code that uses them.
+//! Handles to thread-local metrics that flush themselves. `prometheus-static-metric` generates the
+//! code that uses them.
 
 use super::{CounterWithValueType, LocalHistogram, MayFlush};
 use crate::core::{Atomic, GenericLocalCounter};
@@ -111,7 +112,8 @@ impl<T: 'static + MayFlush, D: HistogramDelegator<T>> AFLocalHistogram<T, D> {
         self.update(|local| local.observe_closure_duration(f))
     }
 
-    /// Like [`observe_closure_duration`](Self::observe_closure_duration), with a clock that is faster to read.
+    /// Like [`observe_closure_duration`](Self::observe_closure_duration), with a clock that is
+    /// faster to read.
     #[cfg(feature = "nightly")]
     pub fn observe_closure_duration_coarse<F: FnOnce() -> R, R>(&self, f: F) -> R {
         self.update(|local| local.observe_closure_duration_coarse(f))

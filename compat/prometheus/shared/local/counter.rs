@@ -106,7 +106,8 @@ impl<P: Atomic> fmt::Debug for GenericLocalCounter<P> {
 local_vec!([P: Atomic] GenericLocalCounterVec, GenericLocalCounterVec<P>, GenericCounterVec<P>);
 
 impl<P: Atomic> GenericLocalCounterVec<P> {
-    /// Returns the series with the label values `vals`, and creates it if necessary. Panics if the number of values is wrong.
+    /// Returns the series with the label values `vals`, and creates it if necessary. Panics if the
+    /// number of values is wrong.
     #[inline]
     pub fn with_label_values<'a>(&'a mut self, vals: &[&str]) -> &'a mut GenericLocalCounter<P> {
         self.series.get_or_insert(vals, || self.shared.with_label_values(vals).local())

@@ -2,7 +2,7 @@
 
 use super::LocalMetric;
 use super::map::{LocalMap, local_vec};
-use crate::shared::histogram::{Start, timer, timer_methods};
+use crate::shared::histogram::{TimerStart, timer, timer_methods};
 use crate::{Histogram, HistogramVec};
 use std::cell::{Cell, RefCell};
 use tachometer_engine::standalone::LocalDetail;
@@ -27,7 +27,8 @@ pub struct LocalHistogramVec {
 }
 
 timer! {
-    /// A running timer of a [`LocalHistogram`]. It records in the shared histogram when it is stopped or dropped.
+    /// A running timer of a [`LocalHistogram`]. It records in the shared histogram when it is
+    /// stopped or dropped.
     LocalHistogramTimer
 }
 
@@ -56,7 +57,9 @@ impl LocalHistogram {
 
     /// Discards the values since the last flush.
     pub fn clear(&self) {
-        self.counts.iter().for_each(|count| count.set(0));
+        for count in &self.counts {
+            count.set(0);
+        }
         self.count.set(0);
         self.sum.set(0.0);
         if let Ok(mut detail) = self.detail.try_borrow_mut() {
@@ -113,7 +116,8 @@ impl Drop for LocalHistogram {
 local_vec!([] LocalHistogramVec, LocalHistogramVec, HistogramVec);
 
 impl LocalHistogramVec {
-    /// Returns the series with the label values `vals`, and creates it if necessary. Panics if the number of values is wrong.
+    /// Returns the series with the label values `vals`, and creates it if necessary. Panics if the
+    /// number of values is wrong.
     #[inline]
     pub fn with_label_values<'a>(&'a mut self, vals: &[&str]) -> &'a LocalHistogram {
         self.series.get_or_insert(vals, || self.shared.with_label_values(vals).local())

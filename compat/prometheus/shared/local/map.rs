@@ -4,7 +4,7 @@ use foldhash::fast::RandomState;
 use hashbrown::HashTable;
 use std::hash::{BuildHasher, Hasher};
 
-/// Local metrics by label values. Finding one does not allocate.
+/// Local metrics by label values. A lookup does not allocate.
 #[derive(Debug)]
 pub(super) struct LocalMap<L> {
     table: HashTable<(Box<[String]>, L)>,
@@ -14,7 +14,9 @@ pub(super) struct LocalMap<L> {
 #[inline]
 fn hash(hasher: &RandomState, values: &[impl AsRef<str>]) -> u64 {
     let mut hasher = hasher.build_hasher();
-    values.iter().for_each(|value| hasher.write(value.as_ref().as_bytes()));
+    for value in values {
+        hasher.write(value.as_ref().as_bytes());
+    }
     hasher.finish()
 }
 
@@ -28,8 +30,8 @@ impl<L> LocalMap<L> {
         let LocalMap { table, hasher } = self;
         let entry = table.entry(
             hash(hasher, values),
-            |(own, _)| **own == *values,
-            |(own, _)| hash(hasher, own),
+            |(key, _)| **key == *values,
+            |(key, _)| hash(hasher, key),
         );
         let new = || (values.iter().map(|&value| value.to_owned()).collect(), make());
         &mut entry.or_insert_with(new).into_mut().1
@@ -37,7 +39,7 @@ impl<L> LocalMap<L> {
 
     pub(super) fn remove(&mut self, values: &[&str]) {
         let hash = hash(&self.hasher, values);
-        if let Ok(entry) = self.table.find_entry(hash, |(own, _)| **own == *values) {
+        if let Ok(entry) = self.table.find_entry(hash, |(key, _)| **key == *values) {
             entry.remove();
         }
     }
@@ -47,7 +49,8 @@ impl<L> LocalMap<L> {
     }
 }
 
-/// Writes what local vectors have in common. `$local` has the fields `shared` and `series`.
+/// Defines the methods and traits that all local vectors have. `$local` has the fields `shared` and
+/// `series`.
 macro_rules! local_vec {
     ([$($generics:tt)*] $name:ident, $local:ty, $shared:ty) => {
         impl<$($generics)*> $shared {
@@ -58,7 +61,8 @@ macro_rules! local_vec {
         }
 
         impl<$($generics)*> $local {
-            /// Removes a series from this vector and from the shared one. Returns an error if that has no such series.
+            /// Removes a series from this vector and from the shared one. Returns an error if the
+            /// shared vector has no such series.
             pub fn remove_label_values(&mut self, vals: &[&str]) -> crate::Result<()> {
                 self.series.remove(vals);
                 self.shared.remove_label_values(vals)
@@ -66,7 +70,9 @@ macro_rules! local_vec {
 
             /// Flushes all series.
             pub fn flush(&self) {
-                self.series.iter().for_each(|series| series.flush());
+                for series in self.series.iter() {
+series.flush();
+}
             }
         }
 

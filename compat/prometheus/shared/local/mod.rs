@@ -15,7 +15,7 @@ pub use histogram::{LocalHistogram, LocalHistogramTimer, LocalHistogramVec};
 
 use std::cell::Cell;
 
-/// A metric that holds updates back until it is flushed.
+/// A metric that buffers updates until it is flushed.
 pub trait LocalMetric {
     /// Moves the updates to the shared metric.
     fn flush(&self);
@@ -23,10 +23,11 @@ pub trait LocalMetric {
 
 /// A local metric that flushes itself from time to time.
 pub trait MayFlush: LocalMetric {
-    /// Flushes if that is due.
+    /// Flushes if a flush is due.
     fn may_flush(&self);
 
-    /// Flushes if `flush_interval_millis` have passed since `last_flush`, and then sets that to the current time.
+    /// Flushes if `flush_interval_millis` have passed since `last_flush`, and then sets
+    /// `last_flush` to the current time.
     fn try_flush(&self, last_flush: &Cell<u64>, flush_interval_millis: u64) {
         let now = crate::timer::recent_millis();
         if now >= last_flush.get().saturating_add(flush_interval_millis) {

@@ -12,7 +12,7 @@ macro_rules! message {
                 pub $field: $type,
             )*
             #[doc(hidden)]
-            pub special_fields: Special,
+            pub special_fields: SpecialFields,
         }
 
         impl $name {
@@ -35,7 +35,7 @@ macro_rules! message {
                 $(wire::Field::write(&self.$field, $number, out);)*
             }
 
-            fn read_field(&mut self, number: u64, raw: wire::Raw<'_>) -> Option<()> {
+            fn read_field(&mut self, number: u64, raw: wire::RawValue<'_>) -> Option<()> {
                 match number {
                     $($number => wire::Field::read(&mut self.$field, raw),)*
                     _ => Some(()),
@@ -112,7 +112,7 @@ macro_rules! text {
 macro_rules! child {
     ($field:ident: $type:ty, $get:ident $set:ident $has:ident $clear:ident $edit:ident $take:ident) => {
         /// Returns the field, or an empty message.
-        pub fn $get(&self) -> &Shown<$type> {
+        pub fn $get(&self) -> &ChildView<$type> {
             &self.$field
         }
 

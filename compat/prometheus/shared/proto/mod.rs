@@ -1,6 +1,7 @@
 //! The messages of Prometheus's client data model, which collectors return and encoders write.
 //!
-//! With the feature `protobuf`, they use the containers of the `protobuf` crate and implement its `Message`, without reflection.
+//! With the feature `protobuf`, they use the containers of the `protobuf` crate and implement its
+//! `Message`, without reflection.
 
 #[macro_use]
 mod declare;
@@ -9,10 +10,10 @@ pub(crate) mod plain;
 pub(crate) mod wire;
 
 #[cfg(feature = "protobuf")]
-use crate::runtime::{Child, List, Shown, Special, TypeField, metric_type};
+use crate::runtime::{Child, ChildView, List, SpecialFields, TypeField, metric_type};
 use plain::Empty;
 #[cfg(not(feature = "protobuf"))]
-use plain::{Child, List, Shown, Special, TypeField, metric_type};
+use plain::{Child, ChildView, List, SpecialFields, TypeField, metric_type};
 use std::cmp::Ordering;
 
 /// The type of a metric.
@@ -37,8 +38,8 @@ impl MetricType {
         &[Self::COUNTER, Self::GAUGE, Self::SUMMARY, Self::UNTYPED, Self::HISTOGRAM];
 
     #[cfg(feature = "protobuf")]
-    pub(crate) fn of(number: i32) -> Option<Self> {
-        Self::ALL.iter().copied().find(|one| *one as i32 == number)
+    pub(crate) fn from_number(number: i32) -> Option<Self> {
+        Self::ALL.iter().copied().find(|variant| *variant as i32 == number)
     }
 
     #[allow(clippy::useless_conversion, reason = "the types differ with version 3 of `protobuf`")]
@@ -56,7 +57,7 @@ impl LabelPair {
     text!(name, get_name set_name has_name clear_name mut_name take_name);
     text!(value, get_value set_value has_value clear_value mut_value take_value);
 
-    pub(crate) fn of(name: String, value: String) -> LabelPair {
+    pub(crate) fn from_parts(name: String, value: String) -> LabelPair {
         LabelPair { name: Some(name), value: Some(value), ..LabelPair::default() }
     }
 }

@@ -8,8 +8,8 @@ use std::ops::Deref;
 pub(crate) use std::vec::Vec as List;
 
 /// The type that the getter of a [`Child`] returns a reference to.
-pub(crate) type Shown<T> = T;
-pub(crate) type Special = ();
+pub(crate) type ChildView<T> = T;
+pub(crate) type SpecialFields = ();
 pub(crate) type TypeField = MetricType;
 
 pub(crate) fn metric_type(field: TypeField) -> MetricType {

@@ -1,4 +1,5 @@
-//! The protobuf wire format (<https://protobuf.dev/programming-guides/encoding/>), for the field types of the data model.
+//! The protobuf wire format (<https://protobuf.dev/programming-guides/encoding/>), for the field
+//! types of the data model.
 
 use super::{Child, List, MetricType, TypeField, metric_type};
 use std::io;
@@ -9,7 +10,7 @@ const DELIMITED: u64 = 2;
 const FIXED_32: u64 = 5;
 
 /// The value of a field, as it was read.
-pub(crate) enum Raw<'a> {
+pub(crate) enum RawValue<'a> {
     Varint(u64),
     Fixed(u64),
     Bytes(&'a [u8]),
@@ -18,19 +19,19 @@ pub(crate) enum Raw<'a> {
 pub(crate) trait Message: Default {
     fn write_fields(&self, out: &mut Vec<u8>);
     /// Ignores unknown fields. Returns `None` if a known one is malformed.
-    fn read_field(&mut self, number: u64, raw: Raw<'_>) -> Option<()>;
+    fn read_field(&mut self, number: u64, raw: RawValue<'_>) -> Option<()>;
 }
 
 /// One value of a field.
 pub(crate) trait Value: Sized {
     fn write(&self, number: u64, out: &mut Vec<u8>);
-    fn read(raw: Raw<'_>) -> Option<Self>;
+    fn read(raw: RawValue<'_>) -> Option<Self>;
 }
 
 /// A field, which is optional or repeated.
 pub(crate) trait Field {
     fn write(&self, number: u64, out: &mut Vec<u8>);
-    fn read(&mut self, raw: Raw<'_>) -> Option<()>;
+    fn read(&mut self, raw: RawValue<'_>) -> Option<()>;
 }
 
 pub(crate) fn encode(message: &impl Message) -> Vec<u8> {
@@ -39,8 +40,8 @@ pub(crate) fn encode(message: &impl Message) -> Vec<u8> {
     bytes
 }
 
-/// Appends the length of `bytes`, and then them.
-pub(crate) fn delimited(bytes: &[u8], out: &mut Vec<u8>) {
+/// Appends `bytes`, prefixed with their length.
+pub(crate) fn write_delimited(bytes: &[u8], out: &mut Vec<u8>) {
     write_varint(bytes.len() as u64, out);
     out.extend_from_slice(bytes);
 }
@@ -57,11 +58,11 @@ fn merge(message: &mut impl Message, mut bytes: &[u8]) -> Option<()> {
     while !bytes.is_empty() {
         let key = read_varint(&mut bytes)?;
         let raw = match key & 7 {
-            VARINT => Raw::Varint(read_varint(&mut bytes)?),
-            FIXED_64 => Raw::Fixed(u64::from_le_bytes(bytes.split_off(..8)?.try_into().ok()?)),
+            VARINT => RawValue::Varint(read_varint(&mut bytes)?),
+            FIXED_64 => RawValue::Fixed(u64::from_le_bytes(bytes.split_off(..8)?.try_into().ok()?)),
             DELIMITED => {
                 let len = usize::try_from(read_varint(&mut bytes)?).ok()?;
-                Raw::Bytes(bytes.split_off(..len)?)
+                RawValue::Bytes(bytes.split_off(..len)?)
             }
             // No known field has this type.
             FIXED_32 => {
@@ -101,8 +102,8 @@ impl Value for u64 {
         write_varint(*self, out);
     }
 
-    fn read(raw: Raw<'_>) -> Option<Self> {
-        if let Raw::Varint(value) = raw { Some(value) } else { None }
+    fn read(raw: RawValue<'_>) -> Option<Self> {
+        if let RawValue::Varint(value) = raw { Some(value) } else { None }
     }
 }
 
@@ -111,7 +112,7 @@ impl Value for i64 {
         (*self as u64).write(number, out);
     }
 
-    fn read(raw: Raw<'_>) -> Option<Self> {
+    fn read(raw: RawValue<'_>) -> Option<Self> {
         u64::read(raw).map(|value| value as i64)
     }
 }
@@ -121,8 +122,8 @@ impl Value for TypeField {
         (metric_type(*self) as u64).write(number, out);
     }
 
-    fn read(raw: Raw<'_>) -> Option<Self> {
-        MetricType::of(u64::read(raw)?.try_into().ok()?).map(MetricType::into_field)
+    fn read(raw: RawValue<'_>) -> Option<Self> {
+        MetricType::from_number(u64::read(raw)?.try_into().ok()?).map(MetricType::into_field)
     }
 }
 
@@ -132,19 +133,19 @@ impl Value for f64 {
         out.extend_from_slice(&self.to_le_bytes());
     }
 
-    fn read(raw: Raw<'_>) -> Option<Self> {
-        if let Raw::Fixed(bits) = raw { Some(f64::from_bits(bits)) } else { None }
+    fn read(raw: RawValue<'_>) -> Option<Self> {
+        if let RawValue::Fixed(bits) = raw { Some(f64::from_bits(bits)) } else { None }
     }
 }
 
 impl Value for String {
     fn write(&self, number: u64, out: &mut Vec<u8>) {
         write_varint(number << 3 | DELIMITED, out);
-        delimited(self.as_bytes(), out);
+        write_delimited(self.as_bytes(), out);
     }
 
-    fn read(raw: Raw<'_>) -> Option<Self> {
-        let Raw::Bytes(bytes) = raw else { return None };
+    fn read(raw: RawValue<'_>) -> Option<Self> {
+        let RawValue::Bytes(bytes) = raw else { return None };
         str::from_utf8(bytes).ok().map(str::to_owned)
     }
 }
@@ -152,41 +153,47 @@ impl Value for String {
 impl<M: Message> Value for M {
     fn write(&self, number: u64, out: &mut Vec<u8>) {
         write_varint(number << 3 | DELIMITED, out);
-        delimited(&encode(self), out);
+        write_delimited(&encode(self), out);
     }
 
-    fn read(raw: Raw<'_>) -> Option<Self> {
-        let (Raw::Bytes(bytes), mut message) = (raw, M::default()) else { return None };
+    fn read(raw: RawValue<'_>) -> Option<Self> {
+        let (RawValue::Bytes(bytes), mut message) = (raw, M::default()) else { return None };
         merge(&mut message, bytes).map(|()| message)
     }
 }
 
 impl<V: Value> Field for Option<V> {
     fn write(&self, number: u64, out: &mut Vec<u8>) {
-        self.iter().for_each(|value| value.write(number, out));
+        if let Some(value) = self {
+            value.write(number, out);
+        }
     }
 
-    fn read(&mut self, raw: Raw<'_>) -> Option<()> {
+    fn read(&mut self, raw: RawValue<'_>) -> Option<()> {
         V::read(raw).map(|value| *self = Some(value))
     }
 }
 
 impl<V: Value> Field for Child<V> {
     fn write(&self, number: u64, out: &mut Vec<u8>) {
-        self.0.iter().for_each(|value| V::write(value, number, out));
+        if let Some(value) = &self.0 {
+            V::write(value, number, out);
+        }
     }
 
-    fn read(&mut self, raw: Raw<'_>) -> Option<()> {
+    fn read(&mut self, raw: RawValue<'_>) -> Option<()> {
         V::read(raw).map(|value| self.0 = Some(Box::new(value)))
     }
 }
 
 impl<V: Value> Field for List<V> {
     fn write(&self, number: u64, out: &mut Vec<u8>) {
-        self.iter().for_each(|value| value.write(number, out));
+        for value in self.iter() {
+            value.write(number, out);
+        }
     }
 
-    fn read(&mut self, raw: Raw<'_>) -> Option<()> {
+    fn read(&mut self, raw: RawValue<'_>) -> Option<()> {
         V::read(raw).map(|value| self.push(value))
     }
 }

@@ -50,7 +50,7 @@ impl Kind {
     }
 
     /// Whether it is exported as a gauge.
-    pub fn is_level(self) -> bool {
+    pub fn is_gauge(self) -> bool {
         matches!(self, Kind::UpDownCounter | Kind::Gauge | Kind::IntGauge)
     }
 
@@ -78,7 +78,8 @@ impl std::fmt::Debug for Metric {
     }
 }
 
-/// A metric and the value of its label `key`, which is empty in a sum.
+/// A metric and the value of its label `key`, which is empty if the series is summed over that
+/// label.
 pub type Series = (Metric, &'static str);
 
 const fn metric(name: &'static str, api: Api, kind: Kind) -> Metric {
@@ -106,9 +107,10 @@ pub const METRICS: [Metric; 17] = [
     metric("adapter_summary", Api::Adapter, Kind::Summary),
 ];
 
-/// Splits the name of a sample into its metric and suffix. Returns `None` for the adapter's own metrics.
+/// Splits the name of a sample into its metric and suffix. Returns `None` for the adapter's own
+/// metrics.
 pub fn split_name(name: &str) -> Option<(Metric, &str)> {
-    let found = METRICS.iter().find_map(|it| Some((*it, name.strip_prefix(it.name)?)));
+    let found = METRICS.iter().find_map(|metric| Some((*metric, name.strip_prefix(metric.name)?)));
     assert!(found.is_some() || name.starts_with("tachometer_facade_"), "unknown metric {name}");
     found
 }

@@ -1,4 +1,5 @@
-//! Computes the samples that the model's values should produce, and compares them with those of a reader.
+//! Computes the samples that the model's values should produce, and compares them with those of a
+//! reader.
 
 use crate::catalogue::{
     Api, HDR_BOUNDS, HISTOGRAM_QUANTILES, Kind, Metric, SUMMARY_QUANTILES, Series,
@@ -36,13 +37,14 @@ impl Allowed {
 
 pub type Expected = BTreeMap<(Series, Part), Allowed>;
 
-pub fn of_state(state: &State) -> Expected {
-    state.iter().flat_map(|(series, life)| of_values(*series, &life.values)).collect()
+pub fn for_state(state: &State) -> Expected {
+    state.iter().flat_map(|(series, current)| for_values(*series, &current.values)).collect()
 }
 
-/// The samples of a difference. Its extremes are bucket bounds, and what has not changed can be left out.
-pub fn of_increase(series: Series, increase: &Increase) -> Expected {
-    let mut expected = of_values(series, &increase.values);
+/// The samples of a difference. Its minimum and maximum are only bucket bounds, and unchanged
+/// samples may be missing.
+pub fn for_increase(series: Series, increase: &Increase) -> Expected {
+    let mut expected = for_values(series, &increase.values);
     for ((_, part), allowed) in &mut expected {
         match part {
             Part::Min | Part::Max => *allowed = Allowed::near(allowed.low),
@@ -54,7 +56,7 @@ pub fn of_increase(series: Series, increase: &Increase) -> Expected {
     expected
 }
 
-pub fn of_values(series: Series, values: &[f64]) -> Expected {
+pub fn for_values(series: Series, values: &[f64]) -> Expected {
     let (metric, _) = series;
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
@@ -76,9 +78,9 @@ pub fn of_values(series: Series, values: &[f64]) -> Expected {
 fn buckets(metric: Metric, values: &[f64]) -> Vec<(Part, Allowed)> {
     let (bounds, error) =
         if metric.kind == Kind::Hdr { (HDR_BOUNDS, TOLERANCE) } else { (metric.api.bounds(), 0.0) };
-    let up_to = |bound: f64| values.iter().filter(|value| **value <= bound).count() as f64;
+    let count_up_to = |bound: f64| values.iter().filter(|value| **value <= bound).count() as f64;
     let bucket = |bound: &f64| {
-        let (low, high) = (up_to(bound * (1.0 - error)), up_to(bound * (1.0 + error)));
+        let (low, high) = (count_up_to(bound * (1.0 - error)), count_up_to(bound * (1.0 + error)));
         (Part::bucket(*bound), Allowed { high, ..Allowed::exactly(low) })
     };
     bounds.iter().map(bucket).collect()

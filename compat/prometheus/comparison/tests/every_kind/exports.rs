@@ -25,7 +25,7 @@ pub struct Receiver {
     /// The samples that are sent as increases since the last delivery.
     is_increase: Selector,
     omits_nan: bool,
-    marks_ends: bool,
+    marks_ended_series: bool,
     delivered: State,
 }
 
@@ -36,7 +36,7 @@ pub fn receivers() -> Vec<Receiver> {
         ..Receiver::new(format, transport, has_part)
     };
     let stream = |format, transport, has_part| Receiver {
-        marks_ends: true,
+        marks_ended_series: true,
         ..Receiver::new(format, transport, has_part)
     };
     let delta = |format, encoder| Receiver {
@@ -46,19 +46,21 @@ pub fn receivers() -> Vec<Receiver> {
     let classic = RemoteWriteEncoder::new(RemoteWriteVersion::V1).classic_histograms(true);
     let native = RemoteWriteEncoder::new(RemoteWriteVersion::V2);
     vec![
-        text("text", page(TextEncoder::new(), decode::text)),
-        text("OpenMetrics", page(OpenMetricsEncoder::new(), decode::text)),
-        Receiver::new("protobuf", page(ProtobufEncoder::new(), decode::protobuf), |kind, part| {
-            in_text(kind, part) && part != Part::InfiniteBucket
-        }),
-        Receiver::new("JSON", page(JsonEncoder::new(), decode::json), snapshots::has_part),
-        Receiver::new("CSV", page(CsvEncoder::new(), decode::csv), snapshots::has_part),
+        text("text", stateless(TextEncoder::new(), decode::text)),
+        text("OpenMetrics", stateless(OpenMetricsEncoder::new(), decode::text)),
+        Receiver::new(
+            "protobuf",
+            stateless(ProtobufEncoder::new(), decode::protobuf),
+            |kind, part| in_text(kind, part) && part != Part::InfiniteBucket,
+        ),
+        Receiver::new("JSON", stateless(JsonEncoder::new(), decode::json), snapshots::has_part),
+        Receiver::new("CSV", stateless(CsvEncoder::new(), decode::csv), snapshots::has_part),
         lines(
             "Influx",
-            page(InfluxEncoder::new(), decode::influx),
+            stateless(InfluxEncoder::new(), decode::influx),
             snapshots::has_part as Selector,
         ),
-        lines("Graphite", page(GraphiteEncoder::new(), decode::graphite), |kind, part| {
+        lines("Graphite", stateless(GraphiteEncoder::new(), decode::graphite), |kind, part| {
             kind == Kind::Explicit || snapshots::has_part(kind, part)
         }),
         Receiver {
@@ -100,7 +102,7 @@ impl Receiver {
             has_part,
             is_increase: |_, _| false,
             omits_nan: false,
-            marks_ends: false,
+            marks_ended_series: false,
             delivered: State::new(),
         }
     }
@@ -110,19 +112,21 @@ impl Receiver {
         if !is_delivered {
             return;
         }
-        let mut expected = expected::of_state(state);
+        let mut expected = expected::for_state(state);
         expected.retain(|((metric, _), part), _| !(self.is_increase)(metric.kind, *part));
         for (series, increase) in model::increases(&self.delivered, state) {
             if (self.is_increase)(series.0.kind, Part::Count) {
-                let all = expected::of_increase(series, &increase).into_iter();
-                expected.extend(all.filter(|it| (self.is_increase)(series.0.kind, it.0.1)));
+                let all = expected::for_increase(series, &increase).into_iter();
+                expected
+                    .extend(all.filter(|((_, part), _)| (self.is_increase)(series.0.kind, *part)));
             }
         }
-        for allowed in expected.values_mut().filter(|it| it.may_be_nan && self.omits_nan) {
+        for allowed in expected.values_mut().filter(|allowed| allowed.may_be_nan && self.omits_nan)
+        {
             (allowed.may_be_nan, allowed.may_be_missing) = (false, true);
         }
         compare(self.format, &actual, expected, self.has_part);
-        if self.marks_ends {
+        if self.marks_ended_series {
             let ended = self.delivered.keys().filter(|series| !state.contains_key(series));
             let ended: BTreeSet<_> = ended.copied().collect();
             assert_eq!(actual.ended, ended, "the series that {} marks as ended", self.format);
@@ -131,16 +135,18 @@ impl Receiver {
     }
 }
 
-fn page(mut encoder: impl Encoder + 'static, decode: fn(&[u8]) -> Samples) -> Transport {
+fn stateless(mut encoder: impl Encoder + 'static, decode: fn(&[u8]) -> Samples) -> Transport {
     Box::new(move |snapshot, _| decode(&encoder.to_vec(snapshot)))
 }
 
 fn remote_write(mut encoder: RemoteWriteEncoder) -> Transport {
     Box::new(move |snapshot, is_delivered| {
         let (mut samples, version) = (Samples::default(), encoder.version());
-        // Only a pusher repeats the markers of a lost request.
+        // Skip lost requests, because the encoder alone does not resend their stale markers.
         if is_delivered {
-            encoder.encode_messages(snapshot, |it| decode::remote_write(version, it, &mut samples));
+            encoder.encode_messages(snapshot, |message| {
+                decode::remote_write(version, message, &mut samples)
+            });
         }
         samples
     })

@@ -11,7 +11,7 @@ use tachometer::{History, Snapshot};
 /// Compares instant queries at the time of `snapshot` with its `state`.
 pub fn check_latest(history: &History, snapshot: &Snapshot, state: &State) {
     const MEDIAN: Part = Part::Quantile(500);
-    let expected = expected::of_state(state);
+    let expected = expected::for_state(state);
     let mut actual = Samples::default();
     for metric in METRICS {
         let suffixes: &[&str] = match metric.kind {
@@ -29,7 +29,7 @@ pub fn check_latest(history: &History, snapshot: &Snapshot, state: &State) {
             let text = format!("histogram_quantile(0.5, {})", metric.name);
             for sample in query(history, snapshot, &text) {
                 let (series, _) = identify(metric.name, labels(&sample)).unwrap();
-                // Otherwise it is an estimate from the bounds.
+                // Where the model has no median, the result is only an estimate from the bounds.
                 if expected.contains_key(&(series, MEDIAN)) {
                     actual.add(series, MEDIAN, sample.value.as_float().unwrap());
                 }
@@ -55,7 +55,7 @@ pub fn check_window(history: &History, earlier: &Snapshot, later: &Snapshot, tot
         } else {
             actual.add(series, Part::Value, window.float_increase().unwrap());
         }
-        expected.extend(expected::of_increase(series, total));
+        expected.extend(expected::for_increase(series, total));
     }
     let reader = format!("the window from {from:?} to {to:?}");
     compare(&reader, &actual, expected, snapshots::has_part);

@@ -1,8 +1,9 @@
-//! Applies seeded random operations to every kind of metric, through the native API, the `prometheus` package and the `metrics`
-//! adapter, and compares snapshots, deltas, sums, the history and each decoded export with a plain model.
+//! Applies seeded random operations to every kind of metric, through the native API, the
+//! `prometheus` package and the `metrics` adapter, and compares snapshots, deltas, sums, the
+//! history and each decoded export with a plain model.
 //!
-//! Values are multiples of 1/8, so all sums are exact. A failure prints its seed and operations. `EVERY_KIND_SEEDS=17..18` selects
-//! other seeds.
+//! Values are multiples of 1/8, so all sums are exact. A failure prints its seed and operations.
+//! `EVERY_KIND_SEEDS=17..18` selects other seeds.
 
 mod catalogue;
 mod decode;
@@ -60,7 +61,9 @@ struct ReportOnPanic<'a> {
 impl Drop for ReportOnPanic<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            self.operations.iter().for_each(|operation| eprintln!("{operation:?}"));
+            for operation in self.operations {
+                eprintln!("{operation:?}");
+            }
             eprintln!("to repeat this, set EVERY_KIND_SEEDS={}..{}", self.seed, self.seed + 1);
         }
     }
@@ -77,7 +80,7 @@ struct Run {
     sums: LabelSums,
     receivers: Vec<Receiver>,
     /// Each snapshot so far, and what it should contain.
-    taken: Vec<(Arc<Snapshot>, State)>,
+    snapshots_taken: Vec<(Arc<Snapshot>, State)>,
 }
 
 impl Run {
@@ -87,12 +90,12 @@ impl Run {
         let program = Program::new(&registry);
         let engine = test_support::by_hand_with(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
-        let mut over = SumOver::new();
-        over.add("key", "*");
-        let sums = LabelSums::new(&engine.handle(), &over).unwrap();
+        let mut sum_over = SumOver::new();
+        sum_over.add("key", "*");
+        let sums = LabelSums::new(&engine.handle(), &sum_over).unwrap();
         let (model, receivers) = (Model::default(), exports::receivers());
-        let taken = vec![(engine.refresh(), State::new())];
-        Run { random, clock, engine, program, model, history, sums, receivers, taken }
+        let snapshots_taken = vec![(engine.refresh(), State::new())];
+        Run { random, clock, engine, program, model, history, sums, receivers, snapshots_taken }
     }
 
     fn apply(&mut self, operation: Operation) {
@@ -110,7 +113,7 @@ impl Run {
                 self.model.remove(series);
             }
             Operation::Snapshot { seconds, is_delivered } => {
-                // Only a pusher repeats the final values of a lost request.
+                // Always deliver final values, because an encoder alone does not resend them.
                 let is_delivered = is_delivered || self.model.has_removed_series();
                 self.check(self.refresh_after(seconds), is_delivered);
             }
@@ -128,7 +131,7 @@ impl Run {
 
     fn register_again(&mut self, series: Series, snapshots: u64) {
         const SNAPSHOT: Operation = Operation::Snapshot { seconds: 1, is_delivered: true };
-        // A histogram that was never registered has only its buckets.
+        // Create the series while it is registered. Otherwise a histogram has no HDR buckets.
         self.apply(Operation::Update(series, Update::Record(2.0)));
         self.apply(SNAPSHOT);
         self.program.set_registered(series.0, false);
@@ -142,7 +145,8 @@ impl Run {
         self.apply(SNAPSHOT);
     }
 
-    /// Lets the adapter's series expire. The snapshot in which each one disappears is not specified.
+    /// Lets the adapter's series expire. The snapshot in which each one disappears is not
+    /// specified.
     fn expire(&mut self) {
         self.apply(Operation::Snapshot { seconds: 1, is_delivered: true });
         self.clock.advance(IDLE_TIMEOUT);
@@ -161,11 +165,12 @@ impl Run {
         }
         history::check_latest(&self.history, &snapshot, &state);
 
-        let span = 1 + self.random.below(self.taken.len().min(LONGEST_SPAN) as u64) as usize;
-        let start = self.taken.len() - span;
-        self.taken.push((snapshot.clone(), state.clone()));
-        let states = Vec::from_iter(self.taken.iter().map(|(_, state)| state));
-        let earlier = &self.taken[start].0;
+        let span =
+            1 + self.random.below(self.snapshots_taken.len().min(LONGEST_SPAN) as u64) as usize;
+        let start = self.snapshots_taken.len() - span;
+        self.snapshots_taken.push((snapshot.clone(), state.clone()));
+        let states = Vec::from_iter(self.snapshots_taken.iter().map(|(_, state)| state));
+        let earlier = &self.snapshots_taken[start].0;
         snapshots::check_delta(earlier, &snapshot, &model::increases(states[start], &state));
         history::check_window(&self.history, earlier, &snapshot, &model::totals(&states[start..]));
         snapshots::check_sums(&self.sums.of(&snapshot), &state, model::totals(&states));

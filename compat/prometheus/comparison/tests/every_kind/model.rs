@@ -4,87 +4,95 @@ use crate::catalogue::{Api, Kind, Metric, Series};
 use crate::operations::Update;
 use std::collections::BTreeMap;
 
-/// The values of a series from its creation to its removal. Those of a counter or gauge add up to its value.
+/// The values of a series from its creation to its removal. For a counter or gauge, their sum is
+/// the current value.
 #[derive(Clone, Debug)]
-pub struct Life {
+pub struct SeriesValues {
     id: usize,
     pub values: Vec<f64>,
-    /// The number of values that it had when its metric was last unregistered.
+    /// The number of values that the series had when its metric was last unregistered.
     baseline: Option<usize>,
 }
 
 /// The series of one snapshot.
-pub type State = BTreeMap<Series, Life>;
+pub type State = BTreeMap<Series, SeriesValues>;
 
 #[derive(Default)]
 pub struct Model {
     live: State,
     /// The series that appear with their final values in the next snapshot.
     removed: State,
-    /// Each series as its last snapshot had it.
-    shown: State,
+    /// The values of each series in the last snapshot that contained it.
+    last_published: State,
+    /// The metric that is currently unregistered.
     absent: Option<Metric>,
-    lives: usize,
+    last_id: usize,
 }
 
 impl Model {
     pub fn update(&mut self, series: Series, update: Update) {
         let (metric, _) = series;
         // A new gauge replaces a removed one at once. Other kinds appear one snapshot later.
-        if metric.kind.is_level() {
+        if metric.kind.is_gauge() {
             self.removed.remove(&series);
         }
-        let life = self.live.entry(series).or_insert_with(|| {
-            self.lives += 1;
-            Life { id: self.lives, values: Vec::new(), baseline: None }
+        let current = self.live.entry(series).or_insert_with(|| {
+            self.last_id += 1;
+            SeriesValues { id: self.last_id, values: Vec::new(), baseline: None }
         });
         match update {
-            Update::Reset => life.values.clear(),
-            Update::Set(value) => life.values = vec![value],
+            Update::Reset => current.values.clear(),
+            Update::Set(value) => current.values = vec![value],
             Update::Record(value) => {
                 let is_accepted = match (metric.api, metric.kind) {
                     (_, Kind::FloatCounter | Kind::Hdr) => value >= 0.0,
                     (_, Kind::Summary) | (Api::Adapter, Kind::Explicit) => value.is_finite(),
                     _ => true,
                 };
-                life.values.extend(is_accepted.then_some(value));
+                current.values.extend(is_accepted.then_some(value));
             }
         }
     }
 
-    /// A series that is removed again before the next snapshot adds to the final values, so nothing is lost.
+    /// A series that is removed again before the next snapshot adds to the final values, so nothing
+    /// is lost.
     pub fn remove(&mut self, series: Series) {
         self.detect_reset(series);
-        let Some(Life { id, values, baseline }) = self.live.remove(&series) else { return };
+        let Some(SeriesValues { id, values, baseline }) = self.live.remove(&series) else { return };
         self.removed
             .entry(series)
-            .or_insert(Life { id, values: Vec::new(), baseline })
+            .or_insert(SeriesValues { id, values: Vec::new(), baseline })
             .values
             .extend(values);
     }
 
-    /// As in Prometheus, a counter that was reset is a new series only if it is lower than in its last snapshot.
+    /// As in Prometheus, a counter that was reset is a new series only if it is lower than in its
+    /// last snapshot.
     fn detect_reset(&mut self, series: Series) {
-        let Some((life, shown)) = self.live.get_mut(&series).zip(self.shown.get(&series)) else {
+        let Some((current, last_published)) =
+            self.live.get_mut(&series).zip(self.last_published.get(&series))
+        else {
             return;
         };
-        if series.0.kind.prometheus_type() != "counter" || life.id != shown.id {
+        if series.0.kind.prometheus_type() != "counter" || current.id != last_published.id {
             return;
         }
-        let increase = life.values.iter().sum::<f64>() - shown.values.iter().sum::<f64>();
+        let increase =
+            current.values.iter().sum::<f64>() - last_published.values.iter().sum::<f64>();
         if increase < 0.0 {
-            self.lives += 1;
-            (life.id, life.baseline) = (self.lives, None);
+            self.last_id += 1;
+            (current.id, current.baseline) = (self.last_id, None);
         } else {
-            life.values = [&shown.values[..], &[increase]].concat();
+            current.values = [&last_published.values[..], &[increase]].concat();
         }
     }
 
     /// Leaves a metric that was unregistered out of snapshots. Its series keep their values.
     pub fn set_absent(&mut self, metric: Option<Metric>) {
         self.absent = metric;
-        for (series, life) in self.live.iter_mut().filter(|(series, _)| Some(series.0) == metric) {
-            life.baseline = Some(self.shown[series].values.len());
+        for (series, current) in self.live.iter_mut().filter(|(series, _)| Some(series.0) == metric)
+        {
+            current.baseline = Some(self.last_published[series].values.len());
         }
     }
 
@@ -92,11 +100,11 @@ impl Model {
         !self.removed.is_empty()
     }
 
-    /// Drops those series that can expire and for which `is_gone` returns `true`.
-    pub fn expire(&mut self, is_gone: impl Fn(Series) -> bool) {
+    /// Drops those series that can expire and for which `has_expired` returns `true`.
+    pub fn expire(&mut self, has_expired: impl Fn(Series) -> bool) {
         let can_expire =
-            |(metric, _): Series| metric.api == Api::Adapter && !metric.kind.is_level();
-        self.live.retain(|series, _| !(can_expire(*series) && is_gone(*series)));
+            |(metric, _): Series| metric.api == Api::Adapter && !metric.kind.is_gauge();
+        self.live.retain(|series, _| !(can_expire(*series) && has_expired(*series)));
     }
 
     /// Returns what a snapshot contains if it is taken now.
@@ -107,7 +115,7 @@ impl Model {
         let mut state = self.live.clone();
         state.retain(|series, _| Some(series.0) != self.absent);
         state.append(&mut self.removed);
-        self.shown.extend(state.clone());
+        self.last_published.extend(state.clone());
         state
     }
 }
@@ -124,13 +132,17 @@ pub type Increases = BTreeMap<Series, Increase>;
 
 /// What each series of `later` received after `earlier`. Gauges and up-down counters are left out.
 pub fn increases(earlier: &State, later: &State) -> Increases {
-    let increase = |(series, life): (&Series, &Life)| {
-        let known = earlier.get(series).filter(|it| it.id == life.id);
-        let (old, new) =
-            life.values.split_at(known.map(|it| it.values.len()).or(life.baseline).unwrap_or(0));
-        (*series, Increase { values: new.to_vec(), follows_nan: old.iter().any(|it| it.is_nan()) })
+    let increase = |(series, current): (&Series, &SeriesValues)| {
+        let previous = earlier.get(series).filter(|before| before.id == current.id);
+        let (old, new) = current
+            .values
+            .split_at(previous.map(|before| before.values.len()).or(current.baseline).unwrap_or(0));
+        (
+            *series,
+            Increase { values: new.to_vec(), follows_nan: old.iter().any(|value| value.is_nan()) },
+        )
     };
-    later.iter().filter(|((metric, _), _)| !metric.kind.is_level()).map(increase).collect()
+    later.iter().filter(|((metric, _), _)| !metric.kind.is_gauge()).map(increase).collect()
 }
 
 /// Returns the increase of each counter and histogram since the first of `states`, including series
@@ -140,13 +152,15 @@ pub fn totals(states: &[&State]) -> Increases {
     for at in 1..states.len() {
         let all = increases(states[at - 1], states[at]).into_iter();
         for (series, increase) in all.filter(|(series, _)| series.0.kind.is_cumulative()) {
-            let (life, total) = (&states[at][&series], totals.entry(series).or_default());
-            // If the period starts while a metric is unregistered, its updates may be older than that.
-            let has_series = |state: &&State| state.get(&series).is_some_and(|it| it.id == life.id);
-            if life.baseline.is_none() || states[..at].iter().any(has_series) {
+            let (current, total) = (&states[at][&series], totals.entry(series).or_default());
+            // If the period starts while a metric is unregistered, its updates may be older than
+            // the period.
+            let has_series =
+                |state: &&State| state.get(&series).is_some_and(|other| other.id == current.id);
+            if current.baseline.is_none() || states[..at].iter().any(has_series) {
                 total.values.extend(increase.values);
             } else {
-                total.follows_nan |= life.values.iter().any(|value| value.is_nan());
+                total.follows_nan |= current.values.iter().any(|value| value.is_nan());
             }
             total.follows_nan |= increase.follows_nan;
         }

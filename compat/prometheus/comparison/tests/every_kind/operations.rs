@@ -18,7 +18,8 @@ pub enum Operation {
     Snapshot { seconds: u64, is_delivered: bool },
     /// Advances the clock beyond the adapter's idle timeout.
     Expire,
-    /// Unregisters a metric of the `prometheus` package, takes snapshots, updates this series and registers the metric again.
+    /// Unregisters a metric of the `prometheus` package, takes snapshots, updates this series and
+    /// registers the metric again.
     RegisterAgain { series: Series, snapshots: u64 },
 }
 
@@ -41,7 +42,8 @@ pub fn generate(random: &mut Random) -> Vec<Operation> {
         if random.below(2) == 0 {
             series = (pick(random, &METRICS), pick(random, &KEYS));
         }
-        // No series may expire by itself.
+        // Expire explicitly before the idle timeout is reached, so that no series expires
+        // unexpectedly.
         if random.below(300) == 0 || elapsed > IDLE_TIMEOUT.as_secs() - 15 {
             operations.push(Operation::Expire);
             elapsed = 0;
@@ -53,13 +55,15 @@ pub fn generate(random: &mut Random) -> Vec<Operation> {
                 Operation::Snapshot { seconds, is_delivered: random.below(4) > 0 }
             }
             6..18 if series.0.api != Api::Adapter => Operation::Remove(series),
-            18..24 => Operation::UpdateOnThread(series, update(random, series.0, unusual_one_in)),
+            18..24 => {
+                Operation::UpdateOnThread(series, random_update(random, series.0, unusual_one_in))
+            }
             24..28 if series.0.api == Api::DropIn => {
                 let snapshots = random.below(4);
                 elapsed += snapshots + 2;
                 Operation::RegisterAgain { series, snapshots }
             }
-            _ => Operation::Update(series, update(random, series.0, unusual_one_in)),
+            _ => Operation::Update(series, random_update(random, series.0, unusual_one_in)),
         });
     }
     operations.extend([Operation::Snapshot { seconds: 1, is_delivered: true }; 2]);
@@ -71,18 +75,22 @@ fn pick<T: Copy>(random: &mut Random, all: &[T]) -> T {
 }
 
 /// An update that the API of `metric` accepts without a panic.
-fn update(random: &mut Random, Metric { api, kind, .. }: Metric, unusual_one_in: u64) -> Update {
+fn random_update(
+    random: &mut Random,
+    Metric { api, kind, .. }: Metric,
+    unusual_one_in: u64,
+) -> Update {
     if api == Api::DropIn && kind.prometheus_type() == "counter" && random.below(4) == 0 {
         return Update::Reset;
     }
     let is_unsigned = kind == Kind::Counter
         || matches!((api, kind), (Api::Native, Kind::Hdr) | (Api::DropIn, Kind::FloatCounter));
-    let is_whole = matches!(kind, Kind::Counter | Kind::UpDownCounter | Kind::IntGauge)
+    let is_integer = matches!(kind, Kind::Counter | Kind::UpDownCounter | Kind::IntGauge)
         || (api, kind) == (Api::Native, Kind::Hdr);
-    let mut value = random.magnitude(16) as f64 / if is_whole { 1.0 } else { 8.0 };
-    let one_in = if kind.is_level() { 2 } else { unusual_one_in };
+    let mut value = random.magnitude(16) as f64 / if is_integer { 1.0 } else { 8.0 };
+    let one_in = if kind.is_gauge() { 2 } else { unusual_one_in };
     if !is_unsigned && random.below(one_in) == 0 {
-        value = if !is_whole && random.below(5) == 0 { f64::NAN } else { -value };
+        value = if !is_integer && random.below(5) == 0 { f64::NAN } else { -value };
     }
     if matches!(kind, Kind::Gauge | Kind::IntGauge) && random.below(2) == 0 {
         Update::Set(value)

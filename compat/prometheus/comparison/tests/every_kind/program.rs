@@ -143,7 +143,7 @@ impl Native {
 }
 
 struct DropIn {
-    /// Dropping it would end the series.
+    /// Kept alive, because dropping the registry would end its series.
     registry: ours14::Registry,
     counters: IntCounterVec,
     float_counters: CounterVec,

@@ -65,7 +65,8 @@ impl Samples {
     }
 }
 
-/// Identifies a sample by its name and labels in Prometheus. Returns `None` for the adapter's own metrics.
+/// Identifies a sample by its name and labels in Prometheus. Returns `None` for the adapter's own
+/// metrics.
 pub fn identify<K: AsRef<str>, V: AsRef<str>>(
     name: &str,
     labels: impl IntoIterator<Item = impl std::borrow::Borrow<(K, V)>>,

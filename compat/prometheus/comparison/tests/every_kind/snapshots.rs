@@ -18,7 +18,7 @@ pub fn contains(snapshot: &Snapshot, (metric, key): Series) -> bool {
 
 pub fn check(snapshot: &Snapshot, state: &State) {
     assert!(snapshot.is_complete());
-    compare("the snapshot", &read(snapshot), expected::of_state(state), has_part);
+    compare("the snapshot", &read(snapshot), expected::for_state(state), has_part);
 }
 
 pub fn check_delta(earlier: &Snapshot, later: &Snapshot, increases: &Increases) {
@@ -26,9 +26,11 @@ pub fn check_delta(earlier: &Snapshot, later: &Snapshot, increases: &Increases) 
     let seconds = (later.unix_time() - earlier.unix_time()).as_secs_f64();
     let (mut actual, mut expected) = (Samples::default(), Expected::new());
     let mut totals = BTreeMap::<&str, f64>::new();
-    for (&series, increase) in increases.iter().filter(|it| it.0.0.kind.is_cumulative()) {
+    for (&series, increase) in
+        increases.iter().filter(|((metric, _), _)| metric.kind.is_cumulative())
+    {
         let (name, labels) = (series.0.name, [("key", series.1)]);
-        expected.extend(expected::of_increase(series, increase));
+        expected.extend(expected::for_increase(series, increase));
         if series.0.kind.is_histogram() {
             actual.add_histogram(series, &delta.histogram_with(name, &labels).unwrap());
         } else {
@@ -43,16 +45,17 @@ pub fn check_delta(earlier: &Snapshot, later: &Snapshot, increases: &Increases) 
     }
 }
 
-/// A sum has the values of all time, which are in `totals`. Other kinds keep their label.
+/// A summed counter or histogram contains every value ever recorded, which `totals` lists. Other
+/// kinds are not summed and keep their label.
 pub fn check_sums(summed: &Snapshot, state: &State, totals: Increases) {
-    let mut expected = expected::of_state(state);
+    let mut expected = expected::for_state(state);
     expected.retain(|((metric, _), _), _| !metric.kind.is_cumulative());
     let mut sums = BTreeMap::<Metric, Vec<f64>>::new();
     for ((metric, _), total) in totals {
         sums.entry(metric).or_default().extend(total.values);
     }
     for (metric, values) in sums {
-        expected.extend(expected::of_values((metric, ""), &values));
+        expected.extend(expected::for_values((metric, ""), &values));
     }
     compare("the sum over `key`", &read(summed), expected, has_part);
 }

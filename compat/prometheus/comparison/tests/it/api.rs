@@ -46,7 +46,7 @@ macro_rules! programs {
             pub(super) fn timers() -> Vec<u64> {
                 let histogram = Histogram::with_opts(histogram_opts!("t", "Help.")).unwrap();
                 let local = histogram.local();
-                let ways: [&dyn Fn(); 9] = [
+                let timing_methods: [&dyn Fn(); 9] = [
                     &|| drop(histogram.start_timer()),
                     &|| histogram.start_timer().observe_duration(),
                     &|| assert!(histogram.start_timer().stop_and_record() >= 0.0),
@@ -57,7 +57,7 @@ macro_rules! programs {
                     &|| assert!(local.start_timer().stop_and_discard() >= 0.0),
                     &|| local.flush(),
                 ];
-                ways.iter().inspect(|way| way()).map(|_| histogram.get_sample_count()).collect()
+                timing_methods.iter().inspect(|method| method()).map(|_| histogram.get_sample_count()).collect()
             }
 
             /// A local counter that flushes with every third update.

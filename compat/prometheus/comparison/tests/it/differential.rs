@@ -1,4 +1,5 @@
-//! Applies the same random operations to the original crate and to ours, and compares everything that can be observed.
+//! Applies the same random operations to the original crate and to ours, and compares everything
+//! that can be observed.
 
 /// The SplitMix64 generator.
 struct Random {
@@ -42,14 +43,16 @@ impl Random {
         bounds
     }
 
-    /// Usually two values. The original crate confuses lists whose values concatenate to the same text, so the second is distinct.
+    /// Usually two values. The original crate confuses lists whose values concatenate to the same
+    /// text, so the second value comes from a separate set.
     fn label_values(&mut self) -> Vec<&'static str> {
         let values = [self.pick(&LABEL_VALUES), self.pick(&["1", "2"]), "extra"];
         values[..self.pick(&[2, 2, 2, 2, 2, 2, 1, 3])].to_vec()
     }
 }
 
-/// Defines a function that runs the operations of a seed on one crate, and returns a line for each observation.
+/// Defines a function that runs the operations of a seed on one crate, and returns a line for each
+/// observation.
 macro_rules! runner {
     ($prometheus:ident) => {
         fn $prometheus(seed: u64, is_exact: bool) -> Vec<String> {
@@ -83,94 +86,98 @@ macro_rules! runner {
                 let histogram = HistogramOpts::from(opts.clone()).buckets(random.bounds());
                 Ok(match kind {
                     0 => Counter::with_opts(opts)
-                        .map(|it| Metric::Counter(it.clone(), it.local()))?,
+                        .map(|handle| Metric::Counter(handle.clone(), handle.local()))?,
                     1 => Metric::IntCounter(IntCounter::with_opts(opts)?),
                     2 => Metric::Gauge(Gauge::with_opts(opts)?),
                     3 => Metric::IntGauge(IntGauge::with_opts(opts)?),
                     4 => Histogram::with_opts(histogram)
-                        .map(|it| Metric::Histogram(it.clone(), it.local()))?,
+                        .map(|handle| Metric::Histogram(handle.clone(), handle.local()))?,
                     5 => Metric::CounterVec(CounterVec::new(opts, keys)?),
                     6 => IntCounterVec::new(opts, keys)
-                        .map(|it| Metric::IntCounterVec(it.clone(), it.local()))?,
+                        .map(|handle| Metric::IntCounterVec(handle.clone(), handle.local()))?,
                     7 => Metric::GaugeVec(GaugeVec::new(opts, keys)?),
                     _ => HistogramVec::new(histogram, keys)
-                        .map(|it| Metric::HistogramVec(it.clone(), it.local()))?,
+                        .map(|handle| Metric::HistogramVec(handle.clone(), handle.local()))?,
                 })
             }
 
             fn collector(metric: &Metric) -> Box<dyn Collector> {
                 match metric {
-                    Metric::Counter(it, _) => Box::new(it.clone()),
-                    Metric::IntCounter(it) => Box::new(it.clone()),
-                    Metric::Gauge(it) => Box::new(it.clone()),
-                    Metric::IntGauge(it) => Box::new(it.clone()),
-                    Metric::Histogram(it, _) => Box::new(it.clone()),
-                    Metric::CounterVec(it) => Box::new(it.clone()),
-                    Metric::IntCounterVec(it, _) => Box::new(it.clone()),
-                    Metric::GaugeVec(it) => Box::new(it.clone()),
-                    Metric::HistogramVec(it, _) => Box::new(it.clone()),
+                    Metric::Counter(handle, _) => Box::new(handle.clone()),
+                    Metric::IntCounter(handle) => Box::new(handle.clone()),
+                    Metric::Gauge(handle) => Box::new(handle.clone()),
+                    Metric::IntGauge(handle) => Box::new(handle.clone()),
+                    Metric::Histogram(handle, _) => Box::new(handle.clone()),
+                    Metric::CounterVec(handle) => Box::new(handle.clone()),
+                    Metric::IntCounterVec(handle, _) => Box::new(handle.clone()),
+                    Metric::GaugeVec(handle) => Box::new(handle.clone()),
+                    Metric::HistogramVec(handle, _) => Box::new(handle.clone()),
                 }
             }
 
             /// Makes one update, and returns a value that it has read.
             fn update(metric: &mut Metric, random: &mut Random) -> Result<f64> {
-                let (value, whole) = (random.value(), random.below(1000) as u64);
+                let (value, integer) = (random.value(), random.below(1000) as u64);
                 let amount = if value.is_nan() { 1.0 } else { value.abs() };
                 let values = &random.label_values()[..];
                 let by_name = labels! {"z" => values[0], random.pick(&["k", "k", "x"]) => "1"};
                 match (metric, random.below(12)) {
-                    (Metric::Counter(it, _), 0) => it.reset(),
-                    (Metric::Counter(it, _), 1) => it.inc(),
-                    (Metric::Counter(it, _), 2..4) => return Ok(it.get()),
+                    (Metric::Counter(handle, _), 0) => handle.reset(),
+                    (Metric::Counter(handle, _), 1) => handle.inc(),
+                    (Metric::Counter(handle, _), 2..4) => return Ok(handle.get()),
                     (Metric::Counter(_, local), 4..6) => local.inc_by(amount),
                     (Metric::Counter(_, local), 6) => local.flush(),
                     (Metric::Counter(_, local), 7) => return Ok(local.get() + local.clone().get()),
-                    (Metric::Counter(it, _), _) => it.inc_by(amount),
-                    (Metric::IntCounter(it), 0) => it.reset(),
-                    (Metric::IntCounter(it), 1..4) => return Ok(it.get() as f64),
-                    (Metric::IntCounter(it), 4) => {
-                        std::thread::scope(|scope| drop(scope.spawn(|| it.inc())));
+                    (Metric::Counter(handle, _), _) => handle.inc_by(amount),
+                    (Metric::IntCounter(handle), 0) => handle.reset(),
+                    (Metric::IntCounter(handle), 1..4) => return Ok(handle.get() as f64),
+                    (Metric::IntCounter(handle), 4) => {
+                        std::thread::scope(|scope| drop(scope.spawn(|| handle.inc())));
                     }
-                    (Metric::IntCounter(it), _) => it.inc_by(whole),
-                    (Metric::Gauge(it), 0..3) => it.set(value),
-                    (Metric::Gauge(it), 3..6) => it.sub(value),
-                    (Metric::Gauge(it), 6..9) => it.inc(),
-                    (Metric::Gauge(it), _) => return Ok(it.get()),
-                    (Metric::IntGauge(it), 0..3) => it.set(whole as i64 - 500),
-                    (Metric::IntGauge(it), 3..6) => it.add(whole as i64 - 500),
-                    (Metric::IntGauge(it), 6..9) => it.dec(),
-                    (Metric::IntGauge(it), _) => return Ok(it.get() as f64),
-                    (Metric::Histogram(it, _), 0) => return Ok(it.get_sample_sum()),
-                    (Metric::Histogram(it, _), 1) => return Ok(it.get_sample_count() as f64),
+                    (Metric::IntCounter(handle), _) => handle.inc_by(integer),
+                    (Metric::Gauge(handle), 0..3) => handle.set(value),
+                    (Metric::Gauge(handle), 3..6) => handle.sub(value),
+                    (Metric::Gauge(handle), 6..9) => handle.inc(),
+                    (Metric::Gauge(handle), _) => return Ok(handle.get()),
+                    (Metric::IntGauge(handle), 0..3) => handle.set(integer as i64 - 500),
+                    (Metric::IntGauge(handle), 3..6) => handle.add(integer as i64 - 500),
+                    (Metric::IntGauge(handle), 6..9) => handle.dec(),
+                    (Metric::IntGauge(handle), _) => return Ok(handle.get() as f64),
+                    (Metric::Histogram(handle, _), 0) => return Ok(handle.get_sample_sum()),
+                    (Metric::Histogram(handle, _), 1) => {
+                        return Ok(handle.get_sample_count() as f64)
+                    }
                     (Metric::Histogram(_, local), 2..4) => local.observe(value),
                     (Metric::Histogram(_, local), 4) => local.flush(),
-                    (Metric::Histogram(it, local), 5) => *local = it.local(),
+                    (Metric::Histogram(handle, local), 5) => *local = handle.local(),
                     (Metric::Histogram(_, local), 6) => local.clear(),
-                    (Metric::Histogram(it, _), 7) => {
-                        std::thread::scope(|scope| drop(scope.spawn(|| it.observe(value))));
+                    (Metric::Histogram(handle, _), 7) => {
+                        std::thread::scope(|scope| drop(scope.spawn(|| handle.observe(value))));
                     }
-                    (Metric::Histogram(it, _), _) => it.observe(value),
-                    (Metric::CounterVec(it), 0) => it.reset(),
-                    (Metric::CounterVec(it), 1..3) => it.remove_label_values(values)?,
-                    (Metric::CounterVec(it), 3) => return Ok(it.get_metric_with(&by_name)?.get()),
-                    (Metric::CounterVec(it), _) => {
-                        it.get_metric_with_label_values(values)?.inc_by(amount);
+                    (Metric::Histogram(handle, _), _) => handle.observe(value),
+                    (Metric::CounterVec(handle), 0) => handle.reset(),
+                    (Metric::CounterVec(handle), 1..3) => handle.remove_label_values(values)?,
+                    (Metric::CounterVec(handle), 3) => {
+                        return Ok(handle.get_metric_with(&by_name)?.get())
+                    }
+                    (Metric::CounterVec(handle), _) => {
+                        handle.get_metric_with_label_values(values)?.inc_by(amount);
                     }
                     (Metric::IntCounterVec(_, local), 0) => local.remove_label_values(values)?,
                     (Metric::IntCounterVec(_, local), 1..3) => local.flush(),
-                    (Metric::IntCounterVec(it, _), 3) => it.remove_label_values(values)?,
-                    (Metric::IntCounterVec(it, local), _) => {
-                        it.get_metric_with_label_values(values)?.inc();
-                        local.with_label_values(values).inc_by(whole);
+                    (Metric::IntCounterVec(handle, _), 3) => handle.remove_label_values(values)?,
+                    (Metric::IntCounterVec(handle, local), _) => {
+                        handle.get_metric_with_label_values(values)?.inc();
+                        local.with_label_values(values).inc_by(integer);
                     }
-                    (Metric::GaugeVec(it), 0..3) => it.remove(&by_name)?,
-                    (Metric::GaugeVec(it), _) => {
-                        it.get_metric_with_label_values(values)?.add(value)
+                    (Metric::GaugeVec(handle), 0..3) => handle.remove(&by_name)?,
+                    (Metric::GaugeVec(handle), _) => {
+                        handle.get_metric_with_label_values(values)?.add(value)
                     }
                     (Metric::HistogramVec(_, local), 0) => local.remove_label_values(values)?,
                     (Metric::HistogramVec(_, local), 1..3) => local.flush(),
-                    (Metric::HistogramVec(it, local), _) => {
-                        let series = it.get_metric_with_label_values(values)?;
+                    (Metric::HistogramVec(handle, local), _) => {
+                        let series = handle.get_metric_with_label_values(values)?;
                         series.observe(value);
                         local.with_label_values(values).observe(amount);
                         return Ok(series.metric().get_histogram().get_sample_count() as f64);
@@ -227,8 +234,9 @@ runner!(ours14);
 runner!(real13);
 runner!(real14);
 
-/// Whether two lines differ only by the rounding of the number that they end in. Counts are too small to be affected.
-fn is_rounded(ours: &str, real: &str) -> bool {
+/// Whether two lines differ only by the rounding of the number that they end in. Counts are too
+/// small to be affected.
+fn differs_only_by_rounding(ours: &str, real: &str) -> bool {
     let split = |line: &str| {
         let (start, number) = line.rsplit_once(' ')?;
         Some((start.to_owned(), number.parse::<f64>().ok()?))
@@ -243,7 +251,7 @@ fn compare(ours: fn(u64, bool) -> Vec<String>, real: fn(u64, bool) -> Vec<String
         let is_exact = seed % 2 == 0;
         let (ours, real) = (ours(seed, is_exact), real(seed, is_exact));
         for (at, (ours, real)) in ours.iter().zip(&real).enumerate() {
-            let agree = ours == real || !is_exact && is_rounded(ours, real);
+            let agree = ours == real || !is_exact && differs_only_by_rounding(ours, real);
             assert!(agree, "seed {seed}, line {at}:\nours: {ours}\nreal: {real}");
         }
         assert_eq!(ours.len(), real.len(), "seed {seed}");

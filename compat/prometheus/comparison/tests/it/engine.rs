@@ -1,6 +1,6 @@
 //! Tests how a registry appears in an engine's snapshots.
 
-use crate::{assert_has_lines, manual_engine, page};
+use crate::{assert_has_lines, manual_engine, scrape};
 use ours14::core::{Collector, Desc, Describer};
 use ours14::proto::{Metric, MetricFamily, MetricType, Quantile};
 use ours14::*;
@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_engine::Engine;
 
-pub(crate) fn included() -> (Registry, Engine) {
+pub(crate) fn included_registry() -> (Registry, Engine) {
     let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
     registry.include_in(&target);
     registry.include_in(&target);
@@ -16,17 +16,17 @@ pub(crate) fn included() -> (Registry, Engine) {
 }
 
 #[test]
-fn the_default_registries_need_no_call() {
+fn the_default_registries_are_included_automatically() {
     ours13::register_int_counter!("old_total", "Before the engine.").unwrap().inc_by(13);
     let engine = manual_engine(tachometer_engine::Registry::global());
     register_gauge!("new", "After the engine.").unwrap().set(-1.5);
     let lines = ["# TYPE old_total counter", "old_total 13", "# TYPE new gauge", "new -1.5"];
-    assert_has_lines(&page(&engine), &lines);
+    assert_has_lines(&scrape(&engine), &lines);
 }
 
 #[test]
 fn names_types_and_buckets_are_kept() {
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     let spent = register_counter_with_registry!("spent", "Help.", registry).unwrap();
     let bounds = vec![0.5, 1.0];
     let sizes =
@@ -46,29 +46,31 @@ fn names_types_and_buckets_are_kept() {
         r#"batch_count_sum{k="x"} 2.502"#,
         r#"batch_count_count{k="x"} 3"#,
     ];
-    assert_has_lines(&page(&engine), &lines);
+    assert_has_lines(&scrape(&engine), &lines);
 
     sizes.remove_label_values(&["x"]).unwrap();
     registry.unregister(Box::new(spent)).unwrap();
     engine.refresh();
-    assert_eq!(page(&engine), "");
+    assert_eq!(scrape(&engine), "");
 }
 
 #[test]
 fn negative_values_keep_their_buckets() {
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     let scores = register_histogram_with_registry!("score", "Help.", vec![-10.0, 0.0], registry);
     scores.unwrap().observe(-2.5);
     let lines = [r#"score_bucket{le="-10.0"} 0"#, r#"score_bucket{le="0.0"} 1"#, "score_sum -2.5"];
-    assert_has_lines(&page(&engine), &lines);
+    assert_has_lines(&scrape(&engine), &lines);
 }
 
 #[test]
 fn a_vector_has_no_limit() {
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     let counters = register_int_counter_vec_with_registry!("c", "Help.", &["k"], registry).unwrap();
-    (0..3_000).for_each(|index| counters.with_label_values(&[index.to_string()]).inc());
-    assert_eq!(page(&engine).lines().filter(|line| line.ends_with("\"} 1")).count(), 3_000);
+    for index in 0..3_000 {
+        counters.with_label_values(&[index.to_string()]).inc();
+    }
+    assert_eq!(scrape(&engine).lines().filter(|line| line.ends_with("\"} 1")).count(), 3_000);
 }
 
 struct Custom(Desc, fn() -> Vec<MetricFamily>);
@@ -98,12 +100,12 @@ fn summary() -> Vec<MetricFamily> {
 
 #[test]
 fn a_custom_collector_appears_even_if_another_one_panics() {
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     let custom =
         |name, collect| Box::new(Custom(opts!(name, "Help.").describe().unwrap(), collect));
     registry.register(custom("pause", summary)).unwrap();
     registry.register(custom("broken", || panic!("as the test intends"))).unwrap();
-    assert_has_lines(&page(&engine), &[r#"pause{quantile="0.5"} 7"#, "pause_count 3"]);
+    assert_has_lines(&scrape(&engine), &[r#"pause{quantile="0.5"} 7"#, "pause_count 3"]);
 }
 
 #[test]
@@ -127,7 +129,7 @@ fn values_that_are_observed_while_an_engine_runs_have_precise_quantiles() {
 
 #[test]
 fn a_reset_or_removed_counter_never_counts_an_update_twice() {
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     let jobs = register_int_counter_vec_with_registry!("jobs", "Help.", &["k"], registry).unwrap();
     let (mut last, mut increases) = (engine.refresh(), Vec::new());
     let mut step = || {
@@ -158,7 +160,7 @@ fn a_reset_or_removed_counter_never_counts_an_update_twice() {
 #[test]
 fn a_target_can_be_dropped_while_series_are_created() {
     for _ in 0..50 {
-        let (registry, engine) = included();
+        let (registry, engine) = included_registry();
         let jobs =
             register_int_counter_vec_with_registry!("jobs", "Help.", &["k"], registry).unwrap();
         std::thread::scope(|scope| {
@@ -173,7 +175,7 @@ fn a_target_can_be_dropped_while_series_are_created() {
 
 #[test]
 fn a_metric_can_be_included_under_two_names() {
-    let (plain, engine) = included();
+    let (plain, engine) = included_registry();
     let labels = [("zone".to_owned(), "a".to_owned())].into();
     let custom = Registry::new_custom(Some("app".to_owned()), Some(labels)).unwrap();
     custom.include_in(engine.registry());
@@ -191,34 +193,36 @@ fn a_metric_can_be_included_under_two_names() {
             format!("app_jobs{{zone=\"a\"}} {round}"),
             format!("level -{}", 2 * round),
         ];
-        assert_has_lines(&page(&engine), &lines.each_ref().map(String::as_str));
+        assert_has_lines(&scrape(&engine), &lines.each_ref().map(String::as_str));
     }
 }
 
 #[test]
-fn the_programs_own_metric_evicts_one_of_the_same_name_and_that_is_reported() {
+fn a_native_metric_evicts_an_included_one_of_the_same_name_and_reports_it() {
     use tachometer_engine::runtime::EngineExt as _;
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     register_int_gauge_with_registry!("jobs", "Help.", registry).unwrap().set(4);
-    assert_has_lines(&page(&engine), &["jobs 4"]);
-    let own = engine.registry().scope([("own", "yes")]).unwrap();
-    own.counter("jobs", "Other.").unwrap().add(9);
-    assert_eq!(page(&engine), "# HELP jobs Other.\n# TYPE jobs counter\njobs{own=\"yes\"} 9\n");
+    assert_has_lines(&scrape(&engine), &["jobs 4"]);
+    let scope_registry = engine.registry().scope([("own", "yes")]).unwrap();
+    scope_registry.counter("jobs", "Other.").unwrap().add(9);
+    assert_eq!(scrape(&engine), "# HELP jobs Other.\n# TYPE jobs counter\njobs{own=\"yes\"} 9\n");
     assert_eq!(engine.handle().degradations().len(), 1);
 
-    own.unregister();
+    scope_registry.unregister();
     engine.refresh();
-    assert_has_lines(&page(&engine), &["jobs 4"]);
+    assert_has_lines(&scrape(&engine), &["jobs 4"]);
 }
 
 #[test]
 fn an_excluded_collector_is_called_only_by_gather() {
     static PEAK: AtomicU64 = AtomicU64::new(900);
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     registry.exclude_from_snapshots("peak");
-    let take = Box::new(|| PEAK.swap(0, Ordering::Relaxed) as f64);
-    registry.register(Box::new(PullingGauge::new("peak", "Help.", take).unwrap())).unwrap();
-    assert_eq!(page(&engine), "");
+    let read_and_reset = Box::new(|| PEAK.swap(0, Ordering::Relaxed) as f64);
+    registry
+        .register(Box::new(PullingGauge::new("peak", "Help.", read_and_reset).unwrap()))
+        .unwrap();
+    assert_eq!(scrape(&engine), "");
     assert_eq!(registry.gather()[0].get_metric()[0].get_gauge().value(), 900.0);
 }
 
@@ -229,16 +233,17 @@ fn a_blocked_collector_affects_only_its_own_series_and_is_named() {
     let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
     registry.include_in(&target);
     let engine = Engine::builder().registry(&target).start().unwrap();
-    let stalled = STATE.lock().unwrap();
+    let guard = STATE.lock().unwrap();
     let pulling = |name, read| Box::new(PullingGauge::new(name, "Help.", read).unwrap());
     registry.register(pulling("log_bytes", Box::new(|| *STATE.lock().unwrap()))).unwrap();
     registry.register(pulling("free", Box::new(|| 3.0))).unwrap();
     register_int_gauge_with_registry!("has_leader", "Help.", registry).unwrap().set(1);
     // On a busy machine, the other collector can miss a snapshot too.
-    let page = std::iter::repeat_with(|| page(&engine)).take(100).find(|it| it.contains("free 3"));
-    assert_has_lines(&page.unwrap(), &["has_leader 1"]);
+    let scrape =
+        std::iter::repeat_with(|| scrape(&engine)).take(100).find(|text| text.contains("free 3"));
+    assert_has_lines(&scrape.unwrap(), &["has_leader 1"]);
     assert!(format!("{:?}", engine.handle().degradations()).contains("log_bytes"));
-    drop(stalled);
+    drop(guard);
 }
 
 #[test]
@@ -253,14 +258,16 @@ fn a_blocked_collector_can_be_unregistered_and_replaced() {
     let is_blocked = || format!("{:?}", engine.handle().degradations()).contains("log_bytes");
     registry.register(pulling(Box::new(|| *STATE.lock().unwrap()))).unwrap();
     wait_until("the first value", || engine.refresh().gauge("log_bytes") == Ok(1.0));
-    let stalled = STATE.lock().unwrap();
-    wait_until("it blocks", || engine.refresh().gauge("log_bytes") == Ok(1.0) && is_blocked());
+    let guard = STATE.lock().unwrap();
+    wait_until("the collector blocks", || {
+        engine.refresh().gauge("log_bytes") == Ok(1.0) && is_blocked()
+    });
 
     registry.unregister(pulling(Box::new(|| 0.0))).unwrap();
     wait_until("its series ends", || engine.refresh().gauge("log_bytes").is_err());
     registry.register(pulling(Box::new(|| 2.0))).unwrap();
     wait_until("the new value", || engine.refresh().gauge("log_bytes") == Ok(2.0));
-    drop(stalled);
+    drop(guard);
     wait_until("the old call returns", || {
         assert_eq!(engine.refresh().gauge("log_bytes"), Ok(2.0));
         !is_blocked()
@@ -269,13 +276,15 @@ fn a_blocked_collector_can_be_unregistered_and_replaced() {
 
 #[test]
 fn local_histograms_have_precise_quantiles_and_exact_extremes() {
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     let commits = register_histogram_with_registry!("commit_seconds", "Help.", registry).unwrap();
     let local = commits.local();
     local.observe(9.0);
     local.clear();
     for half in [1..=500, 501..=1_000] {
-        half.for_each(|n| local.observe(f64::from(490_000 + n * 100) / 1e6));
+        for n in half {
+            local.observe(f64::from(490_000 + n * 100) / 1e6);
+        }
         local.flush();
     }
     let all = engine.refresh().histogram("commit_seconds").unwrap();
@@ -288,14 +297,15 @@ fn local_histograms_have_precise_quantiles_and_exact_extremes() {
 #[test]
 fn an_integer_counter_and_a_float_counter_can_share_a_name() {
     for is_integer_first in [true, false] {
-        let (registry, engine) = included();
+        let (registry, engine) = included_registry();
         let opts = |value| Opts::new("work_total", "Help.").const_label("k", value);
-        let whole = IntCounter::with_opts(opts("whole")).unwrap();
+        let integer = IntCounter::with_opts(opts("whole")).unwrap();
         let float = Counter::with_opts(opts("float")).unwrap();
-        let mut both: [Box<dyn Collector>; 2] = [Box::new(float.clone()), Box::new(whole.clone())];
+        let mut both: [Box<dyn Collector>; 2] =
+            [Box::new(float.clone()), Box::new(integer.clone())];
         both.rotate_left(usize::from(is_integer_first));
         let [first, second] = both;
-        whole.inc_by(100);
+        integer.inc_by(100);
         float.inc_by(100.0);
         registry.register(first).unwrap();
         let before = engine.refresh();
@@ -303,11 +313,11 @@ fn an_integer_counter_and_a_float_counter_can_share_a_name() {
         let mut last = engine.refresh();
         assert_eq!(last.since(&before).float_counter("work_total"), Ok(100.0));
         for _ in 0..4 {
-            whole.inc();
+            integer.inc();
             float.inc_by(0.5);
             let now = engine.refresh();
             assert_eq!(now.float_counter_with("work_total", &[("k", "float")]), Ok(float.get()));
-            assert_eq!(now.counter_with("work_total", &[("k", "whole")]), Ok(whole.get()));
+            assert_eq!(now.counter_with("work_total", &[("k", "whole")]), Ok(integer.get()));
             assert_eq!(now.since(&last).float_counter("work_total"), Ok(1.5));
             last = now;
         }

@@ -31,7 +31,8 @@ fn coarse_timers_record() {
     assert_eq!(histogram.get_sample_count(), 2);
 }
 
-/// Answers one request with `status`. Returns its address, and then the head and the body of the request.
+/// Starts a server that answers one request with `status`. Returns its address, and a thread that
+/// returns the head and body of the request.
 fn gateway(status: u16) -> (String, JoinHandle<(String, Vec<u8>)>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();

@@ -13,21 +13,21 @@ mod threads;
 use std::time::Duration;
 use tachometer_engine::{Engine, ManualClock, Registry};
 
-/// An engine that takes snapshots only when asked.
+/// An engine that takes snapshots only on `refresh`.
 fn manual_engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).manual(&ManualClock::at(Duration::ZERO)).start().unwrap()
 }
 
 /// A new snapshot in the text format.
-fn page(engine: &Engine) -> String {
-    let mut page = Vec::new();
-    tachometer_export::TextEncoder::new().encode(&engine.refresh(), &mut page);
-    String::from_utf8(page).unwrap()
+fn scrape(engine: &Engine) -> String {
+    let mut body = Vec::new();
+    tachometer_export::TextEncoder::new().encode(&engine.refresh(), &mut body);
+    String::from_utf8(body).unwrap()
 }
 
 #[track_caller]
-fn assert_has_lines(page: &str, lines: &[&str]) {
+fn assert_has_lines(text: &str, lines: &[&str]) {
     for line in lines {
-        assert!(page.lines().any(|other| other == *line), "no {line:?} in:\n{page}");
+        assert!(text.lines().any(|other| other == *line), "no {line:?} in:\n{text}");
     }
 }

@@ -1,6 +1,6 @@
 //! Metrics that are reset, refilled or registered again.
 
-use crate::engine::included;
+use crate::engine::included_registry;
 use ours14::*;
 use std::time::Duration;
 use tachometer::{History, ManualClock};
@@ -14,19 +14,21 @@ fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
     let clock = ManualClock::at(Duration::from_secs(1_000));
     let engine = test_support::by_hand_with(&target, &clock);
     let history = History::builder().start(&engine).unwrap();
-    let one = register_int_counter_with_registry!("one", "Help.", registry).unwrap();
-    let many = register_counter_vec_with_registry!("many", "Help.", &["k"], registry).unwrap();
+    let single = register_int_counter_with_registry!("one", "Help.", registry).unwrap();
+    let vector = register_counter_vec_with_registry!("many", "Help.", &["k"], registry).unwrap();
     let sizes = register_histogram_vec_with_registry!("sizes", "Help.", &["k"], registry).unwrap();
     let mut handles = Vec::new();
     let mut mirror = |total: u64| {
         for _ in 0..1 + total % 3 {
-            one.reset();
-            one.inc_by(total);
-            many.reset();
-            many.with_label_values(&["x"]).inc_by(total as f64);
-            handles.push(many.with_label_values(&["x"]));
+            single.reset();
+            single.inc_by(total);
+            vector.reset();
+            vector.with_label_values(&["x"]).inc_by(total as f64);
+            handles.push(vector.with_label_values(&["x"]));
             sizes.reset();
-            (0..total).for_each(|_| sizes.with_label_values(&["x"]).observe(0.5));
+            for _ in 0..total {
+                sizes.with_label_values(&["x"]).observe(0.5);
+            }
         }
         clock.advance(Duration::from_secs(1));
         engine.refresh()
@@ -44,7 +46,11 @@ fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
         }
         assert_eq!(since.histogram("sizes").unwrap().count(), total - 100);
         assert_eq!(window("sizes").count(), Ok(total - 100));
-        assert!(now.series().map(|it| it.created).eq(first.series().map(|it| it.created)));
+        assert!(
+            now.series()
+                .map(|series| series.created)
+                .eq(first.series().map(|series| series.created))
+        );
 
         let (diff, families) = (cursor.diff(&now), &now.columns().layout.families);
         assert_eq!(
@@ -57,7 +63,7 @@ fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
 
 #[test]
 fn a_vector_that_is_refilled_with_less_starts_again_and_loses_nothing() {
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     let jobs = register_int_counter_vec_with_registry!("jobs", "Help.", &["k"], registry).unwrap();
     jobs.with_label_values(&["x"]).inc_by(5);
     let first = engine.refresh();
@@ -71,15 +77,16 @@ fn a_vector_that_is_refilled_with_less_starts_again_and_loses_nothing() {
 
 #[test]
 fn counters_stay_in_the_cut_after_a_reset() {
-    let (registry, engine) = included();
-    let one = register_int_counter_with_registry!("one", "Help.", registry).unwrap();
-    let many = register_int_counter_vec_with_registry!("many", "Help.", &["k"], registry).unwrap();
-    one.inc();
-    many.with_label_values(&["x"]).inc();
+    let (registry, engine) = included_registry();
+    let single = register_int_counter_with_registry!("one", "Help.", registry).unwrap();
+    let vector =
+        register_int_counter_vec_with_registry!("many", "Help.", &["k"], registry).unwrap();
+    single.inc();
+    vector.with_label_values(&["x"]).inc();
     engine.refresh();
-    one.reset();
-    many.reset();
-    let both = [one, many.with_label_values(&["x"])];
+    single.reset();
+    vector.reset();
+    let both = [single, vector.with_label_values(&["x"])];
     // This runs after the collectors that were added before it, and before the cut.
     engine.registry().before_snapshots(move || both.iter().for_each(IntCounter::inc));
     for total in 1..4 {
@@ -90,10 +97,11 @@ fn counters_stay_in_the_cut_after_a_reset() {
 
 #[test]
 fn a_counter_that_is_registered_again_continues_unless_it_was_reset() {
-    // Whether it is reset before or after it is registered again.
+    // The counter is not reset, or is reset before (`false`) or after (`true`) it is registered
+    // again.
     for reset in [None, Some(false), Some(true)] {
         for gap in 0..4 {
-            let (registry, engine) = included();
+            let (registry, engine) = included_registry();
             let jobs = register_int_counter_with_registry!("jobs", "Help.", registry).unwrap();
             jobs.inc_by(1_000);
             let mut earlier = vec![engine.refresh()];
@@ -147,13 +155,17 @@ fn a_metric_in_two_included_registries_is_one_series_until_it_has_left_both() {
 
 #[test]
 fn a_histogram_that_is_refilled_with_other_values_starts_again() {
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     let sizes = register_histogram_vec_with_registry!("sizes", "Help.", &["k"], registry).unwrap();
-    (0..10).for_each(|_| sizes.with_label_values(&["x"]).observe(0.375));
+    for _ in 0..10 {
+        sizes.with_label_values(&["x"]).observe(0.375);
+    }
     let first = engine.refresh();
     sizes.reset();
     // These are in the same exported bucket.
-    (0..11).for_each(|_| sizes.with_label_values(&["x"]).observe(0.3125));
+    for _ in 0..11 {
+        sizes.with_label_values(&["x"]).observe(0.3125);
+    }
     engine.refresh();
     let added = engine.refresh().since(&first).histogram("sizes").unwrap();
     assert_eq!((added.count(), added.sum_exported()), (11, 11.0 * 0.3125));
@@ -161,28 +173,28 @@ fn a_histogram_that_is_refilled_with_other_values_starts_again() {
 
 #[test]
 fn a_delta_continues_when_a_float_counter_joins_an_integer_one() {
-    let (registry, engine) = included();
+    let (registry, engine) = included_registry();
     let options = |kind| Opts::new("jobs", "Help.").const_label("kind", kind);
-    let whole = register_int_counter_with_registry!(options("whole"), registry).unwrap();
-    whole.inc_by(5);
+    let integer = register_int_counter_with_registry!(options("whole"), registry).unwrap();
+    integer.inc_by(5);
     let first = engine.refresh();
-    whole.inc_by(100);
+    integer.inc_by(100);
     engine.refresh();
     register_counter_with_registry!(options("float"), registry).unwrap().inc_by(0.5);
-    whole.inc();
+    integer.inc();
     assert_eq!(engine.refresh().since(&first).float_counter("jobs"), Ok(101.5));
 }
 
 #[test]
 fn a_sum_keeps_ended_integer_series_when_a_float_counter_joins() {
-    let (registry, engine) = included();
-    let mut over = SumOver::new();
-    over.add("kind", "*");
-    let mut sums = LabelSums::new(&engine.handle(), &over).unwrap();
+    let (registry, engine) = included_registry();
+    let mut sum_over = SumOver::new();
+    sum_over.add("kind", "*");
+    let mut sums = LabelSums::new(&engine.handle(), &sum_over).unwrap();
     let options = |kind| Opts::new("jobs", "Help.").const_label("kind", kind);
-    let whole = register_int_counter_with_registry!(options("whole"), registry).unwrap();
-    whole.inc_by(10);
-    registry.unregister(Box::new(whole)).unwrap();
+    let integer = register_int_counter_with_registry!(options("whole"), registry).unwrap();
+    integer.inc_by(10);
+    registry.unregister(Box::new(integer)).unwrap();
     engine.refresh();
     engine.refresh();
     register_counter_with_registry!(options("float"), registry).unwrap().inc_by(0.5);

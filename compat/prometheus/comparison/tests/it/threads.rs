@@ -8,7 +8,7 @@ use std::thread;
 const UPDATES: u64 = 100_000;
 
 #[test]
-fn reads_never_go_back_and_collections_are_consistent() {
+fn reads_never_decrease_and_collections_are_consistent() {
     let counter = IntCounter::new("c", "Help.").unwrap();
     let float = Counter::new("f", "Help.").unwrap();
     let histogram = Histogram::with_opts(histogram_opts!("h", "Help.", vec![0.5])).unwrap();
@@ -27,8 +27,8 @@ fn reads_never_go_back_and_collections_are_consistent() {
             assert!(now.0 >= last.0 && now.1 >= last.1, "{now:?} after {last:?}");
             last = now;
             let metric = histogram.metric();
-            let seen = metric.get_histogram();
-            assert_eq!(seen.get_bucket()[0].cumulative_count(), seen.sample_count());
+            let collected = metric.get_histogram();
+            assert_eq!(collected.get_bucket()[0].cumulative_count(), collected.sample_count());
         }
     });
     assert_eq!((counter.get(), float.get()), (2 * UPDATES, UPDATES as f64));
@@ -77,11 +77,13 @@ fn a_histogram_that_does_not_fit_the_shards_is_still_exact() {
 
 #[test]
 fn no_scrape_shows_more_jobs_finished_than_started() {
-    // These take the slots in which series record in shards from the start, so the others begin in the shared banks.
+    // This histogram uses up the slots that record in shards from the start, so the other series
+    // begin in the shared buffers.
     let wide = linear_buckets(0.0, 1.0, 20_000).unwrap();
     let _wide = Histogram::with_opts(histogram_opts!("wide", "Help.", wide)).unwrap();
     let registry = Registry::new();
-    // Families are read in the order of their hashes, so several names make sure that one would be read too early.
+    // Families are read in the order of their hashes, so with several names, an inconsistent read
+    // would see at least one of them too early.
     let started = ["a", "b", "c"].map(|name| {
         register_int_counter_vec_with_registry!(
             format!("started_{name}"),
@@ -97,9 +99,9 @@ fn no_scrape_shows_more_jobs_finished_than_started() {
     let (sender, receiver) = std::sync::mpsc::sync_channel(16);
     let is_done = AtomicBool::new(false);
     let total = |family: &proto::MetricFamily| -> f64 {
-        let value = |one: &proto::Metric| {
-            let count = one.get_histogram().sample_count() as f64;
-            count + one.get_counter().value() + one.get_gauge().value()
+        let value = |metric: &proto::Metric| {
+            let count = metric.get_histogram().sample_count() as f64;
+            count + metric.get_counter().value() + metric.get_gauge().value()
         };
         family.get_metric().iter().map(value).sum()
     };

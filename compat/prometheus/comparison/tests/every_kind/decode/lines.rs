@@ -3,17 +3,18 @@
 use crate::catalogue::Kind;
 use crate::samples::{Part, Samples, identify};
 
-/// The lines of a page, without those of the adapter's own metrics.
-fn lines(page: &[u8]) -> impl Iterator<Item = &str> {
-    std::str::from_utf8(page).unwrap().lines().filter(|line| !line.contains("tachometer_facade_"))
+/// The lines of a response body, without those of the adapter's own metrics.
+fn lines(body: &[u8]) -> impl Iterator<Item = &str> {
+    std::str::from_utf8(body).unwrap().lines().filter(|line| !line.contains("tachometer_facade_"))
 }
 
-fn pairs(text: &str, separator: char, sign: char) -> impl Iterator<Item = (&str, &str)> {
-    text.split(separator).map(move |pair| pair.split_once(sign).unwrap())
+fn pairs(text: &str, separator: char, assignment: char) -> impl Iterator<Item = (&str, &str)> {
+    text.split(separator).map(move |pair| pair.split_once(assignment).unwrap())
 }
 
-/// The part that a field of a line stands for, if its name and labels stand for `part`.
-fn field(name: &str, part: Part) -> Part {
+/// Returns the part that a line's field holds. `part` is what the line's name and labels identify,
+/// which applies to the field "value".
+fn field_part(name: &str, part: Part) -> Part {
     match name {
         "value" => part,
         "count" => Part::Count,
@@ -29,9 +30,9 @@ fn field(name: &str, part: Part) -> Part {
 }
 
 /// Prometheus text and OpenMetrics.
-pub fn text(page: &[u8]) -> Samples {
+pub fn text(body: &[u8]) -> Samples {
     let (mut samples, mut declared, mut types) = (Samples::default(), "", Vec::new());
-    for line in lines(page) {
+    for line in lines(body) {
         if let Some(declaration) = line.strip_prefix("# TYPE ") {
             declared = declaration.split_once(' ').unwrap().1;
         } else if !line.starts_with('#') && !line.contains("_created{") {
@@ -42,10 +43,12 @@ pub fn text(page: &[u8]) -> Samples {
             types.push((series.0, declared));
         }
     }
-    // OpenMetrics forbids negative numbers and NaN in a histogram or summary, which then gets another type.
+    // OpenMetrics forbids negative numbers and NaN in a histogram or summary, which then gets
+    // another type.
     let is_forbidden = |metric| {
-        let mut own = samples.values.iter().filter(|(((of, _), _), _)| *of == metric);
-        own.any(|((_, part), value)| match part {
+        let mut metric_samples =
+            samples.values.iter().filter(|(((owner, _), _), _)| *owner == metric);
+        metric_samples.any(|((_, part), value)| match part {
             Part::Bucket(bound) => *bound < 0,
             Part::Quantile(_) => *value < 0.0,
             Part::Sum => value.is_nan() || *value < 0.0,
@@ -54,20 +57,24 @@ pub fn text(page: &[u8]) -> Samples {
     };
     types.dedup();
     for (metric, declared) in types {
-        let is_usual = !(page.ends_with(b"# EOF\n") && is_forbidden(metric));
-        assert_eq!(declared == metric.kind.prometheus_type(), is_usual, "{metric:?} is {declared}");
+        let has_usual_type = !(body.ends_with(b"# EOF\n") && is_forbidden(metric));
+        assert_eq!(
+            declared == metric.kind.prometheus_type(),
+            has_usual_type,
+            "{metric:?} is {declared}"
+        );
     }
     samples
 }
 
-pub fn influx(page: &[u8]) -> Samples {
+pub fn influx(body: &[u8]) -> Samples {
     let mut samples = Samples::default();
-    for line in lines(page) {
+    for line in lines(body) {
         let [head, fields, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
         let (name, tags) = head.split_once(',').unwrap();
         let (series, part) = identify(name, pairs(tags, ',', '=')).unwrap();
         for (name, value) in pairs(fields, ',', '=') {
-            let part = field(name, part);
+            let part = field_part(name, part);
             // InfluxDB rejects a field whose type changes.
             let is_integer = matches!(series.0.kind, Kind::Counter | Kind::UpDownCounter)
                 || matches!(part, Part::Count | Part::Bucket(_));
@@ -78,36 +85,36 @@ pub fn influx(page: &[u8]) -> Samples {
     samples
 }
 
-pub fn graphite(page: &[u8]) -> Samples {
+pub fn graphite(body: &[u8]) -> Samples {
     let mut samples = Samples::default();
-    for line in lines(page) {
+    for line in lines(body) {
         let [path, value, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
         let (name, tags) = path.split_once(';').unwrap();
         let name = name.replace(".bucket", "_bucket");
         let (name, statistic) = name.split_once('.').unwrap_or((&name, "value"));
         let (series, part) = identify(name, pairs(tags, ';', '=')).unwrap();
-        samples.add(series, field(statistic, part), value.parse().unwrap());
+        samples.add(series, field_part(statistic, part), value.parse().unwrap());
     }
     samples
 }
 
-pub fn csv(page: &[u8]) -> Samples {
+pub fn csv(body: &[u8]) -> Samples {
     let mut samples = Samples::default();
-    for row in lines(page).skip(1) {
+    for row in lines(body).skip(1) {
         let (head, rest) = row.split_once(",\"").unwrap();
         let (labels, rest) = rest.rsplit_once("\",").unwrap();
         let (statistic, value) = rest.split_once(',').unwrap();
         let name = head.split(',').nth(1).unwrap();
         let (series, part) = identify(name, pairs(labels, ',', '=')).unwrap();
-        samples.add(series, field(statistic, part), value.parse().unwrap());
+        samples.add(series, field_part(statistic, part), value.parse().unwrap());
     }
     samples
 }
 
 /// DogStatsD. Of the histogram lines, only the number of values in an HDR histogram is read.
-pub fn statsd(page: &[u8]) -> Samples {
+pub fn statsd(body: &[u8]) -> Samples {
     let mut samples = Samples::default();
-    for line in lines(page) {
+    for line in lines(body) {
         let (head, tags) = line.split_once("|#").unwrap();
         let (name, rest) = head.split_once(':').unwrap();
         let (series, part) = identify(name, pairs(tags, ',', ':')).unwrap();

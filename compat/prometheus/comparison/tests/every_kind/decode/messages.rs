@@ -6,9 +6,9 @@ use tachometer::query::STALE_BITS;
 use tachometer::{JsonSnapshot, JsonValue, RemoteWriteVersion};
 use test_support::protobuf::{self, Histogram};
 
-pub fn protobuf(page: &[u8]) -> Samples {
+pub fn protobuf(body: &[u8]) -> Samples {
     let mut samples = Samples::default();
-    for family in protobuf::families(page).unwrap() {
+    for family in protobuf::families(body).unwrap() {
         for metric in family.metrics {
             let Some((series, part)) = identify(&family.name, &metric.labels) else { continue };
             let declared = ["counter", "gauge", "summary", "untyped", "histogram"];
@@ -53,14 +53,15 @@ fn add_histogram(samples: &mut Samples, series: Series, histogram: &Histogram) {
     for (bound, count) in &histogram.classic {
         samples.add(series, Part::bucket(*bound), *count as f64);
     }
-    let native = histogram.zero_count + histogram.native.iter().map(|it| it.1).sum::<u64>();
+    let native =
+        histogram.zero_count + histogram.native.iter().map(|(_, count)| count).sum::<u64>();
     let expected = if series.0.kind == Kind::Hdr { histogram.count } else { 0 };
     assert_eq!(native, expected, "the values in the native buckets of {series:?}");
 }
 
-pub fn json(page: &[u8]) -> Samples {
+pub fn json(body: &[u8]) -> Samples {
     let mut samples = Samples::default();
-    for family in JsonSnapshot::parse(page).unwrap().families {
+    for family in JsonSnapshot::parse(body).unwrap().families {
         for parsed in family.series {
             let Some((series, part)) = identify(&family.name, &parsed.labels) else { continue };
             match (series.0.kind, parsed.value) {

@@ -14,14 +14,15 @@ pub fn otlp(content_type: &str, body: &[u8]) -> Samples {
         _ => serde_json::to_value(test_support::otlp::oracle::decode(content_type, body)).unwrap(),
     };
     let mut samples = Samples::default();
-    let scopes = list(&request["resourceMetrics"]).flat_map(|it| list(&it["scopeMetrics"]));
+    let scopes =
+        list(&request["resourceMetrics"]).flat_map(|resource| list(&resource["scopeMetrics"]));
     for metric in scopes.flat_map(|scope| list(&scope["metrics"])) {
         let name = metric["name"].as_str().unwrap();
-        let Some((known, "")) = crate::catalogue::split_name(name) else {
+        let Some((catalogue_entry, "")) = crate::catalogue::split_name(name) else {
             assert!(name.starts_with("tachometer_"), "{name} is not a whole metric");
             continue;
         };
-        let data = &metric[match known.kind {
+        let data = &metric[match catalogue_entry.kind {
             Kind::Counter | Kind::FloatCounter | Kind::UpDownCounter => "sum",
             Kind::Gauge | Kind::IntGauge => "gauge",
             Kind::Hdr => "exponentialHistogram",
@@ -29,10 +30,16 @@ pub fn otlp(content_type: &str, body: &[u8]) -> Samples {
             Kind::Summary => "summary",
         }];
         assert!(data.is_object(), "{name} has another type: {metric}");
-        assert_eq!(data["isMonotonic"] == true, known.kind.prometheus_type() == "counter");
+        assert_eq!(
+            data["isMonotonic"] == true,
+            catalogue_entry.kind.prometheus_type() == "counter"
+        );
         for point in list(&data["dataPoints"]) {
-            let labels = list(&point["attributes"]).map(|it| {
-                (it["key"].as_str().unwrap(), it["value"]["stringValue"].as_str().unwrap())
+            let labels = list(&point["attributes"]).map(|attribute| {
+                (
+                    attribute["key"].as_str().unwrap(),
+                    attribute["value"]["stringValue"].as_str().unwrap(),
+                )
             });
             let (series, _) = identify(name, labels).unwrap();
             if point["flags"] == ENDED {
@@ -60,8 +67,8 @@ fn add_point(samples: &mut Samples, series: Series, point: &Json) {
             samples.add(series, part, number(&point[field]));
         }
     }
-    for it in list(&point["quantileValues"]) {
-        samples.add(series, Part::quantile(number(&it["quantile"])), number(&it["value"]));
+    for entry in list(&point["quantileValues"]) {
+        samples.add(series, Part::quantile(number(&entry["quantile"])), number(&entry["value"]));
     }
     let bounds = list(&point["explicitBounds"]).map(number).chain([f64::INFINITY]);
     let mut cumulative = 0.0;

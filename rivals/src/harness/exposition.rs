@@ -9,8 +9,8 @@ struct Sample<'a> {
     value: f64,
 }
 
-fn samples(page: &str) -> impl Iterator<Item = Sample<'_>> {
-    page.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(|line| {
+fn samples(body: &str) -> impl Iterator<Item = Sample<'_>> {
+    body.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(|line| {
         let (series, value) = line.rsplit_once(' ').expect("a value after a space");
         let (name, labels) = series.split_once('{').unwrap_or((series, ""));
         Sample { name, labels, value: value.parse().expect("a number") }
@@ -18,30 +18,30 @@ fn samples(page: &str) -> impl Iterator<Item = Sample<'_>> {
 }
 
 /// Returns the sum of all series whose name ends with `suffix`.
-pub fn sum_of(page: &str, suffix: &str) -> u64 {
-    samples(page).filter(|sample| sample.name.ends_with(suffix)).map(|s| s.value as u64).sum()
+pub fn sum_of(body: &str, suffix: &str) -> u64 {
+    samples(body).filter(|sample| sample.name.ends_with(suffix)).map(|s| s.value as u64).sum()
 }
 
 /// Returns the number and sum of the labelled samples whose name ends with `suffix`.
-fn labelled(page: &str, suffix: &str) -> (usize, u64) {
-    samples(page)
+fn count_and_sum(body: &str, suffix: &str) -> (usize, u64) {
+    samples(body)
         .filter(|sample| sample.labels.contains("peer=\"") && sample.name.ends_with(suffix))
         .fold((0, 0), |(count, sum), sample| (count + 1, sum + sample.value as u64))
 }
 
 /// Returns the number of counters in a response, and the sum of their values.
-pub fn counters(page: &[u8]) -> (usize, u64) {
-    labelled(std::str::from_utf8(page).expect("UTF-8"), "")
+pub fn counters(body: &[u8]) -> (usize, u64) {
+    count_and_sum(std::str::from_utf8(body).expect("UTF-8"), "")
 }
 
 /// Returns the number of histograms in a response, and the sum of their counts. Panics unless each
 /// has a sum and at least 16 buckets.
-pub fn histograms(page: &[u8]) -> (usize, u64) {
-    let page = std::str::from_utf8(page).expect("UTF-8");
-    let (histograms, values) = labelled(page, "_count");
-    let (buckets, _) = labelled(page, "_bucket");
+pub fn histograms(body: &[u8]) -> (usize, u64) {
+    let body = std::str::from_utf8(body).expect("UTF-8");
+    let (histograms, values) = count_and_sum(body, "_count");
+    let (buckets, _) = count_and_sum(body, "_bucket");
     assert!(buckets >= histograms * BUCKETS, "{buckets} bucket lines");
-    assert_eq!(labelled(page, "_sum").0, histograms, "sums");
+    assert_eq!(count_and_sum(body, "_sum").0, histograms, "sums");
     (histograms, values)
 }
 
@@ -49,7 +49,7 @@ pub fn histograms(page: &[u8]) -> (usize, u64) {
 mod tests {
     use super::*;
 
-    const PAGE: &str = "\
+    const BODY: &str = "\
 # HELP calls_total Calls.
 # TYPE calls_total counter
 calls_total{rpc=\"vote\",peer=\"a b\"} 3
@@ -62,8 +62,8 @@ latency_count 5
 
     #[test]
     fn samples_are_summed_by_suffix() {
-        assert_eq!(sum_of(PAGE, "calls_total"), 7);
-        assert_eq!(sum_of(PAGE, "_count"), 5);
-        assert_eq!(labelled(PAGE, ""), (2, 7));
+        assert_eq!(sum_of(BODY, "calls_total"), 7);
+        assert_eq!(sum_of(BODY, "_count"), 5);
+        assert_eq!(count_and_sum(BODY, ""), (2, 7));
     }
 }
