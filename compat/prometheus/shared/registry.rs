@@ -134,8 +134,9 @@ impl Registry {
             if tables.ids.contains(id) {
                 return Err(Error::AlreadyReg);
             }
-            let own = dimensions.insert(fq_name.clone(), *dim_hash);
-            if own.as_ref().or(tables.dimensions.get(fq_name)).is_some_and(|it| it != dim_hash) {
+            let previous_hash = dimensions.insert(fq_name.clone(), *dim_hash);
+            let previous_hash = previous_hash.as_ref().or(tables.dimensions.get(fq_name));
+            if previous_hash.is_some_and(|hash| hash != dim_hash) {
                 return Err(Error::Msg(format!(
                     "{fq_name:?} was previously registered with different label names or a different help string"
                 )));
@@ -235,7 +236,7 @@ impl Registry {
             .values()
             .filter_map(|entry| entry.native.clone())
             .collect::<Vec<_>>();
-        collected.extend(native.iter().map(|it| it.read(it.metric.series(), &totals)));
+        collected.extend(native.iter().map(|native| native.read(native.metric.series(), &totals)));
 
         let mut families = BTreeMap::new();
         for mut family in collected.into_iter().filter(|family| !family.get_metric().is_empty()) {

@@ -193,7 +193,9 @@ impl<T: MetricVecBuilder> MetricVec<T> {
     #[inline]
     fn find(&self, values: &[impl AsRef<str>]) -> Option<T::M> {
         match &self.0.series {
-            Storage::Engine(map) => map.get(values).map(|it| T::tachometer_handle(Private(it))),
+            Storage::Engine(map) => {
+                map.get(values).map(|series| T::tachometer_handle(Private(series)))
+            }
             Storage::Custom(map) => {
                 let values = owned(values);
                 let found =
@@ -265,7 +267,11 @@ impl<T: MetricVecBuilder> Collector for MetricVec<T> {
                 let map = map.read().unwrap_or_else(PoisonError::into_inner);
                 let series: Vec<_> = map.values().cloned().collect();
                 drop(map);
-                vec![family(&self.0.desc, self.0.metric_type, series.iter().map(|it| it.metric()))]
+                vec![family(
+                    &self.0.desc,
+                    self.0.metric_type,
+                    series.iter().map(|series| series.metric()),
+                )]
             }
         }
     }

@@ -25,13 +25,15 @@ static BY_TEXT: Family<Counter, 1> = Family::new("alloc_by_text_total", "By text
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
-static READING: OnceLock<(FloatFamily<FloatCounter>, UpDownCounter, Gauge)> = OnceLock::new();
+/// Metrics for the test in which the allocator also reads a value.
+static READING_METRICS: OnceLock<(FloatFamily<FloatCounter>, UpDownCounter, Gauge)> =
+    OnceLock::new();
 
 /// An allocator that records its allocations in metrics.
-struct Counting;
+struct RecordingAllocator;
 
 // SAFETY: every call is forwarded to the system allocator.
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for RecordingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         if IS_ENABLED.load(Relaxed) {
             ALLOCATIONS.fetch_add(1, Relaxed);
@@ -40,7 +42,7 @@ unsafe impl GlobalAlloc for Counting {
             BY_SIZE.at(if layout.size() < 1024 { Size::Small } else { Size::Large }).inc();
             BY_TEXT.at(["any"]).inc();
         }
-        if let Some((floats, live, peak)) = READING.get() {
+        if let Some((floats, live, peak)) = READING_METRICS.get() {
             floats.at(&[if layout.size() < 4_096 { "small" } else { "large" }]).add(0.5);
             live.inc();
             peak.set(live.value() as f64);
@@ -55,14 +57,14 @@ unsafe impl GlobalAlloc for Counting {
         unsafe { System.alloc(layout) }
     }
 
-    unsafe fn dealloc(&self, at: *mut u8, layout: Layout) {
+    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         // SAFETY: the caller upholds the `GlobalAlloc` contract.
-        unsafe { System.dealloc(at, layout) }
+        unsafe { System.dealloc(pointer, layout) }
     }
 }
 
 #[global_allocator]
-static GLOBAL: Counting = Counting;
+static GLOBAL: RecordingAllocator = RecordingAllocator;
 
 fn allocate(times: usize) {
     for size in 0..times {
@@ -79,14 +81,20 @@ fn recording_works_in_the_global_allocator() {
         allocate(100);
         std::thread::spawn(|| allocate(100)).join().unwrap();
         let engine = test_support::by_hand(Registry::global());
-        // Only the test harness may allocate while the counts are read, once or twice.
+        // While the counts are read, only the test harness can allocate, and at most twice.
         let counts = || {
             IS_ENABLED.store(false, Relaxed);
             let now = engine.refresh();
-            let by = |name| now.counter(name).unwrap();
+            let count_of = |name| now.counter(name).unwrap();
             let sizes = now.histogram("alloc_bytes").unwrap().count();
             let names = ["alloc_calls_total", "alloc_by_size_total", "alloc_by_text_total"];
-            let all = [by(names[0]), by(names[1]), by(names[2]), sizes, ALLOCATIONS.load(Relaxed)];
+            let all = [
+                count_of(names[0]),
+                count_of(names[1]),
+                count_of(names[2]),
+                sizes,
+                ALLOCATIONS.load(Relaxed),
+            ];
             IS_ENABLED.store(true, Relaxed);
             all
         };
@@ -159,13 +167,13 @@ fn record_in_every_kind(size: u64) {
     timer.stop();
 }
 
-/// The first allocation is the global registry's own. Later ones come from short-lived threads, and
-/// from the engine as it takes snapshots and expires series.
+/// The first recorded allocation is the one that creates the global registry. Later ones come from
+/// short-lived threads, and from the engine as it takes snapshots and expires series.
 #[test]
 fn every_kind_of_handle_works_in_the_allocator() {
     own_process(|| {
         const THREADS: u64 = 2;
-        const EACH: u64 = 50;
+        const ALLOCATIONS_PER_THREAD: u64 = 50;
         EVERY_KIND_IS_ENABLED.store(true, Relaxed);
         let registry = Registry::global();
         let clock = ManualClock::at(Duration::ZERO);
@@ -174,7 +182,7 @@ fn every_kind_of_handle_works_in_the_allocator() {
             NEXT_POOL.store(pool, Relaxed);
             std::thread::scope(|scope| {
                 for _ in 0..THREADS {
-                    scope.spawn(|| allocate(EACH as usize));
+                    scope.spawn(|| allocate(ALLOCATIONS_PER_THREAD as usize));
                 }
                 for _ in 0..4 {
                     clock.advance(Duration::from_secs(1));
@@ -186,11 +194,14 @@ fn every_kind_of_handle_works_in_the_allocator() {
         let now = engine.refresh();
         for name in ["traced", "times_seconds", "kept", "by_enum", "timed_seconds", "grouped"] {
             let count = now.histogram(name).unwrap().count();
-            assert!(count >= 8 * THREADS * EACH, "{name} has {count}");
+            assert!(count >= 8 * THREADS * ALLOCATIONS_PER_THREAD, "{name} has {count}");
         }
-        let in_pool = |pool| now.histogram_with("sizes", &[("pool", pool)]).map(|it| it.count());
-        assert!(in_pool("d").unwrap() >= THREADS * EACH);
-        assert!(in_pool("a").is_err(), "it has expired");
+        let in_pool = |pool| {
+            now.histogram_with("sizes", &[("pool", pool)])
+                .map(|sizes_in_pool| sizes_in_pool.count())
+        };
+        assert!(in_pool("d").unwrap() >= THREADS * ALLOCATIONS_PER_THREAD);
+        assert!(in_pool("a").is_err(), "the series has expired");
         assert_eq!(now.histogram("times_seconds").unwrap().mean(), Some(250e6));
         assert_eq!(now.gauge_with("state", &[("state", "large")]), Ok(1.0));
     });
@@ -198,14 +209,14 @@ fn every_kind_of_handle_works_in_the_allocator() {
 
 static PANICS: Counter = Counter::new("panics_total", "Panics.");
 static SIGNALS: Counter = Counter::new("signals_total", "Signals.");
-static ENDS: Counter = Counter::new("thread_ends_total", "Threads that ended.");
+static THREAD_EXITS: Counter = Counter::new("thread_ends_total", "Threads that ended.");
 
 /// Increments a counter when its thread exits.
 struct CountOnExit(Cell<u64>);
 
 impl Drop for CountOnExit {
     fn drop(&mut self) {
-        ENDS.add(self.0.get());
+        THREAD_EXITS.add(self.0.get());
     }
 }
 
@@ -251,7 +262,7 @@ fn an_allocator_can_read_a_counter_and_record_in_a_float_family() {
         let metric = |name| registry.metric(name, "Allocations.");
         let floats = metric("halves_total").float_counter_family(&["size"]).unwrap();
         let (live, peak) = (metric("live").up_down_counter(), metric("peak").gauge());
-        READING.set((floats, live.unwrap(), peak.unwrap())).unwrap();
+        READING_METRICS.set((floats, live.unwrap(), peak.unwrap())).unwrap();
         let engine = test_support::by_hand(&registry);
         allocate(5_000);
         let now = engine.refresh();

@@ -65,8 +65,8 @@ fn conservation() {
         let registry = Registry::new();
         let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(1));
         let engine = builder.start().unwrap();
-        let lives = if cfg!(debug_assertions) { 2_000 } else { 6_000 };
-        conservation::run(&engine, &registry, lives, 8, 150);
+        let thread_lifetimes = if cfg!(debug_assertions) { 2_000 } else { 6_000 };
+        conservation::run(&engine, &registry, thread_lifetimes, 8, 150);
     });
 }
 
@@ -86,13 +86,13 @@ fn while_running(checks: u32, step: &(dyn Fn() + Sync), mut check: impl FnMut(u6
                 }
             });
         }
-        let mut seen = 0;
+        let mut last_finished = 0;
         for _ in 0..checks * if cfg!(debug_assertions) { 1 } else { 10 } {
-            while finished.load(Ordering::Relaxed) == seen {
+            while finished.load(Ordering::Relaxed) == last_finished {
                 std::thread::yield_now();
             }
-            seen = finished.load(Ordering::Acquire);
-            check(seen);
+            last_finished = finished.load(Ordering::Acquire);
+            check(last_finished);
         }
     });
     finished.into_inner()
@@ -136,7 +136,7 @@ impl Drop for RecordOnDrop {
 
 thread_local! {
     static ON_EXIT: RefCell<Option<RecordOnDrop>> = const { RefCell::new(None) };
-    static KEPT: RefCell<Option<Group>> = const { RefCell::new(None) };
+    static OPEN_GROUP: RefCell<Option<Group>> = const { RefCell::new(None) };
 }
 
 #[test]
@@ -147,9 +147,9 @@ fn destructors_of_thread_locals_still_count() {
     for number in 0..THREADS {
         let handles = handles(&registry);
         let thread = std::thread::spawn(move || {
-            // Destructors run in reverse order of registration, so ours runs after the engine's in
-            // half of the threads and before it in the others. A third of the threads have not
-            // recorded yet.
+            // Destructors run in reverse order of registration, so this destructor runs after the
+            // engine's in half of the threads and before it in the others. A third of the threads
+            // have not recorded yet.
             if number % 2 == 0 && number % 3 != 0 {
                 handles.counter.inc();
             }
@@ -182,12 +182,12 @@ fn a_group_that_outlives_its_threads_shard_still_counts() {
                 if number % 2 == 0 {
                     // Register this destructor first, so that it runs after the shard has been
                     // released.
-                    KEPT.with(|_| ());
+                    OPEN_GROUP.with(|_| ());
                 }
                 let group = group();
                 group.add(counter, 3);
                 group.record(histogram, 1 << (number % 50));
-                KEPT.with(|cell| *cell.borrow_mut() = Some(group));
+                OPEN_GROUP.with(|cell| *cell.borrow_mut() = Some(group));
                 // Plain updates join the group.
                 counter.inc();
             });
@@ -272,13 +272,13 @@ fn first_complete_snapshot(engine: &Engine) -> std::sync::Arc<tachometer::Snapsh
     }
 }
 
-static STOP: AtomicBool = AtomicBool::new(false);
+static STAY_SUSPENDED: AtomicBool = AtomicBool::new(false);
 static IS_SUSPENDED: AtomicBool = AtomicBool::new(false);
 
-/// Blocks the interrupted thread until `STOP` is cleared.
+/// Blocks the interrupted thread until `STAY_SUSPENDED` is cleared.
 extern "C" fn suspend(_: libc::c_int) {
     IS_SUSPENDED.store(true, Ordering::SeqCst);
-    while STOP.load(Ordering::SeqCst) {
+    while STAY_SUSPENDED.load(Ordering::SeqCst) {
         let pause = libc::timespec { tv_sec: 0, tv_nsec: 100_000 };
         // SAFETY: `nanosleep` is async-signal-safe, `pause` is valid, and the output pointer may be
         // null.
@@ -287,7 +287,7 @@ extern "C" fn suspend(_: libc::c_int) {
     IS_SUSPENDED.store(false, Ordering::SeqCst);
 }
 
-fn catch_signal() {
+fn install_suspend_handler() {
     let handler: extern "C" fn(libc::c_int) = suspend;
     // SAFETY: the handler does only what is async-signal-safe.
     let before = unsafe { libc::signal(libc::SIGUSR1, handler as libc::sighandler_t) };
@@ -309,7 +309,7 @@ const VALUE: u64 = 1 << 50;
 #[test]
 fn stopped_by_a_signal_inside_a_record() {
     own_process(|| {
-        catch_signal();
+        install_suspend_handler();
         let registry = Registry::new();
         let limit = Duration::from_millis(5);
         let engine = Engine::builder().registry(&registry).cut_timeout(limit).start().unwrap();
@@ -336,7 +336,7 @@ fn stopped_by_a_signal_inside_a_record() {
         }
         progress.end.store(true, Ordering::Relaxed);
         thread.join().unwrap();
-        assert!(incomplete > 0, "it was never stopped inside a record");
+        assert!(incomplete > 0, "the thread was never suspended inside an update");
         let now = engine.stop();
         assert!(now.is_complete());
         let (records, groups) =
@@ -359,18 +359,22 @@ fn suspend_and_check(engine: &Engine, progress: &Progress) -> bool {
     {
         std::thread::yield_now();
     }
-    STOP.store(true, Ordering::SeqCst);
+    STAY_SUSPENDED.store(true, Ordering::SeqCst);
     let thread = progress.thread.load(Ordering::Acquire) as libc::pthread_t;
     // SAFETY: the thread has not been joined.
     assert_eq!(unsafe { libc::pthread_kill(thread, libc::SIGUSR1) }, 0);
     while !IS_SUSPENDED.load(Ordering::SeqCst) {
         std::thread::yield_now();
     }
-    let stopped = engine.refresh();
-    assert_eq!(stopped.is_complete(), stopped.moving_shards() == 0);
-    let still = engine.refresh();
-    assert_eq!(still.is_complete(), stopped.is_complete(), "the thread must not have moved");
-    STOP.store(false, Ordering::SeqCst);
+    let first_snapshot = engine.refresh();
+    assert_eq!(first_snapshot.is_complete(), first_snapshot.moving_shards() == 0);
+    let second_snapshot = engine.refresh();
+    assert_eq!(
+        second_snapshot.is_complete(),
+        first_snapshot.is_complete(),
+        "the thread must not have moved"
+    );
+    STAY_SUSPENDED.store(false, Ordering::SeqCst);
     while IS_SUSPENDED.load(Ordering::SeqCst) {
         std::thread::yield_now();
     }
@@ -383,7 +387,7 @@ fn suspend_and_check(engine: &Engine, progress: &Progress) -> bool {
     assert!(after.counter("count_total").unwrap() >= groups);
     let balance = after.up_down_counter("balance").unwrap();
     assert_eq!(after.counter("count_total").unwrap() as i64, -balance, "groups must be atomic");
-    !stopped.is_complete()
+    !first_snapshot.is_complete()
 }
 
 #[test]

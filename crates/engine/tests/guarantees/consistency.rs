@@ -105,7 +105,7 @@ fn series_expire_while_a_thread_is_stuck() {
         }
         let now = engine.refresh();
         let clients: Vec<_> =
-            now.series().map(|one| one.label("client").unwrap().to_owned()).collect();
+            now.series().map(|series| series.label("client").unwrap().to_owned()).collect();
         assert_eq!(clients, ["busy"]);
         assert_eq!(now.counter("requests_total").unwrap(), 6);
         stuck.close();
@@ -116,7 +116,7 @@ fn series_expire_while_a_thread_is_stuck() {
 /// thread that has since exited.
 fn stop_after_incomplete_cuts(cuts: usize) {
     let engine = engine();
-    let ended = OpenGroup::new(
+    let exited = OpenGroup::new(
         |group| group.add(&FINISHED, 1),
         |group| {
             group.add(&FINISHED, 1_000);
@@ -127,7 +127,7 @@ fn stop_after_incomplete_cuts(cuts: usize) {
     for _ in 0..cuts {
         assert!(!engine.refresh().is_complete());
     }
-    ended.close();
+    exited.close();
     let stuck = OpenGroup::empty();
     let last = engine.stop();
     stuck.close();
@@ -139,11 +139,11 @@ fn stop_after_incomplete_cuts(cuts: usize) {
 }
 
 #[test]
-fn stop_has_the_updates_of_a_thread_that_held_up_one_snapshot() {
+fn stop_includes_the_updates_of_a_thread_that_delayed_one_snapshot() {
     own_process(|| stop_after_incomplete_cuts(1));
 }
 
 #[test]
-fn stop_has_the_updates_of_a_thread_that_held_up_two_snapshots() {
+fn stop_includes_the_updates_of_a_thread_that_delayed_two_snapshots() {
     own_process(|| stop_after_incomplete_cuts(2));
 }

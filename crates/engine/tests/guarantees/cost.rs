@@ -16,7 +16,7 @@ fn histograms(registry: &Registry, count: usize) -> Vec<Histogram> {
 }
 
 /// Takes enough snapshots for the engine to detect idle series and threads.
-fn settle(engine: &Engine) {
+fn refresh_until_idle(engine: &Engine) {
     for _ in 0..6 {
         drop(engine.refresh());
     }
@@ -37,7 +37,7 @@ fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
     own_process(|| {
         const THREADS: usize = 16;
         let registry = Registry::new();
-        let (all, jobs) =
+        let (series, jobs) =
             (histograms(&registry, 100), registry.counter("jobs_total", "Jobs.").unwrap());
         let engine = by_hand_with_own_metrics(&registry);
         // A snapshot reports the value for the previous cut.
@@ -45,10 +45,11 @@ fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
         thread::scope(|scope| {
             let (done, is_done) = mpsc::channel();
             let spawn = |_| {
-                let ((wake, woken), done, all, jobs) = (mpsc::channel(), done.clone(), &all, &jobs);
+                let ((wake, woken), done, series, jobs) =
+                    (mpsc::channel(), done.clone(), &series, &jobs);
                 scope.spawn(move || {
-                    for one in all.iter() {
-                        one.record(1_000);
+                    for histogram in series.iter() {
+                        histogram.record(1_000);
                     }
                     done.send(()).unwrap();
                     for () in woken {
@@ -62,7 +63,7 @@ fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
             let threads: Vec<_> = (0..THREADS).map(spawn).collect();
             engine.refresh();
             assert!(shards_read() >= THREADS as f64);
-            settle(&engine);
+            refresh_until_idle(&engine);
             // This thread records the engine's own metrics.
             assert_eq!(shards_read(), 1.0);
             for thread in &threads[..3] {
@@ -82,13 +83,13 @@ fn a_snapshot_does_not_allocate_for_unchanged_series() {
     own_process(|| {
         let [few, many] = [10, 2_000].map(|count| {
             let registry = Registry::new();
-            let (all, engine) = (histograms(&registry, count), by_hand(&registry));
-            for one in all.iter() {
-                one.record(1_000);
+            let (series, engine) = (histograms(&registry, count), by_hand(&registry));
+            for histogram in series.iter() {
+                histogram.record(1_000);
             }
-            settle(&engine);
-            all[0].record(1_000);
-            allocations(|| settle(&engine))
+            refresh_until_idle(&engine);
+            series[0].record(1_000);
+            allocations(|| refresh_until_idle(&engine))
         });
         assert!(many <= 2 * few, "{few} allocations with 10 histograms, {many} with 2,000");
     });
@@ -104,7 +105,7 @@ fn expiry_lowers_memory() {
         let engine = by_hand_with(&registry, &clock);
         let metric = registry.metric("sizes", "Sizes.").limit(SERIES).expire_after(IDLE);
         let sizes: Family<Histogram, 1> = metric.family(["client"]).unwrap();
-        settle(&engine);
+        refresh_until_idle(&engine);
         let usage = || [heap_bytes() as u64, resident()];
         let before = usage();
         for round in 0..2 {
@@ -116,7 +117,7 @@ fn expiry_lowers_memory() {
             assert_eq!(engine.refresh().len(), SERIES);
             let full = usage();
             clock.advance(2 * IDLE);
-            settle(&engine);
+            refresh_until_idle(&engine);
             assert_eq!(engine.refresh().len(), 0);
             let after = usage();
             for (index, what) in ["heap", "resident"].into_iter().enumerate() {
@@ -134,14 +135,17 @@ fn the_memory_of_ended_threads_is_returned() {
     own_process(|| {
         const THREADS: usize = 32;
         let registry = Registry::new();
-        let (all, engine) = (histograms(&registry, 200), by_hand(&registry));
-        let record =
-            || all.iter().for_each(|one| (0..64).for_each(|bit| one.record(1 << (bit % 8 + 16))));
+        let (series, engine) = (histograms(&registry, 200), by_hand(&registry));
+        let record = || {
+            series
+                .iter()
+                .for_each(|histogram| (0..64).for_each(|bit| histogram.record(1 << (bit % 8 + 16))))
+        };
         record();
-        settle(&engine);
+        refresh_until_idle(&engine);
         let (before, barrier) = (resident(), Barrier::new(THREADS + 1));
         let full = thread::scope(|scope| {
-            // Each thread uses both of its banks.
+            // Each thread uses both of its buffers.
             let run = || {
                 for _ in 0..2 {
                     record();
@@ -162,7 +166,7 @@ fn the_memory_of_ended_threads_is_returned() {
             }
             full
         });
-        settle(&engine);
+        refresh_until_idle(&engine);
         let after = resident();
         eprintln!("resident bytes: {before} before, {full} with all threads, {after} after");
         assert!(after < before.midpoint(full), "at least half must be returned");

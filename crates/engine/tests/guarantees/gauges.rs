@@ -1,6 +1,6 @@
 //! Gauges are part of the cut, and of groups.
 
-use crate::support::{OpenGroup, Step, check_while_busy, snapshot_around};
+use crate::support::{OpenGroup, Step, check_while_busy, snapshot_during};
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer::{Counter, Engine, Family, Gauge, Group, Registry, Snapshot, StateSet, group};
 use test_support::loopback::NEVER;
@@ -40,7 +40,7 @@ fn gauges<const N: usize>(now: &Snapshot, names: [&str; N]) -> [f64; N] {
 fn gauges_of_one_thread_keep_their_order() {
     own_process(|| {
         let registry = Registry::new();
-        // One pair is updated in the order of registration, and one against it.
+        // One pair is updated in the order of registration, and one in the opposite order.
         let [committed, appended, applied] =
             spread_gauges(&registry, ["committed", "appended", "applied"]);
         let step: Step = &|index| {
@@ -81,7 +81,7 @@ fn gauges_of_families_keep_their_order_with_counters_and_histograms() {
     own_process(|| {
         let registry = Registry::new();
         let indexes: Family<Gauge, 1> = registry.metric("index", "Index.").family(["of"]).unwrap();
-        let _series = ["applied", "committed"].map(|of| indexes.handle([of]));
+        let _series = ["applied", "committed"].map(|stage| indexes.handle([stage]));
         let proposed = registry.counter("proposed_total", "Proposed.").unwrap();
         let answered = registry.counter("answered_total", "Answered.").unwrap();
         let sizes = registry.histogram("sizes", "Sizes.").unwrap();
@@ -182,7 +182,7 @@ fn gauges_in_a_group_that_spans_a_cut_change_together() {
             let open = || OpenGroup::new(move |group| set(group, &APPLIED, value), last);
             let opens_before_the_cut = index <= 6;
             let first = if opens_before_the_cut { open() } else { OpenGroup::empty() };
-            check_equal(&snapshot_around(&engine, || {
+            check_equal(&snapshot_during(&engine, || {
                 let second = (!opens_before_the_cut).then(open);
                 first.close();
                 second.into_iter().for_each(OpenGroup::close);
@@ -198,7 +198,7 @@ fn a_gauge_set_during_a_cut_does_not_overtake_a_counter() {
         let engine = by_hand(register());
         for index in 1..=4 {
             let open = OpenGroup::empty();
-            let now = snapshot_around(&engine, || {
+            let now = snapshot_during(&engine, || {
                 ENTRIES.inc();
                 COMMITTED.set(f64::from(index));
                 APPLIED.add(1.0);

@@ -1,7 +1,7 @@
 //! Groups are causal, for messages that are received inside them and for messages that are sent
 //! inside them.
 
-use crate::support::{OpenGroup, Step, check_while_busy, snapshot_around};
+use crate::support::{OpenGroup, Step, check_while_busy, snapshot_during};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use tachometer::{Counter, Engine, Group, Histogram, Registry, Snapshot, UpDownCounter, group};
@@ -57,17 +57,17 @@ fn check(now: &Snapshot) -> u64 {
 }
 
 /// Also checks that the updates of a finished job are in the snapshot together.
-fn check_whole(now: &Snapshot) {
+fn check_no_partial_job(now: &Snapshot) {
     assert_eq!(check(now), now.histogram("sizes").unwrap().count());
 }
 
 #[test]
-fn a_job_received_in_a_group_that_opened_before_the_cut() {
+fn a_job_received_in_a_group_opened_before_the_cut_stays_causal() {
     own_process(|| {
         let engine = by_hand(register());
         for (finisher, jobs) in FINISHERS.into_iter().cycle().zip(1..=6) {
             let worker = OpenGroup::new(|_| (), finisher);
-            check_whole(&snapshot_around(&engine, || {
+            check_no_partial_job(&snapshot_during(&engine, || {
                 start();
                 worker.close();
             }));
@@ -77,12 +77,12 @@ fn a_job_received_in_a_group_that_opened_before_the_cut() {
 }
 
 #[test]
-fn a_job_received_in_a_group_that_opened_during_the_cut() {
+fn a_job_received_in_a_group_opened_during_the_cut_stays_causal() {
     own_process(|| {
         let engine = by_hand(register());
         for (finisher, jobs) in FINISHERS.into_iter().cycle().zip(1..=6) {
             let earlier = OpenGroup::empty();
-            check_whole(&snapshot_around(&engine, || {
+            check_no_partial_job(&snapshot_during(&engine, || {
                 let worker = OpenGroup::new(|_| (), finisher);
                 earlier.close();
                 start();
@@ -94,23 +94,23 @@ fn a_job_received_in_a_group_that_opened_during_the_cut() {
 }
 
 #[test]
-fn a_job_sent_in_a_group_that_opened_before_the_cut() {
+fn a_job_sent_in_a_group_opened_before_the_cut_stays_causal() {
     own_process(|| {
         let engine = by_hand(register());
         let client = OpenGroup::new(start_in, |_| ());
         finish();
-        let now = snapshot_around(&engine, || client.close());
+        let now = snapshot_during(&engine, || client.close());
         assert_eq!((now.deferred_groups(), check(&now)), (0, 1));
     });
 }
 
 #[test]
-fn a_job_sent_in_a_group_that_opened_during_the_cut() {
+fn a_job_sent_in_a_group_opened_during_the_cut_stays_causal() {
     own_process(|| {
         let engine = by_hand(register());
         for jobs in 1..=6 {
             let earlier = OpenGroup::empty();
-            let now = snapshot_around(&engine, || {
+            let now = snapshot_during(&engine, || {
                 let client = OpenGroup::new(start_in, |_| ());
                 finish();
                 earlier.close();
@@ -143,7 +143,7 @@ impl Queue {
 
 /// Passes jobs from `client` to two workers that receive them inside groups. The queue stays short,
 /// so that a single extra job is detected.
-fn check_busy_workers(client: fn(&Queue), applies: fn(&Snapshot) -> bool) {
+fn check_busy_workers(client: fn(&Queue), should_check: fn(&Snapshot) -> bool) {
     let engine = Engine::builder().registry(register()).interval(NEVER).start().unwrap();
     let queue = Queue::default();
     let client: Step = &|_| if queue.is_empty() { client(&queue) } else { thread::yield_now() };
@@ -159,8 +159,8 @@ fn check_busy_workers(client: fn(&Queue), applies: fn(&Snapshot) -> bool) {
     };
     let mut finished = 0;
     check_while_busy(&engine, &[client, worker, worker], 40, |now| {
-        applies(now) && {
-            check_whole(now);
+        should_check(now) && {
+            check_no_partial_job(now);
             std::mem::replace(&mut finished, check(now)) < finished
         }
     });
@@ -169,7 +169,7 @@ fn check_busy_workers(client: fn(&Queue), applies: fn(&Snapshot) -> bool) {
 }
 
 #[test]
-fn busy_workers_that_receive_in_groups() {
+fn busy_workers_that_receive_in_groups_stay_causal() {
     let client = |queue: &Queue| {
         start();
         queue.send();
@@ -178,7 +178,7 @@ fn busy_workers_that_receive_in_groups() {
 }
 
 #[test]
-fn a_busy_client_that_sends_in_groups() {
+fn a_busy_client_that_sends_in_groups_stays_causal() {
     let client = |queue: &Queue| {
         let group = group();
         start_in(&group);

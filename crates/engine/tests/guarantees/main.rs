@@ -17,4 +17,4 @@ mod scopes;
 mod support;
 
 #[global_allocator]
-static ALLOCATOR: support::allocator::Observed = support::allocator::Observed;
+static ALLOCATOR: support::allocator::TrackingAllocator = support::allocator::TrackingAllocator;

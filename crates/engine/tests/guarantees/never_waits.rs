@@ -1,7 +1,7 @@
 //! Updating an existing series on a prepared thread takes no lock, does not allocate and makes no
 //! system call.
 
-use crate::support::allocator::at_each_allocation;
+use crate::support::allocator::with_allocation_hook;
 use crate::support::sandbox::Recorder;
 use std::num::NonZeroU32;
 use std::os::unix::thread::JoinHandleExt;
@@ -118,8 +118,8 @@ fn every_magnitude(with_engine: bool, histograms: usize, rounds: u64) {
     let metric = |id: usize| registry.metric("values", "Values.").label("id", id.to_string());
     let all: Vec<_> = (0..histograms).map(|id| metric(id).histogram().unwrap()).collect();
     let (rounds, last) = record(&registry, with_engine, rounds, move |number| {
-        for one in all.iter() {
-            one.record(1 << (number % 64));
+        for histogram_handle in all.iter() {
+            histogram_handle.record(1 << (number % 64));
         }
     });
     let values = last.histogram("values").unwrap();
@@ -151,10 +151,10 @@ fn series_that_are_registered_after_the_thread_was_prepared() {
             }
         });
         let register = |id: usize| {
-            let own = registry.scope([("id", id.to_string())]).unwrap();
+            let scope = registry.scope([("id", id.to_string())]).unwrap();
             (
-                own.counter("late_total", "Late.").unwrap(),
-                own.histogram("late_sizes", "Late.").unwrap(),
+                scope.counter("late_total", "Late.").unwrap(),
+                scope.histogram("late_sizes", "Late.").unwrap(),
             )
         };
         late.set((0..2_000).map(register).collect()).unwrap();
@@ -192,22 +192,22 @@ fn a_known_label_while_other_series_are_added_and_expire() {
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
         let engine = by_hand_with(&registry, &clock);
         let requests: Family<Counter, 1> = family(&registry, "requests_total", 1_000);
-        let own = requests.clone();
-        let recorder = Recorder::start(move |_| own.at(["known"]).inc());
-        let visit = |number: usize| requests.at([&number.to_string()]).inc();
+        let recorder_requests = requests.clone();
+        let recorder = Recorder::start(move |_| recorder_requests.at(["known"]).inc());
+        let update_client = |number: usize| requests.at([&number.to_string()]).inc();
         let snapshot = || {
             recorder.wait_for_rounds(1);
             clock.advance(2 * IDLE);
             engine.refresh()
         };
         // Enough to make the family's table grow and shrink.
-        (0..200).for_each(visit);
+        (0..200).for_each(update_client);
         assert_eq!(snapshot().len(), 201);
         let paused = recorder.clone();
-        let last = at_each_allocation(
+        let last = with_allocation_hook(
             move || paused.wait_for_rounds(1),
             || {
-                visit(200);
+                update_client(200);
                 registry.counter("other_total", "Other.").unwrap();
                 requests.forget("client", "200");
                 for _ in 0..3 {
@@ -225,17 +225,17 @@ fn a_known_label_while_other_series_are_added_and_expire() {
 #[test]
 fn a_known_label_that_is_about_to_expire() {
     own_process(|| {
-        static IS_WANTED: AtomicBool = AtomicBool::new(false);
+        static SHOULD_UPDATE: AtomicBool = AtomicBool::new(false);
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
         let engine = by_hand_with(&registry, &clock);
         let requests: Family<Counter, 1> = family(&registry, "requests_total", 10);
         let recorder = Recorder::start(move |_| {
-            if IS_WANTED.swap(false, Ordering::SeqCst) {
+            if SHOULD_UPDATE.swap(false, Ordering::SeqCst) {
                 requests.at(["known"]).inc();
             }
         });
         for count in 1..=4 {
-            IS_WANTED.store(true, Ordering::SeqCst);
+            SHOULD_UPDATE.store(true, Ordering::SeqCst);
             recorder.wait_for_rounds(1);
             assert_eq!(engine.refresh().counter("requests_total").unwrap(), count);
             // This snapshot finds the series idle. Without an update, the next one would remove it.
@@ -278,7 +278,8 @@ fn check_signal_handler(raise_signals: impl FnOnce()) {
     assert_eq!(last.gauge("last_signal").unwrap(), f64::from(libc::SIGUSR1));
 }
 
-/// An allocation by the C library, which is not counted, would deadlock here.
+/// The allocation counter does not see the C library's own allocations, but one would deadlock
+/// here.
 #[test]
 fn a_first_update_in_a_signal_handler_that_interrupts_malloc() {
     let interrupt_a_thread = |signal| {
@@ -305,15 +306,15 @@ fn a_first_update_in_a_signal_handler_that_interrupts_a_registration() {
     // Each thread is interrupted at a different allocation, until all have been covered.
     let interrupt_at = |allocation: u64| {
         let thread = thread::spawn(move || {
-            let seen = AtomicU64::new(0);
+            let allocations_so_far = AtomicU64::new(0);
             let raise = move || {
-                if seen.fetch_add(1, Ordering::Relaxed) == allocation {
+                if allocations_so_far.fetch_add(1, Ordering::Relaxed) == allocation {
                     // SAFETY: the signal has a handler.
                     unsafe { libc::raise(libc::SIGUSR1) };
                 }
             };
             let name = format!("sizes_{allocation}");
-            at_each_allocation(raise, || Registry::global().histogram(&name, "Sizes.")).unwrap();
+            with_allocation_hook(raise, || Registry::global().histogram(&name, "Sizes.")).unwrap();
         });
         thread.join().unwrap();
         HANDLED.load(Ordering::SeqCst) > allocation

@@ -21,8 +21,8 @@ fn mapped_bytes() -> (u64, u64) {
     (dumped, excluded)
 }
 
-/// Checks that `work` reserves address space, and that core dumps grow by no more than its heap
-/// could.
+/// Checks that `work` reserves address space, and that core dumps grow by less than 4 MiB, which
+/// allows for its heap allocations.
 fn check_excluded<T>(work: impl FnOnce() -> T) -> T {
     let before = mapped_bytes();
     let result = work();
@@ -43,7 +43,7 @@ fn reserved_memory_is_left_out_of_core_dumps() {
         });
         let record = || (0..64).for_each(|bit| sizes.record(1 << bit));
         thread::scope(|scope| scope.spawn(|| check_excluded(record)).join().unwrap());
-        // Returning the memory of the ended thread keeps the flag.
+        // The memory of the ended thread stays excluded from core dumps after it is returned.
         let (engine, excluded) = (by_hand(&registry), mapped_bytes().1);
         for _ in 0..6 {
             drop(engine.refresh());

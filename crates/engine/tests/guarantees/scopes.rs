@@ -57,8 +57,14 @@ fn snapshots_share_the_series_of_the_groups_that_have_not_changed() {
     let after = engine.refresh();
     let addresses = |snapshot: &tachometer::Snapshot| -> std::collections::HashSet<usize> {
         let families = &snapshot.columns().layout.families;
-        let errors = families.iter().find(|it| it.definition.name == "raft_rpc_errors_total");
-        errors.unwrap().series.iter().map(|one| std::ptr::from_ref(one).addr()).collect()
+        let errors =
+            families.iter().find(|family| family.definition.name == "raft_rpc_errors_total");
+        errors
+            .unwrap()
+            .series
+            .iter()
+            .map(|series_entry| std::ptr::from_ref(series_entry).addr())
+            .collect()
     };
     // The new series fall into four runs, one for each error, and a chunk has at most 128 series.
     let copied = addresses(&before).difference(&addresses(&after)).count();

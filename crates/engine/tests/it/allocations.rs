@@ -141,10 +141,10 @@ impl Metrics {
         ];
         for (name, step) in steps {
             step(1);
-            let again = allocations(|| (0..100).for_each(step));
-            assert_eq!(again, 0, "{name}, again");
-            let every = allocations(|| (0..64).for_each(|bit| step(u64::MAX >> bit)));
-            assert_eq!(every, 0, "{name}, of every magnitude");
+            let on_repeat = allocations(|| (0..100).for_each(step));
+            assert_eq!(on_repeat, 0, "{name}, again");
+            let on_new_magnitudes = allocations(|| (0..64).for_each(|bit| step(u64::MAX >> bit)));
+            assert_eq!(on_new_magnitudes, 0, "{name}, of every magnitude");
         }
     }
 }
@@ -196,8 +196,8 @@ fn an_unknown_label_in_a_full_family_allocates_little() {
     let peers: Family<Counter, 1> =
         registry.metric("peers_total", "By peer.").limit(1_000).family(["peer"]).unwrap();
     let handles: Vec<Counter> = (0..1_000).map(|n| peers.handle([&n.to_string()])).collect();
-    drop(peers.handle(["the first stranger"]));
-    let allocated = allocations(|| peers.handle(["another stranger"]).inc());
+    drop(peers.handle(["first unknown"]));
+    let allocated = allocations(|| peers.handle(["second unknown"]).inc());
     assert!(allocated < 50, "{allocated} allocations");
     handles.iter().for_each(Counter::inc);
     let now = by_hand(&registry).refresh();
@@ -221,14 +221,14 @@ fn assert_warm_encoder_does_not_allocate(encoder: &mut dyn Encoder) {
         metrics.levels.at([&peer]).set(0.1);
     }
     let engine = by_hand(&metrics.registry);
-    let mut page = Vec::with_capacity(1 << 20);
+    let mut body = Vec::with_capacity(1 << 20);
     metrics.exemplars(1);
     // Warm up with the largest number of buckets that the test will use.
     for round in 0..5u64 {
         metrics.values(round << 40);
     }
-    encoder.encode(&engine.refresh(), &mut page);
-    let cold = page.clone();
+    encoder.encode(&engine.refresh(), &mut body);
+    let cold = body.clone();
     assert!(cold.len() > 40_000, "too little output: {} bytes", cold.len());
     for round in 1..5u64 {
         metrics.values(round << 40);
@@ -236,10 +236,10 @@ fn assert_warm_encoder_does_not_allocate(encoder: &mut dyn Encoder) {
         metrics.exemplars(round << 40);
         metrics.gauge.set(1.0 / round as f64);
         let now = engine.refresh();
-        page.clear();
-        assert_eq!(allocations(|| encoder.encode(&now, &mut page)), 0, "round {round}");
+        body.clear();
+        assert_eq!(allocations(|| encoder.encode(&now, &mut body)), 0, "round {round}");
     }
-    assert!(page != cold, "the values must have changed");
+    assert!(body != cold, "the values must have changed");
 }
 
 #[test]

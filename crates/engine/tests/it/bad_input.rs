@@ -21,8 +21,8 @@ fn invalid_metric_names_are_rejected() {
         (&long, "the name has 257 bytes, but the limit is 256"),
     ] {
         let error = registry.counter(name, "Counted.").expect_err(name);
-        let Error::InvalidName { name: named, .. } = &error else { panic!("{error:?}") };
-        assert_eq!(named, name);
+        let Error::InvalidName { name: reported_name, .. } = &error else { panic!("{error:?}") };
+        assert_eq!(reported_name, name);
         let text = error.to_string();
         assert!(text.starts_with("invalid name \"") && text.contains(reason), "{text}");
         assert!(text.len() < 400, "long names must be truncated: {text}");
@@ -114,7 +114,7 @@ fn a_conflict_reports_both_definitions() {
     let metric = |help| registry.metric("wait_seconds", help).unit(Unit::Nanoseconds);
     metric("Waited.").histogram().unwrap();
     metric("Waited.").histogram().expect("the same definition");
-    metric("Waited.").label("queue", "in").histogram().expect("another series of it");
+    metric("Waited.").label("queue", "in").histogram().expect("another series of the same metric");
     const COARSE: Buckets = Buckets::Fixed(&[0.1, 1.0]);
     let refused = [
         (metric("Waited.").counter().unwrap_err(), "counter \"wait_seconds\""),
@@ -220,7 +220,7 @@ fn invalid_bucket_bounds_are_rejected() {
 }
 
 /// Returns strings that break an encoder that does not escape, or a parser that splits naively.
-fn strange_texts() -> Vec<String> {
+fn unusual_texts() -> Vec<String> {
     let mut texts: Vec<String> = [
         "",
         " ",
@@ -262,7 +262,7 @@ fn unusual_label_values_and_help_texts_are_escaped() {
     let engine = by_hand(&registry);
     let family: Family<Counter, 2> =
         registry.metric("texts_total", "Texts.").family(["text", "again"]).unwrap();
-    for (index, text) in strange_texts().iter().enumerate() {
+    for (index, text) in unusual_texts().iter().enumerate() {
         family.at([text, text]).add(index as u64 + 1);
         let help = format!("{text} is a \"help\" \\ with\na new line");
         let short =
@@ -272,7 +272,7 @@ fn unusual_label_values_and_help_texts_are_escaped() {
     }
     let text = page_of(&engine);
     let samples = page::parse(&text);
-    for (index, text) in strange_texts().iter().enumerate() {
+    for (index, text) in unusual_texts().iter().enumerate() {
         let labels = [("text", text.as_str()), ("again", text.as_str())];
         // A label with an empty value is not exported.
         let (both, first) =
@@ -281,7 +281,7 @@ fn unusual_label_values_and_help_texts_are_escaped() {
         assert_eq!(page::value(&samples, "texts_total", both), Some(&*count), "{text:?}");
         assert_eq!(page::value(&samples, &format!("helped_{index}"), first), Some("0.5"));
     }
-    assert_eq!(samples.len(), 2 * strange_texts().len(), "unexpected samples");
+    assert_eq!(samples.len(), 2 * unusual_texts().len(), "unexpected samples");
     // Label values that differ only in where they are split are different series.
     family.at(["ab", "c"]).inc();
     family.at(["a", "bc"]).add(2);

@@ -67,7 +67,7 @@ fn a_kernel_without_membarrier_uses_fences() {
 #[cfg_attr(tachometer_portable, ignore = "membarrier is never used")]
 fn the_mode_is_chosen_once() {
     own_process(|| {
-        assert_eq!(barrier_mode(), Mode::Membarrier, "this kernel has it");
+        assert_eq!(barrier_mode(), Mode::Membarrier, "this kernel has membarrier");
         ProcessSettings::new()
             .barrier(Mode::Membarrier)
             .apply()
@@ -92,9 +92,9 @@ fn losing_membarrier_after_startup_falls_back_to_fences() {
         let engine = test_support::by_hand_with_own_metrics(&registry);
         let mut random = Random::new(1);
         let mut expected_totals = conservation::record(&metrics, &mut random, 1_000);
-        let open = engine.refresh();
-        assert!(open.is_complete());
-        expected_totals.check(&open);
+        let before_sandbox = engine.refresh();
+        assert!(before_sandbox.is_complete());
+        expected_totals.check(&before_sandbox);
         forbid_membarrier(libc::EPERM);
         expected_totals.add(conservation::record(&metrics, &mut random, 10));
         let after = engine.refresh();
@@ -129,10 +129,10 @@ fn losing_membarrier_after_startup_falls_back_to_fences() {
 /// Makes the system call fail with `error` on every thread of the process, now and later.
 fn forbid_membarrier(error: i32) {
     let statement = |code, k| libc::sock_filter { code, jt: 0, jf: 0, k };
-    let number = 0; // offset of the system call's number in `struct seccomp_data`
+    let syscall_number_offset = 0; // in `struct seccomp_data`
     let call = libc::SYS_membarrier as u32;
     let mut filter = [
-        statement((libc::BPF_LD | libc::BPF_W | libc::BPF_ABS) as u16, number),
+        statement((libc::BPF_LD | libc::BPF_W | libc::BPF_ABS) as u16, syscall_number_offset),
         libc::sock_filter {
             jt: 0,
             jf: 1,
@@ -143,10 +143,10 @@ fn forbid_membarrier(error: i32) {
     ];
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
     // SAFETY: this only drops a privilege.
-    let bound = unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) };
-    assert_eq!(bound, 0, "{}", std::io::Error::last_os_error());
+    let prctl_result = unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) };
+    assert_eq!(prctl_result, 0, "{}", std::io::Error::last_os_error());
     // SAFETY: a valid program of four instructions, which the kernel copies.
-    let filtered = unsafe {
+    let seccomp_result = unsafe {
         libc::syscall(
             libc::SYS_seccomp,
             libc::SECCOMP_SET_MODE_FILTER,
@@ -154,7 +154,7 @@ fn forbid_membarrier(error: i32) {
             &raw const program,
         )
     };
-    assert_eq!(filtered, 0, "{}", std::io::Error::last_os_error());
+    assert_eq!(seccomp_result, 0, "{}", std::io::Error::last_os_error());
     // SAFETY: takes no pointers.
     let refused = unsafe { libc::syscall(libc::SYS_membarrier, libc::MEMBARRIER_CMD_QUERY, 0, 0) };
     assert_eq!((refused, std::io::Error::last_os_error().raw_os_error()), (-1, Some(error)));

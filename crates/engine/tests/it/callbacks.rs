@@ -38,7 +38,7 @@ fn other_metrics_are_updated_while_a_gauge_is_blocked() {
     registry.metric("z", "After.").gauge_from(|| 2.0).unwrap();
     let events = registry.counter("events_total", "Events.").unwrap();
     let engine = engine(&registry);
-    let closed = gate.lock.write().unwrap();
+    let gate_guard = gate.lock.write().unwrap();
     for count in 1..=3 {
         events.inc();
         let now = engine.refresh();
@@ -46,10 +46,10 @@ fn other_metrics_are_updated_while_a_gauge_is_blocked() {
         assert_eq!((now.gauge("a"), now.gauge("z")), (Ok(1.0), Ok(2.0)));
         assert_eq!(now.counter("events_total"), Ok(count));
     }
-    assert_eq!(gate.calls.load(SeqCst), 1, "it is not called again while it is blocked");
+    assert_eq!(gate.calls.load(SeqCst), 1, "a blocked callback is not called again");
     let [problem] = &problems(&engine)[..] else { panic!("one problem") };
     assert!(problem.ends_with(": log_entries"), "{problem}");
-    drop(closed);
+    drop(gate_guard);
     wait_until("the gauge is back", || engine.refresh().gauge("log_entries") == Ok(7.0));
     assert_eq!(problems(&engine), [""; 0]);
 }
@@ -62,7 +62,7 @@ fn shutdown_does_not_wait_for_a_blocked_collector() {
     let events = registry.counter("events_total", "Events.").unwrap();
     registry.before_snapshots(move || events.inc());
     let engine = engine(&registry);
-    let _closed = gate.lock.write().unwrap();
+    let _gate_guard = gate.lock.write().unwrap();
     assert!(engine.shutdown(Duration::from_secs(60)));
     assert_eq!(engine.snapshot().counter("events_total"), Ok(1));
     assert!(problems(&engine)[0].ends_with("a `before_snapshots` callback"));
@@ -77,7 +77,7 @@ fn many_blocked_callbacks_of_one_metric_leave_threads_for_others() {
     }
     registry.metric("z", "After.").gauge_from(|| 2.0).unwrap();
     let engine = engine(&registry);
-    let _closed = gate.lock.write().unwrap();
+    let _gate_guard = gate.lock.write().unwrap();
     wait_until("the other gauge", || engine.refresh().gauge("z") == Ok(2.0));
     wait_until("the calls", || gate.calls.load(SeqCst) >= 4);
     engine.refresh();
@@ -108,7 +108,7 @@ fn many_blocked_collectors_do_not_stop_the_others() {
     registry.before_snapshots(move || calls.inc());
     registry.metric("z", "After.").gauge_from(|| 2.0).unwrap();
     let engine = engine(&registry);
-    let _closed = gate.lock.write().unwrap();
+    let _gate_guard = gate.lock.write().unwrap();
     wait_until("the other callbacks", || {
         let now = engine.refresh();
         now.counter("calls_total").unwrap() >= 3 && now.gauge("z") == Ok(2.0)

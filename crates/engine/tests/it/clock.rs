@@ -25,8 +25,8 @@ fn start_app(start: Duration) -> App {
 
 impl App {
     /// Advances the clock, and returns the time of the next snapshot.
-    fn after(&self, passed: Duration) -> Duration {
-        self.clock.advance(passed);
+    fn snapshot_time_after(&self, elapsed_time: Duration) -> Duration {
+        self.clock.advance(elapsed_time);
         self.engine.refresh().unix_time()
     }
 
@@ -42,17 +42,17 @@ impl App {
 #[test]
 fn a_short_jump_is_ignored_and_counted() {
     let app = start_app(START);
-    assert_eq!(app.after(SECOND), START + SECOND);
+    assert_eq!(app.snapshot_time_after(SECOND), START + SECOND);
     for (jumps, wall) in [(1, START + 2 * DAY), (3, START - HOUR)] {
         let before = app.engine.snapshot().unix_time();
         app.clock.set_wall(wall);
         for second in 1..=3 {
-            assert_eq!(app.after(SECOND), before + second * SECOND);
+            assert_eq!(app.snapshot_time_after(SECOND), before + second * SECOND);
         }
         assert_eq!(app.jumps_and_offset().0, jumps);
         assert!(app.jumps_and_offset().1.abs() > 3_000.0);
         app.clock.set_wall(before + 3 * SECOND);
-        assert_eq!(app.after(SECOND), before + 4 * SECOND);
+        assert_eq!(app.snapshot_time_after(SECOND), before + 4 * SECOND);
         assert_eq!(app.jumps_and_offset(), (jumps + 1, 0.0));
     }
 }
@@ -61,16 +61,16 @@ fn a_short_jump_is_ignored_and_counted() {
 fn a_clock_that_stays_ahead_is_followed() {
     let app = start_app(START);
     app.clock.set_wall(START + 2 * DAY);
-    assert_eq!(app.after(SECOND), START + SECOND);
-    assert_eq!(app.after(CLOCK_PATIENCE - SECOND), START + CLOCK_PATIENCE);
-    assert_eq!(app.after(SECOND), START + 2 * DAY + CLOCK_PATIENCE + SECOND);
+    assert_eq!(app.snapshot_time_after(SECOND), START + SECOND);
+    assert_eq!(app.snapshot_time_after(CLOCK_PATIENCE - SECOND), START + CLOCK_PATIENCE);
+    assert_eq!(app.snapshot_time_after(SECOND), START + 2 * DAY + CLOCK_PATIENCE + SECOND);
 }
 
 #[test]
 fn a_clock_that_was_never_set_is_followed_at_once() {
     let app = start_app(60 * SECOND);
     app.clock.set_wall(START);
-    assert_eq!(app.after(SECOND), START + SECOND);
+    assert_eq!(app.snapshot_time_after(SECOND), START + SECOND);
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn a_small_step_back_is_absorbed_without_distorting_rates() {
     app.clock.set_wall(START - CLOCK_SLEW);
     let (mut last, mut elapsed) = (START, 0);
     while last != START - CLOCK_SLEW + elapsed * SECOND {
-        let now = app.after(100 * SECOND);
+        let now = app.snapshot_time_after(100 * SECOND);
         assert!(now - last >= Duration::from_millis(99_900), "rates are at most 0.1 % off");
         (last, elapsed) = (now, elapsed + 100);
         assert!(elapsed * SECOND < 9 * HOUR, "the clocks do not converge");
@@ -90,35 +90,35 @@ fn a_small_step_back_is_absorbed_without_distorting_rates() {
 fn a_large_step_back_is_followed_in_one_step() {
     let app = start_app(START);
     app.clock.set_wall(START - HOUR);
-    assert_eq!(app.after(SECOND), START + SECOND);
-    let followed = app.after(CLOCK_PATIENCE);
+    assert_eq!(app.snapshot_time_after(SECOND), START + SECOND);
+    let followed = app.snapshot_time_after(CLOCK_PATIENCE);
     assert_eq!(followed, START - HOUR + SECOND + CLOCK_PATIENCE);
-    assert_eq!(app.after(SECOND), followed + SECOND);
+    assert_eq!(app.snapshot_time_after(SECOND), followed + SECOND);
 }
 
 #[test]
 fn a_large_step_back_leaves_no_start_time_in_the_future() {
     let app = start_app(START + DAY);
     app.work.inc();
-    app.after(SECOND);
+    app.snapshot_time_after(SECOND);
     app.clock.set_wall(START);
-    assert_eq!(app.after(SECOND), START + DAY + 2 * SECOND);
+    assert_eq!(app.snapshot_time_after(SECOND), START + DAY + 2 * SECOND);
     assert!(DAY > CLOCK_SLEW);
-    let now = app.after(CLOCK_PATIENCE);
+    let now = app.snapshot_time_after(CLOCK_PATIENCE);
     assert_eq!(now, START + CLOCK_PATIENCE + SECOND);
     let created = || {
         let now = app.engine.snapshot();
         now.series().map(|series| series.created).max().unwrap()
     };
     assert_eq!(created(), now);
-    app.after(SECOND);
+    app.snapshot_time_after(SECOND);
     assert_eq!(created(), now, "the start time must not change again");
 }
 
 #[test]
 fn time_advances_during_suspend() {
     let app = start_app(START);
-    assert_eq!(app.after(2 * DAY), START + 2 * DAY);
+    assert_eq!(app.snapshot_time_after(2 * DAY), START + 2 * DAY);
     assert_eq!(app.jumps_and_offset(), (0, 0.0));
 }
 
@@ -128,7 +128,7 @@ fn a_jump_is_logged_once() {
         let app = start_app(START);
         for wall in [2 * DAY, Duration::ZERO, 2 * DAY] {
             app.clock.set_wall(START + wall);
-            app.after(SECOND);
+            app.snapshot_time_after(SECOND);
         }
     }) else {
         return;

@@ -11,7 +11,7 @@ use tachometer_engine::{
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::labels::Labels;
 
-fn engine_of(registry: &Registry) -> Engine {
+fn manual_engine(registry: &Registry) -> Engine {
     let clock = ManualClock::at(Duration::ZERO);
     let builder = Engine::builder().registry(registry).manual(&clock);
     builder.cut_timeout(Duration::from_secs(60)).start().unwrap()
@@ -21,7 +21,9 @@ fn engine_of(registry: &Registry) -> Engine {
 fn series_of(layout: &Layout) -> BTreeMap<(String, Labels), Identity> {
     layout
         .series()
-        .map(|(of, one)| ((of.name.clone(), one.labels.clone()), one.identity()))
+        .map(|(definition, series)| {
+            ((definition.name.clone(), series.labels.clone()), series.identity())
+        })
         .collect()
 }
 
@@ -59,12 +61,12 @@ proptest! {
         operations in prop::collection::vec(operation(), 1..60),
     ) {
         let registry = Registry::new();
-        let engine = engine_of(&registry);
+        let engine = manual_engine(&registry);
         let mut handles = BTreeMap::<u8, (Counter, Histogram)>::new();
         let (mut cursor, mut increase) = (Cursor::new(Tracked::Values), HistogramIncrease::default());
         // The receiver's total for each series, and the series in the last snapshot that it
         // received.
-        let (mut totals, mut known) = (std::collections::HashMap::new(), series_of(&Layout::default()));
+        let (mut totals, mut last_received) = (std::collections::HashMap::new(), series_of(&Layout::default()));
         for operation in operations {
             let lost = match operation {
                 Operation::Record(key, value) => {
@@ -99,25 +101,25 @@ proptest! {
                 let key = (family.definition.name.clone(), family.series[at].labels.clone());
                 (key, ended.is_replaced, ended.is_renamed)
             });
-            let expected = known.iter().filter(|(key, identity)| live.get(*key) != Some(*identity));
+            let expected = last_received.iter().filter(|(key, identity)| live.get(*key) != Some(*identity));
             let expected = expected.map(|(key, _)| (key.clone(), live.contains_key(key), false));
             prop_assert_eq!(Vec::from_iter(ended), Vec::from_iter(expected));
 
             let mut rolled_back = Vec::new();
-            for (index, (of, one)) in columns.layout.series().enumerate() {
-                let (gained, total) = if is_histogram(of.kind) {
-                    prop_assert_ne!(diff.histogram(one.value, &mut increase), Change::Reset);
-                    let in_cells: u64 = increase.octaves().flat_map(|it| it.1).sum();
+            for (index, (definition, series)) in columns.layout.series().enumerate() {
+                let (added, total) = if is_histogram(definition.kind) {
+                    prop_assert_ne!(diff.histogram(series.value, &mut increase), Change::Reset);
+                    let in_cells: u64 = increase.octaves().flat_map(|range| range.1).sum();
                     prop_assert_eq!(in_cells, increase.count());
-                    (increase.sum() as u64, columns.histograms[one.value].sum() as u64)
+                    (increase.sum() as u64, columns.histograms[series.value].sum() as u64)
                 } else {
-                    (diff.counter(one.value).amount(), columns.scalars[one.value])
+                    (diff.counter(series.value).amount(), columns.scalars[series.value])
                 };
-                let received = totals.entry(one.identity()).or_insert(0);
-                prop_assert_eq!(*received + gained, total);
+                let received = totals.entry(series.identity()).or_insert(0);
+                prop_assert_eq!(*received + added, total);
                 match lost {
                     Some(lost) if lost >> (index % 8) & 1 == 0 => *received = total,
-                    _ => rolled_back.push((of.kind, one.value)),
+                    _ => rolled_back.push((definition.kind, series.value)),
                 }
             }
             cursor.stage(&snapshot);
@@ -125,7 +127,7 @@ proptest! {
                 for (kind, at) in rolled_back {
                     cursor.rollback_series(kind, at);
                 }
-                known = live;
+                last_received = live;
             } else {
                 cursor.rollback();
             }
@@ -138,13 +140,13 @@ proptest! {
 fn a_change_of_constant_labels_does_not_reset_a_series() {
     let registry = Registry::new();
     let counter = registry.counter("n_total", "").unwrap();
-    let engine = engine_of(&registry);
+    let engine = manual_engine(&registry);
     let mut cursor = Cursor::new(Tracked::Values);
     counter.add(3);
     cursor.advance(&engine.refresh());
     counter.add(4);
     let mut outgoing = Outgoing::new([("a".to_owned(), "b".to_owned())].into());
-    let (labelled, _) = outgoing.of(&engine.refresh(), &Default::default(), false);
+    let (labelled, _) = outgoing.definition(&engine.refresh(), &Default::default(), false);
     let diff = cursor.diff(&labelled);
     assert_eq!(diff.counter(0), CounterIncrease { change: Change::Increased, from: 3, to: 7 });
     let flags = diff.ended().iter().map(|ended| (ended.is_replaced, ended.is_renamed));
@@ -154,19 +156,24 @@ fn a_change_of_constant_labels_does_not_reset_a_series() {
 #[test]
 fn a_float_counter_is_counted_once_through_nan_resets_and_interruptions() {
     let registry = Registry::new();
-    let (engine, mut table) = (engine_of(&registry), Table::new(&registry, Origin::Collected));
-    let (mut deltas, mut whole) = (Cursor::new(Tracked::Values), Cursor::new(Tracked::Series));
+    let (engine, mut table) = (manual_engine(&registry), Table::new(&registry, Origin::Collected));
+    let (mut deltas, mut series_only) =
+        (Cursor::new(Tracked::Values), Cursor::new(Tracked::Series));
     let mut step = |table: &mut Table, value: f64| {
         let (key, kind) = (SeriesKey::new("n_total", &[]), Kind::FloatCounter);
         let describe = || (Definition::new("n_total", "", kind, Unit::None), Vec::new());
-        let refused = table.update(|it| it.set(key, kind, ExternalValue::Number(value), describe));
+        let refused =
+            table.update(|update| update.set(key, kind, ExternalValue::Number(value), describe));
         assert!(refused.is_empty());
         let snapshot = engine.refresh();
         let at = snapshot.columns().layout.families[0].series[0].value;
         let increase = deltas.diff(&snapshot).float_counter(at);
-        assert_eq!(whole.diff(&snapshot).float_counter(at).amount().to_bits(), value.to_bits());
+        assert_eq!(
+            series_only.diff(&snapshot).float_counter(at).amount().to_bits(),
+            value.to_bits()
+        );
         deltas.advance(&snapshot);
-        whole.advance(&snapshot);
+        series_only.advance(&snapshot);
         (increase.change.is_continued(), increase.amount())
     };
     assert_eq!(step(&mut table, 0.5), (false, 0.5));

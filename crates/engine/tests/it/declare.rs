@@ -55,8 +55,8 @@ fn a_declaration_has_types_labels_and_sections() {
     assert_eq!(sections, [("Reads", 2), ("State", 3), ("Throughput", 1)]);
     let [reads, tables, state, wait, p99, throughput] = store.series() else { panic!("{store:?}") };
     assert_eq!(reads.labels(), [Label { name: "outcome".into(), values: Some(&["ok", "failed"]) }]);
-    let open = |name: &str| Label { name: name.into(), values: None };
-    assert_eq!(tables.labels(), [open("table"), open("kind")]);
+    let free_label = |name: &str| Label { name: name.into(), values: None };
+    assert_eq!(tables.labels(), [free_label("table"), free_label("kind")]);
     assert_eq!(
         store.series().iter().map(Series::kind).collect::<Vec<_>>(),
         [Kind::Counter, Kind::Counter, Kind::Gauge, Kind::Histogram, Kind::Gauge, Kind::Gauge]
@@ -73,8 +73,11 @@ fn a_declaration_has_types_labels_and_sections() {
         (PanelKind::Heatmap, PanelUnit::Seconds, 4)
     );
     assert_eq!(panel.targets[0].expression("1m"), "store:wait:p99");
-    let bounds: Vec<_> =
-        panel.thresholds.iter().map(|one| (one.alert, one.bound.to_string())).collect();
+    let bounds: Vec<_> = panel
+        .thresholds
+        .iter()
+        .map(|threshold| (threshold.alert, threshold.bound.to_string()))
+        .collect();
     assert_eq!(bounds, [("StoreSlow", "> 0.25".to_owned())]);
     assert_eq!(panel.histogram.as_deref(), Some("store_wait_seconds"));
 }
@@ -92,7 +95,8 @@ fn an_expression_with_another_unit_gets_a_separate_panel() {
     assert_eq!((rates.unit, rates.kind), (PanelUnit::PerSecond, PanelKind::Lines));
     let expected = ["1m", "1h"].map(|window| format!("rate(orders_wait_seconds_count[{window}])"));
     assert_eq!(text(rates), expected, "the alert's expression comes first");
-    let bounds: Vec<_> = rates.thresholds.iter().map(|one| (one.alert, one.bound)).collect();
+    let bounds: Vec<_> =
+        rates.thresholds.iter().map(|threshold| (threshold.alert, threshold.bound)).collect();
     assert_eq!(bounds, [("StoreIdle", Bound::Below(1.0))]);
     assert_eq!((counts.title.as_str(), counts.unit), ("Waits", PanelUnit::Number));
     assert_eq!(
@@ -129,8 +133,8 @@ fn a_registry_lists_its_bundles() {
     StoreMetrics::register(&registry.scope([("shard", "1")]).unwrap()).unwrap();
     StoreMetrics::register(&registry.scope([("shard", "2")]).unwrap()).unwrap();
     StoreMetrics::register_as(&registry, "orders_", |metric| metric).unwrap();
-    let known = registry.bundles();
-    let prefixes: Vec<_> = known.iter().map(|bundle| (bundle.name(), bundle.prefix())).collect();
+    let bundles = registry.bundles();
+    let prefixes: Vec<_> = bundles.iter().map(|bundle| (bundle.name(), bundle.prefix())).collect();
     assert_eq!(prefixes, [("StoreMetrics", "store_"), ("StoreMetrics", "orders_")]);
 }
 

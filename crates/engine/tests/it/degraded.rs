@@ -16,10 +16,10 @@ fn engine() -> (Engine, ManualClock) {
 }
 
 pub fn problems(engine: &Engine) -> Vec<String> {
-    engine.handle().degradations().into_iter().map(|one| one.what).collect()
+    engine.handle().degradations().into_iter().map(|degradation| degradation.what).collect()
 }
 
-fn logged(body: impl FnOnce()) -> Option<Vec<String>> {
+fn log_lines_of(body: impl FnOnce()) -> Option<Vec<String>> {
     let text = stderr_of(body)?;
     Some(
         text.lines().filter_map(|line| line.strip_prefix("tachometer: ")).map(Into::into).collect(),
@@ -28,7 +28,7 @@ fn logged(body: impl FnOnce()) -> Option<Vec<String>> {
 
 #[test]
 fn a_lasting_problem_is_logged_twice_and_listed_in_between() {
-    let lines = logged(|| {
+    let lines = log_lines_of(|| {
         let ((engine, clock), (other, _)) = (engine(), engine());
         let disk = engine.handle().condition(Part::History, "written again");
         disk.clear();
@@ -50,8 +50,8 @@ fn a_lasting_problem_is_logged_twice_and_listed_in_between() {
 }
 
 #[test]
-fn a_flapping_problem_stays_until_it_is_really_over() {
-    let lines = logged(|| {
+fn a_flapping_problem_stays_listed_until_a_quiet_period_has_passed() {
+    let lines = log_lines_of(|| {
         let (engine, clock) = engine();
         let target = engine.handle().condition(Part::Push, "up");
         for round in 0..1_000 {
@@ -77,7 +77,7 @@ fn a_flapping_problem_stays_until_it_is_really_over() {
 
 #[test]
 fn events_that_recur_slowly_become_one_problem() {
-    let lines = logged(|| {
+    let lines = log_lines_of(|| {
         let (engine, clock) = engine();
         let rows = engine.handle().condition(Part::History, "kept");
         for _ in 0..100 {

@@ -51,9 +51,9 @@ fn every_handle_converts_to_the_unit_of_the_name() {
             let now = by_hand(&registry).refresh();
             assert_eq!(now.select(name, &[]).count(), 6);
             for series in now.select(name, &[]) {
-                let tachometer::Value::Histogram(seen) = series.value else { unreachable!() };
-                let seen = (seen.count(), seen.sum_exported());
-                assert_eq!(seen, (1, expected), "{name} in {unit:?}: {:?}", series.labels);
+                let tachometer::Value::Histogram(recorded) = series.value else { unreachable!() };
+                let recorded = (recorded.count(), recorded.sum_exported());
+                assert_eq!(recorded, (1, expected), "{name} in {unit:?}: {:?}", series.labels);
             }
         }
     }
@@ -77,7 +77,7 @@ fn a_quantile_is_read_back_as_the_same_duration() {
 }
 
 #[test]
-fn statics_and_bundles_convert() {
+fn statics_and_bundles_convert_to_the_unit_of_the_name() {
     static SINGLE: Histogram = Histogram::new("a_seconds", "A.").unit(Unit::Seconds);
     static BY_ENUM: EnumFamily<Histogram, Side> = EnumFamily::new("b_seconds", "B.");
     static BY_TEXT: Family<Histogram, 1> = Family::new("c_seconds", "C.", ["side"]);
@@ -115,16 +115,16 @@ fn buckets_and_sums_have_fractional_seconds() {
 }
 
 #[test]
-fn timers_convert() {
-    for (name, per_nanosecond) in [("wait_seconds", 1), ("wait_milliseconds", 1_000)] {
+fn timers_convert_to_the_unit_of_the_name() {
+    for (name, units_per_nanosecond) in [("wait_seconds", 1), ("wait_milliseconds", 1_000)] {
         let registry = Registry::new();
         let (wait, engine) = (registry.histogram(name, "Wait.").unwrap(), by_hand(&registry));
-        let took = wait.start().stop() + wait.start().stop_with_exemplar([1; 16], [1; 8]);
+        let measured = wait.start().stop() + wait.start().stop_with_exemplar([1; 16], [1; 8]);
         let now = engine.refresh();
-        assert_eq!(now.histogram(name).unwrap().sum(), took.as_nanos() * per_nanosecond);
+        assert_eq!(now.histogram(name).unwrap().sum(), measured.as_nanos() * units_per_nanosecond);
         assert_eq!(now.select(name, &[]).next().unwrap().exemplars().len(), 1);
 
-        // A timer around the others bounds what they can have measured.
+        // The outer timer gives an upper bound for the sum of the inner ones.
         let outer = wait.start();
         wait.time(|| ());
         drop(wait.start().lap(&wait));
@@ -134,7 +134,11 @@ fn timers_convert() {
         outer.discard();
         let inner = engine.refresh().since(&now).histogram(name).unwrap();
         assert_eq!(inner.count(), 5);
-        assert!(inner.sum() <= bound.as_nanos() * per_nanosecond, "{} in {bound:?}", inner.sum());
+        assert!(
+            inner.sum() <= bound.as_nanos() * units_per_nanosecond,
+            "{} in {bound:?}",
+            inner.sum()
+        );
     }
 }
 
@@ -147,9 +151,12 @@ fn integers_alone_stay_in_the_declared_unit() {
         let ages = registry.metric(name, "Ages.").unit(unit).histogram().unwrap();
         ages.record(3);
         group().record(&ages, u64::MAX);
-        let seen = by_hand(&registry).refresh().histogram(name).unwrap();
-        assert_eq!((seen.unit(), seen.min(), seen.max()), (unit, Some(3), Some(u64::MAX)));
-        assert_eq!((seen.quantile(0.5), seen.sum()), (Some(3), u128::from(u64::MAX) + 3));
+        let recorded = by_hand(&registry).refresh().histogram(name).unwrap();
+        assert_eq!(
+            (recorded.unit(), recorded.min(), recorded.max()),
+            (unit, Some(3), Some(u64::MAX))
+        );
+        assert_eq!((recorded.quantile(0.5), recorded.sum()), (Some(3), u128::from(u64::MAX) + 3));
     }
 }
 
@@ -242,8 +249,11 @@ fn durations_keep_a_series_from_expiring() {
     assert!(tick().is_empty());
     // A later series starts from zero, and in the same unit.
     wait.at(["right"]).record(3);
-    let seen = tick().histogram("wait_seconds").unwrap();
-    assert_eq!((seen.unit(), seen.count(), seen.sum_exported()), (Unit::Nanoseconds, 1, 3.0));
+    let recorded = tick().histogram("wait_seconds").unwrap();
+    assert_eq!(
+        (recorded.unit(), recorded.count(), recorded.sum_exported()),
+        (Unit::Nanoseconds, 1, 3.0)
+    );
 }
 
 /// A push target still receives the final values of a series that was removed before the unit
@@ -254,15 +264,15 @@ fn a_removed_series_is_sent_in_the_new_unit() {
     let engine = by_hand(&registry);
     let wait = registry.metric("wait_seconds", "Wait.").family::<Histogram, 1>(["side"]).unwrap();
     wait.member(["left"]).record(3);
-    let (mut gone, mut last) = (RemovedSeries::default(), engine.refresh());
+    let (mut removed, mut last) = (RemovedSeries::default(), engine.refresh());
     for _ in 0..5 {
         let now = engine.refresh();
-        gone.add(&last, &now, 10);
+        removed.add(&last, &now, 10);
         last = now;
     }
     assert!(last.is_empty());
     wait.at(["right"]).record_duration(QUARTER);
-    let (sent, _) = Outgoing::default().of(&engine.refresh(), &gone, false);
+    let (sent, _) = Outgoing::default().of(&engine.refresh(), &removed, false);
     let text = String::from_utf8(tachometer::TextEncoder::new().to_vec(&sent)).unwrap();
     let samples = page::parse(&text);
     let left = |name, le: &[_]| page::value(&samples, name, &[le, &[("side", "left")]].concat());

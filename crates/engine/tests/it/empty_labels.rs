@@ -16,7 +16,7 @@ fn lines(engine: &Engine) -> Vec<String> {
 
 #[test]
 fn builders_scopes_and_families_record_into_one_series() {
-    let routes: [fn(&Registry); 6] = [
+    let recorders: [fn(&Registry); 6] = [
         |registry| registry.counter("calls_total", "Calls.").unwrap().add(1),
         |registry| {
             registry.metric("calls_total", "Calls.").label("user", "").counter().unwrap().add(2);
@@ -42,10 +42,10 @@ fn builders_scopes_and_families_record_into_one_series() {
             family.family::<Counter, 2>(["user", "zone"]).unwrap().handle(["", ""]).add(32);
         },
     ];
-    for first in 0..routes.len() {
+    for first in 0..recorders.len() {
         let registry = Registry::new();
-        for route in routes.iter().cycle().skip(first).take(routes.len()) {
-            route(&registry);
+        for recorder in recorders.iter().cycle().skip(first).take(recorders.len()) {
+            recorder(&registry);
         }
         assert_eq!(lines(&by_hand(&registry)), ["calls_total 63"], "starting with route {first}");
     }

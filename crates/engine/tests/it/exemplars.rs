@@ -46,12 +46,13 @@ fn values_of(now: &Snapshot, name: &str) -> Vec<u64> {
     exemplars_of(now, name).iter().map(|exemplar| exemplar.value).collect()
 }
 
-/// Runs in its own process, because another test's cut between two updates would take the first.
+/// Runs in its own process, because another test's cut between two updates would collect the first
+/// exemplar.
 #[test]
 fn the_last_exemplar_of_each_power_of_two_is_kept() {
     own_process(|| {
         let registry = Registry::new();
-        let clock = ManualClock::at(START);
+        let clock = ManualClock::record_value(START);
         let engine = by_hand_with(&registry, &clock);
         let histogram = registry.histogram("values", "Values.").unwrap();
         assert!(exemplars_of(&engine.refresh(), "values").is_empty());
@@ -97,13 +98,13 @@ fn a_timer_keeps_the_trace_that_it_timed() {
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     let wait = wait.histogram().unwrap();
     let (trace, span) = ids(40, 9);
-    let took = wait.start().stop_with_exemplar(trace, span);
+    let elapsed_time = wait.start().stop_with_exemplar(trace, span);
     wait.start().stop_with_exemplar([0; 16], span);
     wait.start().discard();
     let now = engine.refresh();
-    assert_eq!(now.histogram("wait_seconds").unwrap().count(), 2, "each once");
-    let [exemplar] = exemplars_of(&now, "wait_seconds") else { panic!("one") };
-    assert_eq!(exemplar.value, took.as_nanos() as u64);
+    assert_eq!(now.histogram("wait_seconds").unwrap().count(), 2, "each timer records once");
+    let [exemplar] = exemplars_of(&now, "wait_seconds") else { panic!("expected one exemplar") };
+    assert_eq!(exemplar.value, elapsed_time.as_nanos() as u64);
     assert_eq!((exemplar.trace_id, exemplar.span_id), (trace, span));
 }
 
@@ -119,8 +120,8 @@ fn every_way_to_record_takes_exemplars() {
     let peers: Family<Histogram, 1> = registry.metric("peers", "Values.").family(["peer"]).unwrap();
     let (trace, span) = ids(40, 9);
     for _ in 0..2 {
-        colors.at(Color::Blue).record_with_exemplar(40, trace, span);
-        peers.at(["a"]).record_with_exemplar(40, trace, span);
+        colors.record_value(Color::Blue).record_with_exemplar(40, trace, span);
+        peers.record_value(["a"]).record_with_exemplar(40, trace, span);
         peers.handle(["b"]).record_with_exemplar(40, trace, span);
         let open = group();
         open.record_with_exemplar(&plain, 40, trace, span);
@@ -129,11 +130,11 @@ fn every_way_to_record_takes_exemplars() {
     }
     let now = engine.refresh();
     assert_eq!(values_of(&now, "plain"), [40, 80]);
-    for (name, label, filled) in
+    for (name, label, has_exemplar) in
         [("colors", ("color", "blue"), true), ("colors", ("color", "red"), false)]
     {
         let series = now.select(name, &[]).find(|s| s.label(label.0) == Some(label.1)).unwrap();
-        assert_eq!(series.exemplars().len(), usize::from(filled));
+        assert_eq!(series.exemplars().len(), usize::from(has_exemplar));
     }
     for series in now.select("peers", &[]) {
         assert_eq!(series.exemplars().len(), 1);
@@ -141,7 +142,8 @@ fn every_way_to_record_takes_exemplars() {
     }
 }
 
-/// Runs in its own process, because another test's cut between two updates would take the first.
+/// Runs in its own process, because another test's cut between two updates would collect the first
+/// exemplar.
 #[test]
 fn the_largest_exemplar_wins_among_threads() {
     own_process(|| {
@@ -175,7 +177,7 @@ fn concurrent_exemplars_are_never_torn() {
         let engine = by_hand(&registry);
         let histogram = registry.histogram("values", "Values.").unwrap();
         let stop = AtomicBool::new(false);
-        let mut seen = 0;
+        let mut new_exemplars = 0;
         std::thread::scope(|scope| {
             let _stop = SetOnDrop(&stop);
             for thread in 0..3u64 {
@@ -183,9 +185,9 @@ fn concurrent_exemplars_are_never_torn() {
                 scope.spawn(move || {
                     let mut random = Random::new(thread + 1);
                     while !stop.load(Ordering::Relaxed) {
-                        std::thread::scope(|lives| {
+                        std::thread::scope(|inner_scope| {
                             let seed = random.next();
-                            lives.spawn(move || {
+                            inner_scope.spawn(move || {
                                 let mut random = Random::new(seed);
                                 for _ in 0..2_000 {
                                     let bits = random.below(64);
@@ -197,7 +199,7 @@ fn concurrent_exemplars_are_never_torn() {
                 });
             }
             let began = Instant::now();
-            let mut known = BTreeMap::new();
+            let mut latest_by_range = BTreeMap::new();
             while began.elapsed() < stress_time() {
                 let now = engine.refresh();
                 let values = now.histogram("values").unwrap();
@@ -205,16 +207,17 @@ fn concurrent_exemplars_are_never_torn() {
                 assert!(exemplars.len() <= 64 && exemplars.is_sorted_by_key(|e| e.value));
                 for exemplar in exemplars {
                     assert_intact(exemplar);
-                    let octave = (exemplar.value | 1).ilog2();
-                    let is_new = known.insert(octave, exemplar.trace_id) != Some(exemplar.trace_id);
-                    seen += usize::from(is_new);
+                    let range = (exemplar.value | 1).ilog2();
+                    let is_new =
+                        latest_by_range.insert(range, exemplar.trace_id) != Some(exemplar.trace_id);
+                    new_exemplars += usize::from(is_new);
                     assert!(
                         (values.min().unwrap()..=values.max().unwrap()).contains(&exemplar.value)
                     );
                 }
             }
         });
-        assert!(seen > 100, "only {seen} exemplars in all");
+        assert!(new_exemplars > 100, "only {new_exemplars} exemplars in all");
     });
 }
 
@@ -224,7 +227,7 @@ fn concurrent_exemplars_are_never_torn() {
 fn an_incomplete_cut_defers_new_exemplars() {
     own_process(|| {
         let registry = Registry::new();
-        let clock = ManualClock::at(START);
+        let clock = ManualClock::record_value(START);
         let engine = tachometer::Engine::builder()
             .registry(&registry)
             .manual(&clock)
@@ -259,20 +262,20 @@ fn an_incomplete_cut_defers_new_exemplars() {
 fn a_reused_slot_has_no_old_exemplars() {
     const IDLE: Duration = Duration::from_secs(60);
     let registry = Registry::new();
-    let clock = ManualClock::at(START);
+    let clock = ManualClock::record_value(START);
     let engine = by_hand_with(&registry, &clock);
     let family: Family<Histogram, 1> =
         registry.metric("values", "By key.").expire_after(IDLE).family(["key"]).unwrap();
     for round in 0..20u64 {
         let key = format!("key-{round}");
-        let at = |value| {
+        let record_value = |value| {
             let (trace, span) = ids(value, round);
-            family.at([&key]).record_with_exemplar(value, trace, span);
+            family.record_value([&key]).record_with_exemplar(value, trace, span);
         };
-        at(100 + round);
+        record_value(100 + round);
         // Put an exemplar in each of the two buffers.
         engine.refresh();
-        at(10_000 + round);
+        record_value(10_000 + round);
         engine.refresh();
         let now = engine.refresh();
         let series = now.select("values", &[]).find(|s| s.label("key") == Some(&key)).unwrap();
@@ -293,7 +296,7 @@ fn a_reused_slot_has_no_old_exemplars() {
 fn a_new_engine_keeps_existing_exemplars() {
     let registry = Registry::new();
     let histogram = registry.histogram("values", "Values.").unwrap();
-    let clock = ManualClock::at(START);
+    let clock = ManualClock::record_value(START);
     let first = by_hand_with(&registry, &clock);
     record(&histogram, 10, 1);
     let before = first.refresh();

@@ -53,139 +53,145 @@ impl Fixture {
         family.family(["key"]).unwrap()
     }
 
-    /// Advances the clock by `by` and takes a snapshot.
-    fn after(&self, by: Duration) -> std::sync::Arc<Snapshot> {
-        self.clock.advance(by);
+    /// Advances the clock by `duration` and takes a snapshot.
+    fn snapshot_after(&self, duration: Duration) -> std::sync::Arc<Snapshot> {
+        self.clock.advance(duration);
         self.engine.refresh()
     }
 
     /// Takes enough snapshots for idle series to be detected, retired and removed.
     fn expire_idle(&self) -> std::sync::Arc<Snapshot> {
-        self.after(SECOND);
-        self.after(IDLE);
-        self.after(SECOND);
-        self.after(SECOND)
+        self.snapshot_after(SECOND);
+        self.snapshot_after(IDLE);
+        self.snapshot_after(SECOND);
+        self.snapshot_after(SECOND)
     }
 }
 
-#[test]
+#[fixture]
 fn an_idle_series_expires_and_restarts_from_zero() {
-    let test = Fixture::new();
-    let family: Family<Counter, 1> = test.family("count_total", 10);
+    let fixture = Fixture::new();
+    let family: Family<Counter, 1> = fixture.family("count_total", 10);
     family.at(["idle"]).add(5);
     family.at(["busy"]).add(5);
-    test.after(SECOND);
-    let now = test.after(IDLE - 2 * SECOND);
+    fixture.snapshot_after(SECOND);
+    let now = fixture.snapshot_after(IDLE - 2 * SECOND);
     assert_eq!(values_of(&now, "count_total").len(), 2, "not idle for long enough");
     family.at(["busy"]).inc();
-    test.after(SECOND * 2);
-    test.after(SECOND);
-    let now = test.after(SECOND);
+    fixture.snapshot_after(SECOND * 2);
+    fixture.snapshot_after(SECOND);
+    let now = fixture.snapshot_after(SECOND);
     assert_eq!(values_of(&now, "count_total"), [("busy".to_owned(), 6)].into());
     family.at(["idle"]).add(2);
-    let now = test.after(SECOND);
+    let now = fixture.snapshot_after(SECOND);
     assert_eq!(
         values_of(&now, "count_total"),
         [("busy".to_owned(), 6), ("idle".to_owned(), 2)].into()
     );
-    let now = test.expire_idle();
+    let now = fixture.expire_idle();
     assert!(values_of(&now, "count_total").is_empty());
     assert!(now.is_empty(), "an empty family exports nothing");
 }
 
-#[test]
+#[fixture]
 fn an_update_during_retirement_keeps_the_series() {
-    let test = Fixture::new();
-    let family: Family<Counter, 1> = test.family("count_total", 10);
+    let fixture = Fixture::new();
+    let family: Family<Counter, 1> = fixture.family("count_total", 10);
     family.at(["a"]).inc();
-    test.after(SECOND);
+    fixture.snapshot_after(SECOND);
     for expected in 2..12 {
         // This snapshot starts retiring the series, which is updated before the next one checks it.
-        test.after(IDLE);
+        fixture.snapshot_after(IDLE);
         family.at(["a"]).inc();
-        let now = test.after(SECOND);
+        let now = fixture.snapshot_after(SECOND);
         assert_eq!(values_of(&now, "count_total"), [("a".to_owned(), expected)].into());
     }
 }
 
-#[test]
+#[fixture]
 fn a_series_with_a_handle_does_not_expire() {
-    let test = Fixture::new();
-    let family: Family<Counter, 1> = test.family("count_total", 10);
+    let fixture = Fixture::new();
+    let family: Family<Counter, 1> = fixture.family("count_total", 10);
     let kept = family.handle(["kept"]);
     let copy = kept.clone();
     drop(kept);
     family.at(["other"]).inc();
     copy.add(3);
-    test.expire_idle();
-    let now = test.expire_idle();
+    fixture.expire_idle();
+    let now = fixture.expire_idle();
     assert_eq!(values_of(&now, "count_total"), [("kept".to_owned(), 3)].into());
     copy.add(4);
-    assert_eq!(values_of(&test.after(SECOND), "count_total"), [("kept".to_owned(), 7)].into());
+    assert_eq!(
+        values_of(&fixture.snapshot_after(SECOND), "count_total"),
+        [("kept".to_owned(), 7)].into()
+    );
     drop(copy);
-    assert!(values_of(&test.expire_idle(), "count_total").is_empty());
+    assert!(values_of(&fixture.expire_idle(), "count_total").is_empty());
 }
 
-#[test]
+#[fixture]
 fn a_member_series_is_removed_with_its_last_handle() {
-    let test = Fixture::new();
+    let fixture = Fixture::new();
     let family: Family<Counter, 1> =
-        test.registry.metric("count_total", "By key.").family(["key"]).unwrap();
+        fixture.registry.metric("count_total", "By key.").family(["key"]).unwrap();
     let [first, second] = ["first", "second"].map(|key| family.member([key]));
     for _ in 0..5 {
-        drop(test.after(SECOND));
+        drop(fixture.snapshot_after(SECOND));
     }
     // A forgotten series remains usable while it has a handle.
     family.forget("key", "second");
     drop(first);
     for _ in 0..4 {
-        drop(test.after(SECOND));
+        drop(fixture.snapshot_after(SECOND));
     }
     second.inc();
-    assert_eq!(values_of(&test.after(SECOND), "count_total"), [("second".to_owned(), 1)].into());
+    assert_eq!(
+        values_of(&fixture.snapshot_after(SECOND), "count_total"),
+        [("second".to_owned(), 1)].into()
+    );
     drop(second);
     for _ in 0..4 {
-        drop(test.after(SECOND));
+        drop(fixture.snapshot_after(SECOND));
     }
-    assert!(values_of(&test.after(SECOND), "count_total").is_empty());
+    assert!(values_of(&fixture.snapshot_after(SECOND), "count_total").is_empty());
 }
 
-#[test]
+#[fixture]
 fn a_gauge_expires_only_after_it_had_a_handle() {
-    let test = Fixture::new();
-    let gauges: Family<Gauge, 1> = test.family("level", 10);
+    let fixture = Fixture::new();
+    let gauges: Family<Gauge, 1> = fixture.family("level", 10);
     gauges.at(["open"]).add(3.0);
     gauges.at(["set once"]).set(16.0);
     let [kept, steady] = ["kept", "steady"].map(|key| gauges.handle([key]));
     kept.set(5.0);
-    test.expire_idle();
-    assert_eq!(values_of(&test.expire_idle(), "level").len(), 4);
+    fixture.expire_idle();
+    assert_eq!(values_of(&fixture.expire_idle(), "level").len(), 4);
     gauges.at(["open"]).add(-1.0);
     // Both handles are dropped, but `steady` is still set, always to the same value.
     drop((kept, steady));
     for _ in 0..6 {
         gauges.at(["steady"]).set(5.0);
-        test.after(IDLE / 2);
+        fixture.snapshot_after(IDLE / 2);
     }
-    let now = test.after(SECOND);
+    let now = fixture.snapshot_after(SECOND);
     let expected = [("open", 2), ("set once", 16), ("steady", 5)];
     assert_eq!(values_of(&now, "level"), expected.map(|(key, n)| (key.to_owned(), n)).into());
     gauges.forget("key", "open");
     for _ in 0..3 {
-        drop(test.after(SECOND));
+        drop(fixture.snapshot_after(SECOND));
     }
-    assert!(!values_of(&test.after(SECOND), "level").contains_key("open"));
+    assert!(!values_of(&fixture.snapshot_after(SECOND), "level").contains_key("open"));
     gauges.at(["kept"]).add(1.0);
-    assert_eq!(values_of(&test.after(SECOND), "level")["kept"], 1, "from zero");
+    assert_eq!(values_of(&fixture.snapshot_after(SECOND), "level")["kept"], 1, "from zero");
 }
 
-#[test]
+#[fixture]
 fn every_kind_of_series_starts_from_zero_in_a_reused_slot() {
-    let test = Fixture::new();
-    let counters: Family<Counter, 1> = test.family("count_total", 4);
-    let up_down: Family<UpDownCounter, 1> = test.family("balance", 4);
-    let gauges: Family<Gauge, 1> = test.family("level", 4);
-    let histograms: Family<Histogram, 1> = test.family("values", 4);
+    let fixture = Fixture::new();
+    let counters: Family<Counter, 1> = fixture.family("count_total", 4);
+    let up_down: Family<UpDownCounter, 1> = fixture.family("balance", 4);
+    let gauges: Family<Gauge, 1> = fixture.family("level", 4);
+    let histograms: Family<Histogram, 1> = fixture.family("values", 4);
     for round in 0..12 {
         for at in 0..4 {
             let (key, value) = (format!("{round}-{at}"), 1_000 * (round + 1) + at);
@@ -194,7 +200,7 @@ fn every_kind_of_series_starts_from_zero_in_a_reused_slot() {
             gauges.handle([&key]).add(value as f64);
             histograms.at([&key]).record_n(value, value);
         }
-        let now = test.after(SECOND);
+        let now = fixture.snapshot_after(SECOND);
         for name in ["count_total", "balance", "level", "values"] {
             let expected = |at| (format!("{round}-{at}"), 1_000 * (round + 1) + at);
             assert_eq!(values_of(&now, name), (0..4).map(expected).collect(), "{name}");
@@ -210,31 +216,31 @@ fn every_kind_of_series_starts_from_zero_in_a_reused_slot() {
             let value = 1_000 * (round + 1) + at;
             up_down.at([&format!("{round}-{at}")]).add(-(value as i64));
         }
-        assert!(test.expire_idle().is_empty());
+        assert!(fixture.expire_idle().is_empty());
         // Take a few more cuts, so that old counts are also in shards that are skipped as idle.
         for _ in 0..round % 9 {
-            drop(test.after(SECOND));
+            drop(fixture.snapshot_after(SECOND));
         }
     }
 }
 
-#[test]
+#[fixture]
 fn a_series_recreated_between_two_snapshots_is_new() {
-    let test = Fixture::new();
-    let histograms: Family<Histogram, 1> = test.family("values", 4);
-    let counters: Family<Counter, 1> = test.family("count_total", 4);
-    let both = |value: u64, n: u64| {
+    let fixture = Fixture::new();
+    let histograms: Family<Histogram, 1> = fixture.family("values", 4);
+    let counters: Family<Counter, 1> = fixture.family("count_total", 4);
+    let record_both = |value: u64, n: u64| {
         histograms.at(["a"]).record_n(value, n);
         counters.at(["a"]).add(n);
     };
-    both(200, 10);
-    test.after(SECOND);
-    test.after(IDLE);
+    record_both(200, 10);
+    fixture.snapshot_after(SECOND);
+    fixture.snapshot_after(IDLE);
     // This snapshot still has the series, and removes it.
-    let before = test.after(SECOND);
+    let before = fixture.snapshot_after(SECOND);
     assert_eq!(before.histogram("values").unwrap().count(), 10);
-    both(50, 12);
-    let now = test.after(SECOND);
+    record_both(50, 12);
+    let now = fixture.snapshot_after(SECOND);
     let values = now.histogram("values").unwrap();
     assert_eq!((values.count(), values.sum()), (12, 600));
     assert_eq!((values.min(), values.max()), (Some(50), Some(50)));
@@ -245,12 +251,12 @@ fn a_series_recreated_between_two_snapshots_is_new() {
     assert_eq!((values.count(), values.sum()), (12, 600));
 }
 
-#[test]
-fn ten_thousand_label_sets_through_a_family_of_a_hundred() {
+#[fixture]
+fn a_family_of_a_hundred_counts_ten_thousand_label_sets_exactly() {
     const LIMIT: usize = 100;
-    let test = Fixture::new();
-    let counters: Family<Counter, 1> = test.family("count_total", LIMIT);
-    let histograms: Family<Histogram, 1> = test.family("values", LIMIT);
+    let fixture = Fixture::new();
+    let counters: Family<Counter, 1> = fixture.family("count_total", LIMIT);
+    let histograms: Family<Histogram, 1> = fixture.family("values", LIMIT);
     let mut expired = BTreeMap::new();
     let mut live = BTreeMap::new();
     for round in 0..100u64 {
@@ -261,28 +267,28 @@ fn ten_thousand_label_sets_through_a_family_of_a_hundred() {
             histograms.at([&key]).record(1_000_000);
             live.insert(key, 1 + at);
         }
-        let now = test.after(SECOND);
+        let now = fixture.snapshot_after(SECOND);
         assert_eq!(values_of(&now, "count_total"), live, "round {round}");
         assert!(values_of(&now, "values").values().all(|count| *count == 2));
         let values = now.histogram("values").unwrap();
         assert_eq!(values.sum(), 100 * 1_000_000 + 5_050);
         // The family is still full, so a new label goes to the overflow series and is not lost.
         counters.at([&format!("late-{round}")]).add(7);
-        let now = test.after(SECOND);
+        let now = fixture.snapshot_after(SECOND);
         assert_eq!(now.counter("count_total").unwrap(), 5_050 + 7 * (round + 1));
         assert_eq!(values_of(&now, "count_total")["true"], 7 * (round + 1));
         expired.append(&mut live);
-        assert_eq!(values_of(&test.expire_idle(), "values").len(), 0);
+        assert_eq!(values_of(&fixture.expire_idle(), "values").len(), 0);
         live.insert("true".to_owned(), 7 * (round + 1));
     }
     assert_eq!(expired.len(), 10_000 + 1);
-    assert_eq!(test.expire_idle().counter("count_total").unwrap(), 700);
+    assert_eq!(fixture.expire_idle().counter("count_total").unwrap(), 700);
 }
 
-#[test]
+#[fixture]
 fn a_cached_slot_is_not_written_after_it_is_reused() {
-    let test = Fixture::new();
-    let family: Family<Counter, 1> = test.family("count_total", 8);
+    let fixture = Fixture::new();
+    let family: Family<Counter, 1> = fixture.family("count_total", 8);
     let (requests, request_receiver) = std::sync::mpsc::sync_channel::<(String, u64)>(0);
     let (done, acknowledged) = std::sync::mpsc::sync_channel(0);
     let thread_family = family.clone();
@@ -301,18 +307,18 @@ fn a_cached_slot_is_not_written_after_it_is_reused() {
         for at in 0..8 {
             record(&format!("{round}-{at}"), 10);
         }
-        test.expire_idle();
+        fixture.expire_idle();
         // All slots are reused, but the thread still has the old series cached.
         for at in 0..7 {
             family.at([&format!("next-{round}-{at}")]).add(1);
         }
         record(&format!("{round}-3"), 5);
-        let now = test.after(SECOND);
+        let now = fixture.snapshot_after(SECOND);
         let values = values_of(&now, "count_total");
         assert_eq!(values.len(), 8);
         assert_eq!(values[&format!("{round}-3")], 5, "from zero");
         assert_eq!(now.counter("count_total").unwrap(), 12);
-        assert!(test.expire_idle().is_empty());
+        assert!(fixture.expire_idle().is_empty());
     }
     drop(requests);
     thread.join().unwrap();
@@ -331,8 +337,8 @@ struct Churn {
 impl Churn {
     fn record(&self, random: &mut Random) {
         // Usually a current key, and occasionally an old one.
-        let back = if random.below(8) == 0 { random.below(200) } else { 0 };
-        let first = self.first.load(Ordering::Relaxed).saturating_sub(back);
+        let keys_back = if random.below(8) == 0 { random.below(200) } else { 0 };
+        let first = self.first.load(Ordering::Relaxed).saturating_sub(keys_back);
         let key = format!("{}", first + random.below(12));
         let value = random.magnitude(30);
         // Occasionally record through a handle.
@@ -368,11 +374,11 @@ impl Sums {
     }
 }
 
-#[test]
+#[fixture]
 fn no_update_is_lost_under_series_churn() {
     own_process(|| {
-        let test = Fixture::new();
-        let metric = |name| test.registry.metric(name, "By key.").limit(40).expire_after(SECOND);
+        let fixture = Fixture::new();
+        let metric = |name| fixture.registry.metric(name, "By key.").limit(40).expire_after(SECOND);
         let churn = Churn {
             counters: metric("count_total").family(["key"]).unwrap(),
             histograms: metric("values").family(["key"]).unwrap(),
@@ -382,7 +388,7 @@ fn no_update_is_lost_under_series_churn() {
         };
         let done = AtomicBool::new(false);
         let mut sums = Sums::default();
-        let mut before = test.engine.snapshot();
+        let mut before = fixture.engine.snapshot();
         std::thread::scope(|scope| {
             let _done = SetOnDrop(&done);
             for seed in 0..3 {
@@ -408,7 +414,7 @@ fn no_update_is_lost_under_series_churn() {
                     std::thread::yield_now();
                 }
                 churn.first.store(generation, Ordering::Relaxed);
-                let now = test.after(SECOND);
+                let now = fixture.snapshot_after(SECOND);
                 sums.add(&before, &now);
                 before = now;
                 if generation >= 80 && sums.keys.len() > 60 {
@@ -416,7 +422,7 @@ fn no_update_is_lost_under_series_churn() {
                 }
             }
         });
-        sums.add(&before, &test.engine.refresh());
+        sums.add(&before, &fixture.engine.refresh());
         assert_eq!(sums.values, churn.records.into_inner());
         let sum = churn.sum.into_inner();
         assert_eq!((sums.counted, sums.sum), (sum, u128::from(sum)));

@@ -10,12 +10,12 @@ use tachometer_engine::columns::SnapshotExt as _;
 use test_support::{by_hand, by_hand_with};
 
 #[track_caller]
-fn assert_shows(engine: &Engine, lines: &[&str]) {
-    let mut page = Vec::new();
-    TextEncoder::new().encode(&engine.refresh(), &mut page);
-    let page = String::from_utf8(page).unwrap();
+fn assert_exports(engine: &Engine, lines: &[&str]) {
+    let mut body = Vec::new();
+    TextEncoder::new().encode(&engine.refresh(), &mut body);
+    let body = String::from_utf8(body).unwrap();
     for line in lines {
-        assert!(page.lines().any(|other| other == *line), "no {line:?} in:\n{page}");
+        assert!(body.lines().any(|other| other == *line), "no {line:?} in:\n{body}");
     }
 }
 
@@ -25,7 +25,7 @@ fn a_float_counter_adds_up_across_threads_and_snapshots() {
     let register = || registry.metric("spent_total", "Spent.").label("shop", "a").float_counter();
     let (spent, engine) = (register().unwrap(), by_hand(&registry));
     spent.add(0.25);
-    assert_shows(
+    assert_exports(
         &engine,
         &["# TYPE spent_total counter", r#"spent_total{node="n1",shop="a"} 0.25"#],
     );
@@ -34,7 +34,7 @@ fn a_float_counter_adds_up_across_threads_and_snapshots() {
         spent.add(ignored);
     }
     assert_eq!(spent.value(), 1.75);
-    assert_shows(&engine, &[r#"spent_total{node="n1",shop="a"} 1.75"#]);
+    assert_exports(&engine, &[r#"spent_total{node="n1",shop="a"} 1.75"#]);
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_float_histogram_counts_exactly_at_its_bounds() {
     wait.record_duration(Duration::from_millis(1_002));
     assert_eq!((wait.count(), wait.sum()), (2, 1.0 + 1.002));
     let lines = ["# TYPE wait histogram", r#"wait_bucket{le="1.0"} 1"#, "wait_sum 2.002"];
-    assert_shows(&by_hand(&registry), &lines);
+    assert_exports(&by_hand(&registry), &lines);
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_float_histogram_takes_negative_values() {
     }
     assert_eq!(scores.buckets(), [(-16e3, 1), (0.0, 2), (f64::INFINITY, 3)]);
     let lines = [r#"score_bucket{le="-16000.0"} 1"#, "score_sum -19997.5", "score_count 3"];
-    assert_shows(&by_hand(&registry), &lines);
+    assert_exports(&by_hand(&registry), &lines);
 }
 
 #[test]
@@ -71,10 +71,10 @@ fn rejected_float_labels_go_to_the_overflow_series() {
     spent.at(&["a"]).add(2.0);
     spent.at(&["b"]).add(4.0);
     let engine = by_hand(&registry);
-    assert_shows(&engine, &[r#"spent{shop="a"} 2"#, r#"spent{overflow="true"} 5.5"#]);
+    assert_exports(&engine, &[r#"spent{shop="a"} 2"#, r#"spent{overflow="true"} 5.5"#]);
     assert_eq!([spent.remove(&["a"]), spent.remove(&["a"])], [true, false]);
     spent.at(&["b"]).add(8.0);
-    assert_shows(&engine, &[r#"spent{shop="b"} 8"#]);
+    assert_exports(&engine, &[r#"spent{shop="b"} 8"#]);
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn float_metrics_and_summaries_show_their_final_values_once() {
         let lines = sums.iter().chain(&counts);
         let lines: Vec<_> =
             lines.map(|(name, value)| format!("{name}{{group=\"a\"}} {value}")).collect();
-        assert_shows(&engine, &lines.iter().map(String::as_str).collect::<Vec<_>>());
+        assert_exports(&engine, &lines.iter().map(String::as_str).collect::<Vec<_>>());
     };
     record(0.25);
     assert_totals(0.25, 1);
@@ -156,7 +156,7 @@ fn a_float_counter_can_have_a_fraction_in_only_some_scopes() {
     let lines = [("a", "3"), ("b", "0.25"), ("c", "1")];
     let lines = lines.map(|(group, value)| format!("spent_total{{group=\"{group}\"}} {value}"));
     for _ in 0..2 {
-        assert_shows(&engine, &lines.each_ref().map(String::as_str));
+        assert_exports(&engine, &lines.each_ref().map(String::as_str));
     }
 }
 
@@ -182,7 +182,7 @@ fn a_removed_float_series_shows_its_final_value_once() {
     let assert_totals = |sum: f64, count: u64| {
         let totals = [("spent_total", sum), ("score_sum", sum), ("score_count", count as f64)];
         let lines = totals.map(|(name, value)| format!("{name}{{group=\"a\",shop=\"x\"}} {value}"));
-        assert_shows(&engine, &lines.each_ref().map(String::as_str));
+        assert_exports(&engine, &lines.each_ref().map(String::as_str));
     };
     record(0.25);
     assert_totals(0.25, 1);
@@ -211,7 +211,7 @@ fn a_removed_float_series_shows_its_final_value_once() {
 }
 
 #[test]
-fn a_float_series_that_is_removed_while_it_waits_shows_its_final_value() {
+fn a_float_series_removed_before_its_first_snapshot_shows_its_final_value() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let scope = registry.scope([("group", "a")]).unwrap();
@@ -226,7 +226,7 @@ fn a_float_series_that_is_removed_while_it_waits_shows_its_final_value() {
     let assert_totals = |sum: f64, count: f64| {
         let totals = [("spent_total", sum), ("score_sum", sum), ("score_count", count)];
         let lines = totals.map(|(name, value)| format!("{name}{{group=\"a\",shop=\"x\"}} {value}"));
-        assert_shows(&engine, &lines.each_ref().map(String::as_str));
+        assert_exports(&engine, &lines.each_ref().map(String::as_str));
     };
     record(0.25, false);
     scope.unregister();
@@ -254,7 +254,7 @@ fn a_removed_float_series_survives_unregistration_just_before_its_last_snapshot(
     spent.remove(&["x"]);
     // This runs after the collector of the family.
     registry.before_snapshots(move || scope.unregister());
-    assert_shows(&engine, &[r#"spent_total{group="a",shop="x"} 0.75"#]);
+    assert_exports(&engine, &[r#"spent_total{group="a",shop="x"} 0.75"#]);
     assert!(engine.refresh().is_empty());
 }
 
@@ -302,7 +302,7 @@ fn a_float_histogram_has_precise_quantiles_for_the_values_that_it_can_hold() {
 }
 
 #[test]
-fn a_float_series_expires_only_without_handles_and_returns_from_zero() {
+fn a_float_series_expires_only_without_handles_and_restarts_from_zero() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
     let engine = by_hand_with(&registry, &clock);
     let metric = registry.metric("wait", "Waits.").expire_after(Duration::from_secs(5));
@@ -351,7 +351,7 @@ fn float_metrics_can_be_fields_of_a_bundle() {
         r#"shop_margin_bucket{le="-1.0"} 1"#,
         r#"shop_paid_total{supplier="a"} 1.5"#,
     ];
-    assert_shows(&engine, &lines);
+    assert_exports(&engine, &lines);
     assert!(engine.refresh().is_empty());
 }
 

@@ -202,12 +202,12 @@ fn forking_is_safe_during_updates_and_cuts() {
         let metrics = Metrics::new();
         let builder = Engine::builder().registry(&metrics.registry);
         let engine = builder.interval(Duration::from_millis(1)).start().unwrap();
-        let (end, recorded) = (AtomicBool::new(false), AtomicU64::new(0));
-        let mut ends = Vec::new();
+        let (should_stop, recorded) = (AtomicBool::new(false), AtomicU64::new(0));
+        let mut outcomes = Vec::new();
         std::thread::scope(|scope| {
             for _ in 0..2 {
                 scope.spawn(|| {
-                    while !end.load(Ordering::Relaxed) {
+                    while !should_stop.load(Ordering::Relaxed) {
                         metrics.record(10, 1_000);
                         recorded.fetch_add(10, Ordering::Relaxed);
                     }
@@ -219,7 +219,7 @@ fn forking_is_safe_during_updates_and_cuts() {
                 let churn = metrics.registry.metric("churn_total", "Churned.").family(["key"]);
                 let churn: Family<Counter, 1> = churn.unwrap();
                 for number in 0.. {
-                    if end.load(Ordering::Relaxed) {
+                    if should_stop.load(Ordering::Relaxed) {
                         break;
                     }
                     churn.at([&format!("{}", number % 900)]).inc();
@@ -230,14 +230,14 @@ fn forking_is_safe_during_updates_and_cuts() {
                 }
             });
             for _ in 0..FORKS {
-                ends.push(in_child(|| child_among_threads(&metrics, &engine)));
-                if ends.last() != Some(&End::Well) {
+                outcomes.push(in_child(|| check_child_of_busy_parent(&metrics, &engine)));
+                if outcomes.last() != Some(&End::Well) {
                     break;
                 }
             }
-            end.store(true, Ordering::Relaxed);
+            should_stop.store(true, Ordering::Relaxed);
         });
-        assert_eq!(ends, [End::Well; FORKS as usize]);
+        assert_eq!(outcomes, [End::Well; FORKS as usize]);
         let last = engine.stop();
         let recorded = recorded.into_inner();
         assert_eq!(last.counter("count_total").unwrap(), 2 * recorded);
@@ -251,29 +251,29 @@ fn forking_is_safe_during_updates_and_cuts() {
 fn forking_is_safe_while_collectors_are_read() {
     own_process(|| {
         let metrics = Metrics::new();
-        // Add so many that reading them takes most of the time.
+        // Add so many collectors that reading them takes most of the time.
         for _ in 0..50_000 {
             metrics.registry.before_snapshots(|| ());
         }
         let engine = by_hand(&metrics.registry);
-        let end = AtomicBool::new(false);
-        let ends: Vec<End> = std::thread::scope(|scope| {
+        let should_stop = AtomicBool::new(false);
+        let outcomes: Vec<End> = std::thread::scope(|scope| {
             scope.spawn(|| {
-                while !end.load(Ordering::Relaxed) {
+                while !should_stop.load(Ordering::Relaxed) {
                     engine.refresh();
                 }
             });
             let child = || {
                 metrics.registry.counter("fresh_total", "Of the child.").unwrap().inc();
             };
-            let mut ends = Vec::new();
-            while ends.len() < 50 && ends.last().is_none_or(|last| *last == End::Well) {
-                ends.push(in_child(child));
+            let mut outcomes = Vec::new();
+            while outcomes.len() < 50 && outcomes.last().is_none_or(|last| *last == End::Well) {
+                outcomes.push(in_child(child));
             }
-            end.store(true, Ordering::Relaxed);
-            ends
+            should_stop.store(true, Ordering::Relaxed);
+            outcomes
         });
-        assert_eq!(ends, [End::Well; 50]);
+        assert_eq!(outcomes, [End::Well; 50]);
     });
 }
 
@@ -306,22 +306,22 @@ fn a_child_does_not_inherit_request_memory() {
     own_process(|| {
         Budget::new().memory(1 << 20).apply().unwrap();
         let bytes = || Memory::now().parts[2].1;
-        let mut parents = Room::default();
-        parents.hold(1 << 20, 4).unwrap();
+        let mut parent_reservation = Room::default();
+        parent_reservation.hold(1 << 20, 4).unwrap();
         assert_eq!(Room::default().hold(1, 4), Err(1 << 20), "the pool is exhausted");
-        let mut parents = Some(parents);
+        let mut parent_reservation = Some(parent_reservation);
         let end = in_child(|| {
             assert_eq!(bytes(), 0);
             let mut child_room = Room::default();
             child_room.hold(512 << 10, 4).unwrap();
-            drop(parents.take());
+            drop(parent_reservation.take());
             assert_eq!(bytes(), 512 << 10, "the parent's reservation must not be released here");
             drop(child_room);
             assert_eq!(bytes(), 0);
         });
         assert_eq!(end, End::Well);
         assert_eq!(bytes(), 1 << 20);
-        drop(parents);
+        drop(parent_reservation);
         assert_eq!(bytes(), 0);
     });
 }
@@ -330,13 +330,13 @@ fn a_child_does_not_inherit_request_memory() {
 #[test]
 fn forking_is_safe_while_the_budget_is_locked() {
     own_process(|| {
-        let end = AtomicBool::new(false);
-        let ends: Vec<End> = std::thread::scope(|scope| {
-            for look in [|| _ = Memory::now(), || _ = Processor::now()] {
-                let end = &end;
+        let stop = AtomicBool::new(false);
+        let outcomes: Vec<End> = std::thread::scope(|scope| {
+            for read_budget in [|| _ = Memory::now(), || _ = Processor::now()] {
+                let stop = &stop;
                 scope.spawn(move || {
-                    while !end.load(Ordering::Relaxed) {
-                        look();
+                    while !stop.load(Ordering::Relaxed) {
+                        read_budget();
                     }
                 });
             }
@@ -344,23 +344,23 @@ fn forking_is_safe_while_the_budget_is_locked() {
                 Budget::new().memory(8 << 20).processor(0.5).apply().unwrap();
                 assert_eq!((Memory::now().limit, Processor::now().budget), (8 << 20, Some(0.5)));
             };
-            let mut ends = Vec::new();
-            while ends.len() < 200 && ends.last().is_none_or(|last| *last == End::Well) {
-                ends.push(in_child(child));
+            let mut outcomes = Vec::new();
+            while outcomes.len() < 200 && outcomes.last().is_none_or(|last| *last == End::Well) {
+                outcomes.push(in_child(child));
             }
-            end.store(true, Ordering::Relaxed);
-            ends
+            stop.store(true, Ordering::Relaxed);
+            outcomes
         });
-        assert_eq!(ends, [End::Well; 200]);
+        assert_eq!(outcomes, [End::Well; 200]);
     });
 }
 
-fn child_among_threads(metrics: &Metrics, parents: &Engine) {
+fn check_child_of_busy_parent(metrics: &Metrics, parent_engine: &Engine) {
     metrics.record(3, 50);
     let fresh = metrics.registry.counter("fresh_total", "Of the child.").unwrap();
     fresh.inc();
-    assert!(!parents.is_running());
-    parents.refresh();
+    assert!(!parent_engine.is_running());
+    parent_engine.refresh();
     let child_engine = Engine::builder()
         .registry(&metrics.registry)
         .start()
@@ -379,31 +379,31 @@ fn child_among_threads(metrics: &Metrics, parents: &Engine) {
 fn forking_is_safe_during_stop_and_wait_for() {
     own_process(|| {
         let metrics = Metrics::new();
-        let (reading, read) = mpsc::channel();
+        let (callback_entered, in_callback) = mpsc::channel();
         let (resume, hold) = mpsc::channel::<()>();
         let hold = Mutex::new(hold);
         let slow = metrics.registry.metric("slow", "Read in a generation that takes its time.");
         slow.gauge_from(move || {
-            let _ = reading.send(());
+            let _ = callback_entered.send(());
             let _ = hold.lock().unwrap().recv();
             1.0
         })
         .unwrap();
         let engine = by_hand(&metrics.registry);
-        let (looking, look) = mpsc::channel();
-        let (end, ended) = mpsc::channel::<()>();
+        let (predicate_entered, in_predicate) = mpsc::channel();
+        let (release_predicate, predicate_released) = mpsc::channel::<()>();
         std::thread::scope(|scope| {
             let (engine, metrics) = (&engine, &metrics);
             scope.spawn(move || engine.stop());
-            read.recv().unwrap();
+            in_callback.recv().unwrap();
             scope.spawn(move || {
                 engine.wait_for(Duration::from_secs(600), |_| {
-                    let _ = looking.send(());
-                    let _ = ended.recv();
+                    let _ = predicate_entered.send(());
+                    let _ = predicate_released.recv();
                     true
                 })
             });
-            look.recv().unwrap();
+            in_predicate.recv().unwrap();
             let forked = in_child(|| {
                 assert!(!engine.is_running());
                 assert_eq!(engine.refresh().generation(), 0, "the parent had no snapshot yet");
@@ -414,7 +414,7 @@ fn forking_is_safe_during_stop_and_wait_for() {
                 assert_eq!(metrics.counter.clone().inc(), ());
             });
             assert_eq!(forked, End::Well);
-            drop((resume, end));
+            drop((resume, release_predicate));
         });
         assert_eq!(engine.snapshot().generation(), 1);
     });
@@ -428,7 +428,7 @@ fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
         let spent = registry.metric("spent", "Spent.").float_counter_family(&["shop"]).unwrap();
         spent.at(&["north"]).add(8.0);
         let [gauge, counter] = [Type::SignedGauge, Type::Counter]
-            .map(|of| Handle::from(Metric::series_of(of, (), &[""; 0])));
+            .map(|value_type| Handle::from(Metric::series_of(value_type, (), &[""; 0])));
         gauge.add_to_integer_gauge(-7_i64 as u64);
         counter.add(3);
         by_hand(&registry).refresh();

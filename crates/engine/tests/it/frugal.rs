@@ -34,19 +34,19 @@ fn writable() -> u64 {
 
 /// Updates ten counters. Returns the memory used by the first updates, and by each of `threads`
 /// further threads that are alive at the same time.
-fn ten_counters(threads: usize, measure: fn() -> u64) -> (u64, Vec<u64>) {
+fn measure_ten_counters(threads: usize, measure: fn() -> u64) -> (u64, Vec<u64>) {
     let tasks = || std::fs::read_dir("/proc/self/task").unwrap().count();
-    let alone = tasks();
+    let initial_tasks = tasks();
     let registry = Registry::new();
     let before = measure();
     let counters: Vec<Counter> = (0..10)
-        .map(|nth| registry.counter(&format!("counted_{nth}_total"), "Counted.").unwrap())
+        .map(|index| registry.counter(&format!("counted_{index}_total"), "Counted.").unwrap())
         .collect();
     counters.iter().for_each(Counter::inc);
     let first = measure() - before;
     let end = Barrier::new(threads + 1);
     let used = std::thread::scope(|scope| {
-        let one_more = |_| {
+        let measure_on_new_thread = |_| {
             let (counters, end, (sender, receiver)) = (&counters, &end, std::sync::mpsc::channel());
             scope.spawn(move || {
                 // Exclude the thread's stack and allocator arena from the measurement.
@@ -58,13 +58,13 @@ fn ten_counters(threads: usize, measure: fn() -> u64) -> (u64, Vec<u64>) {
             });
             receiver.recv().unwrap()
         };
-        let used = (0..threads).map(one_more).collect();
+        let used = (0..threads).map(measure_on_new_thread).collect();
         end.wait();
         used
     });
     // The threads' memory is released only when the kernel has reaped them, which the scope does
     // not wait for.
-    wait_until("the threads have exited", || tasks() <= alone);
+    wait_until("the threads have exited", || tasks() <= initial_tasks);
     let engine = test_support::by_hand(&registry);
     let counted = engine.refresh().counter("counted_9_total").unwrap();
     assert_eq!(counted, threads as u64 + 1);
@@ -79,7 +79,7 @@ fn assert_small_footprint(first: u64, threads: &[u64]) {
 #[test]
 fn reserved_memory_is_not_writable() {
     own_process(|| {
-        let (first, threads) = ten_counters(20, writable);
+        let (first, threads) = measure_ten_counters(20, writable);
         assert_small_footprint(first, &threads);
     });
 }
@@ -96,11 +96,11 @@ fn locked_memory_stays_small() {
     };
     own_process(|| {
         lock();
-        let (first, threads) = ten_counters(20, resident);
+        let (first, threads) = measure_ten_counters(20, resident);
         assert_small_footprint(first, &threads);
         lock();
         let all = resident();
-        let (first, threads) = ten_counters(20, resident);
+        let (first, threads) = measure_ten_counters(20, resident);
         assert_small_footprint(first, &threads);
         assert!(resident() - all <= 4096 * KIB);
     });
@@ -120,23 +120,27 @@ fn a_small_address_space_is_enough() {
         let registry = Registry::new();
         let counter = registry.counter("count_total", "Counted.").unwrap();
         let values = registry.histogram("values", "Values.").unwrap();
-        let (up, down) = (Barrier::new(THREADS + 1), Barrier::new(THREADS + 1));
+        let (recorded, checked) = (Barrier::new(THREADS + 1), Barrier::new(THREADS + 1));
         std::thread::scope(|scope| {
             for thread in 0..THREADS {
-                let (counter, values, up, down) = (&counter, &values, &up, &down);
+                let (counter, values, recorded, checked) = (&counter, &values, &recorded, &checked);
                 let stack = std::thread::Builder::new().stack_size(256 << 10);
                 let body = move || {
                     counter.inc();
                     values.record(thread as u64);
-                    up.wait();
-                    down.wait();
+                    recorded.wait();
+                    checked.wait();
                 };
                 stack.spawn_scoped(scope, body).expect("address space for a thread");
             }
-            up.wait();
-            let left = Vec::<u8>::new().try_reserve_exact((4 * GIB) as usize);
-            assert!(left.is_ok(), "cannot allocate 4 GiB with {} bytes mapped", virtual_bytes());
-            down.wait();
+            recorded.wait();
+            let allocation = Vec::<u8>::new().try_reserve_exact((4 * GIB) as usize);
+            assert!(
+                allocation.is_ok(),
+                "cannot allocate 4 GiB with {} bytes mapped",
+                virtual_bytes()
+            );
+            checked.wait();
         });
         let now = test_support::by_hand(&registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), THREADS as u64);

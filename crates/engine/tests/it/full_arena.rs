@@ -17,13 +17,13 @@ fn fast_engine(registry: &Registry) -> Engine {
 }
 
 /// Checks that cuts are causal and groups are atomic while threads record.
-fn cuts_are_causal() {
+fn assert_cuts_are_causal() {
     let (tokens, groups) = (Registry::new(), Registry::new());
     causality::tokens(&fast_engine(&tokens), &tokens, stress_time() / 3);
     causality::groups(&fast_engine(&groups), &groups, 3, stress_time() / 3);
 }
 
-const LIVES: usize = if cfg!(debug_assertions) { 400 } else { 1_200 };
+const THREAD_LIFETIMES: usize = if cfg!(debug_assertions) { 400 } else { 1_200 };
 
 #[test]
 fn histograms_are_exact_without_arena_space() {
@@ -105,9 +105,9 @@ fn a_family_that_found_no_slot_grows_again_when_slots_are_free() {
 fn cuts_are_consistent_without_arena_space() {
     own_process(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
-        cuts_are_causal();
+        assert_cuts_are_causal();
         let registry = Registry::new();
-        conservation::run(&fast_engine(&registry), &registry, LIVES, 4, 100);
+        conservation::run(&fast_engine(&registry), &registry, THREAD_LIFETIMES, 4, 100);
     });
 }
 
@@ -127,7 +127,7 @@ fn histograms_are_exact_when_the_arena_fills_up() {
         }
         let now = engine.refresh();
         let overflow = now.counter("tachometer_overflow_records_total").unwrap();
-        assert!((1..150_000).contains(&overflow), "some of them: {overflow}");
+        assert!((1..150_000).contains(&overflow), "only some values must overflow: {overflow}");
         let values = now.histogram("values").unwrap();
         assert_eq!((values.count(), values.sum()), (200_000, all.map(u128::from).sum()));
         causality::check_histogram(&values);
@@ -160,11 +160,11 @@ fn updates_are_exact_with_more_threads_than_shards() {
         ProcessSettings::new().max_shards(2).apply().unwrap();
         let registry = Registry::new();
         let engine = fast_engine(&registry);
-        conservation::run(&engine, &registry, LIVES, 8, 100);
+        conservation::run(&engine, &registry, THREAD_LIFETIMES, 8, 100);
         let now = engine.refresh();
         assert_eq!(now.gauge("tachometer_shards").unwrap(), 2.0);
         assert!(now.counter("tachometer_overflow_records_total").unwrap() > 0);
-        cuts_are_causal();
+        assert_cuts_are_causal();
     });
 }
 
@@ -174,9 +174,9 @@ fn updates_are_exact_without_shards() {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         let registry = Registry::new();
         let engine = fast_engine(&registry);
-        conservation::run(&engine, &registry, LIVES, 4, 100);
+        conservation::run(&engine, &registry, THREAD_LIFETIMES, 4, 100);
         assert_eq!(engine.refresh().gauge("tachometer_shards").unwrap(), 0.0);
-        cuts_are_causal();
+        assert_cuts_are_causal();
     });
 }
 
@@ -194,14 +194,14 @@ fn an_open_group_without_a_shard_makes_cuts_incomplete() {
             let group = tachometer::group();
             group.add(&counter, 1);
             std::thread::scope(|scope| {
-                let look = || {
+                let check_snapshots = || {
                     for _ in 0..round {
                         let now = engine.refresh();
                         assert!(!now.is_complete());
                         assert_eq!(now.moving_shards(), 1, "threads without a shard count as one");
                     }
                 };
-                scope.spawn(look).join().unwrap();
+                scope.spawn(check_snapshots).join().unwrap();
             });
             group.record(&values, 7);
             counter.inc();
@@ -214,8 +214,8 @@ fn an_open_group_without_a_shard_makes_cuts_incomplete() {
     });
 }
 
-static NOWHERE: Counter = Counter::new("nowhere_total", "There is no cell for it.");
-static NOWHERE_VALUES: Histogram = Histogram::new("nowhere", "There is no cell for it.");
+static NO_SLOT_COUNTER: Counter = Counter::new("nowhere_total", "There is no cell for it.");
+static NO_SLOT_HISTOGRAM: Histogram = Histogram::new("nowhere", "There is no cell for it.");
 
 #[test]
 #[cfg(target_os = "linux")]
@@ -228,11 +228,11 @@ fn exhausted_address_space_rejects_metrics_without_panicking() {
         assert!(error.to_string().contains("raise RLIMIT_AS (ulimit -v)"), "{error}");
         // Recording does not fail, and the registry lists the rejected metrics.
         for value in 0..100 {
-            NOWHERE.inc();
-            NOWHERE_VALUES.record(value << (value % 60));
+            NO_SLOT_COUNTER.inc();
+            NO_SLOT_HISTOGRAM.record(value << (value % 60));
             let group = tachometer::group();
-            group.add(&NOWHERE, 1);
-            group.record(&NOWHERE_VALUES, value);
+            group.add(&NO_SLOT_COUNTER, 1);
+            group.record(&NO_SLOT_HISTOGRAM, value);
         }
         let rejected = Registry::global().rejected();
         let error = |name| &rejected.iter().find(|r| r.name == name).unwrap().error;
@@ -241,14 +241,14 @@ fn exhausted_address_space_rejects_metrics_without_panicking() {
     });
 }
 
-/// Limits the address space to `more` bytes beyond its current size.
+/// Limits the address space to `extra_bytes` bytes beyond its current size.
 #[cfg(target_os = "linux")]
-fn limit_address_space(more: u64) {
-    let limit = test_support::process::virtual_bytes() + more;
+fn limit_address_space(extra_bytes: u64) {
+    let limit = test_support::process::virtual_bytes() + extra_bytes;
     let limits = libc::rlimit { rlim_cur: limit as libc::rlim_t, rlim_max: limit as libc::rlim_t };
     // SAFETY: a valid structure.
-    let set = unsafe { libc::setrlimit(libc::RLIMIT_AS, &limits) };
-    assert_eq!(set, 0, "{}", std::io::Error::last_os_error());
+    let status = unsafe { libc::setrlimit(libc::RLIMIT_AS, &limits) };
+    assert_eq!(status, 0, "{}", std::io::Error::last_os_error());
 }
 
 #[test]

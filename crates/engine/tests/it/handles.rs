@@ -135,7 +135,7 @@ fn leaked(text: String) -> &'static str {
 }
 
 /// A set of static handles that have not been used yet.
-struct Fresh {
+struct UnusedHandles {
     count: Counter,
     values: Histogram,
     colors: EnumFamily<Counter, Color>,
@@ -143,10 +143,10 @@ struct Fresh {
     refused: Counter,
 }
 
-impl Fresh {
-    fn new(round: usize) -> &'static Fresh {
+impl UnusedHandles {
+    fn new(round: usize) -> &'static UnusedHandles {
         let name = |what: &str| leaked(format!("fresh_{what}_{round}"));
-        Box::leak(Box::new(Fresh {
+        Box::leak(Box::new(UnusedHandles {
             count: Counter::new(name("count"), "Counted."),
             values: Histogram::new(name("values"), "Values."),
             colors: EnumFamily::new(name("colors"), "By color."),
@@ -163,7 +163,7 @@ fn concurrent_first_uses_of_a_static_lose_nothing() {
         // Fewer than the maximum number of individually listed rejections.
         const ROUNDS: usize = 40;
         let start = Barrier::new(THREADS);
-        let all: Vec<_> = (0..ROUNDS).map(Fresh::new).collect();
+        let all: Vec<_> = (0..ROUNDS).map(UnusedHandles::new).collect();
         std::thread::scope(|scope| {
             for thread in 0..THREADS {
                 let (start, all) = (&start, &all);
@@ -181,12 +181,12 @@ fn concurrent_first_uses_of_a_static_lose_nothing() {
         });
         let now = by_hand(Registry::global()).refresh();
         for round in 0..ROUNDS {
-            check_fresh(&now, round, THREADS as u64);
+            check_first_uses(&now, round, THREADS as u64);
         }
     });
 }
 
-fn check_fresh(now: &Snapshot, round: usize, threads: u64) {
+fn check_first_uses(now: &Snapshot, round: usize, threads: u64) {
     let name = |what: &str| format!("fresh_{what}_{round}");
     assert_eq!(now.counter(&name("count")).unwrap(), threads);
     let values = now.histogram(&name("values")).unwrap();
@@ -229,10 +229,10 @@ fn timers_record_the_duration_that_they_return() {
     for _ in 0..50 {
         let timer = waits.start();
         let so_far = timer.elapsed();
-        let took = timer.stop();
-        assert!(took >= so_far);
-        sum += took;
-        longest = longest.max(took);
+        let duration = timer.stop();
+        assert!(duration >= so_far);
+        sum += duration;
+        longest = longest.max(duration);
     }
     waits.start().discard();
     let now = engine.refresh().histogram("wait_seconds").unwrap();
@@ -265,8 +265,8 @@ fn timers_record_the_duration_that_they_return() {
 
 /// Asserts that `estimate` is within five standard deviations of `calls`.
 fn check_estimate(estimate: u64, calls: u64, deviation: f64, what: &str) {
-    let off = (estimate as f64 - calls as f64).abs();
-    assert!(off <= 5.0 * deviation, "{what}: {estimate} for {calls} calls, σ = {deviation:.0}");
+    let error = (estimate as f64 - calls as f64).abs();
+    assert!(error <= 5.0 * deviation, "{what}: {estimate} for {calls} calls, σ = {deviation:.0}");
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn sampled_timers_count_without_bias() {
 fn check_sampled_counts() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
-    let warm = registry.counter("warm_total", "First records of threads.").unwrap();
+    let warm_up = registry.counter("warm_total", "First records of threads.").unwrap();
     for one_in in [1, 2, 10, 100, 1_000u32] {
         let name = format!("sampled_{one_in}");
         let histogram = registry.histogram(&name, "One in so many.").unwrap();
@@ -289,7 +289,7 @@ fn check_sampled_counts() {
                 scope.spawn(|| {
                     let one_in = NonZeroU32::new(one_in).unwrap();
                     // Acquire a shard first, because a thread without one times every call.
-                    warm.inc();
+                    warm_up.inc();
                     for _ in 0..CALLS {
                         histogram.start_sampled(one_in).stop();
                     }

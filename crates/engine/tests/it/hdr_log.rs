@@ -41,19 +41,20 @@ fn a_log_of_the_hdrhistogram_crate_is_read_and_written_again() {
     writer.write_histogram(&hdr(1, 3), 2 * second, second, Tag::new("A")).unwrap();
 
     let mut intervals = HdrInterval::read_log(&log, Unit::Nanoseconds).unwrap();
-    let seen =
-        intervals.iter().map(|it| (it.tag.as_deref(), it.start - started, it.histogram.count()));
-    assert_eq!(Vec::from_iter(seen), [(None, second / 8, 820), (Some("A"), 2 * second, 820)]);
+    let summaries = intervals.iter().map(|interval| {
+        (interval.tag.as_deref(), interval.start - started, interval.histogram.count())
+    });
+    assert_eq!(Vec::from_iter(summaries), [(None, second / 8, 820), (Some("A"), 2 * second, 820)]);
     let mut again = Vec::new();
     HdrInterval::write_log(&intervals, &mut again).unwrap();
     assert_eq!(HdrInterval::read_log(&again, Unit::Nanoseconds).unwrap(), intervals);
 
     intervals[0].tag = Some("a,b".to_owned());
     assert!(HdrInterval::write_log(&intervals, Vec::new()).is_err());
-    for (line, place) in [("nonsense\n", "line 4"), ("3.0,1.0,0.0,AAAA\n", "interval 3")] {
+    for (line, location) in [("nonsense\n", "line 4"), ("3.0,1.0,0.0,AAAA\n", "interval 3")] {
         let error =
             HdrInterval::read_log(&[&log, line.as_bytes()].concat(), Unit::None).unwrap_err();
-        assert!(error.to_string().contains(place), "{error}");
+        assert!(error.to_string().contains(location), "{error}");
     }
 }
 
@@ -71,9 +72,9 @@ fn logs_are_read_as_other_tools_write_them_and_people_save_them() {
     );
     let read = |log: &[u8]| HdrInterval::read_log(log, Unit::Nanoseconds);
     let expected = read(log.as_bytes()).unwrap();
-    let times = expected
-        .iter()
-        .map(|it| (it.tag.as_deref(), it.start.as_millis(), it.duration.as_millis()));
+    let times = expected.iter().map(|interval| {
+        (interval.tag.as_deref(), interval.start.as_millis(), interval.duration.as_millis())
+    });
     assert_eq!(
         Vec::from_iter(times),
         [(None, 1_800_000_000_500, 1_000), (Some("a;b"), 1_800_000_002_000, 250)]
@@ -104,13 +105,13 @@ fn logs_are_read_as_other_tools_write_them_and_people_save_them() {
     let semicolons = format!("#[BaseTime: 1800000000];;;\n0,5;1;0,003;{ENCODED}");
     assert_eq!(read(semicolons.as_bytes()).unwrap(), expected[..1]);
 
-    for (from, to, place) in [
+    for (from, to, location) in [
         ("1800000000.000", "1.8E+09", "line 2: \"1.8E+09\" is not a time"),
         ("0.500,", "0,500,", "line 4"),
         ("0.500,", "-0.500,", "line 4"),
         ("0.250,", "", "line 5"),
     ] {
         let error = read(log.replace(from, to).as_bytes()).unwrap_err().to_string();
-        assert!(error.contains(place), "{error}");
+        assert!(error.contains(location), "{error}");
     }
 }

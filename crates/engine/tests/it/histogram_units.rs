@@ -29,8 +29,8 @@ fn fractions_with_a_whole_sum_keep_their_unit_and_extremes() {
         assert_eq!((added.unit(), added.sum()), (Unit::Billionths, value.into()));
         snapshots.push(now);
     }
-    let all: Vec<_> = snapshots.iter().map(|one| one.histogram("prices").unwrap()).collect();
-    assert!(all.iter().all(|one| one.unit() == Unit::Billionths));
+    let all: Vec<_> = snapshots.iter().map(|item| item.histogram("prices").unwrap()).collect();
+    assert!(all.iter().all(|item| item.unit() == Unit::Billionths));
     assert_eq!((all[2].min(), all[2].max()), (Some(200_500_000_000), Some(300_500_000_000)));
     let mut merged = HistogramSnapshot::clone(&all[2]);
     merged.merge(&all[1]).unwrap();
@@ -43,7 +43,7 @@ fn fractions_with_a_whole_sum_keep_their_unit_and_extremes() {
 fn every_pair_of_units_combines_correctly_or_is_refused() {
     use Unit::{Billionths, Bytes, Nanoseconds, None, Ratio, Seconds};
     let units = [None, Nanoseconds, Seconds, Bytes, Ratio, Billionths];
-    let agree = [(None, Seconds), (None, Bytes), (None, Ratio), (Billionths, Nanoseconds)];
+    let compatible = [(None, Seconds), (None, Bytes), (None, Ratio), (Billionths, Nanoseconds)];
     // A series changes its unit in these ways with its first duration, so `since` converts.
     let refined = [(Nanoseconds, Seconds), (Nanoseconds, None), (Billionths, None)];
     for (left, right) in units.iter().flat_map(|&left| units.map(|right| (left, right))) {
@@ -51,7 +51,10 @@ fn every_pair_of_units_combines_correctly_or_is_refused() {
         let earlier = histogram(right, &[right.divisor()]);
         let mut merged = later.clone();
         let (result, since) = (merged.merge(&earlier), later.since(&earlier));
-        if left == right || agree.contains(&(left, right)) || agree.contains(&(right, left)) {
+        if left == right
+            || compatible.contains(&(left, right))
+            || compatible.contains(&(right, left))
+        {
             assert_eq!((result, merged.unit(), merged.sum_exported()), (Ok(()), left, 4.0));
             assert_eq!(since.unwrap().sum_exported(), 2.0);
         } else {

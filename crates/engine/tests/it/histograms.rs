@@ -39,7 +39,7 @@ fn a_batch_equals_its_single_values() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let mut random = Random::new(7);
-    let some: Vec<u64> = (0..10_000).map(|_| random.next() >> random.below(64)).collect();
+    let random_values: Vec<u64> = (0..10_000).map(|_| random.next() >> random.below(64)).collect();
     for precision in [Precision::One, Precision::Two, Precision::Three] {
         let histogram = |name: &str| {
             let name = format!("{name}_{}", precision.figures());
@@ -47,7 +47,8 @@ fn a_batch_equals_its_single_values() {
         };
         let (singly, at_once, grouped) =
             (histogram("singly"), histogram("at_once"), histogram("grouped"));
-        for values in [&some[..0], &some[..1], &[0, u64::MAX, 0], &some] {
+        for values in [&random_values[..0], &random_values[..1], &[0, u64::MAX, 0], &random_values]
+        {
             for &value in values.iter() {
                 singly.record(value);
             }
@@ -105,8 +106,8 @@ fn a_lap_ends_one_span_and_begins_the_next() {
     timer.stop();
     let all = u128::from(began.elapsed_ns());
     let now = engine.refresh();
-    let took = |name| now.histogram(name).unwrap();
-    let (first, second) = (took("first_seconds"), took("second_seconds"));
+    let read_span = |name| now.histogram(name).unwrap();
+    let (first, second) = (read_span("first_seconds"), read_span("second_seconds"));
     assert_eq!((first.count(), second.count()), (1, 1));
     // A sleep lasts at least as long as requested, within the counter's calibration error.
     assert!(first.sum() > 2_900_000 && second.sum() > 4_900_000, "{first:?} {second:?}");
@@ -150,44 +151,45 @@ fn retained_snapshots_never_change() {
     let engine = by_hand(&registry);
     let value = |at: usize| registry.metric("values", "Values.").label("at", at.to_string());
     let histograms: Vec<_> = (0..4).map(|at| value(at).histogram().unwrap()).collect();
-    let shown = |now: &Snapshot| -> Vec<Arc<HistogramSnapshot>> {
+    let histograms_in = |now: &Snapshot| -> Vec<Arc<HistogramSnapshot>> {
         let series = now.select("values", &[]);
-        let histogram = |one: SeriesView<'_>| match one.value {
+        let histogram = |view: SeriesView<'_>| match view.value {
             Value::Histogram(all) => all.clone(),
             other => panic!("{other:?}"),
         };
         series.map(histogram).collect()
     };
-    let copies = |all: &[Arc<HistogramSnapshot>]| -> Vec<HistogramSnapshot> {
-        all.iter().map(|one| HistogramSnapshot::clone(one)).collect()
+    let deep_copies = |all: &[Arc<HistogramSnapshot>]| -> Vec<HistogramSnapshot> {
+        all.iter().map(|shared| HistogramSnapshot::clone(shared)).collect()
     };
-    let (mut snapshots, mut some) = (Vec::new(), Vec::new());
+    let (mut snapshots, mut partial) = (Vec::new(), Vec::new());
     let mut random = Random::new(5);
     for generation in 0..200 {
-        for one in &histograms[..random.below(5) as usize] {
+        for histogram in &histograms[..random.below(5) as usize] {
             for _ in 0..random.below(9) {
-                one.record(random.magnitude(40));
+                histogram.record(random.magnitude(40));
             }
         }
         let now = engine.refresh();
         match generation % 5 {
-            0 => snapshots.push((copies(&shown(&now)), now)),
-            1 => some.push((copies(&shown(&now)[..2]), shown(&now)[..2].to_vec())),
+            0 => snapshots.push((deep_copies(&histograms_in(&now)), now)),
+            1 => partial
+                .push((deep_copies(&histograms_in(&now)[..2]), histograms_in(&now)[..2].to_vec())),
             _ => {}
         }
     }
-    for (then, now) in snapshots.iter() {
-        assert_eq!(then, &copies(&shown(now)));
+    for (expected_copies, now) in snapshots.iter() {
+        assert_eq!(expected_copies, &deep_copies(&histograms_in(now)));
     }
-    for (then, now) in some.iter() {
-        assert_eq!(then, &copies(now));
+    for (expected_copies, now) in partial.iter() {
+        assert_eq!(expected_copies, &deep_copies(now));
     }
 }
 
 const PRECISIONS: [Precision; 3] = [Precision::One, Precision::Two, Precision::Three];
 
 /// Records `values` in both a tachometer histogram and an `hdrhistogram` one.
-fn both(precision: Precision, values: &[u64]) -> (HistogramSnapshot, Hdr<u64>) {
+fn record_in_both(precision: Precision, values: &[u64]) -> (HistogramSnapshot, Hdr<u64>) {
     let registry = Registry::new();
     let histogram = registry.metric("values", "Values.").precision(precision).histogram().unwrap();
     let mut hdr = Hdr::new_with_bounds(1, u64::MAX, precision.figures()).unwrap();
@@ -206,7 +208,7 @@ fn counts(hdr: &Hdr<u64>) -> Vec<(u64, u64)> {
 }
 
 /// Returns the largest value of a bucket. `hdrhistogram` is off by one for the last bucket.
-fn upper(hdr: &Hdr<u64>, value: u64) -> u64 {
+fn bucket_upper_bound(hdr: &Hdr<u64>, value: u64) -> u64 {
     let highest = hdr.highest_equivalent(value);
     if highest == u64::MAX - 1 { u64::MAX } else { highest }
 }
@@ -225,14 +227,14 @@ proptest! {
     #[test]
     fn buckets_and_quantiles_are_those_of_hdrhistogram(
         values in prop::collection::vec(value(), 1..300),
-        more in prop::collection::vec(0.0..=1.0f64, 8),
+        extra_quantiles in prop::collection::vec(0.0..=1.0f64, 8),
         figures in 0..3usize,
     ) {
-        let (ours, hdr) = both(PRECISIONS[figures], &values);
+        let (ours, hdr) = record_in_both(PRECISIONS[figures], &values);
         let buckets: Vec<_> = ours.buckets().map(|(low, _, count)| (low, count)).collect();
         prop_assert_eq!(buckets, counts(&hdr));
         for (low, high, _) in ours.buckets() {
-            prop_assert_eq!(high, upper(&hdr, low));
+            prop_assert_eq!(high, bucket_upper_bound(&hdr, low));
         }
         let (min, max) = (*values.iter().min().unwrap(), *values.iter().max().unwrap());
         prop_assert_eq!((ours.min(), ours.max()), (Some(min), Some(max)));
@@ -243,11 +245,11 @@ proptest! {
             prop_assert_eq!(ours.sum(), sum);
             prop_assert_eq!(ours.mean(), Some(sum as f64 / count));
         }
-        for q in [0.001, 0.01, 0.25, 0.5, 0.75, 0.9, 0.99, 0.999, 1.0].into_iter().chain(more) {
+        for q in [0.001, 0.01, 0.25, 0.5, 0.75, 0.9, 0.99, 0.999, 1.0].into_iter().chain(extra_quantiles) {
             // tachometer clamps quantiles to the exact extremes. At quantile zero, which is not
             // tested, `hdrhistogram` returns the first bucket's lower bound and tachometer its
             // upper bound.
-            let theirs = upper(&hdr, hdr.value_at_quantile(q)).clamp(min, max);
+            let theirs = bucket_upper_bound(&hdr, hdr.value_at_quantile(q)).clamp(min, max);
             prop_assert_eq!(ours.quantile(q), Some(theirs), "quantile {}", q);
         }
     }
@@ -257,17 +259,17 @@ proptest! {
         values in prop::collection::vec(value(), 0..200),
         figures in 0..3usize,
     ) {
-        let (ours, hdr) = both(PRECISIONS[figures], &values);
+        let (ours, hdr) = record_in_both(PRECISIONS[figures], &values);
         prop_assert_eq!(counts(&ours.to_hdr()), counts(&hdr));
-        let back = HistogramSnapshot::from_hdr(&hdr, Unit::Bytes).unwrap();
-        prop_assert_eq!(back.buckets().collect::<Vec<_>>(), ours.buckets().collect::<Vec<_>>());
-        prop_assert_eq!((back.count(), back.unit()), (ours.count(), Unit::Bytes));
-        prop_assert_eq!(back.precision(), ours.precision());
+        let round_tripped = HistogramSnapshot::from_hdr(&hdr, Unit::Bytes).unwrap();
+        prop_assert_eq!(round_tripped.buckets().collect::<Vec<_>>(), ours.buckets().collect::<Vec<_>>());
+        prop_assert_eq!((round_tripped.count(), round_tripped.unit()), (ours.count(), Unit::Bytes));
+        prop_assert_eq!(round_tripped.precision(), ours.precision());
         // Without an exact sum, each bucket contributes its midpoint.
         let middles = ours.buckets().map(|(low, _, n)| u128::from(hdr.median_equivalent(low)) * u128::from(n));
-        prop_assert_eq!(back.sum(), middles.sum::<u128>());
+        prop_assert_eq!(round_tripped.sum(), middles.sum::<u128>());
         let bounds = ours.buckets().map(|b| b.0).min().zip(ours.buckets().map(|b| b.1).max());
-        prop_assert_eq!(back.min().zip(back.max()), bounds);
+        prop_assert_eq!(round_tripped.min().zip(round_tripped.max()), bounds);
     }
 
     #[test]
@@ -277,17 +279,17 @@ proptest! {
         figures in 1..3usize,
     ) {
         let precision = PRECISIONS[figures];
-        let (mut merged, _) = both(precision, &left);
-        let (other, _) = both(precision, &right);
+        let (mut merged, _) = record_in_both(precision, &left);
+        let (other, _) = record_in_both(precision, &right);
         merged.merge(&other).unwrap();
-        let (whole, hdr) = both(precision, &[left.clone(), right.clone()].concat());
+        let (whole, hdr) = record_in_both(precision, &[left.clone(), right.clone()].concat());
         prop_assert_eq!(&merged, &whole);
         prop_assert_eq!(counts(&merged.to_hdr()), counts(&hdr));
         let mut backwards = other.clone();
-        backwards.merge(&both(precision, &left).0).unwrap();
+        backwards.merge(&record_in_both(precision, &left).0).unwrap();
         prop_assert_eq!(&backwards, &merged);
         // Subtracting the left input leaves the right one.
-        let since = merged.since(&both(precision, &left).0).unwrap();
+        let since = merged.since(&record_in_both(precision, &left).0).unwrap();
         prop_assert_eq!(since.buckets().collect::<Vec<_>>(), other.buckets().collect::<Vec<_>>());
         prop_assert_eq!((since.count(), since.sum()), (other.count(), other.sum()));
     }
@@ -322,11 +324,11 @@ proptest! {
             let samples = page::parse(&page_of(&engine));
             for bound in bounds {
                 // The bucket that contains the bound is counted in full.
-                let highest = upper(&hdr, *bound as u64);
+                let highest = bucket_upper_bound(&hdr, *bound as u64);
                 let below = all.iter().filter(|value| **value <= highest).count().to_string();
                 let le = bound.to_string();
-                let shown = page::value(&samples, "values_bucket", &[("le", &le)]);
-                prop_assert_eq!(shown, Some(&*below), "le {}", le);
+                let exported = page::value(&samples, "values_bucket", &[("le", &le)]);
+                prop_assert_eq!(exported, Some(&*below), "le {}", le);
             }
             let count = all.len().to_string();
             prop_assert_eq!(page::value(&samples, "values_count", &[]), Some(&*count));
@@ -336,8 +338,8 @@ proptest! {
 
 #[test]
 fn histograms_of_different_precision_do_not_mix() {
-    let (mut two, _) = both(Precision::Two, &[1, 2, 3]);
-    let (three, _) = both(Precision::Three, &[1, 2, 3]);
+    let (mut two, _) = record_in_both(Precision::Two, &[1, 2, 3]);
+    let (three, _) = record_in_both(Precision::Three, &[1, 2, 3]);
     let before = two.clone();
     let error = two.merge(&three).unwrap_err();
     assert_eq!(error, Error::ShapeMismatch { left: 2, right: 3 });
@@ -351,12 +353,12 @@ fn histograms_of_different_precision_do_not_mix() {
 
 #[test]
 fn quantiles_handle_empty_histograms_and_invalid_ranks() {
-    let (empty, _) = both(Precision::Two, &[]);
+    let (empty, _) = record_in_both(Precision::Two, &[]);
     assert_eq!(
         (empty.quantile(0.5), empty.min(), empty.max(), empty.mean()),
         (None, None, None, None)
     );
-    let (one, _) = both(Precision::Two, &[70]);
+    let (one, _) = record_in_both(Precision::Two, &[70]);
     assert_eq!(one.quantile(f64::NAN), None);
     assert_eq!([-1.0, 0.0, 0.5, 1.0, 7.0].map(|q| one.quantile(q)), [Some(70); 5]);
     assert_eq!(one.quantile_duration(0.5), Some(Duration::from_nanos(70)));
@@ -420,8 +422,8 @@ fn one_in_n_is_drawn_with_weight_n() {
     assert!(drawn.abs_diff(EVENTS / 8) < 2_000, "{drawn}");
     let mut every = sampler(1);
     assert!((0..100).all(|_| every.draw().is_some()));
-    let mut most = sampler(u32::MAX);
-    let weight = (0..).find_map(|_| most.draw()).unwrap();
+    let mut rarest = sampler(u32::MAX);
+    let weight = (0..).find_map(|_| rarest.draw()).unwrap();
     assert_eq!(weight.get(), tachometer::limits::MAX_SAMPLE_EVERY);
 }
 

@@ -26,13 +26,13 @@ impl Logger {
         (Logger(Mutex::new(send)), lines)
     }
 
-    fn write(&self, from: String, line: String) {
+    fn write(&self, backend: String, line: String) {
         let lines = self.0.lock().unwrap();
         LINES.inc();
         if let Some(engine) = ENGINE.get() {
             assert!(engine.refresh().counter("lines_total").unwrap() > 0);
         }
-        lines.send((from, line)).unwrap();
+        lines.send((backend, line)).unwrap();
     }
 }
 
@@ -62,9 +62,9 @@ impl tracing::Subscriber for Logger {
         true
     }
     fn event(&self, event: &tracing::Event<'_>) {
-        let (mut message, of) = (Message(String::new()), event.metadata());
+        let (mut message, metadata) = (Message(String::new()), event.metadata());
         event.record(&mut message);
-        self.write(format!("tracing {} {}", of.target(), of.level()), message.0);
+        self.write(format!("tracing {} {}", metadata.target(), metadata.level()), message.0);
     }
     fn new_span(&self, _: &Attributes<'_>) -> Id {
         Id::from_u64(1)
@@ -83,12 +83,12 @@ fn without_stderr_output(body: impl FnOnce()) {
 }
 
 /// Rejects a metric inside a group, and delays snapshots for a while. Asserts that the backend
-/// `from` logs both problems.
-fn check(from: &str, lines: &Receiver<(String, String)>) {
-    let next = |level: &str, has: &str| {
+/// `backend` logs both problems.
+fn check(backend: &str, lines: &Receiver<(String, String)>) {
+    let assert_next_line = |level: &str, expected_text: &str| {
         let (source, line) = lines.recv_timeout(TIMEOUT).unwrap();
         assert!(
-            source == format!("{from} tachometer {level}") && line.contains(has),
+            source == format!("{backend} tachometer {level}") && line.contains(expected_text),
             "{source} {line}"
         );
     };
@@ -100,13 +100,13 @@ fn check(from: &str, lines: &Receiver<(String, String)>) {
     // Two threads log these at about the same time.
     let mut both = [lines.recv_timeout(TIMEOUT).unwrap(), lines.recv_timeout(TIMEOUT).unwrap()];
     both.sort();
-    let [(error, refused), (warning, held_up)] = both;
-    assert_eq!(error, format!("{from} tachometer ERROR"));
+    let [(error, refused), (warning, delayed)] = both;
+    assert_eq!(error, format!("{backend} tachometer ERROR"));
     assert!(refused.starts_with("the metric \"refused total\" is refused: "), "{refused}");
-    assert_eq!(warning, format!("{from} tachometer WARN"));
-    assert!(held_up.starts_with("snapshots are incomplete because these threads"), "{held_up}");
+    assert_eq!(warning, format!("{backend} tachometer WARN"));
+    assert!(delayed.starts_with("snapshots are incomplete because these threads"), "{delayed}");
     drop(open);
-    next("INFO", "threads no longer delay snapshots");
+    assert_next_line("INFO", "threads no longer delay snapshots");
 }
 
 #[test]
@@ -122,21 +122,21 @@ fn messages_go_to_the_log_crate() {
 #[test]
 fn a_tracing_subscriber_takes_precedence() {
     without_stderr_output(|| {
-        let (logger, none) = Logger::new();
+        let (logger, log_lines) = Logger::new();
         log::set_logger(Box::leak(Box::new(logger))).unwrap();
         log::set_max_level(log::LevelFilter::Info);
         let (subscriber, lines) = Logger::new();
         tracing::subscriber::set_global_default(subscriber).unwrap();
         check("tracing", &lines);
         ENGINE.get().unwrap().stop();
-        assert!(none.try_recv().is_err(), "each line is logged once");
+        assert!(log_lines.try_recv().is_err(), "each line is logged once");
     });
 }
 
 #[test]
 fn stop_waits_for_a_slow_logger_and_survives_its_panic() {
-    struct Slow(Mutex<Sender<String>>);
-    impl log::Log for Slow {
+    struct SlowLogger(Mutex<Sender<String>>);
+    impl log::Log for SlowLogger {
         fn enabled(&self, _: &log::Metadata<'_>) -> bool {
             true
         }
@@ -150,7 +150,7 @@ fn stop_waits_for_a_slow_logger_and_survives_its_panic() {
     }
     without_stderr_output(|| {
         let (send, lines) = channel();
-        log::set_logger(Box::leak(Box::new(Slow(Mutex::new(send))))).unwrap();
+        log::set_logger(Box::leak(Box::new(SlowLogger(Mutex::new(send))))).unwrap();
         log::set_max_level(log::LevelFilter::Info);
         let engine = Engine::builder().start().unwrap();
         static FIRST: Counter = Counter::new("first total", "A space.");

@@ -55,10 +55,10 @@ fn a_state_set_has_one_state_from_the_start() {
 fn state_sets_of_different_labels_are_different() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
-    let of_group = |group: &str| -> StateSet<Role> {
+    let role_of_group = |group: &str| -> StateSet<Role> {
         registry.metric("raft_role", "The role.").label("group", group).state_set().unwrap()
     };
-    let (first, second) = (of_group("1"), of_group("2"));
+    let (first, second) = (role_of_group("1"), role_of_group("2"));
     first.set(Role::Leader);
     second.set(Role::Candidate);
     let now = engine.refresh();
@@ -97,7 +97,7 @@ static STATIC: StateSet<Role> = StateSet::new("static_role", "The role.");
 static REFUSED: StateSet<Role> = StateSet::new("refused role", "A name that is none.");
 
 #[test]
-fn static_state_sets() {
+fn static_state_sets_register_or_are_listed_as_rejected() {
     own_process(|| {
         STATIC.register().unwrap();
         STATIC.set(Role::Candidate);
@@ -110,7 +110,7 @@ fn static_state_sets() {
         assert_eq!(active_states(&now, "static_role"), ["candidate"]);
         assert!(
             now.rejected_records().contains(&("refused role".to_owned(), 0)),
-            "it has no count"
+            "a rejected state set counts no updates"
         );
     });
 }
@@ -147,7 +147,7 @@ fn a_dropped_state_set_leaves_a_clean_slot() {
 }
 
 #[test]
-fn info_metrics() {
+fn an_info_metric_has_one_series_per_label_set() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let labels = [("version", "1.2"), ("commit", "0a1b")];

@@ -16,7 +16,7 @@ fn a_registry_has_one_engine_at_a_time() {
     let registry = Registry::new();
     let first = Engine::builder().registry(&registry).start().unwrap();
     let second = Engine::builder().registry(&registry).start();
-    let error = second.expect_err("the first one runs");
+    let error = second.expect_err("the first engine is running");
     assert_eq!(error, Error::AlreadyRunning);
     assert!(error.to_string().contains("stop it first"), "{error}");
     // A scope is a view of the same registry.
@@ -67,7 +67,7 @@ fn stopping_again_returns_the_same_snapshot() {
     let last = engine.stop();
     counter.add(4);
     assert!(Arc::ptr_eq(&last, &engine.stop()));
-    assert!(Arc::ptr_eq(&last, &engine.refresh()), "it makes no more snapshots");
+    assert!(Arc::ptr_eq(&last, &engine.refresh()), "a stopped engine takes no snapshots");
     assert!(Arc::ptr_eq(&last, &engine.snapshot()));
     assert_eq!(last.counter("count_total").unwrap(), 3);
     let waited = engine.wait_for(Duration::ZERO, |now| now.generation() == last.generation());
@@ -100,7 +100,7 @@ fn concurrent_stops_and_refreshes_agree_on_the_final_snapshot() {
             }
             let last: Vec<_> = stoppers.into_iter().map(|s| s.join().unwrap()).collect();
             assert!(
-                last.iter().all(|one| Arc::ptr_eq(one, &last[0])),
+                last.iter().all(|snapshot| Arc::ptr_eq(snapshot, &last[0])),
                 "all callers must get the same final snapshot"
             );
             assert!(
@@ -166,15 +166,18 @@ fn recording_continues_when_an_engine_is_dropped() {
                     })
                 })
                 .collect();
-            let mut seen = 0;
+            let mut previous = 0;
             for _ in 0..30 {
                 let builder =
                     Engine::builder().registry(&registry).interval(Duration::from_millis(1));
                 let engine = builder.start().unwrap();
                 let minimum = recorded.load(Ordering::Acquire);
                 let now = engine.refresh().counter("count_total").unwrap();
-                assert!(now >= minimum && now >= seen, "{now} after {seen}, of at least {minimum}");
-                seen = now;
+                assert!(
+                    now >= minimum && now >= previous,
+                    "{now} after {previous}, of at least {minimum}"
+                );
+                previous = now;
                 drop(engine);
             }
             done.store(true, Ordering::Relaxed);
@@ -198,18 +201,19 @@ fn idle_threads_are_in_every_snapshot() {
         (0..5).map(|n| registry.histogram(&format!("values_{n}"), "Values.").unwrap()).collect();
     let counter = registry.counter("records_total", "Records.").unwrap();
     let (mut expected, mut value) = ([(0, 0u128); 5], 0);
-    let (to_thread, turns) = mpsc::channel::<(usize, u64)>();
+    let (to_thread, commands) = mpsc::channel::<(usize, u64)>();
     let (done, from_thread) = mpsc::channel();
     std::thread::scope(|scope| {
         let (histograms, counter) = (&histograms, &counter);
         scope.spawn(move || {
-            for (at, value) in turns {
+            for (at, value) in commands {
                 histograms[at].record(value);
                 counter.inc();
                 done.send(()).unwrap();
             }
         });
-        // Take more snapshots than the engine trusts a histogram's "unchanged" flag for.
+        // The engine trusts a histogram's "unchanged" flag for a limited number of snapshots, so
+        // take more than that.
         for generation in 0..2_200 {
             let phase = generation % 90;
             if phase < 2 || phase == 40 {
@@ -309,7 +313,11 @@ fn registries_are_independent() {
     assert_eq!(now.counter("count_total").unwrap(), 2);
     assert_eq!(now.len(), 2, "and none of the other engine's own metrics");
     let extremes = now.series().find_map(|s| s.generation_extremes());
-    assert_eq!(extremes, Some((5, 5)), "of this registry's own generation");
+    assert_eq!(
+        extremes,
+        Some((5, 5)),
+        "the extremes are those since this registry's last snapshot"
+    );
     assert!(left_engine.snapshot().histogram("wait_seconds").is_err());
     left_engine.stop();
     right_counter.inc();
@@ -328,12 +336,12 @@ fn wait_for_returns_on_the_condition_or_the_timeout() {
             engine.wait_for(limit, |now| now.counter("count_total").is_ok_and(|count| count >= 10))
         });
         for _ in 0..10 {
-            let seen = engine.snapshot().generation();
-            engine.wait_for(limit, |now| now.generation() > seen).unwrap();
+            let previous = engine.snapshot().generation();
+            engine.wait_for(limit, |now| now.generation() > previous).unwrap();
             counter.inc();
         }
-        let met = waiter.join().unwrap().expect("the engine's own snapshots meet it");
-        assert!(met.counter("count_total").unwrap() >= 10);
+        let matching = waiter.join().unwrap().expect("a periodic snapshot meets the condition");
+        assert!(matching.counter("count_total").unwrap() >= 10);
     });
     let short = Duration::from_millis(20);
     let error = engine.wait_for(short, |_| false).unwrap_err();
@@ -350,12 +358,12 @@ fn a_condition_may_use_the_engine_itself() {
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let engine = by_hand(&registry);
-    let met = engine.wait_for(Duration::from_secs(60), |seen| {
+    let matching = engine.wait_for(Duration::from_secs(60), |previous| {
         counter.inc();
         engine.refresh();
-        seen.counter("count_total").is_ok_and(|count| count >= 3)
+        previous.counter("count_total").is_ok_and(|count| count >= 3)
     });
-    assert_eq!(met.unwrap().counter("count_total").unwrap(), 3);
+    assert_eq!(matching.unwrap().counter("count_total").unwrap(), 3);
 }
 
 #[test]
@@ -363,7 +371,7 @@ fn concurrent_refreshes_share_a_snapshot() {
     const READERS: u64 = 16;
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
-    let (entered, enter) = mpsc::channel();
+    let (entered, has_entered) = mpsc::channel();
     let (resume, hold) = mpsc::channel::<()>();
     let hold = std::sync::Mutex::new(hold);
     let slow = registry.metric("slow", "Read in a generation that takes its time.");
@@ -379,7 +387,7 @@ fn concurrent_refreshes_share_a_snapshot() {
     let (thread_ids, threads) = mpsc::channel();
     std::thread::scope(|scope| {
         let first = scope.spawn(|| engine.refresh());
-        enter.recv().unwrap();
+        has_entered.recv().unwrap();
         let readers: Vec<_> = (0..READERS)
             .map(|_| {
                 scope.spawn(|| {
@@ -437,10 +445,10 @@ fn before_the_first_snapshot_there_is_an_empty_one() {
     let registry = Registry::new();
     registry.counter("count_total", "Counted.").unwrap().inc();
     let engine = by_hand(&registry);
-    let none = engine.snapshot();
-    assert_eq!((none.generation(), none.len()), (0, 0));
-    assert!(none.is_empty() && none.is_complete());
-    let error = none.counter("count_total").unwrap_err();
+    let initial = engine.snapshot();
+    assert_eq!((initial.generation(), initial.len()), (0, 0));
+    assert!(initial.is_empty() && initial.is_complete());
+    let error = initial.counter("count_total").unwrap_err();
     assert!(matches!(error, Error::NoSuchSeries { .. }), "{error}");
     assert_eq!(engine.refresh().generation(), 1);
     assert_eq!(engine.refresh().generation(), 2);
@@ -493,14 +501,14 @@ fn the_engine_records_its_own_metrics() {
 #[test]
 fn the_first_joiner_gets_the_result_and_self_join_does_not_block() {
     let (stop_sender, stop_receiver) = mpsc::channel::<()>();
-    let own: Arc<OnceLock<OwnThread<_>>> = Arc::default();
-    let on_thread = own.clone();
+    let cell: Arc<OnceLock<OwnThread<_>>> = Arc::default();
+    let on_thread = cell.clone();
     let run = move || {
         let _ = stop_receiver.recv();
-        let own = on_thread.wait();
-        (own.is_current(), own.join().is_none())
+        let cell = on_thread.wait();
+        (cell.is_current(), cell.join().is_none())
     };
-    let thread = own.get_or_init(|| OwnThread::spawn("own", "start it", run).unwrap());
+    let thread = cell.get_or_init(|| OwnThread::spawn("own", "start it", run).unwrap());
     assert!(!thread.is_current() && !thread.is_finished());
     assert_eq!(thread.stop(|| drop(stop_sender)), Some((true, true)));
     assert_eq!(thread.stop(|| ()), None);

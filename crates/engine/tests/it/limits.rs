@@ -76,14 +76,14 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     // The counter is process-wide, so other tests may have added to it.
     assert!(now.counter("tachometer_overflow_series_records_total").unwrap() >= 4 * 7 * 4);
     let series = now.select("count_total", &[]).count();
-    assert_eq!(series, 4, "three and the overflow");
+    assert_eq!(series, 4, "three series and the overflow series");
     let handle = counters.handle(["another"]);
     handle.add(5);
     assert_eq!(engine.refresh().counter_with("count_total", &overflow).unwrap(), 61);
     page::parse(&page_of(&engine));
-    let none: Family<Counter, 1> =
+    let zero_limit: Family<Counter, 1> =
         registry.metric("none_total", "No room.").limit(0).family(["peer"]).unwrap();
-    none.at(["a"]).inc();
+    zero_limit.at(["a"]).inc();
     assert_eq!(engine.refresh().counter_with("none_total", &overflow).unwrap(), 1);
 }
 
@@ -173,7 +173,7 @@ fn running_out_of_slots_loses_no_updates() {
         // Recording cannot fail, so updates go to existing series.
         kept.add(5);
         family.at(["late"]).add(7);
-        static_handles_without_slots(&global_engine);
+        check_static_handles_without_slots(&global_engine);
         kept.add(64);
         let now = engine.refresh();
         assert!(now.is_complete(), "the shard header must not be overwritten");
@@ -185,9 +185,9 @@ fn running_out_of_slots_loses_no_updates() {
         let refused = registry.counter("refused_total", "A first attempt.").unwrap_err();
         assert!(matches!(refused, Error::TooMany { .. }));
         drop(full);
-        let taken =
+        let registered =
             registry.gauge("refused_total", "Another attempt.").expect("slots are free again");
-        taken.set(3.0);
+        registered.set(3.0);
         let fresh = registry.counter("fresh_total", "In a slot that was used.").unwrap();
         let now = engine.refresh();
         assert_eq!(now.counter("fresh_total").unwrap(), 0, "from zero");
@@ -198,7 +198,7 @@ fn running_out_of_slots_loses_no_updates() {
     });
 }
 
-fn static_handles_without_slots(engine: &Engine) {
+fn check_static_handles_without_slots(engine: &Engine) {
     let late: &'static Counter = Box::leak(Box::new(Counter::new("late_total", "No slot.")));
     let values: &'static Histogram = Box::leak(Box::new(Histogram::new("late", "No slot.")));
     let colors: EnumFamily<Counter, Color> = EnumFamily::new("late_colors_total", "No slot.");

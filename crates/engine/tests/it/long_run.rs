@@ -26,7 +26,7 @@ const IDLE: Duration = Duration::from_secs(60);
 #[cfg(target_os = "linux")]
 fn dropped_families_leak_nothing_in_a_long_lived_thread() {
     own_process(|| {
-        let cuts = by_hand(&Registry::new());
+        let other_engine = by_hand(&Registry::new());
         let mut resident = Vec::new();
         for round in 0..30_000 {
             let registry = Registry::new();
@@ -36,7 +36,7 @@ fn dropped_families_leak_nothing_in_a_long_lived_thread() {
             family.at(["a"]).add(2);
             if round % 500 == 0 {
                 assert_eq!(by_hand(&registry).refresh().counter("sent_total").unwrap(), 3);
-                cuts.refresh();
+                other_engine.refresh();
             }
             if round % 10_000 == 9_999 {
                 resident.push(test_support::process::resident_bytes());
@@ -54,11 +54,11 @@ fn a_family_that_reuses_an_id_has_its_own_series() {
     let family = |registry: &Registry| -> Family<Histogram, 1> {
         registry.metric("size", "Size.").family(["peer"]).unwrap()
     };
-    let beside = family(&Registry::new());
+    let other_family = family(&Registry::new());
     for round in 1..200 {
         let registry = Registry::new();
         let sizes = family(&registry);
-        beside.at(["a"]).record(1_000_000);
+        other_family.at(["a"]).record(1_000_000);
         for value in 0..round {
             sizes.at(["a"]).record(value);
             sizes.at([&format!("{}", value % 3)]).record(value);
@@ -72,14 +72,14 @@ fn a_family_that_reuses_an_id_has_its_own_series() {
 #[test]
 fn slots_are_reused_between_enum_families_and_single_series() {
     own_process(|| {
-        let singles = |registry: &Registry, count: usize| {
+        let register_singles = |registry: &Registry, count: usize| {
             for index in 0..count {
                 let metric =
                     registry.metric("single_total", "One.").label("index", index.to_string());
                 metric.counter().unwrap().add(1);
             }
         };
-        let pairs = |registry: &Registry, count: usize| {
+        let register_pairs = |registry: &Registry, count: usize| {
             for index in 0..count {
                 let metric =
                     registry.metric("pair_total", "Two.").label("index", index.to_string());
@@ -93,12 +93,12 @@ fn slots_are_reused_between_enum_families_and_single_series() {
         let many = few_slots() / 2 + 1_000;
         for _ in 0..2 {
             let registry = Registry::new();
-            pairs(&registry, many / 2);
+            register_pairs(&registry, many / 2);
             let now = by_hand(&registry).refresh();
             assert_eq!(now.counter("pair_total").unwrap(), 5 * (many as u64 / 2));
             drop((registry, now));
             let registry = Registry::new();
-            singles(&registry, many);
+            register_singles(&registry, many);
             assert_eq!(by_hand(&registry).refresh().counter("single_total").unwrap(), many as u64);
         }
     });
@@ -117,8 +117,8 @@ fn a_static_keeps_the_series_that_it_shares() {
         let by_name: Family<Counter, 1> =
             metric("shared_total", "Shared.").family(["node"]).unwrap();
         by_name.at(["only"]).inc();
-        let without: Family<Counter, 0> = metric("alone_total", "Alone.").family([]).unwrap();
-        without.at([]).inc();
+        let unlabelled: Family<Counter, 0> = metric("alone_total", "Alone.").family([]).unwrap();
+        unlabelled.at([]).inc();
         let clock = ManualClock::at(Duration::ZERO);
         let engine = by_hand_with(Registry::global(), &clock);
         for _ in 0..8 {
@@ -171,7 +171,7 @@ fn a_non_zero_up_down_counter_does_not_expire() {
     let open: Family<UpDownCounter, 1> = metric.family(["peer"]).unwrap();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = by_hand_with(&registry, &clock);
-    let pass = || {
+    let expire_idle = || {
         for _ in 0..4 {
             clock.advance(IDLE);
             engine.refresh();
@@ -181,14 +181,14 @@ fn a_non_zero_up_down_counter_does_not_expire() {
     for _ in 0..5 {
         open.at(["a"]).inc();
     }
-    assert_eq!(pass().up_down_counter("connections_open").unwrap(), 5);
+    assert_eq!(expire_idle().up_down_counter("connections_open").unwrap(), 5);
     for _ in 0..5 {
         open.at(["a"]).dec();
     }
     assert_eq!(engine.refresh().up_down_counter("connections_open").unwrap(), 0);
-    assert!(pass().is_empty());
+    assert!(expire_idle().is_empty());
     // Forgetting a member also removes a non-zero series.
     open.at(["b"]).add(3);
     open.forget("peer", "b");
-    assert!(pass().is_empty());
+    assert!(expire_idle().is_empty());
 }

@@ -12,8 +12,8 @@ use test_support::{by_hand, by_hand_with, page, page_of};
 const START: Duration = Duration::from_secs(1_700_000_000);
 const IDLE: Duration = Duration::from_secs(60);
 
-/// A program of its own registry: the pages after each of its steps.
-fn pages() -> Vec<Vec<u8>> {
+/// Runs a seeded program on a new registry, and returns the scrape response after each step.
+fn scrape_responses() -> Vec<Vec<u8>> {
     let clock = ManualClock::at(START);
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
@@ -47,8 +47,8 @@ fn pages() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn the_same_records_give_the_same_pages() {
-    let (first, second) = (pages(), pages());
+fn the_same_updates_give_the_same_scrape_responses() {
+    let (first, second) = (scrape_responses(), scrape_responses());
     assert_eq!(first, second);
     let samples = page::parse(std::str::from_utf8(first.last().unwrap()).unwrap());
     assert!(samples.keys().all(|(_, labels)| labels.contains(&("node".into(), "n-1".into()))));
@@ -56,7 +56,7 @@ fn the_same_records_give_the_same_pages() {
         let samples = page::parse(std::str::from_utf8(page).unwrap());
         samples.keys().filter(|(name, _)| name == "size_bytes_count").count()
     };
-    assert!(peers(&first[19]) < 20, "idle peers have gone");
+    assert!(peers(&first[19]) < 20, "idle peers have expired");
     assert_eq!(peers(&first[0]), 4);
 }
 
@@ -92,7 +92,7 @@ fn a_series_registered_alone_and_through_a_family_is_one() {
 }
 
 #[test]
-fn labels_of_engines_and_scopes() {
+fn series_get_the_labels_of_their_engine_and_scopes() {
     let registry = Registry::new();
     let scope = registry.scope([("group", "orders")]).unwrap();
     let inner = scope.scope([("shard", "3")]).unwrap();
@@ -107,13 +107,13 @@ fn labels_of_engines_and_scopes() {
     let builder = Engine::builder().registry(&inner).label("node", "n-1").label("cluster", "c");
     let engine = builder.manual(&clock).start().unwrap();
     let now = engine.refresh();
-    let with = |labels: &[(&str, &str)]| now.counter_with("count_total", labels);
+    let count_with = |labels: &[(&str, &str)]| now.counter_with("count_total", labels);
     assert_eq!(now.counter("count_total").unwrap(), 6, "an engine serves the whole registry");
-    assert_eq!(with(&[("node", "own"), ("cluster", "c")]).unwrap(), 1, "its own label wins");
-    assert_eq!(with(&[("node", "n-1")]).unwrap(), 5);
-    assert_eq!(with(&[("group", "orders")]).unwrap(), 5);
-    assert_eq!(with(&[("shard", "3"), ("zone", "z"), ("group", "orders")]).unwrap(), 3);
-    let error = with(&[("shard", "4")]).unwrap_err();
+    assert_eq!(count_with(&[("node", "own"), ("cluster", "c")]).unwrap(), 1, "its own label wins");
+    assert_eq!(count_with(&[("node", "n-1")]).unwrap(), 5);
+    assert_eq!(count_with(&[("group", "orders")]).unwrap(), 5);
+    assert_eq!(count_with(&[("shard", "3"), ("zone", "z"), ("group", "orders")]).unwrap(), 3);
+    let error = count_with(&[("shard", "4")]).unwrap_err();
     assert!(matches!(error, Error::NoSuchSeries { .. }));
     assert!(error.to_string().contains("none of its series has these labels"), "{error}");
     let labels = [("peer", "p"), ("shard", "3"), ("node", "n-1"), ("cluster", "c")];
@@ -160,7 +160,7 @@ fn delta_contains_the_updates_between_two_snapshots() {
 }
 
 #[test]
-fn extremes_of_a_generation_alone() {
+fn generation_extremes_cover_only_the_values_since_the_last_snapshot() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let histogram = registry.histogram("values", "Values.").unwrap();
@@ -170,10 +170,10 @@ fn extremes_of_a_generation_alone() {
     for round in 0..40 {
         let values: Vec<u64> = (0..random.below(5)).map(|_| random.magnitude(64)).collect();
         // On two threads, so that two shards take part.
-        let (here, there) = values.split_at(values.len() / 2);
-        here.iter().for_each(|value| histogram.record(*value));
+        let (on_this_thread, on_other_thread) = values.split_at(values.len() / 2);
+        on_this_thread.iter().for_each(|value| histogram.record(*value));
         std::thread::scope(|scope| {
-            scope.spawn(|| there.iter().for_each(|value| histogram.record(*value)));
+            scope.spawn(|| on_other_thread.iter().for_each(|value| histogram.record(*value)));
         });
         let now = engine.refresh();
         let expected = values.iter().min().copied().zip(values.iter().max().copied());
@@ -207,15 +207,15 @@ fn numbers_are_shown_in_their_exported_unit() {
     [1, 64, 65, u64::MAX].iter().for_each(|&bytes| sizes.record(bytes));
     registry.metric("used_ratio", "Used.").unit(Unit::Ratio).gauge().unwrap().set(0.125);
     let samples = page::parse(&page_of(&engine));
-    let shown = |name: &str| page::value(&samples, name, &[]).unwrap();
-    assert_eq!(shown("busy_seconds_total"), "1234567890.123456789");
-    assert_eq!(shown("whole_seconds_total"), "3");
-    assert_eq!(shown("drift_seconds"), "-1.000000001");
-    assert_eq!(shown("least_seconds"), "-9223372036.854775808");
-    assert_eq!(shown("lag_seconds"), "2.5");
-    assert_eq!((shown("wait_seconds_count"), shown("wait_seconds_sum")), ("6", "27.002"));
-    assert_eq!(shown("size_bytes_sum"), (u128::from(u64::MAX) + 130).to_string());
-    assert_eq!(shown("used_ratio"), "0.125");
+    let exported = |name: &str| page::value(&samples, name, &[]).unwrap();
+    assert_eq!(exported("busy_seconds_total"), "1234567890.123456789");
+    assert_eq!(exported("whole_seconds_total"), "3");
+    assert_eq!(exported("drift_seconds"), "-1.000000001");
+    assert_eq!(exported("least_seconds"), "-9223372036.854775808");
+    assert_eq!(exported("lag_seconds"), "2.5");
+    assert_eq!((exported("wait_seconds_count"), exported("wait_seconds_sum")), ("6", "27.002"));
+    assert_eq!(exported("size_bytes_sum"), (u128::from(u64::MAX) + 130).to_string());
+    assert_eq!(exported("used_ratio"), "0.125");
     let bucket = |name: &str, le: &str| {
         let value = page::value(&samples, name, &[("le", le)]);
         value.unwrap_or_else(|| panic!("{name} has no bound {le}"))
@@ -229,7 +229,7 @@ fn numbers_are_shown_in_their_exported_unit() {
 }
 
 #[test]
-fn constant_labels_never_make_two_series_of_one_text() {
+fn constant_labels_never_give_two_series_the_same_labels() {
     let registry = Registry::new();
     let metric = || registry.metric("count_total", "Counted.");
     metric().counter().unwrap().add(1);
@@ -252,45 +252,45 @@ fn threads_that_were_idle_over_many_cuts_are_not_forgotten() {
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let histogram = registry.histogram("values", "Values.").unwrap();
     let mut random = Random::new(11);
-    let (ask, threads): (Vec<_>, Vec<_>) = (0..4)
+    let (senders, threads): (Vec<_>, Vec<_>) = (0..4)
         .map(|_| {
-            let (ask, asked) =
+            let (sender, receiver) =
                 std::sync::mpsc::sync_channel::<(u64, std::sync::mpsc::Sender<()>)>(0);
             let (counter, histogram) = (counter.clone(), histogram.clone());
             let thread = std::thread::spawn(move || {
-                while let Ok((value, done)) = asked.recv() {
+                while let Ok((value, done)) = receiver.recv() {
                     counter.add(value);
                     histogram.record(value);
                     done.send(()).unwrap();
                 }
             });
-            (ask, thread)
+            (sender, thread)
         })
         .unzip();
     let (mut count, mut sum) = (0, 0);
     for round in 0..300 {
-        // Now and then one of them records; all others are passed by after some cuts.
-        let mut seen = Vec::new();
+        // Occasionally one thread records. After a few cuts, the engine skips the others as idle.
+        let mut new_values = Vec::new();
         for _ in 0..random.below(3) {
             let value = random.magnitude(40);
             let (done, wait) = std::sync::mpsc::channel();
-            ask[random.below(4) as usize].send((value, done)).unwrap();
+            senders[random.below(4) as usize].send((value, done)).unwrap();
             wait.recv().unwrap();
             (count, sum) = (count + 1, sum + value);
-            seen.push(value);
+            new_values.push(value);
         }
         for cut in 0..1 + random.below(8) {
             let now = engine.refresh();
             assert_eq!(now.counter("count_total").unwrap(), sum, "round {round}, cut {cut}");
             let values = now.histogram("values").unwrap();
             assert_eq!((values.count(), values.sum()), (count, u128::from(sum)));
-            let extremes = seen.iter().min().copied().zip(seen.iter().max().copied());
+            let extremes = new_values.iter().min().copied().zip(new_values.iter().max().copied());
             let series = now.select("values", &[]).next().unwrap();
             assert_eq!(series.generation_extremes(), extremes, "round {round}, cut {cut}");
-            seen.clear();
+            new_values.clear();
         }
     }
-    drop(ask);
+    drop(senders);
     threads.into_iter().for_each(|thread| thread.join().unwrap());
 }
 
@@ -311,6 +311,8 @@ fn reusing_old_rows_changes_nothing_that_a_reader_holds() {
         histograms.extend((n % 5 == 0).then(|| (n, columns.histograms[0].clone())));
         cumulative.extend((n % 7 == 0).then(|| (n, columns.cumulative[0].get().unwrap().clone())));
     }
-    assert!(histograms.iter().all(|(n, it)| it.buckets().eq([(1, 1, *n), (10, 10, *n)])));
-    assert!(cumulative.iter().all(|(n, it)| **it == [*n]));
+    assert!(
+        histograms.iter().all(|(n, retained)| retained.buckets().eq([(1, 1, *n), (10, 10, *n)]))
+    );
+    assert!(cumulative.iter().all(|(n, retained)| **retained == [*n]));
 }

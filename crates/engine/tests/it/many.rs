@@ -43,7 +43,7 @@ fn many_series_are_exact_in_every_snapshot() {
         let counters: Vec<Counter> = (0..SERIES).map(|at| metric(at).counter().unwrap()).collect();
         let (engine, other) = (by_hand(&registry), by_hand(&other));
         let mut expected = vec![0; SERIES];
-        let (mut random, mut held) = (Random(7), Vec::new());
+        let (mut random, mut retained) = (Random(7), Vec::new());
         for round in 0..48 {
             // Two threads record in turn, and then none for long enough to count as idle.
             let changes = [1, 100, 0, 3_000, 0, 0, SERIES, 0, 0, 0, 0, 10][round % 12];
@@ -67,10 +67,13 @@ fn many_series_are_exact_in_every_snapshot() {
             assert!(now.is_complete());
             assert!(values(&now, "many_total") == expected, "round {round}");
             // Retained snapshots must not be reused.
-            held.push((now, expected.clone()));
-            held.truncate(random.below(4));
-            for (then, expected) in &held {
-                assert!(values(then, "many_total") == *expected, "kept until round {round}");
+            retained.push((now, expected.clone()));
+            retained.truncate(random.below(4));
+            for (snapshot_then, expected) in &retained {
+                assert!(
+                    values(snapshot_then, "many_total") == *expected,
+                    "kept until round {round}"
+                );
             }
         }
     });

@@ -32,35 +32,39 @@ fn a_raft_peers_series_live_with_its_handles() {
     second.requests(Rpc::Vote).failed(RpcError::Timeout);
     third.append_entries_sent.add(9);
     settle(&engine);
-    let all = lines(&engine, "n2").len();
-    assert_eq!(all, 8 + 3 * (2 + 4), "one of each, and of each call its results and errors");
-    assert_eq!(lines(&engine, "n3").len(), all);
+    let series_per_peer = lines(&engine, "n2").len();
+    assert_eq!(
+        series_per_peer,
+        8 + 3 * (2 + 4),
+        "8 plain series, and 2 results and 4 errors for each of 3 RPCs"
+    );
+    assert_eq!(lines(&engine, "n3").len(), series_per_peer);
 
     // A clone also keeps the series alive.
     let copy = second.clone();
     drop(second);
     settle(&engine);
-    assert_eq!(lines(&engine, "n2").len(), all);
+    assert_eq!(lines(&engine, "n2").len(), series_per_peer);
     copy.append_entries_sent.add(1);
     drop(copy);
     let sent = "raft_append_entries_sent_total{group=\"orders/0\",peer=\"n2\"} 8";
-    assert!(lines(&engine, "n2").contains(&sent.to_owned()), "the last record is seen");
+    assert!(lines(&engine, "n2").contains(&sent.to_owned()), "the final update is exported");
     settle(&engine);
     assert_eq!(lines(&engine, "n2"), [""; 0]);
-    assert_eq!(lines(&engine, "n3").len(), all, "the other stays");
+    assert_eq!(lines(&engine, "n3").len(), series_per_peer, "the other stays");
 
     // All series are recreated, starting from zero.
     let second = raft.peer("n2");
     second.append_entries_sent.inc();
-    let back = lines(&engine, "n2");
-    assert_eq!(back.len(), all);
+    let recreated = lines(&engine, "n2");
+    assert_eq!(recreated.len(), series_per_peer);
     assert!(
-        back.contains(
+        recreated.contains(
             &"raft_append_entries_sent_total{group=\"orders/0\",peer=\"n2\"} 1".to_owned()
         )
     );
     settle(&engine);
-    assert_eq!(lines(&engine, "n2").len(), all);
+    assert_eq!(lines(&engine, "n2").len(), series_per_peer);
 }
 
 #[test]
@@ -70,8 +74,8 @@ fn a_member_that_returns_immediately_keeps_its_values() {
     let engine = by_hand(&registry);
     sent.member(["n2"]).add(5);
     engine.refresh();
-    let back = sent.member(["n2"]);
-    back.inc();
+    let recreated = sent.member(["n2"]);
+    recreated.inc();
     settle(&engine);
     assert_eq!(lines(&engine, "n2"), ["sent_total{peer=\"n2\"} 6"]);
 }
@@ -99,8 +103,8 @@ fn series_recorded_by_label_are_removed_by_label() {
     // A late update recreates the series, which then stays.
     raft.rpc_requests.at(["vote", "n2", "ok"]).inc();
     settle(&engine);
-    let back = "raft_rpc_requests_total{rpc=\"vote\",peer=\"n2\",result=\"ok\"} 1";
-    assert_eq!(lines(&engine, "n2").len(), 1, "{back}");
+    let recreated = "raft_rpc_requests_total{rpc=\"vote\",peer=\"n2\",result=\"ok\"} 1";
+    assert_eq!(lines(&engine, "n2").len(), 1, "{recreated}");
 }
 
 #[test]

@@ -17,24 +17,24 @@ fn a_snapshot_has_the_count_and_the_oldest_age() {
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let engine = by_hand_with(&registry, &clock);
-        let shown = || {
+        let count_and_age = || {
             let now = engine.refresh();
             ["in_progress", "oldest_age_seconds"]
-                .map(|it| now.gauge(&format!("writes_{it}")).unwrap())
+                .map(|suffix| now.gauge(&format!("writes_{suffix}")).unwrap())
         };
         let register = || Operations::register(&registry, "writes", "Writes.", 4).unwrap();
         let (writes, same) = (register(), register());
         clock.drive_timers(|| {
-            assert_eq!(shown(), [0.0, 0.0]);
+            assert_eq!(count_and_age(), [0.0, 0.0]);
             let first = writes.start();
             clock.advance(2 * SECOND);
             let second = same.start().into_owned();
             clock.advance(3 * SECOND);
-            assert_eq!(shown(), [2.0, 5.0]);
+            assert_eq!(count_and_age(), [2.0, 5.0]);
             assert_eq!(first.stop(), 5 * SECOND);
-            assert_eq!(shown(), [1.0, 3.0]);
+            assert_eq!(count_and_age(), [1.0, 3.0]);
             thread::spawn(move || drop(second)).join().unwrap();
-            assert_eq!(shown(), [0.0, 0.0]);
+            assert_eq!(count_and_age(), [0.0, 0.0]);
         });
     });
 }
@@ -96,7 +96,7 @@ fn an_operation_does_not_allocate() {
 fn a_hung_operation_is_in_every_reading_under_contention() {
     let (writes, is_done, begin) =
         (Operations::with_capacity(4), AtomicBool::new(false), Barrier::new(4));
-    let (hung, after) = (writes.start(), Stamp::now());
+    let (hung, hung_since) = (writes.start(), Stamp::now());
     let is_always_seen = thread::scope(|scope| {
         for _ in 0..3 {
             scope.spawn(|| {
@@ -109,8 +109,8 @@ fn a_hung_operation_is_in_every_reading_under_contention() {
         begin.wait();
         let is_always_seen = (0..200_000).all(|_| {
             // The clock's rate may be refined meanwhile, but by far less than 10%.
-            let least = Duration::from_nanos(after.elapsed_ns() * 9 / 10);
-            writes.oldest_age() >= least && writes.count() >= 1
+            let minimum_age = Duration::from_nanos(hung_since.elapsed_ns() * 9 / 10);
+            writes.oldest_age() >= minimum_age && writes.count() >= 1
         });
         is_done.store(true, Ordering::Relaxed);
         is_always_seen
@@ -125,7 +125,7 @@ fn a_hung_operation_is_in_every_reading_under_contention() {
 fn a_manual_clock_drives_only_its_thread_within_the_call() {
     own_process(|| {
         let (outer, inner) = (ManualClock::at(Duration::ZERO), ManualClock::at(Duration::ZERO));
-        let moves = || {
+        let clock_advances = || {
             let start = Stamp::now();
             thread::sleep(Duration::from_millis(1));
             start.elapsed_ns() > 0
@@ -135,8 +135,8 @@ fn a_manual_clock_drives_only_its_thread_within_the_call() {
             inner.drive_timers(|| inner.advance(9 * SECOND));
             outer.advance(SECOND);
             assert_eq!(start.elapsed_ns(), 1_000_000_000);
-            assert!(!moves() && thread::spawn(moves).join().unwrap());
+            assert!(!clock_advances() && thread::spawn(clock_advances).join().unwrap());
         });
-        assert!(moves());
+        assert!(clock_advances());
     });
 }

@@ -1,4 +1,5 @@
-//! External series: replaced as a whole, of one kind for life, and second to the application's own.
+//! External series are replaced as a whole, never change their kind, and are evicted by the
+//! application's own series.
 
 use tachometer_engine::columns::{SeriesLayout, SnapshotExt as _};
 use tachometer_engine::external::{
@@ -11,7 +12,7 @@ use tachometer_engine::{
 };
 use test_support::by_hand;
 
-fn stand() -> (Registry, Engine) {
+fn registry_and_engine() -> (Registry, Engine) {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     (registry, engine)
@@ -21,7 +22,8 @@ fn peer(name: &str) -> Vec<(String, String)> {
     vec![("peer".to_owned(), name.to_owned())]
 }
 
-/// Replaces the series of `table`, each given by its name, kind, `peer` label and value. Returns why any were left out.
+/// Replaces the series of `table`, each given by its name, kind, `peer` label and value. Returns
+/// the cause of each rejection.
 fn set(table: &mut Table, series: &[(&str, Kind, &str, f64)]) -> Vec<Cause> {
     let refusals = table.update(|update| {
         for &(name, kind, label, value) in series {
@@ -62,7 +64,7 @@ fn layout_of(snapshot: &Snapshot, name: &str) -> (Kind, SeriesLayout) {
 
 #[test]
 fn an_update_replaces_all_series() {
-    let (registry, engine) = stand();
+    let (registry, engine) = registry_and_engine();
     let mut table = Table::new(&registry, Origin::Scraped);
     set(&mut table, &[("sent_total", Kind::Counter, "a", 5.0), ("level", Kind::Gauge, "a", 2.5)]);
     let now = engine.refresh();
@@ -77,7 +79,7 @@ fn an_update_replaces_all_series() {
 
 #[test]
 fn the_applications_metrics_evict_external_series() {
-    let (registry, engine) = stand();
+    let (registry, engine) = registry_and_engine();
     let mut table = Table::new(&registry, Origin::Scraped);
     let series = [
         ("a_total", "x"),
@@ -110,7 +112,7 @@ fn the_applications_metrics_evict_external_series() {
 
 #[test]
 fn each_refusal_has_its_cause() {
-    let (registry, engine) = stand();
+    let (registry, engine) = registry_and_engine();
     registry.metric("a_total", "Mine.").label("peer", "x").counter().unwrap().add(1);
     let series = [
         ("a_total", Kind::FloatCounter, "y", 5.0),
@@ -127,15 +129,15 @@ fn each_refusal_has_its_cause() {
 
 #[test]
 fn a_float_counter_that_joins_an_integer_counter_is_truncated() {
-    let (registry, engine) = stand();
+    let (registry, engine) = registry_and_engine();
     registry.counter("a_total", "Mine.").unwrap().add(1);
     let (mut table, mut last) = (Table::new(&registry, Origin::Scraped), engine.refresh());
-    for (value, whole, increase) in
+    for (value, truncated, increase) in
         [(0.5, 0, 0), (3.5, 3, 3), (f64::NAN, 3, 0), (4.0, 4, 1), (2.0, 2, 2)]
     {
         assert_eq!(set(&mut table, &[("a_total", Kind::FloatCounter, "y", value)]), []);
         let now = engine.refresh();
-        assert_eq!(now.counter_with("a_total", &[("peer", "y")]), Ok(whole));
+        assert_eq!(now.counter_with("a_total", &[("peer", "y")]), Ok(truncated));
         assert_eq!(now.since(&last).counter("a_total"), Ok(increase));
         last = now;
     }
@@ -152,24 +154,24 @@ fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
         )]
     };
     for (is_float, is_first) in [(false, false), (false, true), (true, false), (true, true)] {
-        let (registry, engine) = stand();
+        let (registry, engine) = registry_and_engine();
         let mut external = Collected::new(&registry);
         if !is_first {
             assert!(external.update(&collected(1)).is_empty());
         }
         let mut last = engine.refresh();
-        let own = registry.metric("wait_seconds", "Mine.");
+        let metric_builder = registry.metric("wait_seconds", "Mine.");
         if is_float {
-            own.float_histogram(&[0.1, 0.5, 2.0]).unwrap();
+            metric_builder.float_histogram(&[0.1, 0.5, 2.0]).unwrap();
         } else {
-            own.unit(Unit::Nanoseconds).histogram().unwrap();
+            metric_builder.unit(Unit::Nanoseconds).histogram().unwrap();
         }
         for rounds in 2..5 {
             assert!(external.update(&collected(rounds)).is_empty());
             let now = engine.refresh();
             let all = now.histogram_with("wait_seconds", &[("peer", "a")]).unwrap();
             assert_eq!((all.count(), all.sum_exported()), (3 * rounds, 4.0 * rounds as f64));
-            let counts = all.explicit().map(|it| it.cumulative().to_vec());
+            let counts = all.explicit().map(|explicit| explicit.cumulative().to_vec());
             assert_eq!(counts, is_float.then(|| vec![0, rounds, 2 * rounds]));
             let added = now.since(&last).histogram("wait_seconds").unwrap();
             let new_rounds = if is_first && rounds == 2 { 2 } else { 1 };
@@ -182,15 +184,15 @@ fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
 
 #[test]
 fn merging_histograms_with_different_bounds_keeps_only_known_counts() {
-    let (registry, engine) = stand();
-    let of = |name, buckets: &[(f64, u64)], sum| {
+    let (registry, engine) = registry_and_engine();
+    let histogram_family = |name, buckets: &[(f64, u64)], sum| {
         family(name, [("a", CollectedValue::Histogram { buckets: buckets.into(), sum, count: 3 })])
     };
     let mut collected = Collected::new(&registry);
     collected.update(&[
-        of("a", &[(1.0, 0), (10.0, 1), (100.0, 2)], 5_013.0),
-        of("b", &[(1.0, 1), (50.0, 2), (100.0, 3)], 72.5),
-        of("c", &[(7.0, 3)], 3.0),
+        histogram_family("a", &[(1.0, 0), (10.0, 1), (100.0, 2)], 5_013.0),
+        histogram_family("b", &[(1.0, 1), (50.0, 2), (100.0, 3)], 72.5),
+        histogram_family("c", &[(7.0, 3)], 3.0),
     ]);
     let precise = registry.metric("d", "Mine.").float_histogram(&[3.0]).unwrap();
     precise.record(2.0);
@@ -218,10 +220,10 @@ fn merging_histograms_with_different_bounds_keeps_only_known_counts() {
 #[test]
 fn sums_skip_only_the_counters_that_are_parts_and_count_a_resumed_series_once() {
     use tachometer_engine::columns::{LabelSums, SumOver};
-    let (registry, engine) = stand();
-    let mut over = SumOver::new();
-    over.add("peer", "*");
-    let mut sums = LabelSums::new(&engine.handle(), &over).unwrap();
+    let (registry, engine) = registry_and_engine();
+    let mut sum_over = SumOver::new();
+    sum_over.add("peer", "*");
+    let mut sums = LabelSums::new(&engine.handle(), &sum_over).unwrap();
     for (name, peer) in
         [("own_count", "a"), ("own_count", "b"), ("token_bucket", "a"), ("token_bucket", "b")]
     {
@@ -236,7 +238,7 @@ fn sums_skip_only_the_counters_that_are_parts_and_count_a_resumed_series_once() 
             split,
             family("their_count", [("a", CollectedValue::Counter(total))]),
         ]);
-        let now = sums.of(&engine.refresh());
+        let now = sums.histogram_family(&engine.refresh());
         let is_summed = |name| now.select(name, &[]).next().unwrap().label("peer").is_none();
         assert_eq!(["own_count", "token_bucket", "their_count"].map(is_summed), [true; 3]);
         assert_eq!(["wait_count", "size_count", "size_bucket"].map(is_summed), [false; 3]);
@@ -251,7 +253,7 @@ fn sums_skip_only_the_counters_that_are_parts_and_count_a_resumed_series_once() 
 
 #[test]
 fn a_counter_is_one_series_until_it_falls() {
-    let (registry, engine) = stand();
+    let (registry, engine) = registry_and_engine();
     let mut collected = Collected::new(&registry);
     let identities = [3.0, 3.5, 2e10 + 0.5, f64::NAN, 1e30, f64::NAN, 1.0].map(|value| {
         collected.update(&[family("n_total", [("a", CollectedValue::Counter(value))])]);
@@ -262,14 +264,14 @@ fn a_counter_is_one_series_until_it_falls() {
         series.identity()
     });
     assert_eq!(
-        identities.map(|it| it == identities[0]),
+        identities.map(|identity| identity == identities[0]),
         [true, true, true, true, true, true, false]
     );
 }
 
 #[test]
 fn a_histogram_keeps_its_buckets_and_has_no_detail() {
-    let (registry, engine) = stand();
+    let (registry, engine) = registry_and_engine();
     let mut collected = Collected::new(&registry);
     let identities = [(-0.5, 2), (-0.5, 3), (-0.5, 1), (0.5, 1)].map(|(bound, count)| {
         assert!(collected.update(&[family("score", [("a", histogram(bound, count))])]).is_empty());
@@ -286,7 +288,7 @@ fn a_histogram_keeps_its_buckets_and_has_no_detail() {
 #[test]
 fn histograms_with_different_bounds_keep_their_own() {
     for is_one_table in [true, false] {
-        let (registry, engine) = stand();
+        let (registry, engine) = registry_and_engine();
         let (mut first, mut second) = (Collected::new(&registry), Collected::new(&registry));
         first.update(&[family("size", [("a", histogram(1.0, 2))])]);
         engine.refresh();
@@ -299,21 +301,24 @@ fn histograms_with_different_bounds_keep_their_own() {
                 assert!(first.update(&[family("size", [a])]).is_empty());
             }
             let now = engine.refresh();
-            let buckets = now.select("size_bucket", &[]).map(|it| {
-                it.labels.iter().map(|label| label.1.clone()).collect::<Vec<_>>().join(" ")
+            let buckets = now.select("size_bucket", &[]).map(|series| {
+                series.labels.iter().map(|label| label.1.clone()).collect::<Vec<_>>().join(" ")
             });
             let mut buckets: Vec<_> = buckets.collect();
             buckets.sort();
             assert_eq!(buckets, ["+Inf a", "+Inf b", "1.0 a", "5.0 b"]);
             assert_eq!((now.counter("size_count"), now.gauge("size_sum")), (Ok(5), Ok(-5.0)));
-            assert!(!layout_of(&now, "size_count").1.starts_at_zero(), "it was counted before");
+            assert!(
+                !layout_of(&now, "size_count").1.starts_at_zero(),
+                "the series had a value before it was split"
+            );
         }
     }
 }
 
 #[test]
 fn the_sum_of_a_summary_starts_and_resumes_with_its_count() {
-    let (registry, engine) = stand();
+    let (registry, engine) = registry_and_engine();
     let publisher = Publisher::new(&registry);
     let publish = |sum, count| {
         publisher.publish(&summary(sum, count));
@@ -339,7 +344,7 @@ fn only_duplicates_of_process_metrics_do_not_degrade_monitoring() {
     for (name, help, is_degraded) in
         [("process_open_fds", "Files.", false), ("jobs", "As in \"process_jobs\".", true)]
     {
-        let (registry, engine) = stand();
+        let (registry, engine) = registry_and_engine();
         registry.counter(name, "Mine.").unwrap();
         let publisher = Publisher::new(&registry);
         let family = family(name, [("a", CollectedValue::Gauge(1.0))]);
@@ -365,7 +370,7 @@ fn a_child_can_publish_although_another_thread_did_during_the_fork() {
                 let gauges = gauges(1.0);
                 while !is_done.load(Ordering::Relaxed) {
                     publisher.publish(&gauges);
-                    // Lets the fork have the lock.
+                    // Sleep so that the forking thread can take the lock.
                     std::thread::sleep(std::time::Duration::from_micros(50));
                 }
             });

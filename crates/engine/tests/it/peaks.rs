@@ -32,7 +32,7 @@ fn extremes_are_those_of_every_value_in_the_window_however_often_they_are_read()
     let (mut random, mut value) = (Random::new(3), 0.0);
     let mut seconds: Vec<(Vec<f64>, Vec<u64>)> = Vec::new();
     for second in 0..600 {
-        let (mut held, mut recorded) = (vec![value], Vec::new());
+        let (mut gauge_values, mut recorded) = (vec![value], Vec::new());
         for _ in 0..if second % 100 < 70 { random.below(4) } else { 0 } {
             let change = random.magnitude(50) as f64 / 7.0 * [-1.0, 1.0][random.below(2) as usize];
             if random.below(2) == 0 {
@@ -42,16 +42,17 @@ fn extremes_are_those_of_every_value_in_the_window_however_often_they_are_read()
                 gauge.add(change);
                 value += change;
             }
-            held.push(value);
+            gauge_values.push(value);
             recorded.push(random.magnitude(50));
             sizes.record(recorded[recorded.len() - 1]);
         }
-        seconds.push((held, recorded));
+        seconds.push((gauge_values, recorded));
         clock.advance(Duration::from_secs(1));
         let window = || seconds.iter().rev().take(WINDOW as usize + 1);
-        let held = || window().flat_map(|it| it.0.iter().copied());
-        let expected = [held().fold(value, f64::min), value, held().fold(value, f64::max)];
-        let largest = window().flat_map(|it| it.1.iter().copied()).max().unwrap_or(0);
+        let gauge_values = || window().flat_map(|interval| interval.0.iter().copied());
+        let expected =
+            [gauge_values().fold(value, f64::min), value, gauge_values().fold(value, f64::max)];
+        let largest = window().flat_map(|interval| interval.1.iter().copied()).max().unwrap_or(0);
         for _ in 0..=random.below(3) {
             let now = engine.refresh();
             assert_eq!(queue(&now), expected, "second {second}");

@@ -84,16 +84,16 @@ fn a_static_handle_that_is_refused_still_counts() {
             ("by_peer_total", "3"),
         ] {
             let labels = [("metric", name)];
-            let shown = page::value(&samples, "tachometer_rejected_records_total", &labels);
-            assert_eq!(shown, Some(count), "{name}");
-            let shown = now.rejected_records().iter().find(|(n, _)| n == name).unwrap().1;
-            assert_eq!(shown.to_string(), count, "{name}");
+            let reported = page::value(&samples, "tachometer_rejected_records_total", &labels);
+            assert_eq!(reported, Some(count), "{name}");
+            let reported = now.rejected_records().iter().find(|(n, _)| n == name).unwrap().1;
+            assert_eq!(reported.to_string(), count, "{name}");
         }
     });
 }
 
 /// Records through `count` rejected handles of each type, and through two valid ones.
-fn flood_of_refused_handles(count: usize) {
+fn record_through_refused_handles(count: usize) {
     let registry = Registry::global();
     let good = registry.counter("beside_total", "Beside them.").unwrap();
     let values = registry.histogram("beside", "Beside them.").unwrap();
@@ -134,7 +134,7 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
     own_process(|| {
         let engine = by_hand_with_own_metrics(Registry::global());
         let handles = MAX_REJECTED as u64;
-        flood_of_refused_handles(MAX_REJECTED);
+        record_through_refused_handles(MAX_REJECTED);
         let now = engine.refresh();
         assert!(now.is_complete());
         assert_eq!(now.counter("beside_total").unwrap(), 4 * handles);
@@ -178,8 +178,7 @@ fn registering_a_static_with_an_invalid_name_returns_the_error() {
             ("bad-typed", TYPED.register()),
             ("bad-label", BAD_LABEL.register()),
         ] {
-            let is_named =
-                matches!(&result, Err(Error::InvalidName { name: it, .. }) if it == name);
+            let is_named = matches!(&result, Err(Error::InvalidName { name: reported_name, .. }) if reported_name == name);
             assert!(is_named, "{name}: {result:?}");
         }
     });

@@ -10,14 +10,16 @@ use test_support::own_process;
 
 tachometer::labels! { enum Side("side") { Left = "left", Right = "right" } }
 
-static PLAIN: Histogram = Histogram::new("settings_plain", "Leaves it open.");
-static OWN: Histogram = Histogram::new("settings_own", "Says it.").precision(Precision::Three);
-static NAMED: Histogram =
+static PLAIN: Histogram = Histogram::new("settings_plain", "Default precision.");
+static EXPLICIT: Histogram =
+    Histogram::new("settings_own", "Explicit precision.").precision(Precision::Three);
+static OVERRIDDEN: Histogram =
     Histogram::new("settings_named", "Is overruled.").precision(Precision::Three);
 static SIDES: EnumFamily<Histogram, Side> = EnumFamily::new("settings_sides", "By side.");
 static PEERS: Family<Histogram, 1> = Family::new("settings_peers", "By peer.", ["peer"]);
-static FEW: Family<Counter, 1> = Family::new("settings_few_total", "By peer.", ["peer"]);
-static SOME: Family<Counter, 1> = Family::new("settings_some_total", "By peer.", ["peer"]).limit(3);
+static DEFAULT_LIMIT: Family<Counter, 1> = Family::new("settings_few_total", "By peer.", ["peer"]);
+static EXPLICIT_LIMIT: Family<Counter, 1> =
+    Family::new("settings_some_total", "By peer.", ["peer"]).limit(3);
 
 fn snapshot(registry: &Registry) -> std::sync::Arc<Snapshot> {
     let clock = ManualClock::at(Duration::ZERO);
@@ -41,8 +43,8 @@ fn statics_use_the_settings_of_the_global_registry() {
                 scope.spawn(move || {
                     for value in (1..2_000).map(|at| at * 37 + thread) {
                         PLAIN.record(value);
-                        OWN.record_n(value, 2);
-                        NAMED.clone().record(value);
+                        EXPLICIT.record_n(value, 2);
+                        OVERRIDDEN.clone().record(value);
                         SIDES.at(Side::Left).record(value);
                         SIDES.handle(Side::Right).record(value);
                         PEERS.at(["one"]).record(value);
@@ -52,8 +54,8 @@ fn statics_use_the_settings_of_the_global_registry() {
             }
         });
         for peer in ["a", "b", "c", "d"] {
-            FEW.at([peer]).inc();
-            SOME.at([peer]).inc();
+            DEFAULT_LIMIT.at([peer]).inc();
+            EXPLICIT_LIMIT.at([peer]).inc();
         }
         let snapshot = snapshot(Registry::global());
         let precisions = [
@@ -79,7 +81,7 @@ fn statics_use_the_settings_of_the_global_registry() {
         }
         for (name, limit) in [("settings_few_total", 2), ("settings_some_total", 3)] {
             let series = snapshot.series().filter(|s| s.definition.name == name);
-            assert_eq!(series.count(), limit + 1, "{name}: those, and the overflow series");
+            assert_eq!(series.count(), limit + 1, "{name}: the limit plus the overflow series");
         }
         assert!(Registry::global().rejected().is_empty());
 

@@ -1,4 +1,4 @@
-//! Series leave a family with dynamic labels, and their label values come back.
+//! Removing series from a family with dynamic labels, and reusing their label values.
 
 use std::time::Duration;
 use tachometer::{
@@ -89,14 +89,14 @@ fn a_gauge_that_is_set_after_forget_stays() {
         } else {
             std::thread::scope(|scope| drop(scope.spawn(set)))
         }
-        let shown = [(); 8].map(|()| engine.refresh().gauge_with("m", &[("k", "stays")]).ok());
-        assert_eq!(shown, [Some(0.0); 8], "{same_thread} {snapshots}");
+        let exported = [(); 8].map(|()| engine.refresh().gauge_with("m", &[("k", "stays")]).ok());
+        assert_eq!(exported, [Some(0.0); 8], "{same_thread} {snapshots}");
         assert_eq!(lines(&engine), [r#"m{k="stays"} 0"#]);
     }
 }
 
 #[test]
-fn a_decrement_finds_its_increment_in_the_overflow_series() {
+fn a_decrement_goes_to_the_overflow_series_if_its_increment_did() {
     let by_lookup = |open: &Family<UpDownCounter, 1>, client: &str, n| open.at([client]).add(n);
     let by_handle = |open: &Family<UpDownCounter, 1>, client: &str, n| open.handle([client]).add(n);
     for add in [by_lookup, by_handle] {
@@ -156,7 +156,10 @@ fn a_running_timer_does_not_revive_a_removed_series() {
     }
     drop(timers);
     let now = engine.refresh();
-    assert_eq!(Vec::from_iter(now.series().map(|it| it.label("k").unwrap().to_owned())), ["kept"]);
+    assert_eq!(
+        Vec::from_iter(now.series().map(|series| series.label("k").unwrap().to_owned())),
+        ["kept"]
+    );
     assert_eq!(now.histogram("m").unwrap().count(), 1);
 }
 

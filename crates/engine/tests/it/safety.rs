@@ -29,11 +29,11 @@ fn record_in_every_way(histogram: &Histogram) {
 /// Asserts that the histogram `name` has each of [`VALUES`] exactly `times` times, at `precision`.
 #[track_caller]
 fn assert_values(now: &Snapshot, name: &str, precision: Precision, times: u64) {
-    let seen = now.histogram(name).unwrap();
-    assert_eq!(seen.precision(), precision);
-    assert_eq!(seen.sum(), u128::from(VALUES.iter().sum::<u64>() * times));
-    assert_eq!(seen.buckets().count(), VALUES.len());
-    for ((low, high, count), value) in seen.buckets().zip(VALUES) {
+    let recorded = now.histogram(name).unwrap();
+    assert_eq!(recorded.precision(), precision);
+    assert_eq!(recorded.sum(), u128::from(VALUES.iter().sum::<u64>() * times));
+    assert_eq!(recorded.buckets().count(), VALUES.len());
+    for ((low, high, count), value) in recorded.buckets().zip(VALUES) {
         assert!((low..=high).contains(&value) && count == times, "{count} in {low}..={high}");
     }
 }
@@ -152,7 +152,7 @@ fn an_enum_family_keeps_all_of_the_series_that_it_found() {
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let engine = by_hand_with(&registry, &clock);
-        let idle = || {
+        let expire_idle = || {
             for _ in 0..10 {
                 clock.advance(Duration::from_secs(1));
                 engine.refresh();
@@ -165,7 +165,7 @@ fn an_enum_family_keeps_all_of_the_series_that_it_found() {
         by_text.at(["right"]).inc();
         // The handle outlives the enum family.
         let right = calls().enum_family::<Counter, Side>().unwrap().handle(Side::Right);
-        idle();
+        expire_idle();
         registry.counter("unused_total", "Never counted.").unwrap();
         right.add(77);
         let now = engine.refresh();
@@ -173,7 +173,7 @@ fn an_enum_family_keeps_all_of_the_series_that_it_found() {
         assert_eq!(now.counter_with("calls_total", &[("side", "right")]), Ok(78));
 
         drop(right);
-        idle();
+        expire_idle();
         assert_eq!(engine.refresh().select("calls_total", &[]).count(), 0);
     });
 }
@@ -193,12 +193,12 @@ fn an_enum_family_over_series_in_another_order_is_refused() {
 
 /// A label with an arbitrary index.
 #[derive(Clone, Copy)]
-struct Any(usize);
+struct UncheckedIndex(usize);
 
-impl LabelEnum for Any {
+impl LabelEnum for UncheckedIndex {
     const NAME: &'static str = "any";
     const VALUES: &'static [&'static str] = &["a", "b"];
-    const ALL: &'static [Self] = &[Any(0), Any(1)];
+    const ALL: &'static [Self] = &[UncheckedIndex(0), UncheckedIndex(1)];
     fn index(self) -> usize {
         self.0
     }
@@ -208,13 +208,15 @@ impl LabelEnum for Any {
 fn an_index_out_of_range_records_in_no_series() {
     let registry = Registry::new();
     let metric = |name| registry.metric(name, "Help.");
-    let counters = metric("calls_total").enum_family::<Counter, (Side, Any)>().unwrap();
-    let gauges = metric("level").enum_family::<Gauge, (Any, Side)>().unwrap();
+    let counters = metric("calls_total").enum_family::<Counter, (Side, UncheckedIndex)>().unwrap();
+    let gauges = metric("level").enum_family::<Gauge, (UncheckedIndex, Side)>().unwrap();
     let sizes = metric("sizes").precision(Precision::Three);
-    let sizes = sizes.enum_family::<Histogram, (Side, Any)>().unwrap();
-    let state = registry.state_set::<Any>("state", "Help.").unwrap();
-    state.set(Any(1));
-    for wrong in [2, 3, 1 << (usize::BITS - 24), 1 << (usize::BITS - 1), usize::MAX].map(Any) {
+    let sizes = sizes.enum_family::<Histogram, (Side, UncheckedIndex)>().unwrap();
+    let state = registry.state_set::<UncheckedIndex>("state", "Help.").unwrap();
+    state.set(UncheckedIndex(1));
+    for wrong in
+        [2, 3, 1 << (usize::BITS - 24), 1 << (usize::BITS - 1), usize::MAX].map(UncheckedIndex)
+    {
         for side in [Side::Left, Side::Right] {
             counters.at((side, wrong)).inc();
             counters.handle((side, wrong)).inc();
@@ -246,7 +248,7 @@ fn a_slot_makes_only_a_handle_of_its_own_kind() {
 /// Threads record while one of them registers the handle. The loom model `binding` covers the
 /// orderings that this CPU does not show.
 #[test]
-fn threads_race_for_the_first_record() {
+fn threads_that_race_for_the_first_update_lose_nothing() {
     own_process(|| {
         const THREADS: u64 = 4;
         let handles: Vec<_> = (0..300)

@@ -30,7 +30,7 @@ fn with_histograms(scope: &Registry) -> Stages<Stage> {
     register::<Histogram, _>(scope, "stage_seconds").unwrap()
 }
 
-/// Finishes an operation whose first two stages take this many ticks of the clock each.
+/// Finishes an operation whose first two stages each take `ticks` clock ticks.
 fn finish(writes: &Stages<Stage>, id: u64, ticks: u64) -> Duration {
     let at = |stages: u64| Stamp::from_bits(1 + stages * ticks);
     let mut timer = StageTimer::start_at(at(0));
@@ -73,9 +73,10 @@ fn an_operation_has_its_id_labels_start_and_stages() {
         let disk = snapshot.counter_with("stage_seconds_total", &[("stage", "disk")]);
         assert_eq!(disk, Ok(6_000_000));
         assert_eq!(snapshot.histogram("write_seconds").unwrap().sum(), 8_000_000);
-        let only =
-            |group: &str| snapshot.filtered(|_, labels| labels.iter().any(|it| it.1 == group));
-        assert_eq!((ids(&only("1")), ids(&only("2"))), (vec![], vec![77]));
+        let only_group = |group: &str| {
+            snapshot.filtered(|_, labels| labels.iter().any(|label| label.1 == group))
+        };
+        assert_eq!((ids(&only_group("1")), ids(&only_group("2"))), (vec![], vec![77]));
         assert!(engine.refresh().slowest().is_empty());
     });
 }
@@ -84,7 +85,7 @@ fn an_operation_has_its_id_labels_start_and_stages() {
 fn each_snapshot_has_the_slowest_of_its_interval_without_allocating() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
-    let groups = ["1", "2"].map(|it| with_histograms(&registry.scope([("group", it)]).unwrap()));
+    let groups = ["1", "2"].map(|id| with_histograms(&registry.scope([("group", id)]).unwrap()));
     finish(&groups[0], 0, 0);
     // Each interval is faster than the one before it.
     for limit in [1_000, 100, 10] {
@@ -154,30 +155,31 @@ fn unsuitable_metrics_are_rejected() {
 #[test]
 fn concurrent_operations_stay_whole_and_their_stages_add_up() {
     // The engines of other tests would refine the clock's rate, and so reorder the operations.
-    own_process(stress);
+    own_process(check_concurrent_operations);
 }
 
-fn stress() {
+fn check_concurrent_operations() {
     const THREADS: u64 = 4;
-    const EACH: u64 = 20_000;
+    const OPERATIONS_PER_THREAD: u64 = 20_000;
     let registry = Registry::new();
     let (engine, writes) = (by_hand(&registry), with_histograms(&registry));
-    let mut seen = BTreeSet::new();
+    let mut reported_ids = BTreeSet::new();
     let mut check = |snapshot: &Snapshot| {
         let sum = |name| snapshot.histogram(name).unwrap().sum();
         assert_eq!(sum("write_seconds"), sum("stage_seconds"));
         assert!(snapshot.slowest().len() <= SLOWEST_OPERATIONS);
         for write in snapshot.slowest() {
-            let nanos = Vec::from_iter(write.stages().map(|(_, took)| took.as_nanos() as u64));
+            let nanos =
+                Vec::from_iter(write.stages().map(|(_, stage_time)| stage_time.as_nanos() as u64));
             let expected = Stamp::from_bits(write.id() * 1_000).ns_since(Stamp::from_bits(0));
             assert_eq!(nanos, [expected, expected, 0], "{write:?}");
-            assert!(seen.insert(write.id()), "{write:?} appears twice");
+            assert!(reported_ids.insert(write.id()), "{write:?} appears twice");
         }
     };
     thread::scope(|threads| {
         let writes = &writes;
         let work = |first: u64| {
-            let ids = (0..EACH).map(move |step| first + step * THREADS);
+            let ids = (0..OPERATIONS_PER_THREAD).map(move |step| first + step * THREADS);
             threads.spawn(move || ids.for_each(|id| _ = finish(writes, id, id * 1_000)))
         };
         let workers = Vec::from_iter((1..=THREADS).map(work));
@@ -186,6 +188,6 @@ fn stress() {
         }
     });
     check(&engine.refresh());
-    let slowest = seen.iter().rev().take(SLOWEST_OPERATIONS).copied();
-    assert!(slowest.eq((1..=THREADS * EACH).rev().take(SLOWEST_OPERATIONS)));
+    let slowest = reported_ids.iter().rev().take(SLOWEST_OPERATIONS).copied();
+    assert!(slowest.eq((1..=THREADS * OPERATIONS_PER_THREAD).rev().take(SLOWEST_OPERATIONS)));
 }

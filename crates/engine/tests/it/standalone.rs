@@ -11,7 +11,7 @@ const NO_LABELS: &[&str] = &[];
 #[test]
 fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
     own_process(|| {
-        // Takes the slots whose series start out dense.
+        // Use up the slots that start out dense, so that the counters below start out sparse.
         let bounds = (0..20_000).map(f64::from).collect();
         let _filler = Metric::series_of(Type::Histogram(bounds), (), NO_LABELS);
         // The first counters may fill a gap below the histogram.

@@ -19,14 +19,14 @@ fn engine(clock: &ManualClock) -> Engine {
 }
 
 /// A thread that keeps a group open until `end` is called.
-struct Holder {
+struct Straggler {
     thread: JoinHandle<()>,
     id: u32,
     end: Sender<()>,
 }
 
-impl Holder {
-    fn begin(name: &str) -> Holder {
+impl Straggler {
+    fn begin(name: &str) -> Straggler {
         let ((end, ended), (id_sender, id_receiver)) = (channel(), channel());
         let run = move || {
             let _group = group();
@@ -34,7 +34,7 @@ impl Holder {
             ended.recv().unwrap_err();
         };
         let thread = Builder::new().name(name.to_owned()).spawn(run).unwrap();
-        Holder { thread, id: id_receiver.recv().unwrap(), end }
+        Straggler { thread, id: id_receiver.recv().unwrap(), end }
     }
 
     fn end(self) {
@@ -50,7 +50,7 @@ fn thread_id() -> u32 {
 }
 
 fn names(now: &Snapshot) -> Vec<&str> {
-    now.stragglers().iter().map(|one| one.name.as_str()).collect()
+    now.stragglers().iter().map(|straggler| straggler.name.as_str()).collect()
 }
 
 /// Returns how long threads called `name` have delayed snapshots.
@@ -64,13 +64,13 @@ fn a_straggler_is_named_until_it_resumes() {
         let clock = ManualClock::at(Duration::ZERO);
         let engine = engine(&clock);
         assert_eq!(engine.refresh().stragglers(), []);
-        let applier = Holder::begin("applier");
+        let applier = Straggler::begin("applier");
         clock.advance(SECOND);
         let now = engine.refresh();
         assert_eq!((now.moving_shards(), names(&now)), (1, vec!["applier"]));
         assert_eq!((now.stragglers()[0].thread, now.stragglers()[0].since), (applier.id, SECOND));
         // A second straggler, whose name needs escaping.
-        let other = Holder::begin("a \"b\"\n\\");
+        let other = Straggler::begin("a \"b\"\n\\");
         clock.advance(SECOND);
         let now = engine.refresh();
         assert_eq!(names(&now), ["applier", "a \"b\"\n\\"]);
@@ -128,10 +128,10 @@ fn a_straggler_keeps_its_name_after_a_rename_or_exit() {
         std::thread::spawn(|| std::mem::forget(group())).join().unwrap();
         assert_eq!(names(&engine.refresh()), ["first", "unknown"]);
         // Only some of many stragglers are named.
-        let many: Vec<_> = (0..10).map(|_| Holder::begin("many")).collect();
+        let many: Vec<_> = (0..10).map(|_| Straggler::begin("many")).collect();
         let now = engine.refresh();
         assert_eq!((now.moving_shards(), now.stragglers().len()), (12, 8));
-        many.into_iter().for_each(Holder::end);
+        many.into_iter().for_each(Straggler::end);
     });
 }
 
@@ -141,9 +141,10 @@ fn a_forked_child_reports_its_own_thread_id() {
         drop(group());
         let end = in_child(|| {
             let _group = group();
-            let look = || engine(&ManualClock::at(SECOND)).refresh().stragglers().to_vec();
-            let seen = std::thread::spawn(look).join().unwrap();
-            assert_eq!((seen.len(), seen[0].thread), (1, thread_id()));
+            let read_stragglers =
+                || engine(&ManualClock::at(SECOND)).refresh().stragglers().to_vec();
+            let reported = std::thread::spawn(read_stragglers).join().unwrap();
+            assert_eq!((reported.len(), reported[0].thread), (1, thread_id()));
         });
         assert_eq!(end, End::Well);
     });
@@ -151,24 +152,24 @@ fn a_forked_child_reports_its_own_thread_id() {
 
 #[test]
 fn a_lasting_delay_is_logged_when_it_starts_and_ends() {
-    let Some(log) = stderr_of(hold_up_briefly_and_then_for_long) else { return };
+    let Some(log) = stderr_of(delay_briefly_and_then_for_long) else { return };
     let lines: Vec<_> = log.lines().filter(|line| line.starts_with("tachometer: ")).collect();
-    let [began, over] = lines[..] else { panic!("{log}") };
+    let [start_line, end_line] = lines[..] else { panic!("{log}") };
     let prefix = "tachometer: snapshots are incomplete because these threads have not finished an update or closed a group: ";
-    assert!(began.starts_with(&format!("{prefix}\"a\\\"b\\n\" (")), "{began}");
-    assert_eq!(over, "tachometer: threads no longer delay snapshots");
+    assert!(start_line.starts_with(&format!("{prefix}\"a\\\"b\\n\" (")), "{start_line}");
+    assert_eq!(end_line, "tachometer: threads no longer delay snapshots");
 }
 
-fn hold_up_briefly_and_then_for_long() {
+fn delay_briefly_and_then_for_long() {
     let clock = ManualClock::at(Duration::ZERO);
     let engine = engine(&clock);
     // A brief delay is normal on a busy machine, and is not logged.
-    let short = Holder::begin("short");
+    let short = Straggler::begin("short");
     assert!(!engine.refresh().is_complete());
     short.end();
     clock.advance(SECOND);
     assert!(engine.refresh().is_complete());
-    let long = Holder::begin("a\"b\n");
+    let long = Straggler::begin("a\"b\n");
     for _ in 0..5 {
         assert!(!engine.refresh().is_complete());
         clock.advance(SECOND);

@@ -1,11 +1,11 @@
-//! Summaries: their quantiles, their window, and their lines on a text page.
+//! Summaries: their quantiles, their window, and their lines in the text format.
 
 use std::time::Duration;
 use tachometer::{ManualClock, Registry, SummarySettings};
 use test_support::{by_hand, by_hand_with, page_of};
 
 #[test]
-fn a_summary_is_one_family_on_the_page() {
+fn a_summary_is_one_family_in_the_text_format() {
     let registry = Registry::new();
     let settings = SummarySettings::new().quantiles(&[0.0, 0.5, 1.0]);
     let scope = registry.scope([("peer", "a")]).unwrap();

@@ -28,8 +28,8 @@ fn a_group_shows_its_final_values_once_and_is_then_gone() {
     for unregister in [by_scope, by_bundle] {
         let registry = Registry::new();
         let engine = by_hand(&registry);
-        let stays = RaftMetrics::register(&group(&registry, "a")).unwrap();
-        stays.commit_latency.record(5);
+        let remaining = RaftMetrics::register(&group(&registry, "a")).unwrap();
+        remaining.commit_latency.record(5);
         let others = engine.refresh().len();
         let raft = RaftMetrics::register(&group(&registry, "b")).unwrap();
         let peer = raft.peer("2");
@@ -58,8 +58,8 @@ fn dropping_handles_and_scopes_removes_nothing() {
     RaftMetrics::register(&group(&registry, "a")).unwrap().commit_index.set(10.0);
     registry.unregister();
     group(&registry, "").unregister();
-    let shown = [(); 5].map(|()| engine.refresh().gauge("raft_commit_index").ok());
-    assert_eq!(shown, [Some(10.0); 5]);
+    let exported = [(); 5].map(|()| engine.refresh().gauge("raft_commit_index").ok());
+    assert_eq!(exported, [Some(10.0); 5]);
 }
 
 #[test]
@@ -70,16 +70,19 @@ fn a_scope_includes_every_view_that_has_its_labels() {
         let node = registry.scope([("node", node)]).unwrap();
         HotStuffMetrics::register(&group(&node, name)).unwrap();
     }
-    let each = engine.refresh().len() / 4;
-    let left = |unregistered: Registry| {
+    let series_per_bundle = engine.refresh().len() / 4;
+    let bundles_left_after = |unregistered: Registry| {
         unregistered.unregister();
         engine.refresh();
         let now = engine.refresh();
-        ["a", "b", "ab"].map(|name| series_of(&now, name) as f64 / each as f64)
+        ["a", "b", "ab"].map(|name| series_of(&now, name) as f64 / series_per_bundle as f64)
     };
-    assert_eq!(left(registry.scope([("node", "2"), ("group", "b")]).unwrap()), [2.0, 1.0, 1.0]);
-    assert_eq!(left(group(&registry, "a")), [0.0, 1.0, 1.0]);
-    assert_eq!(left(registry.scope([("node", "1")]).unwrap()), [0.0; 3]);
+    assert_eq!(
+        bundles_left_after(registry.scope([("node", "2"), ("group", "b")]).unwrap()),
+        [2.0, 1.0, 1.0]
+    );
+    assert_eq!(bundles_left_after(group(&registry, "a")), [0.0, 1.0, 1.0]);
+    assert_eq!(bundles_left_after(registry.scope([("node", "1")]).unwrap()), [0.0; 3]);
     assert_eq!(registered_names(&registry), [""; 0]);
 }
 
@@ -124,13 +127,13 @@ fn registering_again_before_the_next_snapshot_loses_nothing() {
         let wait = scope.metric("wait_seconds", "Wait.").unit(Unit::Seconds).histogram().unwrap();
         wait.record_duration(Duration::from_nanos(value));
     }
-    let shown = [(); 3].map(|()| {
+    let exported = [(); 3].map(|()| {
         let now = engine.refresh();
         let wait = now.histogram("wait_seconds").unwrap().sum();
         (now.len(), now.counter("sent_total").unwrap(), wait, now.gauge("level").unwrap())
     });
     let live = (3, 4_000, 4_000, 4_000.0);
-    assert_eq!(shown, [(3, 321, 321, 4_000.0), live, live]);
+    assert_eq!(exported, [(3, 321, 321, 4_000.0), live, live]);
 }
 
 #[test]
@@ -166,8 +169,8 @@ fn a_callback_is_called_once_more_and_dropped() {
 
 #[test]
 fn the_destructor_of_a_callback_may_use_the_registry() {
-    struct Registers(Registry);
-    impl Drop for Registers {
+    struct RegistersOnDrop(Registry);
+    impl Drop for RegistersOnDrop {
         fn drop(&mut self) {
             self.0.counter("dropped_total", "Dropped.").unwrap().inc();
         }
@@ -175,7 +178,8 @@ fn the_destructor_of_a_callback_may_use_the_registry() {
     let registry = Registry::new();
     let add_and_remove = || {
         let scope = group(&registry, "a");
-        let (gauge, collector) = (Registers(registry.clone()), Registers(registry.clone()));
+        let (gauge, collector) =
+            (RegistersOnDrop(registry.clone()), RegistersOnDrop(registry.clone()));
         let read = move || std::hint::black_box(&gauge).0.constant_labels().len() as f64;
         scope.metric("level", "Level.").gauge_from(read).unwrap();
         scope.before_snapshots(move || _ = std::hint::black_box(&collector));
@@ -194,18 +198,18 @@ fn the_destructor_of_a_callback_may_use_the_registry() {
 fn a_collector_stops_with_its_handle_or_its_scope() {
     let registry = Registry::new();
     let (engine, calls) = (by_hand(&registry), Arc::new(AtomicU64::new(0)));
-    let adds = |n| {
+    let adder = |n| {
         let calls = calls.clone();
         move || _ = calls.fetch_add(n, Ordering::Relaxed)
     };
-    let called = || (engine.refresh(), calls.swap(0, Ordering::Relaxed)).1;
-    let collector = registry.add_collector(adds(1));
-    group(&registry, "a").before_snapshots(adds(10));
-    assert_eq!(called(), 11);
+    let refresh_and_sum_calls = || (engine.refresh(), calls.swap(0, Ordering::Relaxed)).1;
+    let collector = registry.add_collector(adder(1));
+    group(&registry, "a").before_snapshots(adder(10));
+    assert_eq!(refresh_and_sum_calls(), 11);
     collector.unregister();
-    assert_eq!(called(), 10);
+    assert_eq!(refresh_and_sum_calls(), 10);
     group(&registry, "a").unregister();
-    assert_eq!((called(), Arc::strong_count(&calls)), (0, 1));
+    assert_eq!((refresh_and_sum_calls(), Arc::strong_count(&calls)), (0, 1));
 }
 
 #[test]
@@ -233,12 +237,13 @@ fn every_update_before_an_unregistration_is_in_some_snapshot() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let (mut latest, mut total) = (None, 0);
-    let mut take = || {
+    let mut count_increase = || {
         let now = engine.refresh();
-        let identity = now.columns().layout.series().next().map(|(_, it)| it.identity());
+        let identity = now.columns().layout.series().next().map(|(_, series)| series.identity());
         let value = now.counter("sent_total").unwrap_or(0);
-        let earlier = latest.replace((identity, value)).filter(|it| it.0 == identity);
-        total += value - earlier.map_or(0, |it| it.1);
+        let earlier =
+            latest.replace((identity, value)).filter(|(previous, _)| *previous == identity);
+        total += value - earlier.map_or(0, |(_, value)| value);
     };
     std::thread::scope(|threads| {
         let worker = threads.spawn(|| {
@@ -249,11 +254,11 @@ fn every_update_before_an_unregistration_is_in_some_snapshot() {
             }
         });
         while !worker.is_finished() {
-            take();
+            count_increase();
         }
     });
     for _ in 0..3 {
-        take();
+        count_increase();
     }
     assert_eq!(total, 3 * ROUNDS);
 }
@@ -264,10 +269,11 @@ fn unregistered_groups_leak_no_slots_or_names() {
         let registry = Registry::new();
         let next_slots = || {
             // No range of this length is ever freed, so it begins after all slots that were used.
-            [Class::Scalar, Class::Histogram(2)].map(|it| locks::setup().allot(it, 9).unwrap().slot)
+            [Class::Scalar, Class::Histogram(2)]
+                .map(|class| locks::setup().allot(class, 9).unwrap().slot)
         };
         let engine = by_hand(&registry);
-        let come_and_go = |ids: std::ops::Range<usize>| {
+        let add_and_remove_groups = |ids: std::ops::Range<usize>| {
             for id in ids {
                 let scope = group(&registry, &id.to_string());
                 let raft = RaftMetrics::register(&scope).unwrap();
@@ -280,9 +286,9 @@ fn unregistered_groups_leak_no_slots_or_names() {
                 engine.refresh();
             }
         };
-        come_and_go(0..10);
+        add_and_remove_groups(0..10);
         let before = next_slots();
-        come_and_go(10..60);
+        add_and_remove_groups(10..60);
         assert_eq!(next_slots(), before.map(|slot| slot + 9));
         assert_eq!((engine.refresh().len(), registered_names(&registry).len()), (0, 0));
     });

@@ -7,19 +7,19 @@ use test_support::own_process;
 
 /// Repeats `record` in groups on two threads. `groups_in` checks a snapshot, and returns the number
 /// of groups in it.
-fn check(
+fn check_groups_are_atomic(
     registry: &Registry,
     record: impl Fn(&Group) + Sync,
     groups_in: impl Fn(&Snapshot) -> u64,
 ) {
     let engine = Engine::builder().registry(registry).interval(NEVER).cut_timeout(NEVER);
     let engine = engine.start().unwrap();
-    let made = while_running(3, &|| record(&group()), |_| {
+    let groups_recorded = while_running(3, &|| record(&group()), |_| {
         let now = engine.refresh();
         assert!(now.is_complete(), "{:?}", now.stragglers());
         groups_in(&now);
     });
-    assert_eq!(groups_in(&engine.refresh()), made);
+    assert_eq!(groups_in(&engine.refresh()), groups_recorded);
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn batches() {
                 group.add(&batches, 1);
                 group.record_all(&sizes, &values);
             };
-            check(&registry, record, |now| {
+            check_groups_are_atomic(&registry, record, |now| {
                 let batches = now.counter("batches_total").unwrap();
                 assert_eq!(now.histogram("sizes").unwrap().count(), batches * len as u64);
                 batches
@@ -62,7 +62,7 @@ fn separate_updates_of_every_kind() {
                 spent.add(0.5);
             }
         };
-        check(&registry, record, |now| {
+        check_groups_are_atomic(&registry, record, |now| {
             let jobs = now.counter("jobs_total").unwrap();
             let sizes = now.histogram("sizes").unwrap();
             assert_eq!((sizes.count(), sizes.sum()), (3 * jobs, u128::from(23 * jobs)));

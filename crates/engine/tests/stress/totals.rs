@@ -30,7 +30,7 @@ fn handles_read_every_finished_update_once() {
             scores.record(0.25);
         };
         let mut before = [0; 5];
-        let made = while_running(100, &step, |finished| {
+        let steps = while_running(100, &step, |finished| {
             let now = read();
             let started = started.load(Ordering::SeqCst);
             for (now, before) in now.into_iter().zip(before) {
@@ -39,12 +39,12 @@ fn handles_read_every_finished_update_once() {
             }
             before = now;
         });
-        assert_eq!(read(), [made; 5]);
+        assert_eq!(read(), [steps; 5]);
     });
 }
 
 /// While threads record, series that are registered and unregistered between two snapshots are
-/// added to the exported one.
+/// added to the series that the next snapshot exports.
 #[test]
 fn series_that_are_registered_again_lose_nothing() {
     own_process(|| {

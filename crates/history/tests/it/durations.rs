@@ -10,7 +10,7 @@ use test_support::loopback::PATIENCE;
 /// Records 3 s as an integer in each of `integers` snapshots, then 250 ms in each of eight. Returns
 /// the count and the sum in seconds of a window over all of that, and the latest sum that PromQL
 /// sees.
-fn after(integers: u64) -> (u64, f64, f64) {
+fn totals_after_integers(integers: u64) -> (u64, f64, f64) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = by_hand_with(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();
@@ -38,27 +38,27 @@ fn after(integers: u64) -> (u64, f64, f64) {
         )
         .unwrap();
     let Answer::Vector(found) = &answer else { panic!("{answer:?}") };
-    let [one] = &found[..] else { panic!("{answer:?}") };
-    let Sample::Float(latest) = one.value else { panic!("{answer:?}") };
+    let [sample] = &found[..] else { panic!("{answer:?}") };
+    let Sample::Float(latest) = sample.value else { panic!("{answer:?}") };
     (window.count().unwrap(), window.sum().unwrap() as f64 / 1e9, latest)
 }
 
 #[test]
 fn durations_are_stored_with_their_fractions() {
-    assert_eq!(after(0), (8, 2.0, 2.0));
+    assert_eq!(totals_after_integers(0), (8, 2.0, 2.0));
 }
 
 /// The snapshot that changes the unit is the baseline for later ones, so windows omit its increase.
 #[test]
 fn earlier_integers_are_not_counted_twice() {
-    assert_eq!(after(4), (4 + 7, 12.0 + 1.75, 12.0 + 2.0));
+    assert_eq!(totals_after_integers(4), (4 + 7, 12.0 + 1.75, 12.0 + 2.0));
 }
 
 #[test]
 fn stored_durations_keep_their_length_after_a_restart() {
     let folder = test_support::http::tools::folder("history-durations");
     let quarter = Duration::from_millis(250);
-    for (began, records) in [(1_700_000_000, true), (1_700_000_020, false)] {
+    for (began, should_record) in [(1_700_000_000, true), (1_700_000_020, false)] {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(began)));
         let engine = by_hand_with(&registry, &clock);
         let names = ["wait_seconds", "wait_ms"];
@@ -66,7 +66,7 @@ fn stored_durations_keep_their_length_after_a_restart() {
         let history = History::builder().directory(&folder).start(&engine).unwrap();
         history.loaded(PATIENCE).unwrap();
         for _ in 0..10 {
-            for wait in waits.iter().filter(|_| records) {
+            for wait in waits.iter().filter(|_| should_record) {
                 wait.record_duration(quarter);
             }
             clock.advance(Duration::from_secs(1));

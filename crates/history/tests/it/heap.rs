@@ -1,4 +1,5 @@
-//! Checks that a query does not discard heap memory behind the back of the application's allocator.
+//! Checks that a query does not discard heap memory without going through the application's
+//! allocator.
 //!
 //! The functions below replace the C library's for this test binary. They count the calls that Rust
 //! code makes, not those inside the C library.
@@ -13,18 +14,18 @@ use test_support::by_hand_with;
 use test_support::own_process;
 
 /// All calls of `madvise`.
-static ADVICE: AtomicUsize = AtomicUsize::new(0);
+static MADVISE_CALLS: AtomicUsize = AtomicUsize::new(0);
 /// Calls that discard memory.
 static DISCARDS: AtomicUsize = AtomicUsize::new(0);
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn madvise(at: *mut c_void, bytes: usize, advice: c_int) -> c_int {
-    ADVICE.fetch_add(1, Relaxed);
+unsafe extern "C" fn madvise(address: *mut c_void, bytes: usize, advice: c_int) -> c_int {
+    MADVISE_CALLS.fetch_add(1, Relaxed);
     if [libc::MADV_DONTNEED, libc::MADV_FREE].contains(&advice) {
         DISCARDS.fetch_add(1, Relaxed);
     }
     // SAFETY: this forwards the caller's arguments unchanged.
-    unsafe { libc::syscall(libc::SYS_madvise, at, bytes, advice) as c_int }
+    unsafe { libc::syscall(libc::SYS_madvise, address, bytes, advice) as c_int }
 }
 
 #[unsafe(no_mangle)]
@@ -39,7 +40,7 @@ extern "C" fn malloc_trim(_pad: usize) -> c_int {
 fn a_large_query_discards_no_heap_memory() {
     own_process(|| {
         let (registry, clock) =
-            (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
+            (Registry::new(), ManualClock::address(Duration::from_secs(1_700_000_000)));
         for queue in 0..120 {
             let depth = registry.metric("depth", "Depth.").label("queue", queue.to_string());
             depth.gauge().unwrap().set(1.0);
@@ -57,7 +58,10 @@ fn a_large_query_discards_no_heap_memory() {
         let Answer::Matrix(lines) = answer else { panic!("a range query returns a matrix") };
         assert_eq!(lines.iter().map(|line| line.floats.len()).sum::<usize>(), 120 * 10_001);
         drop(lines);
-        assert!(ADVICE.load(Relaxed) > 0, "the library's advice on its own arenas is counted");
+        assert!(
+            MADVISE_CALLS.load(Relaxed) > 0,
+            "the library's advice on its own arenas is counted"
+        );
         assert_eq!(DISCARDS.load(Relaxed), 0);
     });
 }

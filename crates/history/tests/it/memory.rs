@@ -49,15 +49,15 @@ fn measure(max_bytes: usize, generations: u64) -> (usize, usize) {
     let histograms: Vec<Histogram> = (0..10).map(wait).collect();
     let history = History::builder().max_bytes(max_bytes).start(&engine).unwrap();
     for step in 0..generations {
-        for (one, at) in counters.iter().zip(0..) {
-            one.add(step * step % 1_009 * at);
+        for (series, at) in counters.iter().zip(0..) {
+            series.add(step * step % 1_009 * at);
         }
-        for (one, at) in gauges.iter().zip(0..) {
-            one.set((step * step % 1_009 * at) as f64 / 8.0);
+        for (series, at) in gauges.iter().zip(0..) {
+            series.set((step * step % 1_009 * at) as f64 / 8.0);
         }
-        for (one, at) in histograms.iter().zip(1..) {
-            for more in 0..10 {
-                one.record(at * 100_000 + (step * 31 + more * 97) % 1_009 * 1_000);
+        for (series, at) in histograms.iter().zip(1..) {
+            for observation in 0..10 {
+                series.record(at * 100_000 + (step * 31 + observation * 97) % 1_009 * 1_000);
             }
         }
         clock.advance(Duration::from_secs(5));
@@ -73,9 +73,9 @@ fn measure(max_bytes: usize, generations: u64) -> (usize, usize) {
 /// The bytes per series after a day of snapshots 15 s apart, including both tiers, names and
 /// labels. This is the peak while the day's last two blocks grow and are compressed.
 fn bytes_per_series_after_a_day<T>(
-    many: usize,
-    make: impl Fn(tachometer::MetricBuilder<'_>) -> T,
-    mut each: impl FnMut(&T, &mut Random),
+    series_count: usize,
+    register: impl Fn(tachometer::MetricBuilder<'_>) -> T,
+    mut update: impl FnMut(&T, &mut Random),
 ) -> usize {
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
@@ -83,19 +83,19 @@ fn bytes_per_series_after_a_day<T>(
     let engine = builder.start().unwrap();
     let named =
         |at: usize| registry.metric("test_seconds", "Of a test.").label("at", at.to_string());
-    let all: Vec<T> = (0..many).map(|at| make(named(at))).collect();
+    let all: Vec<T> = (0..series_count).map(|at| register(named(at))).collect();
     let history = History::builder().start(&engine).unwrap();
     let random = &mut Random(88_172_645_463_325_252);
-    let mut most = 0;
+    let mut peak_bytes = 0;
     for step in 0..5_760 {
-        for one in &all {
-            each(one, random);
+        for series in &all {
+            update(series, random);
         }
         clock.advance(Duration::from_secs(15));
         engine.refresh();
-        most = most.max(if step >= 5_760 - 480 { history.bytes() } else { 0 });
+        peak_bytes = peak_bytes.max(if step >= 5_760 - 480 { history.bytes() } else { 0 });
     }
-    most / many
+    peak_bytes / series_count
 }
 
 /// A deterministic random number generator.
@@ -121,23 +121,25 @@ fn a_day_of_history_stays_within_the_size_per_series() {
         let counter = bytes_per_series_after_a_day(
             20,
             |metric| metric.counter().unwrap(),
-            |one: &Counter, random| one.add((1_000.0 + 32.0 * random.normal()) as u64),
+            |series: &Counter, random| series.add((1_000.0 + 32.0 * random.normal()) as u64),
         );
         assert!(counter <= 12 << 10, "{counter} bytes a counter");
         eprintln!("counter {counter}");
         let gauge = bytes_per_series_after_a_day(
             20,
             |metric| metric.gauge().unwrap(),
-            |one: &Gauge, random| one.set((4_000.0 + 500.0 * random.normal()).round() / 100.0),
+            |series: &Gauge, random| {
+                series.set((4_000.0 + 500.0 * random.normal()).round() / 100.0)
+            },
         );
         eprintln!("gauge {gauge}");
         assert!(gauge <= 12 << 10, "{gauge} bytes a noisy gauge");
         let histogram = bytes_per_series_after_a_day(
             10,
             |metric| metric.unit(Unit::Nanoseconds).histogram().unwrap(),
-            |one: &Histogram, random| {
+            |series: &Histogram, random| {
                 for _ in 0..10 {
-                    one.record((400_000.0 * (0.5 * random.normal()).exp()) as u64);
+                    series.record((400_000.0 * (0.5 * random.normal()).exp()) as u64);
                 }
             },
         );
@@ -180,7 +182,7 @@ fn a_refused_query_allocates_little() {
         assert!(peak < 8 << 20, "{peak} bytes");
         // A large result that fits is complete.
         let result = query.range(&history, (now, now + 2_099), 1, &settings);
-        let Ok(Answer::Matrix(ranges)) = result else { panic!("it fits") };
+        let Ok(Answer::Matrix(ranges)) = result else { panic!("the result must fit") };
         assert_eq!(ranges.iter().map(|range| range.floats.len()).sum::<usize>(), 400 * 2_100);
     });
 }

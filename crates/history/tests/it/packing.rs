@@ -12,18 +12,18 @@ use tachometer_history::formats::{
 /// Generates either nearby buckets with small counts, or scattered ones with counts of any size.
 fn part() -> impl Strategy<Value = Part> {
     let near = (0u32..400, 1u64..6);
-    let far = (any::<u32>(), (any::<u64>(), 0u32..64).prop_map(|(n, by)| (n >> by).max(1)));
+    let far = (any::<u32>(), (any::<u64>(), 0u32..64).prop_map(|(n, shift)| (n >> shift).max(1)));
     let buckets = prop_oneof![
         4 => btree_map(near.0, near.1, 0..40).boxed(),
         1 => btree_map(far.0, far.1, 0..12).boxed(),
     ];
     (buckets, any::<u128>(), 0u32..128)
-        .prop_map(|(buckets, sum, by)| (buckets.into_iter().collect(), sum >> by))
+        .prop_map(|(buckets, sum, shift)| (buckets.into_iter().collect(), sum >> shift))
 }
 
-/// Maps the ordinals into the valid range, and caps each count at `most`.
-fn fit(figures: u8, (found, sum): Part, most: u64) -> Part {
-    let place = |(ordinal, count): (u32, u64)| (ordinal % buckets(figures), count.min(most));
+/// Maps the ordinals into the valid range, and caps each count at `max_count`.
+fn normalize(figures: u8, (found, sum): Part, max_count: u64) -> Part {
+    let place = |(ordinal, count): (u32, u64)| (ordinal % buckets(figures), count.min(max_count));
     let found: BTreeMap<_, _> = found.into_iter().map(place).collect();
     (found.into_iter().collect(), sum)
 }
@@ -68,8 +68,8 @@ fn repetitive_histograms_compress_well() {
     let rows: Vec<_> = (0..240).map(|row| (row, all(1))).collect();
     let bytes = round_trip(1, None, &rows, true).expect("few values");
     assert!(bytes < 600, "{bytes} bytes");
-    let alone = round_trip(1, Some(&all(1_000)), &[], true).expect("few values");
-    assert!(alone < 40, "{alone} bytes");
+    let base_only = round_trip(1, Some(&all(1_000)), &[], true).expect("few values");
+    assert!(base_only < 40, "{base_only} bytes");
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn the_dense_encoding_rejects_counts_above_its_limits() {
     }
 }
 
-fn numbers(values: &[u64], floats: bool) -> usize {
+fn round_trip_numbers(values: &[u64], floats: bool) -> usize {
     let bytes = pack_numbers(values, floats);
     assert_eq!(unpack_numbers(&bytes, values.len()), values, "{floats}");
     bytes.len()
@@ -96,21 +96,21 @@ fn numbers(values: &[u64], floats: bool) -> usize {
 
 #[test]
 fn regular_numbers_compress_well() {
-    assert!(numbers(&[u64::MAX; 240], false) < 20);
+    assert!(round_trip_numbers(&[u64::MAX; 240], false) < 20);
     let all = |number: &dyn Fn(u64) -> u64| (0..240).map(number).collect::<Vec<_>>();
-    assert!(numbers(&all(&|at| 7 + 15_000 * at), false) < 12);
+    assert!(round_trip_numbers(&all(&|at| 7 + 15_000 * at), false) < 12);
     let pages = all(&|at| ((at * at % 16 * 4096) as f64).to_bits());
-    assert!(numbers(&pages, true) <= 240 / 2 + 12, "16 pages take 4 bits each");
+    assert!(round_trip_numbers(&pages, true) <= 240 / 2 + 12, "16 pages take 4 bits each");
     let steps = |at: u64| (0..=at).map(|at| at * at % 31).sum::<u64>() + 1_000_000 - 15 * at;
     let walk = all(&|at| ((steps(at) * 4096) as f64).to_bits());
-    assert!(numbers(&walk, true) <= 240 * 6 / 8 + 16, "steps of a few pages");
+    assert!(round_trip_numbers(&walk, true) <= 240 * 6 / 8 + 16, "steps of a few pages");
     let percent = all(&|at| ((at * 37 % 256) as f64 / 100.0).to_bits());
-    assert!(numbers(&percent, true) <= 240 + 12, "256 hundredths take 8 bits each");
+    assert!(round_trip_numbers(&percent, true) <= 240 + 12, "256 hundredths take 8 bits each");
 }
 
 #[test]
 fn special_floats_round_trip_exactly() {
-    let odd = [
+    let special = [
         0.0,
         -0.0,
         f64::NAN,
@@ -122,13 +122,17 @@ fn special_floats_round_trip_exactly() {
         9e15,
         1e16,
     ];
-    for pair in odd.iter().flat_map(|a| odd.iter().map(move |b| [a.to_bits(), b.to_bits()])) {
-        numbers(&pair, true);
+    for pair in special.iter().flat_map(|a| special.iter().map(move |b| [a.to_bits(), b.to_bits()]))
+    {
+        round_trip_numbers(&pair, true);
     }
-    numbers(&[0x7ff0_0000_0000_0002, 1f64.to_bits()], true);
+    round_trip_numbers(&[0x7ff0_0000_0000_0002, 1f64.to_bits()], true);
     for floats in [true, false] {
-        numbers(&[], floats);
-        numbers(&[0, u64::MAX, 1, u64::MAX / 2, 0, 1 << 63, 0, 1 << 63, 1 << 62], floats);
+        round_trip_numbers(&[], floats);
+        round_trip_numbers(
+            &[0, u64::MAX, 1, u64::MAX / 2, 0, 1 << 63, 0, 1 << 63, 1 << 62],
+            floats,
+        );
     }
 }
 
@@ -139,16 +143,16 @@ proptest! {
     fn histograms_round_trip(
         figures in 0u8..3,
         base in proptest::option::of(part()),
-        apart in prop_oneof![0u32..3, 3u32..20],
+        max_gap in prop_oneof![0u32..3, 3u32..20],
         rows in vec((any::<u32>(), part()), 0..40),
-        most in prop_oneof![Just(1u64 << 24), Just(3)],
+        max_count in prop_oneof![Just(1u64 << 24), Just(3)],
         dense in any::<bool>(),
     ) {
-        let base = base.map(|base| fit(figures, base, 1 << 40));
+        let base = base.map(|base| normalize(figures, base, 1 << 40));
         let mut at = 0;
         let rows = rows.into_iter().map(|(gap, part)| {
-            at += 1 + gap % (apart + 1);
-            (at, fit(figures, part, most))
+            at += 1 + gap % (max_gap + 1);
+            (at, normalize(figures, part, max_count))
         });
         let rows: Vec<_> = rows.filter(|row| row.0 < 240).collect();
         prop_assert!(round_trip(figures, base.as_ref(), &rows, dense).is_some());
@@ -161,9 +165,9 @@ proptest! {
         scale in 0i32..8,
     ) {
         let values: Vec<u64> = values.into_iter().map(|(value, shift)| value >> shift).collect();
-        numbers(&values, floats);
+        round_trip_numbers(&values, floats);
         let decimals = values.iter().map(|value| (*value as f64 / 10f64.powi(scale)).to_bits());
-        numbers(&decimals.collect::<Vec<_>>(), true);
+        round_trip_numbers(&decimals.collect::<Vec<_>>(), true);
     }
 
     #[test]

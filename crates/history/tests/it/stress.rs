@@ -44,20 +44,20 @@ fn windows_agree_while_threads_record() {
             let (stop, started, ended, sizes, expiring) =
                 (&stop, &started, &ended, &sizes, &expiring);
             scope.spawn(move || {
-                let mut many = 0u64;
+                let mut groups = 0u64;
                 while !stop.load(Ordering::Relaxed) {
                     let group = tachometer::group();
                     group.add(started, 1);
-                    group.record(sizes, many % 1_000);
+                    group.record(sizes, groups % 1_000);
                     group.add(ended, 1);
                     drop(group);
-                    many += 1;
-                    if many.is_multiple_of(5_000) {
-                        expiring.at([&(many / 5_000 % 7 + 7 * thread).to_string()]).inc();
+                    groups += 1;
+                    if groups.is_multiple_of(5_000) {
+                        expiring.at([&(groups / 5_000 % 7 + 7 * thread).to_string()]).inc();
                         std::thread::sleep(Duration::from_millis(1));
                     }
                 }
-                many
+                groups
             })
         };
         let threads: Vec<_> = (0..2).map(record).collect();
@@ -119,10 +119,10 @@ fn all_updates_after_the_history_starts_are_counted() {
         let builder = History::builder().tier(millis(1), millis(400));
         let history = builder.tier(millis(20), Duration::from_secs(600)).start(&engine).unwrap();
         engine.refresh();
-        let step = |by: u64| {
-            work.add(by);
-            sizes.record_n(1, by);
-            clock.advance(millis(by));
+        let step = |amount: u64| {
+            work.add(amount);
+            sizes.record_n(1, amount);
+            clock.advance(millis(amount));
             engine.refresh();
         };
         for _ in 0..500 + rows {

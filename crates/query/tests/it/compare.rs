@@ -8,7 +8,7 @@ use test_support::promql::remote::Connection;
 
 /// The time or time range of a query.
 #[derive(Clone, Copy, Debug)]
-pub enum When {
+pub enum QueryTime {
     At(i64),
     /// Start, end and step.
     Range(i64, i64, i64),
@@ -138,20 +138,20 @@ fn from_evaluator(answer: Answer) -> Normalized {
 
 /// Returns `true` if two numbers are equal up to a relative error of 1e-9. An absolute error of
 /// 1e-12 covers sums that cancel out and leave only rounding error.
-pub fn near(a: f64, b: f64) -> bool {
+pub fn is_near(a: f64, b: f64) -> bool {
     let allowed = (1e-9 * a.abs().max(b.abs())).max(1e-12);
     (a.is_nan() && b.is_nan()) || a == b || (a - b).abs() <= allowed
 }
 
-fn same(a: &Point, b: &Point) -> bool {
+fn is_same_point(a: &Point, b: &Point) -> bool {
     match (a, b) {
-        (Point::Float(a), Point::Float(b)) => near(*a, *b),
+        (Point::Float(a), Point::Float(b)) => is_near(*a, *b),
         (Point::Histogram(count, sum, buckets), Point::Histogram(c, s, others)) => {
             let pairs = || buckets.iter().zip(others);
-            near(*count, *c)
-                && near(*sum, *s)
+            is_near(*count, *c)
+                && is_near(*sum, *s)
                 && buckets.len() == others.len()
-                && pairs().all(|(a, b)| (0..3).all(|index| near(a[index], b[index])))
+                && pairs().all(|(a, b)| (0..3).all(|index| is_near(a[index], b[index])))
         }
         _ => false,
     }
@@ -163,16 +163,16 @@ fn difference(ours: &Normalized, theirs: &Normalized, ordered: bool) -> Option<S
         return Some(format!("a {}, not a {}", ours.kind, theirs.kind));
     }
     for (labels, points) in &theirs.by_labels {
-        let Some(own) = ours.by_labels.get(labels) else {
+        let Some(evaluated) = ours.by_labels.get(labels) else {
             return Some(format!("{labels} is missing"));
         };
         for (time, point) in points {
-            match own.get(time) {
-                Some(other) if same(other, point) => {}
+            match evaluated.get(time) {
+                Some(other) if is_same_point(other, point) => {}
                 other => return Some(format!("{labels} at {time}: {other:?}, not {point:?}")),
             }
         }
-        if let Some((time, point)) = own.iter().find(|(time, _)| !points.contains_key(time)) {
+        if let Some((time, point)) = evaluated.iter().find(|(time, _)| !points.contains_key(time)) {
             return Some(format!("{labels} at {time}: {point:?}, not nothing"));
         }
     }
@@ -181,7 +181,7 @@ fn difference(ours: &Normalized, theirs: &Normalized, ordered: bool) -> Option<S
     {
         return Some(format!("{labels} is unexpected"));
     }
-    let is_same_order = ours.order.iter().zip(&theirs.order).all(|(a, b)| near(*a, *b));
+    let is_same_order = ours.order.iter().zip(&theirs.order).all(|(a, b)| is_near(*a, *b));
     (ordered && !is_same_order).then(|| format!("order {:?}, not {:?}", ours.order, theirs.order))
 }
 
@@ -201,31 +201,31 @@ pub fn compare(
     connection: &mut Connection,
     memory: &Memory,
     text: &str,
-    when: When,
+    when: QueryTime,
 ) -> Result<Agreement, String> {
     let seconds = |ms: i64| format!("{}.{:03}", ms.div_euclid(1000), ms.rem_euclid(1000));
     // The server is Prometheus 2.
     let settings = Settings { left_open: false, ..Settings::default() };
-    let own = Query::parse(text).and_then(|query| match when {
-        When::At(time) => query.instant(memory, time, &settings),
-        When::Range(from, to, step) => query.range(memory, (from, to), step, &settings),
+    let evaluated = Query::parse(text).and_then(|query| match when {
+        QueryTime::At(time) => query.instant(memory, time, &settings),
+        QueryTime::Range(from, to, step) => query.range(memory, (from, to), step, &settings),
     });
     let query_param = ("query", text.to_owned());
     let answer = match when {
-        When::At(time) => {
+        QueryTime::At(time) => {
             connection.query("/api/v1/query", &[query_param, ("time", seconds(time))])
         }
-        When::Range(from, to, step) => {
+        QueryTime::Range(from, to, step) => {
             let times = [("start", seconds(from)), ("end", seconds(to)), ("step", seconds(step))];
             let [start, end, step] = times;
             connection.query("/api/v1/query_range", &[query_param, start, end, step])
         }
     };
-    match (own, answer) {
-        (Ok(own), Ok(answer)) => {
-            let (own, answer) = (from_evaluator(own), from_prometheus(&answer));
+    match (evaluated, answer) {
+        (Ok(evaluated), Ok(answer)) => {
+            let (evaluated, answer) = (from_evaluator(evaluated), from_prometheus(&answer));
             let ordered = ["sort", "topk", "bottomk"].iter().any(|name| text.starts_with(name));
-            match difference(&own, &answer, ordered) {
+            match difference(&evaluated, &answer, ordered) {
                 None if answer.by_labels.is_empty() => Ok(Agreement::Empty),
                 None => Ok(Agreement::Points),
                 Some(difference) => Err(difference),

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::Union;
 
-fn shift() -> impl Strategy<Value = String> {
+fn time_modifier() -> impl Strategy<Value = String> {
     select(vec![
         "",
         "",
@@ -49,9 +49,9 @@ fn selector() -> impl Strategy<Value = String> {
 fn range() -> impl Strategy<Value = String> {
     let length = select(vec!["20s", "1m", "5m", "9m", "30m"]);
     let resolution = select(vec!["", "15s", "1m", "37s"]);
-    let plain =
-        (selector(), length.clone(), shift()).prop_map(|(s, l, at)| format!("{s}[{l}]{at}"));
-    let subquery = (selector(), length, resolution, shift())
+    let plain = (selector(), length.clone(), time_modifier())
+        .prop_map(|(s, l, at)| format!("{s}[{l}]{at}"));
+    let subquery = (selector(), length, resolution, time_modifier())
         .prop_map(|(s, l, step, at)| format!("{s}[{l}:{step}]{at}"));
     prop_oneof![3 => plain, 1 => subquery]
 }
@@ -67,7 +67,7 @@ fn exact() -> Union<BoxedStrategy<String>> {
         "resets",
     ];
     Union::new([
-        (selector(), shift()).prop_map(|(s, at)| format!("{s}{at}")).boxed(),
+        (selector(), time_modifier()).prop_map(|(s, at)| format!("{s}{at}")).boxed(),
         (select(functions.to_vec()), range()).prop_map(|(f, r)| format!("{f}({r})")).boxed(),
     ])
 }

@@ -105,16 +105,16 @@ fn query_size_and_nesting_are_limited() {
 
 #[test]
 fn samples_points_steps_and_labels_are_limited() {
-    let few = Settings { max_samples: 1_500, max_points: 500, ..Settings::default() };
-    assert!(evaluate("sum_over_time(a[1h])", &few).is_ok());
+    let low_limits = Settings { max_samples: 1_500, max_points: 500, ..Settings::default() };
+    assert!(evaluate("sum_over_time(a[1h])", &low_limits).is_ok());
     assert_eq!(
-        limit_of(evaluate("sum_over_time({__name__=~\"a|b\"}[1h])", &few).unwrap_err()),
+        limit_of(evaluate("sum_over_time({__name__=~\"a|b\"}[1h])", &low_limits).unwrap_err()),
         1_500
     );
-    assert_eq!(limit_of(evaluate("a[1h]", &few).unwrap_err()), 500);
-    assert_eq!(limit_of(evaluate("max_over_time(a[10m:1s])", &few).unwrap_err()), 500);
+    assert_eq!(limit_of(evaluate("a[1h]", &low_limits).unwrap_err()), 500);
+    assert_eq!(limit_of(evaluate("max_over_time(a[10m:1s])", &low_limits).unwrap_err()), 500);
     assert_eq!(
-        limit_of(evaluate("max_over_time(a[999d:1s])", &few).unwrap_err()),
+        limit_of(evaluate("max_over_time(a[999d:1s])", &low_limits).unwrap_err()),
         MAX_QUERY_SUBSTEPS
     );
     let query = Query::parse("a").unwrap();
@@ -150,7 +150,7 @@ fn an_estimate_accepts_what_fits() {
         query.range_in(&memory, (1, STEPS), 1, &context)
     };
     // A point takes 24 bytes.
-    let Ok(Answer::Matrix(sums)) = range(points, 28) else { panic!("it was refused") };
+    let Ok(Answer::Matrix(sums)) = range(points, 28) else { panic!("the query was refused") };
     assert!(sums[0].floats.iter().copied().eq((1..=STEPS).map(|time| (time, SERIES as f64))));
     assert_eq!(limit_of(range(points - 1, 28).unwrap_err()), points - 1);
     assert_eq!(limit_of(range(points, 23).unwrap_err()), 23 * points);

@@ -13,7 +13,7 @@ mod questions;
 mod statistics;
 mod written;
 
-use compare::{Agreement, When, compare};
+use compare::{Agreement, QueryTime, compare};
 use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use test_support::prometheus::server::Prometheus;
@@ -30,11 +30,11 @@ fn prometheus() -> Prometheus {
 }
 
 /// The times and ranges at which each query is evaluated.
-const QUERY_TIMES: [When; 4] = [
-    When::At(START + 3_600_000),
-    When::At(START + 2_718_281),
-    When::Range(START + 1_200_000, START + 3_600_000, 60_000),
-    When::Range(START - 100_000, START + SPAN + 400_000, 333_333),
+const QUERY_TIMES: [QueryTime; 4] = [
+    QueryTime::At(START + 3_600_000),
+    QueryTime::At(START + 2_718_281),
+    QueryTime::Range(START + 1_200_000, START + 3_600_000, 60_000),
+    QueryTime::Range(START - 100_000, START + SPAN + 400_000, 333_333),
 ];
 
 /// Loads the same series into an in-memory source and into a new Prometheus.
@@ -48,7 +48,7 @@ fn set_up() -> (memory::Memory, Prometheus, Connection) {
 
 /// Runs all queries and fails with the first 60 differences. Returns the count of each
 /// [`Agreement`].
-fn assert_agreement(queries: &[(String, When)]) -> [usize; 3] {
+fn assert_agreement(queries: &[(String, QueryTime)]) -> [usize; 3] {
     let (memory, _prometheus, mut connection) = set_up();
     let (mut counts, mut differences) = ([0; 3], Vec::new());
     for (query, when) in queries {
@@ -57,8 +57,8 @@ fn assert_agreement(queries: &[(String, When)]) -> [usize; 3] {
             Err(difference) => differences.push(format!("{query} {when:?}: {difference:.600}")),
         }
     }
-    let shown = differences.iter().take(60).map(String::as_str).collect::<Vec<_>>().join("\n");
-    assert!(differences.is_empty(), "{} of {} differ:\n{shown}", differences.len(), queries.len());
+    let listed = differences.iter().take(60).map(String::as_str).collect::<Vec<_>>().join("\n");
+    assert!(differences.is_empty(), "{} of {} differ:\n{listed}", differences.len(), queries.len());
     counts
 }
 
@@ -78,9 +78,10 @@ fn written_queries_are_answered_as_by_prometheus() {
 #[ignore = "needs Prometheus"]
 fn known_differences_are_still_there() {
     let (memory, _prometheus, mut connection) = set_up();
-    for (query, why) in different::DIFFERENT {
-        let mut differs = |when: &When| compare(&mut connection, &memory, query, *when).is_err();
-        assert!(QUERY_TIMES.iter().any(&mut differs), "{query} does not differ; {why}");
+    for (query, reason) in different::DIFFERENT {
+        let mut differs =
+            |when: &QueryTime| compare(&mut connection, &memory, query, *when).is_err();
+        assert!(QUERY_TIMES.iter().any(&mut differs), "{query} does not differ; {reason}");
     }
 }
 

@@ -8,9 +8,9 @@ use tachometer_query::syntax::Inspect;
 
 /// A command in a test file.
 pub enum Command {
-    /// Loads series whose samples are `every_ms` apart, starting at time 0.
+    /// Loads series whose samples are `interval_ms` apart, starting at time 0.
     Load {
-        every_ms: i64,
+        interval_ms: i64,
         series: Vec<(Labels, Vec<Option<Sample>>)>,
         with_native: bool,
     },
@@ -61,30 +61,30 @@ fn parse_ms(text: &str) -> i64 {
 
 /// Parses a file. Any line that is not a command belongs to the preceding command.
 pub fn read(text: &str) -> Vec<Command> {
-    let mut steps = Vec::new();
+    let mut commands = Vec::new();
     for (index, line) in text.lines().enumerate() {
         let line = line.trim();
         let (command, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
         match command {
             "" => {}
             _ if line.starts_with('#') => {}
-            "clear" => steps.push(Command::Clear),
-            "load" | "load_with_nhcb" => steps.push(Command::Load {
-                every_ms: parse_ms(rest.trim()),
+            "clear" => commands.push(Command::Clear),
+            "load" | "load_with_nhcb" => commands.push(Command::Load {
+                interval_ms: parse_ms(rest.trim()),
                 series: Vec::new(),
                 with_native: command != "load",
             }),
             _ if command.starts_with("eval") => {
-                steps.push(Command::Eval(parse_case(index + 1, command, rest.trim())));
+                commands.push(Command::Eval(parse_case(index + 1, command, rest.trim())));
             }
-            _ => match steps.last_mut() {
+            _ => match commands.last_mut() {
                 Some(Command::Load { series, .. }) => series.push(parse_series(line)),
                 Some(Command::Eval(case)) => case.expect(line),
                 _ => panic!("line {}: {line}", index + 1),
             },
         }
     }
-    steps
+    commands
 }
 
 fn parse_case(line: usize, command: &str, rest: &str) -> TestCase {
@@ -191,9 +191,9 @@ fn parse_values(text: &str) -> Vec<Option<Sample>> {
             depth += i32::from(c == '{') - i32::from(c == '}');
             depth == 0 && c.is_whitespace()
         });
-        let (one, more) = rest.split_at(end.unwrap_or(rest.len()));
-        expand_term(one, &mut values);
-        rest = more.trim_start();
+        let (term, remainder) = rest.split_at(end.unwrap_or(rest.len()));
+        expand_term(term, &mut values);
+        rest = remainder.trim_start();
     }
     values
 }
@@ -211,12 +211,12 @@ fn expand_term(text: &str, out: &mut Vec<Option<Sample>>) {
         let (first, step) = value.split_once("}}").unwrap();
         let mut histogram = parse_histogram(first.trim_start_matches("{{"));
         out.push(Some(Sample::Histogram(histogram.clone().into())));
-        let adds = step.starts_with('+');
+        let is_addition = step.starts_with('+');
         let step = (!step.is_empty())
             .then(|| parse_histogram(step[1..].trim_start_matches("{{").trim_end_matches("}}")));
         for _ in 0..times {
             match &step {
-                Some(step) if adds => histogram.add(step),
+                Some(step) if is_addition => histogram.add(step),
                 Some(step) => histogram.sub(step),
                 None => {}
             }
@@ -239,12 +239,12 @@ fn expand_term(text: &str, out: &mut Vec<Option<Sample>>) {
 /// Parses a histogram, such as `schema:0 count:4 sum:5 buckets:[1 2 1] offset:1`.
 fn parse_histogram(text: &str) -> Distribution {
     let (mut rest, mut fields) = (text.trim(), Vec::new());
-    while let Some((name, more)) = rest.split_once(':') {
-        let end = if more.starts_with('[') { more.find(']').unwrap() + 1 } else { 0 };
-        let end = end + more[end..].find(' ').unwrap_or(more.len() - end);
-        let (value, more) = more.split_at(end);
+    while let Some((name, remainder)) = rest.split_once(':') {
+        let end = if remainder.starts_with('[') { remainder.find(']').unwrap() + 1 } else { 0 };
+        let end = end + remainder[end..].find(' ').unwrap_or(remainder.len() - end);
+        let (value, remainder) = remainder.split_at(end);
         fields.push((name.trim(), value));
-        rest = more.trim_start();
+        rest = remainder.trim_start();
     }
     let field = |name: &str| fields.iter().find(|(other, _)| *other == name).map(|(_, text)| *text);
     let number = |name: &str| field(name).map_or(0.0, |text| text.parse::<f64>().unwrap());
@@ -269,8 +269,8 @@ fn parse_histogram(text: &str) -> Distribution {
 }
 
 /// Returns the time of the sample at `index` in a `load` command.
-pub fn sample_time(every_ms: i64, index: usize) -> i64 {
-    every_ms * index as i64
+pub fn sample_time(interval_ms: i64, index: usize) -> i64 {
+    interval_ms * index as i64
 }
 
 /// The default lookback period of Prometheus.

@@ -1,7 +1,7 @@
 //! Behavior that Prometheus 2.42 lacks or implements differently, checked against calculated
 //! values.
 
-use crate::compare::near;
+use crate::compare::is_near;
 use tachometer::query::{
     Answer, Bucket, Distribution, InstantSample, Labels, Query, STALE, Sample, Settings,
     Source as _,
@@ -17,10 +17,10 @@ fn distribution(buckets: &[(f64, f64, f64)], sum: f64) -> Distribution {
 /// The histogram `h` has a sample every 10 s from 10 s to 60 s, and is reset before the fifth.
 /// There is also a second histogram, a gauge and a classic histogram.
 fn memory() -> Memory {
-    let one = |n: f64| distribution(&[(0.0, 1.0, n), (1.0, 4.0, 2.0 * n)], 5.0 * n);
+    let scaled = |n: f64| distribution(&[(0.0, 1.0, n), (1.0, 4.0, 2.0 * n)], 5.0 * n);
     let samples =
         [(10_000, 1.0), (20_000, 2.0), (30_000, 4.0), (40_000, 6.0), (50_000, 1.0), (60_000, 3.0)];
-    let histograms = samples.map(|(time, n)| (time, one(n)));
+    let histograms = samples.map(|(time, n)| (time, scaled(n)));
     let le = |bound| [("__name__", "c_bucket"), ("le", bound)];
     Memory::default()
         .with_histograms(&[("__name__", "h"), ("job", "a")], &histograms)
@@ -35,7 +35,7 @@ fn memory() -> Memory {
 }
 
 /// Settings in which windows include both ends, so that they contain more samples.
-fn closed() -> Settings {
+fn closed_windows() -> Settings {
     Settings { left_open: false, ..Settings::default() }
 }
 
@@ -47,7 +47,7 @@ fn evaluate_with(text: &str, settings: &Settings) -> Vec<InstantSample> {
 }
 
 fn evaluate(text: &str) -> Vec<InstantSample> {
-    evaluate_with(text, &closed())
+    evaluate_with(text, &closed_windows())
 }
 
 fn number(text: &str) -> f64 {
@@ -66,8 +66,8 @@ fn histogram(text: &str) -> Distribution {
 
 #[test]
 fn histograms_have_averages_and_fractions() {
-    assert!(near(number("histogram_avg(h)"), 5.0 / 3.0));
-    assert!(near(number("histogram_avg(rate(h[40s]))"), 5.0 / 3.0));
+    assert!(is_near(number("histogram_avg(h)"), 5.0 / 3.0));
+    assert!(is_near(number("histogram_avg(rate(h[40s]))"), 5.0 / 3.0));
     assert_eq!(number("histogram_fraction(0, 1, h)"), 1.0 / 3.0);
     assert_eq!(number("histogram_fraction(0, 2.5, h)"), 2.0 / 3.0);
     // The same for a classic histogram.
@@ -77,7 +77,7 @@ fn histograms_have_averages_and_fractions() {
     assert_eq!(
         number("histogram_fraction(2, 5, c_bucket)"),
         0.0,
-        "nothing is known above the last"
+        "nothing is known above the last finite bound"
     );
     assert_eq!(number("histogram_fraction(2, Inf, c_bucket)"), 0.2);
     assert_eq!(number("histogram_fraction(-5, 0.5, c_bucket)"), 0.2);
@@ -88,17 +88,17 @@ fn histograms_have_averages_and_fractions() {
 
 #[test]
 fn range_functions_apply_to_histograms() {
-    let three = |n: f64, sum: f64| distribution(&[(0.0, 1.0, n), (1.0, 4.0, 2.0 * n)], sum);
-    assert_eq!(histogram("last_over_time(h[20s])"), three(3.0, 15.0));
-    assert_eq!(histogram("sum_over_time(h[20s])"), three(10.0, 50.0));
-    assert_eq!(histogram("avg_over_time(h[10s])"), three(2.0, 10.0));
+    let scaled = |n: f64, sum: f64| distribution(&[(0.0, 1.0, n), (1.0, 4.0, 2.0 * n)], sum);
+    assert_eq!(histogram("last_over_time(h[20s])"), scaled(3.0, 15.0));
+    assert_eq!(histogram("sum_over_time(h[20s])"), scaled(10.0, 50.0));
+    assert_eq!(histogram("avg_over_time(h[10s])"), scaled(2.0, 10.0));
     assert_eq!(number("count_over_time(h[50s])"), 6.0);
     assert_eq!(number("resets(h[50s])"), 1.0);
     assert_eq!(number("changes(h[50s])"), 5.0);
     // The increase is 3 - 1, plus the 6 before the reset.
-    assert_eq!(histogram("increase(h[50s])"), three(8.0, 40.0));
-    assert_eq!(histogram("rate(h[50s])"), three(8.0 / 50.0, 40.0 / 50.0));
-    assert_eq!(histogram("delta(h[20s])"), three(-3.0, -15.0));
+    assert_eq!(histogram("increase(h[50s])"), scaled(8.0, 40.0));
+    assert_eq!(histogram("rate(h[50s])"), scaled(8.0 / 50.0, 40.0 / 50.0));
+    assert_eq!(histogram("delta(h[20s])"), scaled(-3.0, -15.0));
     // Functions of floats ignore histograms.
     for function in ["deriv", "max_over_time", "stddev_over_time"] {
         assert_eq!(evaluate(&format!("{function}(h[50s])")), [], "{function}");
@@ -148,8 +148,8 @@ fn windows_can_be_open_on_the_left() {
     let lookback = std::time::Duration::from_secs(10);
     let open = Settings { lookback, ..open };
     assert_eq!(evaluate_with("g offset -10s", &open), []);
-    let closed = Settings { left_open: false, ..open };
-    assert_eq!(evaluate_with("g offset -10s", &closed).len(), 1);
+    let closed_windows = Settings { left_open: false, ..open };
+    assert_eq!(evaluate_with("g offset -10s", &closed_windows).len(), 1);
 }
 
 /// The expected values follow the documentation of Prometheus 3.
@@ -162,10 +162,12 @@ fn first_timestamp_and_mad_over_time_follow_prometheus_3() {
         .with(&[("__name__", "n"), ("job", "a")], &[(40_000, nan), (50_000, 2.0), (60_000, nan)])
         .with(&[("__name__", "v"), ("job", "a")], &[(30_000, nan), (40_000, nan)]);
     let evaluate = |text: &str| -> Vec<(String, f64)> {
-        match Query::parse(text).unwrap().instant(&memory, 60_000, &closed()).unwrap() {
+        match Query::parse(text).unwrap().instant(&memory, 60_000, &closed_windows()).unwrap() {
             Answer::Vector(samples) => samples
                 .into_iter()
-                .map(|one| (one.labels.to_string(), one.value.as_float().expect("a number")))
+                .map(|sample| {
+                    (sample.labels.to_string(), sample.value.as_float().expect("a number"))
+                })
                 .collect(),
             other => panic!("{text}: {other:?}"),
         }
@@ -176,7 +178,7 @@ fn first_timestamp_and_mad_over_time_follow_prometheus_3() {
     assert_eq!(evaluate("ts_of_first_over_time(w[30s])"), unnamed(30.0));
     assert_eq!(evaluate("ts_of_last_over_time(w[1m])"), unnamed(50.0));
     assert_eq!(evaluate("ts_of_min_over_time(w[1m])"), unnamed(30.0));
-    assert_eq!(evaluate("ts_of_max_over_time(w[1m])"), unnamed(40.0), "the last of equals");
+    assert_eq!(evaluate("ts_of_max_over_time(w[1m])"), unnamed(40.0), "the last of equal maximums");
     // The median is 6, and the deviations are 2, 3, 5, 3 and 0.
     assert_eq!(evaluate("mad_over_time(w[1m])"), unnamed(3.0));
     // The median of 9 and 6 is 7.5, and both deviations are 1.5.
@@ -187,7 +189,7 @@ fn first_timestamp_and_mad_over_time_follow_prometheus_3() {
     assert_eq!(
         evaluate("ts_of_min_over_time(v[1m])"),
         unnamed(40.0),
-        "of nothing but NaN the last"
+        "the last sample if all are NaN"
     );
     assert_eq!(evaluate("ts_of_first_over_time(h[20s])"), unnamed(40.0));
     assert_eq!(evaluate("ts_of_last_over_time(h[20s])"), unnamed(60.0));
@@ -210,10 +212,10 @@ fn series_are_sorted_by_labels_and_limited() {
         &[(60_000, distribution(&[(1.0, 2.0, 4.0)], 6.0))],
     );
     let hosts = |text: &str| -> Vec<String> {
-        match Query::parse(text).unwrap().instant(&memory, 60_000, &closed()).unwrap() {
+        match Query::parse(text).unwrap().instant(&memory, 60_000, &closed_windows()).unwrap() {
             Answer::Vector(samples) => samples
                 .into_iter()
-                .map(|one| one.labels.get("host").unwrap_or_default().to_owned())
+                .map(|sample| sample.labels.get("host").unwrap_or_default().to_owned())
                 .collect(),
             other => panic!("{text}: {other:?}"),
         }
@@ -234,7 +236,7 @@ fn series_are_sorted_by_labels_and_limited() {
     assert_eq!(hosts("limitk(0, up)").len() + hosts("limitk(-1, up)").len(), 0);
     for invalid in ["limitk(NaN, up)", "limitk(1e19, up)"] {
         let query = Query::parse(invalid).unwrap();
-        let error = query.instant(&memory, 60_000, &closed()).unwrap_err();
+        let error = query.instant(&memory, 60_000, &closed_windows()).unwrap_err();
         assert!(error.to_string().contains("overflows int64"), "{invalid}: {error}");
     }
     assert_eq!(hosts("sort_by_label(up)"), hosts("sort_by_label(up, \"missing\")"));
@@ -256,7 +258,7 @@ fn a_source_lists_its_labels_and_series() {
 #[test]
 fn invalid_range_queries_are_rejected() {
     let range = |text: &str, times, step| {
-        Query::parse(text).unwrap().range(&memory(), times, step, &closed())
+        Query::parse(text).unwrap().range(&memory(), times, step, &closed_windows())
     };
     for (text, times, step) in [
         ("g[5m]", (0, 1), 1),

@@ -118,14 +118,16 @@ fn a_decrease_in_any_bucket_is_a_reset() {
 
 #[test]
 fn quantiles_are_interpolated_linearly() {
-    let some = distribution(&[(0.0, 1.0, 2.0), (1.0, 2.0, 2.0)]);
-    assert_eq!(some.quantile(0.0), 0.0);
-    assert_eq!(some.quantile(0.25), 0.5);
-    assert_eq!(some.quantile(1.0), 2.0);
-    assert_eq!(some.quantile(-1.0), f64::NEG_INFINITY);
-    assert!(some.quantile(f64::NAN).is_nan() && Distribution::default().quantile(0.5).is_nan());
-    assert_eq!(some.fraction(0.5, 1.5), 0.5);
-    assert_eq!(some.fraction(f64::NEG_INFINITY, f64::INFINITY), 1.0);
+    let two_buckets = distribution(&[(0.0, 1.0, 2.0), (1.0, 2.0, 2.0)]);
+    assert_eq!(two_buckets.quantile(0.0), 0.0);
+    assert_eq!(two_buckets.quantile(0.25), 0.5);
+    assert_eq!(two_buckets.quantile(1.0), 2.0);
+    assert_eq!(two_buckets.quantile(-1.0), f64::NEG_INFINITY);
+    assert!(
+        two_buckets.quantile(f64::NAN).is_nan() && Distribution::default().quantile(0.5).is_nan()
+    );
+    assert_eq!(two_buckets.fraction(0.5, 1.5), 0.5);
+    assert_eq!(two_buckets.fraction(f64::NEG_INFINITY, f64::INFINITY), 1.0);
     // A zero bucket is one-sided where no value can be negative.
     assert_eq!(distribution(&[(-1.0, 1.0, 2.0), (1.0, 2.0, 2.0)]).quantile(0.25), 0.5);
 }
@@ -142,8 +144,8 @@ fn a_snapshot_keeps_every_count() {
     assert_eq!(distribution.count(), 100_000.0);
     assert_eq!(distribution.buckets().iter().map(|b| b.count).sum::<f64>(), 100_000.0);
     for q in [0.01, 0.5, 0.99] {
-        let (own, exact) = (distribution.quantile(q), q * 0.1);
-        assert!((own - exact).abs() <= 0.008 * exact, "{q}: {own}, not {exact}");
+        let (estimate, exact) = (distribution.quantile(q), q * 0.1);
+        assert!((estimate - exact).abs() <= 0.008 * exact, "{q}: {estimate}, not {exact}");
     }
 }
 
@@ -162,7 +164,7 @@ fn threshold_returns_the_comparison_operand() {
 
 #[test]
 fn parse_errors_report_line_and_column() {
-    for (text, place) in [
+    for (text, position) in [
         ("", "1:1"),
         ("sum(rate(x[5m])", "1:16"),
         ("x ++ * y", "1:6"),
@@ -181,7 +183,7 @@ fn parse_errors_report_line_and_column() {
     ] {
         let error = Query::parse(text).unwrap_err().to_string();
         assert!(
-            error.starts_with(&format!("invalid query: {place}: parse error: ")),
+            error.starts_with(&format!("invalid query: {position}: parse error: ")),
             "{text}: {error}"
         );
     }
@@ -222,8 +224,8 @@ fn durations_round_trip() {
         assert_eq!(format(Duration::from_millis(millis)).as_deref(), Ok(text));
         assert_eq!(parse(text), Ok(Duration::from_millis(millis)));
     }
-    assert!(format(Duration::MAX).is_err_and(|why| why.contains("too long")));
-    assert!(format(Duration::from_micros(1_500)).is_err_and(|why| why.contains("whole")));
+    assert!(format(Duration::MAX).is_err_and(|reason| reason.contains("too long")));
+    assert!(format(Duration::from_micros(1_500)).is_err_and(|reason| reason.contains("whole")));
 }
 
 #[test]
@@ -415,7 +417,7 @@ impl Source for FixedSource {
         _: i64,
         _: i64,
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        assert!(matchers.iter().all(|one| one.metric() != Some("hidden")));
+        assert!(matchers.iter().all(|matcher| matcher.metric() != Some("hidden")));
         Ok(Some(self.0.clone()))
     }
 }

@@ -1,7 +1,7 @@
 //! Runs test cases in the notation of Prometheus's PromQL tests: those in `questions/`, and
 //! optionally Prometheus's own suite.
 
-use crate::compare::near;
+use crate::compare::is_near;
 use crate::notation::{Command, LOOKBACK, Note, TestCase, Times, read, sample_time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ type Points = BTreeMap<i64, Sample>;
 /// Adds the samples of a `load` command to those already loaded.
 fn load(
     memory: &mut BTreeMap<Labels, Points>,
-    every_ms: i64,
+    interval_ms: i64,
     series: &[(Labels, Vec<Option<Sample>>)],
 ) {
     for (labels, values) in series {
@@ -24,7 +24,7 @@ fn load(
         let present = values
             .iter()
             .enumerate()
-            .filter_map(|(index, value)| Some((sample_time(every_ms, index), value.clone()?)));
+            .filter_map(|(index, value)| Some((sample_time(interval_ms, index), value.clone()?)));
         points.extend(present);
     }
 }
@@ -77,7 +77,7 @@ fn to_native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Optio
     converted.collect()
 }
 
-fn stored(series: &BTreeMap<Labels, Points>) -> Memory {
+fn memory_source(series: &BTreeMap<Labels, Points>) -> Memory {
     let all = series.iter().map(|(labels, points)| {
         let mut stored = Stored { labels: labels.clone(), ..Stored::default() };
         for (time, value) in points {
@@ -91,22 +91,24 @@ fn stored(series: &BTreeMap<Labels, Points>) -> Memory {
     Memory(all.collect())
 }
 
-fn close(a: f64, b: f64) -> bool {
-    near(a, b) || (a - b).abs() <= 1e-6 * a.abs().max(b.abs())
+fn is_close(a: f64, b: f64) -> bool {
+    is_near(a, b) || (a - b).abs() <= 1e-6 * a.abs().max(b.abs())
 }
 
 /// Compares samples as Prometheus's tests do, ignoring empty buckets.
-fn same(a: &Sample, b: &Sample) -> bool {
+fn is_same_sample(a: &Sample, b: &Sample) -> bool {
     match (a, b) {
-        (Sample::Float(a), Sample::Float(b)) => close(*a, *b),
+        (Sample::Float(a), Sample::Float(b)) => is_close(*a, *b),
         (Sample::Histogram(a), Sample::Histogram(b)) => {
             let is_same = a.buckets().len() == b.buckets().len();
             let buckets = a.buckets().iter().zip(b.buckets());
             is_same
-                && close(a.count(), b.count())
-                && close(a.sum(), b.sum())
+                && is_close(a.count(), b.count())
+                && is_close(a.sum(), b.sum())
                 && buckets.into_iter().all(|(a, b)| {
-                    close(a.lower, b.lower) && close(a.upper, b.upper) && close(a.count, b.count)
+                    is_close(a.lower, b.lower)
+                        && is_close(a.upper, b.upper)
+                        && is_close(a.count, b.count)
                 })
         }
         _ => false,
@@ -124,9 +126,10 @@ fn evaluate(case: &TestCase, memory: &Memory, settings: &Settings) -> Result<Ans
 /// Converts a result to a list of series, preserving their order.
 fn series(answer: Answer) -> Vec<(Labels, Points)> {
     match answer {
-        Answer::Vector(samples) => {
-            samples.into_iter().map(|one| (one.labels, [(one.time_ms, one.value)].into())).collect()
-        }
+        Answer::Vector(samples) => samples
+            .into_iter()
+            .map(|item| (item.labels, [(item.time_ms, item.value)].into()))
+            .collect(),
         Answer::Matrix(ranges) => {
             let range = |range: tachometer::query::SampleRange| {
                 let floats = range.floats.into_iter().map(|(at, value)| (at, Sample::Float(value)));
@@ -154,12 +157,14 @@ fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
     };
     for (note, text) in &case.notes {
         let prometheus_notes = |all: &[String]| -> Vec<String> {
-            let theirs = all.iter().filter(|one| one.starts_with("PromQL "));
+            let theirs = all.iter().filter(|item| item.starts_with("PromQL "));
             theirs
-                .map(|one| one.rsplit_once(" (").map_or(one.clone(), |(one, _)| one.to_owned()))
+                .map(|item| {
+                    item.rsplit_once(" (").map_or(item.clone(), |(item, _)| item.to_owned())
+                })
                 .collect()
         };
-        let (all, wanted) = match note {
+        let (all, is_expected) = match note {
             Note::Warning => (prometheus_notes(&notes.warnings), true),
             Note::NoWarning => (prometheus_notes(&notes.warnings), false),
             Note::Info => (prometheus_notes(&notes.infos), true),
@@ -167,8 +172,8 @@ fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
         };
         let text =
             text.as_ref().map(|text| text.rsplit_once(" (1:").map_or(&**text, |(text, _)| text));
-        let found = text.map_or(!all.is_empty(), |text| all.iter().any(|one| one == text));
-        if found != wanted {
+        let found = text.map_or(!all.is_empty(), |text| all.iter().any(|item| item == text));
+        if found != is_expected {
             return Err(format!("{note:?} {text:?}, not {all:?}"));
         }
     }
@@ -199,7 +204,7 @@ fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
             case.series.iter().map(|(labels, values)| (labels.clone(), points(values))).collect()
         }
     };
-    let differs = || {
+    let mismatch = || {
         let text = |all: &[(Labels, Points)]| {
             let all = all.iter().map(|(labels, points)| {
                 let points = points.values().map(|value| match value {
@@ -213,7 +218,7 @@ fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
         Err(format!("expected {}\n          found {}", text(&expected), text(&answer)))
     };
     if answer.len() != expected.len() {
-        return differs();
+        return mismatch();
     }
     for (index, (labels, points)) in expected.iter().enumerate() {
         let found = if case.is_ordered {
@@ -221,11 +226,14 @@ fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
         } else {
             answer.iter().find(|(other, _)| other == labels)
         };
-        let Some((_, found)) = found else { return differs() };
+        let Some((_, found)) = found else { return mismatch() };
         let is_same = found.len() == points.len()
-            && found.iter().zip(points).all(|((a, one), (b, other))| a == b && same(one, other));
+            && found
+                .iter()
+                .zip(points)
+                .all(|((a, item), (b, other))| a == b && is_same_sample(item, other));
         if !is_same {
-            return differs();
+            return mismatch();
         }
     }
     Ok(())
@@ -238,22 +246,23 @@ fn run_file(text: &str) -> (usize, Vec<String>) {
     for step in read(text) {
         match step {
             Command::Clear => series.clear(),
-            Command::Load { every_ms, series: more, with_native } => {
-                load(&mut series, every_ms, &more);
+            Command::Load { interval_ms, series: new_series, with_native } => {
+                load(&mut series, interval_ms, &new_series);
                 if with_native {
-                    load(&mut series, every_ms, &to_native(&more));
+                    load(&mut series, interval_ms, &to_native(&new_series));
                 }
             }
             Command::Eval(case) => {
                 count += 1;
-                if let Err(why) = check(&case, &memory) {
+                if let Err(reason) = check(&case, &memory) {
                     let times = case.times;
-                    failures.push(format!("{}: {} {times:?}\n      {why}", case.line, case.text));
+                    failures
+                        .push(format!("{}: {} {times:?}\n      {reason}", case.line, case.text));
                 }
                 continue;
             }
         }
-        memory = stored(&series);
+        memory = memory_source(&series);
     }
     (count, failures)
 }
@@ -262,14 +271,14 @@ fn run_file(text: &str) -> (usize, Vec<String>) {
 fn questions_are_answered_as_by_prometheus_3() {
     own_process(|| {
         Language { experimental: true, ..Language::default() }.apply();
-        let own = [
+        let own_files = [
             ("values", include_str!("questions/values.test")),
             ("histograms", include_str!("questions/histograms.test")),
             ("trim", include_str!("questions/trim.test")),
             ("histogram_sums", include_str!("questions/histogram_sums.test")),
             ("language", include_str!("questions/language.test")),
         ];
-        for (name, text) in own {
+        for (name, text) in own_files {
             let (count, failures) = run_file(text);
             assert!(count > 20, "{name} has {count} questions");
             assert!(
@@ -297,20 +306,19 @@ fn a_wrong_expectation_is_reported() {
 #[ignore = "needs the test files of Prometheus v3.14.0"]
 fn the_prometheus_suite_passes_except_for_known_failures() {
     own_process(|| {
-        let folder = std::env::var_os("PROMQL_SUITE");
-        let folder =
-            folder.expect("set PROMQL_SUITE to the directory with Prometheus's test files");
+        let dir = std::env::var_os("PROMQL_SUITE");
+        let dir = dir.expect("set PROMQL_SUITE to the directory with Prometheus's test files");
         Language { experimental: true, ..Language::default() }.apply();
         let known = include_str!("questions/known_failures.txt").lines();
         let known: Vec<_> = known.filter(|line| !line.starts_with('#')).collect();
         let run = |expected: &&str| {
             let (name, _) = expected.split_once(' ').unwrap();
-            let path = std::path::Path::new(&folder).join(name);
+            let path = std::path::Path::new(&dir).join(name);
             let (count, failures) = run_file(&std::fs::read_to_string(path).expect(name));
-            for one in failures.iter() {
-                eprintln!("{name}:{one:.900}");
+            for item in failures.iter() {
+                eprintln!("{name}:{item:.900}");
             }
-            let lines = failures.iter().map(|one| format!(" {}", one.split_once(':').unwrap().0));
+            let lines = failures.iter().map(|item| format!(" {}", item.split_once(':').unwrap().0));
             format!("{name} {count}:{}", lines.collect::<String>())
         };
         assert_eq!(known.iter().map(run).collect::<Vec<_>>(), known);

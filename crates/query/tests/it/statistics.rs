@@ -11,8 +11,8 @@ fn moving_averages_recover_from_old_values() {
     for (index, (_, mean)) in simple_moving_average(&samples, 10_000).into_iter().enumerate() {
         let window = &samples[index.saturating_sub(9)..=index];
         let sum: f64 = window.iter().map(|(_, value)| value - 1e12).sum();
-        let wanted = 1e12 + sum / window.len() as f64;
-        assert!((mean - wanted).abs() < 0.001, "{index}: {mean}, not {wanted}");
+        let expected = 1e12 + sum / window.len() as f64;
+        assert!((mean - expected).abs() < 0.001, "{index}: {mean}, not {expected}");
     }
     // An infinite value affects only the windows that contain it.
     let samples = [(0, 1.0), (1, f64::INFINITY), (2, 1.0), (3, 3.0)];

@@ -6,11 +6,11 @@ pub fn queries() -> Vec<String> {
     let single = include_str!("written.promql");
     let mut all: Vec<String> = single.lines().map(str::to_owned).collect();
     all.push("sum(\n  rate(http_requests_total[5m]) # a comment\n)".to_owned());
-    families(&mut all);
+    add_combinations(&mut all);
     all
 }
 
-fn families(all: &mut Vec<String>) {
+fn add_combinations(all: &mut Vec<String>) {
     let ranges = [
         "http_requests_total[5m]",
         "http_requests_total{job=\"api\",code=\"200\"}[1m]",
@@ -360,20 +360,20 @@ fn histograms(all: &mut Vec<String>) {
         all.push(format!("histogram_quantile({q}, latency_seconds_bucket{{le=\"+Inf\"}})"));
         all.push(format!("histogram_quantile({q}, negative_bucket)"));
         all.push(format!("histogram_quantile({q}, temperature)"));
-        for of in [
+        for inner_query in [
             "native_seconds",
             "rate(native_seconds[5m])",
             "increase(native_seconds[10m])",
             "sum(rate(native_seconds[5m]))",
         ] {
             if q != "0" {
-                all.push(format!("histogram_quantile({q}, {of})"));
+                all.push(format!("histogram_quantile({q}, {inner_query})"));
             }
-            all.push(format!("histogram_fraction({q}, 3, {of})"));
-            all.push(format!("histogram_fraction(-2, {q}, {of})"));
+            all.push(format!("histogram_fraction({q}, 3, {inner_query})"));
+            all.push(format!("histogram_fraction(-2, {q}, {inner_query})"));
         }
     }
-    for of in [
+    for inner_query in [
         "native_seconds",
         "native_seconds offset 7m",
         "native_seconds @ 1700004000",
@@ -391,13 +391,13 @@ fn histograms(all: &mut Vec<String>) {
         "native_seconds and on () temperature{room=\"hall\"}",
         "native_seconds unless on (job) queue_length",
     ] {
-        all.push(of.to_owned());
-        if !of.ends_with("[5m:1m]")
-            && !of.contains("temperature{")
-            && !of.contains("or temperature")
+        all.push(inner_query.to_owned());
+        if !inner_query.ends_with("[5m:1m]")
+            && !inner_query.contains("temperature{")
+            && !inner_query.contains("or temperature")
         {
-            all.push(format!("histogram_count({of})"));
-            all.push(format!("histogram_sum({of})"));
+            all.push(format!("histogram_count({inner_query})"));
+            all.push(format!("histogram_sum({inner_query})"));
         }
     }
     all.extend(["count", "group"].map(|op| format!("{op}(native_seconds)")));

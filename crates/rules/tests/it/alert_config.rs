@@ -46,9 +46,9 @@ fn the_generated_rules_round_trip() {
 #[test]
 fn the_documentation_has_the_generated_rules() {
     let document = document();
-    let pages = [hotstuff2(), raft()].map(|config| config.rules().unwrap().to_yaml());
+    let yaml_files = [hotstuff2(), raft()].map(|config| config.rules().unwrap().to_yaml());
     let is_documented = |yaml: &&String| document.contains(&format!("```yaml\n{yaml}```\n"));
-    let missing: Vec<_> = pages.iter().filter(|yaml| !is_documented(yaml)).cloned().collect();
+    let missing: Vec<_> = yaml_files.iter().filter(|yaml| !is_documented(yaml)).cloned().collect();
     assert!(missing.is_empty(), "docs/alerts.md needs:\n{}", missing.join("=====\n"));
     for key in ["max_block_time", "view_change_rate", "min_throughput", "peer_disconnect_rate"] {
         assert!(document.contains(&format!("| `{key}` |")), "{key}");
@@ -68,8 +68,8 @@ fn a_custom_prefix_is_used_and_an_invalid_one_is_rejected() {
 
 #[test]
 fn a_longer_block_time_gets_a_longer_window() {
-    let most = Some(Span::from_secs(60));
-    let config = AlertConfig { max_block_time: most, ..AlertConfig::default() };
+    let max_time_span = Some(Span::from_secs(60));
+    let config = AlertConfig { max_block_time: max_time_span, ..AlertConfig::default() };
     let rules = config.rules().unwrap();
     let text = rules.groups()[0].rules()[0].query().text();
     assert_eq!(
@@ -84,7 +84,7 @@ fn the_raft_catalogue_has_all_series_that_the_alerts_read() {
     let metrics = RaftMetrics::register(&registry).unwrap();
     let _peer = metrics.peer("2");
     let snapshot = by_hand(&registry).refresh();
-    let known: BTreeSet<_> =
+    let catalogue_names: BTreeSet<_> =
         snapshot.series().map(|series| series.definition.name.to_owned()).collect();
     let file = raft().rules().unwrap();
     let mut selected = BTreeSet::new();
@@ -94,7 +94,7 @@ fn the_raft_catalogue_has_all_series_that_the_alerts_read() {
     }
     for name in &selected {
         let name = name.strip_suffix("_bucket").unwrap_or(name);
-        assert!(known.contains(name), "{name} is not in the catalogue");
+        assert!(catalogue_names.contains(name), "{name} is not in the catalogue");
     }
     assert!(selected.len() >= 8, "{selected:?}");
 }
@@ -142,7 +142,8 @@ impl Node {
     }
 
     fn work(&self, second: i64, is_faulty: bool) {
-        let either = |healthy: f64, faulty: f64| if is_faulty { faulty } else { healthy };
+        let healthy_or_faulty =
+            |healthy: f64, faulty: f64| if is_faulty { faulty } else { healthy };
         if !is_faulty {
             self.blocks.add(2);
             self.height.set(2.0 * second as f64);
@@ -152,13 +153,13 @@ impl Node {
             self.disconnections.inc();
             self.timeouts.add(u64::from(is_faulty));
         }
-        self.throughput.set(either(1_000.0, 10.0));
-        self.delivery.set(either(0.999, 0.5));
+        self.throughput.set(healthy_or_faulty(1_000.0, 10.0));
+        self.delivery.set(healthy_or_faulty(0.999, 0.5));
         for _ in 0..10 {
             self.latency.record(if is_faulty { 2_000_000_000 } else { 20_000_000 });
         }
         for gauge in &self.host {
-            gauge.set(either(0.5, 0.99));
+            gauge.set(healthy_or_faulty(0.5, 0.99));
         }
         if is_faulty && second == FAULT.start {
             self.byzantine.at(["double_vote", "v3"]).inc();

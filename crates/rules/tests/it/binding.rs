@@ -14,7 +14,7 @@ use test_support::random::Random;
 
 const START_MS: i64 = 1_700_000_000_000;
 
-struct Host {
+struct Fixture {
     registry: Registry,
     clock: ManualClock,
     engine: Engine,
@@ -23,13 +23,13 @@ struct Host {
     random: Random,
 }
 
-impl Host {
-    fn new(seed: u64) -> Host {
+impl Fixture {
+    fn new(seed: u64) -> Fixture {
         let clock = ManualClock::at(Duration::from_millis(START_MS as u64));
         let registry = Registry::new();
         let engine = by_hand_with(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
-        Host { registry, clock, engine, history, now_ms: START_MS, random: Random::new(seed) }
+        Fixture { registry, clock, engine, history, now_ms: START_MS, random: Random::new(seed) }
     }
 
     fn snapshot(&mut self) {
@@ -42,7 +42,7 @@ impl Host {
     /// Updates, ends and restarts random series. Series with `a="0"` are updated in every call, and
     /// the others less often.
     fn work(&mut self) {
-        let Host { registry, random, .. } = self;
+        let Fixture { registry, random, .. } = self;
         let metric = |name: &str| registry.metric(name, "Test.");
         for (a, period) in [("0", 1), ("1", 6), ("2", 90)] {
             for b in ["x", "y"] {
@@ -137,9 +137,9 @@ fn expression(random: &mut Random, depth: u32) -> String {
 }
 
 /// Wraps a history to disable its fast paths and count its reads.
-struct Plain<'a>(&'a History, AtomicUsize);
+struct CountingSource<'a>(&'a History, AtomicUsize);
 
-impl Source for Plain<'_> {
+impl Source for CountingSource<'_> {
     fn select(
         &self,
         matchers: &[Matcher],
@@ -155,11 +155,11 @@ impl Source for Plain<'_> {
 /// the number of samples, or `None` if the bound query fell back to the general evaluator to read a
 /// series.
 fn compare(
-    host: &Host,
+    host: &Fixture,
     (query, bindings): &mut (Query, Bindings),
     settings: &Settings,
 ) -> Option<usize> {
-    let source = Plain(&host.history, AtomicUsize::new(0));
+    let source = CountingSource(&host.history, AtomicUsize::new(0));
     let inputs = Inputs { source: &source, bind: &host.history, on_read: &|_| {} };
     let bound = bindings.instant(query, inputs, host.now_ms, settings);
     let is_bound = source.1.load(Relaxed) == 0;
@@ -177,7 +177,7 @@ fn unbound(text: &str) -> (Query, Bindings) {
 fn random_expressions_match_the_general_evaluator() {
     let (mut evaluations, mut bound) = (0, 0);
     for seed in 0..3 {
-        let mut host = Host::new(seed);
+        let mut host = Fixture::new(seed);
         let settings = Settings { left_open: seed != 1, ..Settings::default() };
         let mut queries: Vec<_> =
             (0..80).map(|index| unbound(&expression(&mut host.random, index % 4))).collect();
@@ -197,7 +197,7 @@ fn random_expressions_match_the_general_evaluator() {
 
 #[test]
 fn windows_stay_bound_while_they_slide_across_blocks() {
-    let mut host = Host::new(7);
+    let mut host = Fixture::new(7);
     let mut queries = [
         "histogram_quantile(0.9, rate(wait_seconds[20s]))",
         "histogram_quantile(0.5, increase(wait_seconds[5m]))",
@@ -217,7 +217,7 @@ fn windows_stay_bound_while_they_slide_across_blocks() {
 
 #[test]
 fn limits_apply_to_bound_queries() {
-    let mut host = Host::new(1);
+    let mut host = Fixture::new(1);
     for _ in 0..30 {
         host.work();
         host.snapshot();
@@ -234,13 +234,13 @@ fn limits_apply_to_bound_queries() {
 
 /// Describes the last evaluation of a manager.
 #[derive(Default)]
-struct Last(Mutex<String>);
+struct LastEvaluation(Mutex<String>);
 
-impl RuleObserver for Last {
+impl RuleObserver for LastEvaluation {
     fn evaluated(&self, _: i64, evaluation: &Evaluation, rules: &Rules) {
         // Series that end are in no particular order.
         let mut recorded: Vec<_> =
-            evaluation.recorded.iter().map(|one| format!("{one:?}")).collect();
+            evaluation.recorded.iter().map(|sample| format!("{sample:?}")).collect();
         recorded.sort();
         let states = tachometer_rules::status::groups(rules).iter().flat_map(|group| &group.rules);
         let states: Vec<_> = states
@@ -252,11 +252,12 @@ impl RuleObserver for Last {
 
 #[test]
 fn the_shipped_rules_match_the_general_evaluator() {
-    let mut host = Host::new(3);
+    let mut host = Fixture::new(3);
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
-    let [general, bound] = [(); 2].map(|()| Arc::new(Last::default()));
-    let builder =
-        |last: &Arc<Last>| RuleManager::builder().file(file.clone()).observer(last.clone());
+    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
+    let builder = |last: &Arc<LastEvaluation>| {
+        RuleManager::builder().file(file.clone()).observer(last.clone())
+    };
     // A manager only binds its rules to the engine's own history.
     let source = Arc::new(host.history.clone());
     let _general = builder(&general).start_over(&host.engine, source).unwrap();
@@ -302,7 +303,7 @@ fn the_shipped_rules_match_the_general_evaluator() {
 
 #[test]
 fn a_replaced_expression_is_bound_again() {
-    let mut host = Host::new(0);
+    let mut host = Fixture::new(0);
     for (name, value) in [("first", 1.0), ("second", 2.0)] {
         host.registry.gauge(name, "Test.").unwrap().set(value);
     }

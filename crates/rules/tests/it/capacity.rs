@@ -12,7 +12,7 @@ use test_support::process::stderr_of;
 use test_support::random::Random;
 use test_support::{by_hand_with, own_process};
 
-struct Host {
+struct Fixture {
     registry: Registry,
     clock: ManualClock,
     engine: Engine,
@@ -32,13 +32,13 @@ fn reports(engine: &Engine, text: &str) -> bool {
     engine.handle().degradations().iter().any(|problem| problem.what.contains(text))
 }
 
-impl Host {
-    fn new(max_bytes: usize) -> Host {
+impl Fixture {
+    fn new(max_bytes: usize) -> Fixture {
         let (registry, clock) =
             (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
         let engine = by_hand_with(&registry, &clock);
         let history = History::builder().max_bytes(max_bytes).start(&engine).unwrap();
-        Host { registry, clock, engine, history }
+        Fixture { registry, clock, engine, history }
     }
 
     fn gauges(&self, name: &str, count: usize) -> Vec<Gauge> {
@@ -58,7 +58,7 @@ impl Host {
         }
     }
 
-    fn ask(&self, source: &dyn Source, text: &str) -> Option<f64> {
+    fn query_value(&self, source: &dyn Source, text: &str) -> Option<f64> {
         let now = self.clock.now().unix.as_millis() as i64;
         let answer = Query::parse(text).unwrap().instant(source, now, &Settings::default());
         let Ok(Answer::Vector(samples)) = answer else { panic!("{answer:?}") };
@@ -68,28 +68,35 @@ impl Host {
 
 #[test]
 fn series_that_rules_read_replace_others_in_a_full_history() {
-    let host = Host::new(256 << 10);
+    let host = Fixture::new(256 << 10);
     let _filler = host.gauges("a_filler", 1_000);
     let down = host.gauges("z_down", 20);
     let requests = host.registry.counter("z_requests_total", "Test.").unwrap();
     down[7].set(1.0);
     requests.add(1_000_000);
     host.run(3);
-    assert_eq!(host.ask(&host.history, "count(z_down)"), None);
+    assert_eq!(host.query_value(&host.history, "count(z_down)"), None);
     let refused = 1_021 - host.history.series();
     assert!(reports(&host.engine, &format!("cannot fit {refused} series")));
 
     // Rules that are loaded after the history is full.
     let manager = host.rules("{alert: Down, expr: z_down == 1}");
     host.run(1);
-    assert_eq!((firing(&manager), host.ask(&host.history, "count(z_down)")), (1, Some(20.0)));
+    assert_eq!(
+        (firing(&manager), host.query_value(&host.history, "count(z_down)")),
+        (1, Some(20.0))
+    );
 
     // Replaced rules, and a series that appears later.
     manager
         .replace([file("{alert: Rising, expr: 'increase({__name__=~\"z_.*_total\"}[1m]) > 0'}")]);
     host.run(3);
-    assert_eq!(host.ask(&host.history, "z_requests_total"), Some(1e6));
-    assert_eq!(firing(&manager), 0, "what it counted while it was refused is no increase");
+    assert_eq!(host.query_value(&host.history, "z_requests_total"), Some(1e6));
+    assert_eq!(
+        firing(&manager),
+        0,
+        "events counted while the series was refused are not an increase"
+    );
     host.registry.metric("z_errors_total", "Test.").label("kind", "io").counter().unwrap().inc();
     host.run(1);
     assert_eq!(firing(&manager), 1);
@@ -98,7 +105,7 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
 
 #[test]
 fn a_full_history_stores_alerts() {
-    let host = Host::new(256 << 10);
+    let host = Fixture::new(256 << 10);
     let _filler = host.gauges("a_filler", 1_000);
     let down = host.gauges("z_down", 20);
     let _manager = host.rules("{alert: Down, expr: z_down == 1}");
@@ -107,13 +114,16 @@ fn a_full_history_stores_alerts() {
     down[..3].iter().for_each(|gauge| gauge.set(1.0));
     host.run(3);
     for name in ["ALERTS", "ALERTS_FOR_STATE"] {
-        assert_eq!(host.ask(&host.history, &format!("count({name} offset 1ms)")), Some(3.0));
+        assert_eq!(
+            host.query_value(&host.history, &format!("count({name} offset 1ms)")),
+            Some(3.0)
+        );
     }
 }
 
 #[test]
 fn refused_rule_inputs_are_reported() {
-    let host = Host::new(64 << 10);
+    let host = Fixture::new(64 << 10);
     let _levels = host.gauges("level", 500);
     let _manager = host.rules("{alert: High, expr: level > 1}");
     host.run(1);
@@ -123,16 +133,16 @@ fn refused_rule_inputs_are_reported() {
 #[test]
 fn a_full_history_keeps_the_range_that_rules_read() {
     let max_bytes = 256 << 10;
-    let host = Host::new(max_bytes);
+    let host = Fixture::new(max_bytes);
     let (noise, level) = (host.gauges("a_noise", 200), host.gauges("z_level", 1));
     let _manager = host.rules("{alert: High, expr: 'avg_over_time(z_level[5m]) > 1e9'}");
     let mut random = Random::new(1);
     for second in 1..=800 {
-        noise.iter().for_each(|one| one.set(f64::from_bits(random.next() >> 2)));
+        noise.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
         level[0].set(f64::from(second));
         host.run(1);
         assert!(host.history.bytes() <= max_bytes);
-        let samples = host.ask(&host.history, "count_over_time(z_level[5m])");
+        let samples = host.query_value(&host.history, "count_over_time(z_level[5m])");
         assert_eq!(samples, Some(f64::from(second.min(300))));
     }
     assert!(reports(&host.engine, "retention is shorter"));
@@ -140,8 +150,8 @@ fn a_full_history_keeps_the_range_that_rules_read() {
 
 #[test]
 fn refusals_are_logged_when_they_start_and_end() {
-    let said = stderr_of(|| {
-        let host = Host::new(64 << 10);
+    let stderr = stderr_of(|| {
+        let host = Fixture::new(64 << 10);
         let brief =
             host.registry.metric("brief_total", "Test.").expire_after(Duration::from_secs(5));
         let brief = brief.family::<Counter, 1>(["at"]).unwrap();
@@ -151,16 +161,16 @@ fn refusals_are_logged_when_they_start_and_end() {
         assert!(reports(&host.engine, "cannot fit"));
         host.run(20);
         assert!(!reports(&host.engine, "cannot fit"));
-        assert_eq!(host.ask(&host.history, "count(kept)"), Some(10.0));
+        assert_eq!(host.query_value(&host.history, "count(kept)"), Some(10.0));
     });
-    let Some(said) = said else { return };
-    let lines = ["cannot fit", "stores all series again"].map(|line| said.matches(line).count());
-    assert_eq!(lines, [1, 1], "{said}");
+    let Some(stderr) = stderr else { return };
+    let lines = ["cannot fit", "stores all series again"].map(|line| stderr.matches(line).count());
+    assert_eq!(lines, [1, 1], "{stderr}");
 }
 
 #[test]
 fn alerts_of_ended_series_resolve_and_new_series_find_room() {
-    let host = Host::new(256 << 10);
+    let host = Fixture::new(256 << 10);
     let down = host.registry.metric("down", "Test.").expire_after(Duration::from_secs(2));
     let down = down.family::<Gauge, 1>(["group"]).unwrap();
     let manager = host.rules("{alert: Down, expr: down == 1}");
@@ -179,33 +189,33 @@ fn recorded_samples_stay_within_the_budget() {
     own_process(|| {
         let budget = 32 << 20;
         Budget::new().memory(budget).apply().unwrap();
-        let host = Host::new(256 << 20);
+        let host = Fixture::new(256 << 20);
         let _depths = host.gauges("depth", 300);
         let manager = host.rules(
             "{record: 'depth:twice', expr: depth * 2}, \
              {record: 'depth:samples', expr: 'min(count_over_time(depth:twice[30s]))'}",
         );
-        let held =
+        let history_budget_bytes =
             || Memory::now().parts.into_iter().find(|part| part.0 == Kept::History).unwrap().1;
-        let mut most = 0;
+        let mut peak = 0;
         for _ in 0..400 {
             host.run(1);
-            assert!(held() <= budget / 2);
-            most = most.max(held().saturating_sub(host.history.bytes()));
+            assert!(history_budget_bytes() <= budget / 2);
+            peak = peak.max(history_budget_bytes().saturating_sub(host.history.bytes()));
         }
         // Without a limit there would be 300 * 400 samples of 24 bytes by now.
-        assert!(most > 1 << 20, "recorded samples count towards the budget: {most}");
-        assert!(held() < host.history.bytes() + (1 << 20));
+        assert!(peak > 1 << 20, "recorded samples count towards the budget: {peak}");
+        assert!(history_budget_bytes() < host.history.bytes() + (1 << 20));
         let source = manager.source();
-        assert_eq!(host.ask(&source, "depth:samples"), Some(30.0));
-        assert_eq!(host.ask(&source, "min(count_over_time(depth:twice[5m]))"), Some(300.0));
+        assert_eq!(host.query_value(&source, "depth:samples"), Some(30.0));
+        assert_eq!(host.query_value(&source, "min(count_over_time(depth:twice[5m]))"), Some(300.0));
         assert!(host.engine.handle().degradations().is_empty());
     });
 }
 
 #[test]
 fn failing_rules_and_alert_limits_are_reported_while_they_last() {
-    let host = Host::new(1 << 20);
+    let host = Fixture::new(1 << 20);
     let levels = host.gauges("level", 3);
     let text = "groups: [{name: g, limit: 2, rules: [{alert: High, expr: level > 5}]}]";
     let manager = RuleManager::builder().file(RuleFile::parse("rules.yml", text).unwrap());
@@ -223,7 +233,7 @@ fn failing_rules_and_alert_limits_are_reported_while_they_last() {
 
 #[test]
 fn a_dropped_manager_is_reported_unless_it_was_stopped_or_replaced() {
-    let host = Host::new(1 << 20);
+    let host = Fixture::new(1 << 20);
     let start = || host.rules("{alert: A, expr: vector(1)}");
     let is_reported = || {
         host.run(2);
@@ -243,8 +253,8 @@ fn a_dropped_manager_is_reported_unless_it_was_stopped_or_replaced() {
 #[test]
 fn rules_that_fall_behind_are_reported() {
     /// Blocks the first evaluation until the test lets it go on.
-    struct Stuck(Barrier, std::sync::Once);
-    impl RuleObserver for Stuck {
+    struct BlockingObserver(Barrier, std::sync::Once);
+    impl RuleObserver for BlockingObserver {
         fn evaluated(&self, _: i64, _: &Evaluation, _: &Rules) {
             self.1.call_once(|| {
                 self.0.wait();
@@ -254,7 +264,7 @@ fn rules_that_fall_behind_are_reported() {
     let engine = Engine::builder().registry(&Registry::new()).interval(Duration::from_millis(50));
     let engine = engine.start().unwrap();
     let history = History::builder().start(&engine).unwrap();
-    let stuck = Arc::new(Stuck(Barrier::new(2), std::sync::Once::new()));
+    let stuck = Arc::new(BlockingObserver(Barrier::new(2), std::sync::Once::new()));
     let manager = RuleManager::builder().observer(stuck.clone());
     let _manager = manager.start(&engine, &history).unwrap();
     wait_until("late rules are reported", || reports(&engine, "alerts are late"));

@@ -26,8 +26,8 @@ impl HotStuff {
     fn new(count: usize) -> HotStuff {
         let registry = Registry::new();
         let replicas = (1..=count).map(|id| {
-            let own = registry.scope([("replica", &*id.to_string())]).unwrap();
-            let metrics = HotStuffMetrics::register(&own).unwrap();
+            let replica_scope = registry.scope([("replica", &*id.to_string())]).unwrap();
+            let metrics = HotStuffMetrics::register(&replica_scope).unwrap();
             let others = (1..=count).filter(|peer| *peer != id);
             let peers = others.map(|peer| (peer, metrics.peer(&peer.to_string()))).collect();
             Replica { metrics, peers }
@@ -40,14 +40,14 @@ impl HotStuff {
 
     /// Simulates a second in which each replica sends `messages(second, id)` messages to every
     /// peer. `None` means that the replica is down.
-    fn second(&mut self, messages: impl Fn(i64, usize) -> Option<u64>) {
+    fn run_one_second(&mut self, messages: impl Fn(i64, usize) -> Option<u64>) {
         let second = self.lab.second;
         let is_complete = (1..=self.replicas.len()).all(|id| messages(second, id).is_some());
         for (Replica { metrics, peers }, id) in self.replicas.iter().zip(1..) {
-            let Some(own) = messages(second, id) else { continue };
+            let Some(replica_scope) = messages(second, id) else { continue };
             let consensus = &metrics.consensus;
             for (peer, handles) in peers {
-                handles.sent(Message::Vote).add(own);
+                handles.sent(Message::Vote).add(replica_scope);
                 handles.received(Message::Vote).add(messages(second, *peer).unwrap_or(0));
             }
             consensus.committed_height.set(second as f64);
@@ -61,22 +61,23 @@ impl HotStuff {
     }
 
     /// Runs for `seconds`, and returns the nodes that were named in each second.
-    fn named(
+    fn blamed_nodes(
         &mut self,
         seconds: i64,
         messages: impl Fn(i64, usize) -> Option<u64>,
     ) -> Vec<(i64, String)> {
-        let mut named = Vec::new();
+        let mut blamed_nodes = Vec::new();
         for _ in 0..seconds {
-            self.second(&messages);
-            named.extend(self.lab.named().into_iter().map(|node| (self.lab.second, node)));
+            self.run_one_second(&messages);
+            blamed_nodes
+                .extend(self.lab.blamed_nodes().into_iter().map(|node| (self.lab.second, node)));
         }
-        named
+        blamed_nodes
     }
 }
 
-fn first_and_last(named: &[(i64, String)]) -> (i64, i64) {
-    (named.first().unwrap().0, named.last().unwrap().0)
+fn first_and_last(blamed_nodes: &[(i64, String)]) -> (i64, i64) {
+    (blamed_nodes.first().unwrap().0, blamed_nodes.last().unwrap().0)
 }
 
 #[test]
@@ -85,39 +86,48 @@ fn only_the_stopped_replica_is_named_and_within_seconds() {
         let stop: Range<i64> = stop;
         let begin = stop.start;
         let mut cluster = HotStuff::new(4);
-        let named = cluster.named(130, |second, id| {
+        let blamed_nodes = cluster.blamed_nodes(130, |second, id| {
             // The low message rate of a heavily overloaded machine.
             (id != 4 || !stop.contains(&second)).then_some(12)
         });
-        assert!(named.iter().all(|(_, node)| node == "replica 4"), "{named:?}");
-        let (first, until) = first_and_last(&named);
+        assert!(blamed_nodes.iter().all(|(_, node)| node == "replica 4"), "{blamed_nodes:?}");
+        let (first, until) = first_and_last(&blamed_nodes);
         assert!(first <= begin + 7 && (last - 1..=last).contains(&until), "{first} to {until}");
         // The complaints outlast the outage, but name no node.
-        assert!(cluster.lab.incidents.iter().any(|one| one.rule == "HotStuffLivenessTimeouts"));
+        assert!(
+            cluster
+                .lab
+                .incidents
+                .iter()
+                .any(|incident| incident.rule == "HotStuffLivenessTimeouts")
+        );
     }
 }
 
 #[test]
 fn peers_that_are_slow_start_late_or_wake_up_are_not_silent() {
-    let silent = |lab: &Lab| lab.incidents.iter().any(|one| one.rule == "HotStuffPeerSilent");
+    let silent =
+        |lab: &Lab| lab.incidents.iter().any(|incident| incident.rule == "HotStuffPeerSilent");
     // One of four replicas sends a message only every three seconds.
     let mut slow = HotStuff::new(4);
-    slow.named(60, |second, id| Some(if id == 4 { u64::from(second % 3 == 0) } else { 100 }));
+    slow.blamed_nodes(60, |second, id| {
+        Some(if id == 4 { u64::from(second % 3 == 0) } else { 100 })
+    });
     assert!(!silent(&slow.lab));
     // In a large cluster, each replica sends one every twelve seconds.
     let mut many = HotStuff::new(12);
-    many.named(60, |second, id| Some(u64::from(second % 12 == id as i64 - 1)));
+    many.blamed_nodes(60, |second, id| Some(u64::from(second % 12 == id as i64 - 1)));
     assert!(!silent(&many.lab));
     // One starts twenty seconds after the others.
     let mut late = HotStuff::new(4);
-    late.named(60, |second, id| (id != 4 || second >= 20).then_some(100));
+    late.blamed_nodes(60, |second, id| (id != 4 || second >= 20).then_some(100));
     assert!(!silent(&late.lab));
     // The machine is suspended for a minute, and one replica resumes three seconds after the
     // others.
     let mut asleep = HotStuff::new(4);
-    asleep.named(40, |_, _| Some(100));
+    asleep.blamed_nodes(40, |_, _| Some(100));
     asleep.lab.sleep(60);
-    asleep.named(40, |second, id| (id != 4 || second >= 103).then_some(100));
+    asleep.blamed_nodes(40, |second, id| (id != 4 || second >= 103).then_some(100));
     assert!(!silent(&asleep.lab));
 }
 
@@ -131,8 +141,8 @@ impl Raft {
     fn new() -> Raft {
         let registry = Registry::new();
         let node = |id: usize| {
-            let own = registry.scope([("replica", &*id.to_string())]).unwrap();
-            let raft = RaftMetrics::register(&own).unwrap();
+            let replica_scope = registry.scope([("replica", &*id.to_string())]).unwrap();
+            let raft = RaftMetrics::register(&replica_scope).unwrap();
             raft.running.set(1.0);
             let others = (1..=3).filter(|peer| *peer != id);
             let peers = others.map(|peer| (peer, raft.peer(&peer.to_string()))).collect();
@@ -145,7 +155,7 @@ impl Raft {
 
     /// Simulates a second in which `leader` calls its followers and all calls to `dead` fail.
     /// Returns the named nodes.
-    fn second(&mut self, leader: usize, dead: Option<usize>) -> Vec<String> {
+    fn run_one_second(&mut self, leader: usize, dead: Option<usize>) -> Vec<String> {
         let now = self.lab.unix_seconds() + 1.0;
         for ((raft, peers), id) in self.nodes.iter().zip(1..) {
             raft.current_leader.set(leader as f64);
@@ -166,7 +176,7 @@ impl Raft {
             }
         }
         self.lab.step();
-        self.lab.named()
+        self.lab.blamed_nodes()
     }
 }
 
@@ -174,24 +184,29 @@ impl Raft {
 fn a_dead_follower_is_named_within_ten_seconds() {
     let mut raft = Raft::new();
     for _ in 0..60 {
-        assert_eq!(raft.second(1, None), [""; 0]);
+        assert_eq!(raft.run_one_second(1, None), [""; 0]);
     }
-    let silence = (1..=30).find(|_| raft.second(1, Some(2)) == ["replica 2"]);
+    let silence = (1..=30).find(|_| raft.run_one_second(1, Some(2)) == ["replica 2"]);
     assert!(silence.is_some_and(|seconds| seconds <= 9), "{silence:?}");
-    assert_eq!(raft.second(1, Some(2)), ["replica 2"]);
+    assert_eq!(raft.run_one_second(1, Some(2)), ["replica 2"]);
     for _ in 0..4 {
-        raft.second(1, None);
+        raft.run_one_second(1, None);
     }
     for _ in 0..60 {
-        assert_eq!(raft.second(1, None), [""; 0]);
+        assert_eq!(raft.run_one_second(1, None), [""; 0]);
     }
 }
 
 /// The nodes that are named during the first minute in which `silent` followers do not respond to
 /// an idle leader, which is the only replica in its process.
-fn named_by_idle_leader(own: &[(&str, &str)], voters: u32, silent: &[u32]) -> Vec<String> {
+fn named_by_idle_leader(
+    replica_scope: &[(&str, &str)],
+    voters: u32,
+    silent: &[u32],
+) -> Vec<String> {
     let registry = Registry::new();
-    let raft = RaftMetrics::register(&registry.scope(own.iter().copied()).unwrap()).unwrap();
+    let raft =
+        RaftMetrics::register(&registry.scope(replica_scope.iter().copied()).unwrap()).unwrap();
     raft.running.set(1.0);
     raft.current_leader.set(1.0);
     raft.cluster_size.set(voters.into());
@@ -199,7 +214,7 @@ fn named_by_idle_leader(own: &[(&str, &str)], voters: u32, silent: &[u32]) -> Ve
     let peers: Vec<_> = (2..=voters.max(2)).map(|id| (id, raft.peer(&id.to_string()))).collect();
     let rules = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
     let mut lab = Lab::new(&registry, rules);
-    let mut named = std::collections::BTreeSet::new();
+    let mut blamed_nodes = std::collections::BTreeSet::new();
     for second in 0..100 {
         for (id, peer) in &peers {
             if (30..90).contains(&second) && silent.contains(id) {
@@ -210,12 +225,16 @@ fn named_by_idle_leader(own: &[(&str, &str)], voters: u32, silent: &[u32]) -> Ve
             }
         }
         lab.step();
-        named.extend(lab.named());
+        blamed_nodes.extend(lab.blamed_nodes());
     }
-    assert!(lab.incidents.iter().all(|one| one.resolved.is_some()), "{:?}", lab.incidents);
-    let is_isolated = lab.incidents.iter().any(|one| one.rule == "RaftLeaderIsolated");
+    assert!(
+        lab.incidents.iter().all(|incident| incident.resolved.is_some()),
+        "{:?}",
+        lab.incidents
+    );
+    let is_isolated = lab.incidents.iter().any(|incident| incident.rule == "RaftLeaderIsolated");
     assert_eq!(is_isolated, voters > 1 && silent.len() == peers.len());
-    named.into_iter().collect()
+    blamed_nodes.into_iter().collect()
 }
 
 #[test]
@@ -239,8 +258,8 @@ fn leaders_that_die_one_after_the_other_are_not_blamed_once_they_are_back() {
         // Every 15 s, alternating nodes die for two seconds.
         let dying = 1 + usize::from(second / 15 % 2 == 0);
         let dead = (second >= 15 && second % 15 < 2).then_some(dying);
-        let named = raft.second(3 - dying, dead);
-        assert_eq!(named, [""; 0], "after {second} s");
+        let blamed_nodes = raft.run_one_second(3 - dying, dead);
+        assert_eq!(blamed_nodes, [""; 0], "after {second} s");
     }
 }
 
@@ -256,6 +275,10 @@ fn a_dead_target_is_named_after_three_seconds() {
         up[0].set(f64::from(second % 10 > 2));
         up[1].set(f64::from(second < 20));
         lab.step();
-        assert_eq!(lab.named(), if second < 23 { vec![] } else { vec!["n2"] }, "after {second} s");
+        assert_eq!(
+            lab.blamed_nodes(),
+            if second < 23 { vec![] } else { vec!["n2"] },
+            "after {second} s"
+        );
     }
 }

@@ -33,18 +33,21 @@ fn members(count: usize, healthy: usize) -> Memory {
 #[test]
 fn exceeding_the_alert_limit_resolves_no_existing_alert() {
     let mut rules = rules("groups: [{name: g, rules: [{alert: Down, expr: down == 1}]}]");
-    let most = MAX_RULE_ALERTS;
-    assert_eq!(transition_counts(&rules.evaluate(0, &members(most, 0))), [most, most, 0]);
-    let more = rules.evaluate(1_000, &members(most + 2, 0));
+    let max_alerts = MAX_RULE_ALERTS;
+    assert_eq!(
+        transition_counts(&rules.evaluate(0, &members(max_alerts, 0))),
+        [max_alerts, max_alerts, 0]
+    );
+    let more = rules.evaluate(1_000, &members(max_alerts + 2, 0));
     assert_eq!((transition_counts(&more), more.failures), ([0; 3], 1));
-    assert_eq!(rules.count(Firing), most);
+    assert_eq!(rules.count(Firing), max_alerts);
     let status = |rules: &Rules| rules.status().next().unwrap().2[0].clone();
     let error = status(&rules).last_error.unwrap();
     assert!(error.contains("limit of 10000 with 10002 alerts"), "{error}");
     // A resolved alert frees a slot.
-    let freed = rules.evaluate(2_000, &members(most + 2, 1));
+    let freed = rules.evaluate(2_000, &members(max_alerts + 2, 1));
     assert_eq!((transition_counts(&freed), freed.failures), ([1, 1, 1], 1));
-    assert_eq!(transition_counts(&rules.evaluate(3_000, &members(most + 2, 2))), [1, 1, 1]);
+    assert_eq!(transition_counts(&rules.evaluate(3_000, &members(max_alerts + 2, 2))), [1, 1, 1]);
     assert_eq!((status(&rules).last_error, status(&rules).failures), (None, 2));
 }
 
@@ -94,11 +97,12 @@ groups:
 ";
     let mut rules = rules(text);
     let source = |a: f64, is_doubled: bool| {
-        let each = |value| (0..1_000).map(|second| (second * 1_000, value)).collect::<Vec<_>>();
-        let one = |i| [("__name__", "b"), ("i", i)];
-        let source = Memory::default().with(&[("__name__", "a"), ("j", "1")], &each(a));
-        let source = source.with(&one("1"), &each(1.0));
-        if is_doubled { source.with(&one("2"), &each(1.0)) } else { source }
+        let constant_points =
+            |value| (0..1_000).map(|second| (second * 1_000, value)).collect::<Vec<_>>();
+        let labels_of = |i| [("__name__", "b"), ("i", i)];
+        let source = Memory::default().with(&[("__name__", "a"), ("j", "1")], &constant_points(a));
+        let source = source.with(&labels_of("1"), &constant_points(1.0));
+        if is_doubled { source.with(&labels_of("2"), &constant_points(1.0)) } else { source }
     };
     let firing = |rules: &Rules| {
         let all = rules.alerts().filter(|(_, _, alert)| alert.state == Firing);
@@ -150,14 +154,14 @@ fn after_a_restart_alerts_keep_firing_until_there_is_enough_data() {
         [("Errors", errors), ("Errors", errors), ("Some", some), ("Some", some)]
             .map(|(rule, second)| (rule.to_owned(), second))
     };
-    let mut calm = resolved(&errors(300, 0.0));
-    calm.sort();
+    let mut after_recovery = resolved(&errors(300, 0.0));
+    after_recovery.sort();
     // An instant selector resolves immediately, and a two-minute rate after one minute.
-    assert_eq!(calm, ends(360, 300));
+    assert_eq!(after_recovery, ends(360, 300));
     // If a series never returns, its alert resolves after the rule's full lookback.
-    let mut gone = resolved(&Memory::default());
-    gone.sort();
-    assert_eq!(gone, ends(300 + 120 + 300, 300 + 300));
+    let mut after_removal = resolved(&Memory::default());
+    after_removal.sort();
+    assert_eq!(after_removal, ends(300 + 120 + 300, 300 + 300));
 }
 
 #[derive(Default)]
@@ -165,7 +169,7 @@ struct TransitionLog(Mutex<Vec<(String, AlertState)>>);
 
 impl RuleObserver for TransitionLog {
     fn evaluated(&self, _: i64, evaluation: &Evaluation, _: &Rules) {
-        let changes = evaluation.transitions.iter().map(|one| (one.rule.clone(), one.to));
+        let changes = evaluation.transitions.iter().map(|change| (change.rule.clone(), change.to));
         self.0.lock().unwrap().extend(changes);
     }
 }

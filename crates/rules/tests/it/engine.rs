@@ -132,7 +132,7 @@ fn a_recorded_series_ends_when_its_rule_stops_returning_it() {
                 ends.push((labels.to_string(), time));
             }
         }
-        let ask = |text: &str| {
+        let run_query = |text: &str| {
             let source = rules.source(&history);
             let answer =
                 Query::parse(text).unwrap().instant(&source, second * 1_000, &Settings::default());
@@ -140,7 +140,7 @@ fn a_recorded_series_ends_when_its_rule_stops_returning_it() {
             samples.first().map(|sample| sample.value.clone())
         };
         let expected = (10..40).contains(&second).then_some(Sample::Float(2.0));
-        assert_eq!(ask("twice"), expected, "at {second}");
+        assert_eq!(run_query("twice"), expected, "at {second}");
     }
     assert_eq!(ends, [("down{i=\"1\"}".to_owned(), 40_000), ("twice{i=\"1\"}".to_owned(), 40_000)]);
 }
@@ -202,7 +202,7 @@ fn silences_cover_alerts_for_a_time() {
 
 #[test]
 fn a_restart_changes_no_transition() {
-    let through = run(&mut rules(DOWN), 0..60);
+    let uninterrupted = run(&mut rules(DOWN), 0..60);
     for at in [5, 12, 15, 20, 25, 39, 40, 45] {
         let mut before = rules(DOWN);
         let mut transitions = run(&mut before, 0..at);
@@ -213,7 +213,7 @@ fn a_restart_changes_no_transition() {
         let restored = after.restore(serde_json::from_str(&text).unwrap(), at * 1_000);
         assert_eq!(restored.forgotten, 0);
         transitions.extend(run(&mut after, at..60));
-        assert_eq!(transitions, through, "restarted at {at}");
+        assert_eq!(transitions, uninterrupted, "restarted at {at}");
     }
 }
 

@@ -79,15 +79,16 @@ impl Program {
         for _ in 0..20 {
             self.latency.record((1_000_000 + self.random.below(9_000_000)) * slow);
         }
-        let about = |random: &mut Random, middle: u64| middle - 10 + random.below(21);
-        let (requests, messages) = (about(&mut self.random, 100), about(&mut self.random, 100));
+        let random_near = |random: &mut Random, middle: u64| middle - 10 + random.below(21);
+        let (requests, messages) =
+            (random_near(&mut self.random, 100), random_near(&mut self.random, 100));
         if !is_faulty {
             self.requests.add(requests);
         }
         self.messages.add(if is_faulty { messages / 2 } else { messages });
         let leaked = if is_faulty { (second - FAULT.start) as f64 * 0.2 } else { 0.0 };
-        self.heap.set(about(&mut self.random, 500) as f64 + leaked);
-        let queued = about(&mut self.random, 100) as f64;
+        self.heap.set(random_near(&mut self.random, 500) as f64 + leaked);
+        let queued = random_near(&mut self.random, 100) as f64;
         self.queue.set(if is_faulty { queued + 60.0 } else { queued });
         if !is_faulty {
             self.heartbeat.handle(["n1"]).set(second as f64);

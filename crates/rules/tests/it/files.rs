@@ -254,19 +254,19 @@ fn all_errors_are_reported_together() {
 #[test]
 fn files_are_bounded() {
     use tachometer::limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_NODES};
-    let refused = |text: &str, expected: &str| {
+    let assert_refused = |text: &str, expected: &str| {
         let error = RuleFile::parse("rules.yml", text).unwrap_err().to_string();
         assert!(error.contains(expected), "{error:.300}");
     };
-    refused(&" ".repeat(MAX_RULE_FILE_BYTES + 1), "the file is larger than");
-    refused(&"[".repeat(MAX_RULE_FILE_DEPTH + 1), "nested deeper than");
+    assert_refused(&" ".repeat(MAX_RULE_FILE_BYTES + 1), "the file is larger than");
+    assert_refused(&"[".repeat(MAX_RULE_FILE_DEPTH + 1), "nested deeper than");
     // Nine levels of ten aliases each expand to billions of values.
     let mut text = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
     for level in 1..=9 {
         let aliases = vec![format!("*a{}", level - 1); 10].join(", ");
         text += &format!("a{level}: &a{level} [{aliases}]\n");
     }
-    refused(&text, &format!("more than {MAX_RULE_FILE_NODES} values"));
+    assert_refused(&text, &format!("more than {MAX_RULE_FILE_NODES} values"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The history retains recorded series like any others: overnight, across restarts, and for readers
 //! of its directory.
 
-use crate::manager::state::place;
+use crate::manager::state::temp_path;
 use std::path::Path;
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings, Source};
@@ -87,8 +87,8 @@ fn assert_fired(found: &[(String, i64, i64)], expected: &[(&str, i64, i64)]) {
 
 #[test]
 fn past_alerts_are_retained_for_hours_and_across_a_restart() {
-    let folder = place("night");
-    let mut night = Process::begin(&folder, 0);
+    let dir = temp_path("night");
+    let mut night = Process::begin(&dir, 0);
     night.run_until(1.0, HOUR);
     night.run_until(9.0, HOUR + 20 * MINUTE);
     night.run_until(1.0, 3 * HOUR);
@@ -96,25 +96,25 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
     night.run_until(6.0, 3 * HOUR + 5);
     night.run_until(1.0, 6 * HOUR);
     night.run_until(6.0, 6 * HOUR + 10 * MINUTE);
-    let known = [
+    let expected_values = [
         ("High", HOUR, HOUR + 20 * MINUTE),
         ("High", 3 * HOUR, 3 * HOUR),
         ("High", 6 * HOUR, 6 * HOUR + 10 * MINUTE),
         ("Higher", HOUR + MINUTE, HOUR + 20 * MINUTE),
     ];
-    assert_fired(&fired(&*night.manager.source(), night.now), &known);
+    assert_fired(&fired(&*night.manager.source(), night.now), &expected_values);
     night.history.flush(Duration::from_secs(60)).unwrap();
-    let opened = History::builder().directory(&folder).open().unwrap();
-    assert_fired(&fired(&opened, night.now), &known);
+    let opened = History::builder().directory(&dir).open().unwrap();
+    assert_fired(&fired(&opened, night.now), &expected_values);
     let restarted = night.now + 2 * MINUTE;
     drop((opened, night));
 
     // The alert is firing when the process ends, and fires again later.
-    let mut morning = Process::begin(&folder, restarted);
+    let mut morning = Process::begin(&dir, restarted);
     morning.run_until(1.0, 8 * HOUR);
     morning.run_until(7.0, 8 * HOUR + 30);
     morning.run_until(1.0, 9 * HOUR);
-    let mut expected = known.to_vec();
+    let mut expected = expected_values.to_vec();
     expected[2].2 = restarted;
     expected.insert(3, ("High", 8 * HOUR, 8 * HOUR + 30));
     assert_fired(&fired(&*morning.manager.source(), morning.now), &expected);
@@ -128,8 +128,8 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
 
 #[test]
 fn rules_without_alerts_add_nothing_to_the_history() {
-    let folder = place("none");
-    let mut process = Process::begin(&folder, 0);
+    let dir = temp_path("none");
+    let mut process = Process::begin(&dir, 0);
     let rules = (0..100).map(|at| format!("{{alert: A{at}, expr: level > 5}}"));
     let text = format!("groups: [{{name: g, rules: [{}]}}]", rules.collect::<Vec<_>>().join(", "));
     process.manager.replace([RuleFile::parse("rules.yml", &text).unwrap()]);
@@ -140,7 +140,7 @@ fn rules_without_alerts_add_nothing_to_the_history() {
 }
 
 /// The current value of a series in the history.
-fn now(process: &Process, series: &str) -> Option<f64> {
+fn current_value(process: &Process, series: &str) -> Option<f64> {
     let at = (START + process.now) * 1_000;
     let answer = Query::parse(series).unwrap().instant(&process.history, at, &Settings::default());
     let Answer::Vector(samples) = answer.unwrap() else { panic!("{series} is no vector") };
@@ -150,30 +150,33 @@ fn now(process: &Process, series: &str) -> Option<f64> {
 
 #[test]
 fn a_rule_does_not_overwrite_a_series_of_the_application() {
-    let mut process = Process::begin(&place("own"), 0);
+    let mut process = Process::begin(&temp_path("own"), 0);
     process.run_until(3.0, 10);
     let rules = "groups: [{name: g, rules: [{record: level, expr: vector(7)}, {record: other, expr: vector(6)}]}]";
     process.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
     process.run_until(3.0, MINUTE);
-    assert_eq!((now(&process, "level"), now(&process, "other")), (Some(3.0), Some(6.0)));
+    assert_eq!(
+        (current_value(&process, "level"), current_value(&process, "other")),
+        (Some(3.0), Some(6.0))
+    );
     // The application registers a series that a rule has recorded until now.
     let registry = process.engine.registry().clone();
     let other = registry.gauge("other", "Another level.").unwrap();
     other.set(1.0);
     process.run_until(3.0, 2 * MINUTE);
-    assert_eq!(now(&process, "other"), Some(1.0));
+    assert_eq!(current_value(&process, "other"), Some(1.0));
     assert_eq!(process.history.series(), 3, "including the earlier rule's series");
 }
 
 #[test]
 fn a_series_that_is_no_longer_recorded_ends_after_the_lookback() {
-    let mut process = Process::begin(&place("ends"), 0);
+    let mut process = Process::begin(&temp_path("ends"), 0);
     process.run_until(6.0, MINUTE);
     let alert = "ALERTS{alertname='High'}";
-    assert_eq!(now(&process, alert), Some(1.0));
+    assert_eq!(current_value(&process, alert), Some(1.0));
     process.manager.stop();
     process.run_until(6.0, 5 * MINUTE);
-    assert_eq!(now(&process, alert), Some(1.0));
+    assert_eq!(current_value(&process, alert), Some(1.0));
     process.run_until(6.0, 7 * MINUTE);
-    assert_eq!(now(&process, alert), None);
+    assert_eq!(current_value(&process, alert), None);
 }

@@ -66,7 +66,7 @@ impl Lab {
     }
 
     /// The nodes that the firing alerts blame.
-    pub fn named(&self) -> Vec<String> {
+    pub fn blamed_nodes(&self) -> Vec<String> {
         let alerts = self.rules.alerts().map(|(_, _, alert)| (&alert.labels, alert.state));
         let firing: Vec<_> = alerts.filter(|(_, state)| *state == AlertState::Firing).collect();
         causes_by_state(&firing).into_iter().filter_map(|cause| cause.node).collect()
@@ -81,8 +81,8 @@ impl Lab {
             if let Some((name, text)) = texts.find(|(_, text)| text.contains("<error")) {
                 panic!("{} has a template error in {name}: {text}", change.rule);
             }
-            let own = ["alertname", "severity", "component"];
-            let labels = change.alert.labels.iter().filter(|(name, _)| !own.contains(name));
+            let rule_labels = ["alertname", "severity", "component"];
+            let labels = change.alert.labels.iter().filter(|(name, _)| !rule_labels.contains(name));
             let labels: Vec<_> = labels.map(|(name, value)| format!("{name}={value}")).collect();
             let labels = labels.join(",");
             match change.to {
@@ -93,9 +93,11 @@ impl Lab {
                     resolved: None,
                 }),
                 AlertState::Resolved => {
-                    let known = self.incidents.iter_mut().rev();
-                    let mut known = known.filter(|i| i.rule == change.rule && i.labels == labels);
-                    known.next().expect("it fired").resolved = Some(self.second);
+                    let candidates = self.incidents.iter_mut().rev();
+                    let mut candidates =
+                        candidates.filter(|i| i.rule == change.rule && i.labels == labels);
+                    candidates.next().expect("a resolved alert has an incident").resolved =
+                        Some(self.second);
                 }
                 AlertState::Pending | AlertState::Inactive => {}
             }

@@ -1,6 +1,6 @@
 //! The life cycle of alerts has the same transitions at the same times as in Prometheus.
 
-use crate::oracle::{Input, STEP_MS, input, judge};
+use crate::oracle::{Input, STEP_MS, evaluate_and_verify, input};
 use tachometer::rules::AlertState;
 use test_support::random::Random;
 
@@ -69,8 +69,8 @@ fn written_rules_have_the_transitions_of_prometheus() {
         "minutes",
         "count_over_time(ALERTS[10m])",
     ];
-    let transitions = judge(WRITTEN, &inputs, 32, &expressions);
-    let of = |name: &str, instance: &str| -> Vec<_> {
+    let transitions = evaluate_and_verify(WRITTEN, &inputs, 32, &expressions);
+    let transitions_of = |name: &str, instance: &str| -> Vec<_> {
         let all = transitions.iter().filter(|change| change.rule == name);
         let all = all
             .filter(|change| change.alert.labels.get("instance").unwrap_or_default() == instance);
@@ -87,11 +87,11 @@ fn written_rules_have_the_transitions_of_prometheus() {
         (16, Firing),
         (17, Resolved),
     ];
-    assert_eq!(of("Down", "a:1"), expected);
+    assert_eq!(transitions_of("Down", "a:1"), expected);
     // The condition returns each time before `keep_firing_for` has elapsed.
     let kept = [(2, Pending), (3, Firing), (20, Resolved)];
-    assert_eq!(of("Kept", "a:1"), kept);
-    assert_eq!(of("Late", ""), [(12, Pending), (17, Firing)]);
+    assert_eq!(transitions_of("Kept", "a:1"), kept);
+    assert_eq!(transitions_of("Late", ""), [(12, Pending), (17, Firing)]);
 }
 
 /// Series that randomly rise, fall, disappear and return.
@@ -137,8 +137,12 @@ fn random_rules_have_the_transitions_of_prometheus() {
                 "  - {{alert: A{index}, expr: '{expression}', for: {wait}m, keep_firing_for: {keep}m, labels: {{v: '{{{{ if gt $value 1.0 }}}}high{{{{ end }}}}'}}, annotations: {{a: '{{{{ $value }}}} {round}'}}}}\n"
             );
         }
-        let transitions =
-            judge(&rules, &inputs, minutes, &["ALERTS", "ALERTS_FOR_STATE", "r1", "r2"]);
+        let transitions = evaluate_and_verify(
+            &rules,
+            &inputs,
+            minutes,
+            &["ALERTS", "ALERTS_FOR_STATE", "r1", "r2"],
+        );
         fired += transitions.iter().filter(|change| change.to == AlertState::Firing).count();
     }
     assert!(fired > 100, "too little to compare: {fired} alerts fired");

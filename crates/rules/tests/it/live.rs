@@ -100,14 +100,14 @@ fn scraped(prometheus: &Prometheus) -> Memory {
     let mut memory = Memory::default();
     for (labels, values) in samples(prometheus, "level") {
         let values: BTreeMap<i64, f64> = values.into_iter().collect();
-        let (mut floats, mut was_there) = (Vec::new(), false);
+        let (mut floats, mut was_present) = (Vec::new(), false);
         for time in &scrapes {
             match values.get(time) {
                 Some(value) => floats.push((*time, *value)),
-                None if was_there => floats.push((*time, STALE)),
+                None if was_present => floats.push((*time, STALE)),
                 None => {}
             }
-            was_there = values.contains_key(time);
+            was_present = values.contains_key(time);
         }
         memory.0.push(Arc::new(Stored { labels, floats, histograms: Vec::new() }));
     }

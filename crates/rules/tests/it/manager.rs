@@ -27,48 +27,51 @@ type Change = (i64, String, AlertState);
 
 /// An observer that collects all transitions.
 #[derive(Default)]
-struct Memory(Mutex<Vec<Change>>);
+struct TransitionLog(Mutex<Vec<Change>>);
 
-impl Memory {
+impl TransitionLog {
     fn take(&self) -> Vec<Change> {
         std::mem::take(&mut self.0.lock().unwrap())
     }
 }
 
-impl RuleObserver for Memory {
+impl RuleObserver for TransitionLog {
     fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, rules: &Rules) {
         let second = now_ms / 1_000 - START as i64;
         let changes = evaluation.transitions.iter();
-        self.0.lock().unwrap().extend(changes.map(|one| (second, one.rule.clone(), one.to)));
+        self.0
+            .lock()
+            .unwrap()
+            .extend(changes.map(|change| (second, change.rule.clone(), change.to)));
         assert!(rules.status().count() > 0);
     }
 }
 
 /// An engine with a manual clock and one gauge.
-struct Host {
+struct Fixture {
     gauge: Gauge,
     clock: ManualClock,
     engine: Engine,
     history: History,
-    seen: Arc<Memory>,
+    observed: Arc<TransitionLog>,
 }
 
-impl Host {
-    fn new() -> Host {
-        Host::at(START)
+impl Fixture {
+    fn new() -> Fixture {
+        Fixture::at(START)
     }
 
-    fn at(second: u64) -> Host {
+    fn at(second: u64) -> Fixture {
         let registry = Registry::new();
         let gauge = registry.gauge("level", "A level.").unwrap();
         let clock = ManualClock::at(Duration::from_secs(second));
         let engine = by_hand_with(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
-        Host { gauge, clock, engine, history, seen: Arc::default() }
+        Fixture { gauge, clock, engine, history, observed: Arc::default() }
     }
 
     fn start(&self, builder: RuleManagerBuilder) -> RuleManager {
-        builder.observer(self.seen.clone()).start(&self.engine, &self.history).unwrap()
+        builder.observer(self.observed.clone()).start(&self.engine, &self.history).unwrap()
     }
 
     fn step(&self, level: f64) {
@@ -88,13 +91,13 @@ const HIGH: &str = "groups: [{name: g, rules: [{alert: AtOnce, expr: level > 5},
 
 #[test]
 fn each_snapshot_is_evaluated_at_its_time_before_refresh_returns() {
-    let host = Host::new();
+    let host = Fixture::new();
     let _manager = host.start(RuleManager::builder().file(file(HIGH)));
     let levels = [1.0, 6.0, 6.0, 6.0, 6.0, 1.0];
-    let mut seen = Vec::new();
+    let mut observed = Vec::new();
     for level in levels {
         host.step(level);
-        seen.extend(host.seen.take());
+        observed.extend(host.observed.take());
     }
     let expected = [
         (2, "AtOnce", Pending),
@@ -104,26 +107,26 @@ fn each_snapshot_is_evaluated_at_its_time_before_refresh_returns() {
         (6, "AtOnce", Resolved),
         (6, "Held", Resolved),
     ];
-    assert_eq!(seen, changes(&expected));
+    assert_eq!(observed, changes(&expected));
 }
 
 #[test]
 fn evaluation_time_advances_when_the_wall_clock_steps_back() {
-    let host = Host::new();
+    let host = Fixture::new();
     let _manager = host.start(RuleManager::builder().file(file(HIGH)));
     host.step(6.0);
     host.clock.set_wall(Duration::from_secs(START - 1_000));
     for _ in 0..3 {
         host.step(6.0);
     }
-    let seen = host.seen.take();
-    assert_eq!(seen.last(), Some(&(4, "Held".to_owned(), Firing)), "{seen:?}");
+    let observed = host.observed.take();
+    assert_eq!(observed.last(), Some(&(4, "Held".to_owned(), Firing)), "{observed:?}");
 }
 
 #[test]
 fn suspension_and_clock_corrections_do_not_count_towards_for() {
     const DAY: Duration = Duration::from_secs(86_400);
-    let host = Host::at(START + 10 * DAY.as_secs());
+    let host = Fixture::at(START + 10 * DAY.as_secs());
     let manager = host.start(RuleManager::builder().file(file(HIGH)));
     let held = || {
         manager.read(|rules| {
@@ -134,7 +137,7 @@ fn suspension_and_clock_corrections_do_not_count_towards_for() {
     host.step(6.0);
     host.clock.advance(DAY);
     host.step(6.0);
-    let now = |host: &Host| host.history.kept().unwrap().1.as_millis() as i64;
+    let now = |host: &Fixture| host.history.kept().unwrap().1.as_millis() as i64;
     assert_eq!(held(), Some((Pending, now(&host))), "suspension does not count towards `for`");
     // The clock was days ahead. The engine follows the correction once it persists.
     host.clock.set_wall(Duration::from_secs(START));
@@ -153,7 +156,7 @@ fn suspension_and_clock_corrections_do_not_count_towards_for() {
 
 #[test]
 fn snapshots_at_irregular_intervals_are_all_evaluated() {
-    let host = Host::new();
+    let host = Fixture::new();
     let manager = host.start(RuleManager::builder().file(file(HIGH)));
     for millis in [999, 2, 998, 1_001, 1_999, 3] {
         host.clock.advance(Duration::from_millis(millis));
@@ -164,7 +167,7 @@ fn snapshots_at_irregular_intervals_are_all_evaluated() {
 
 #[test]
 fn recorded_series_are_in_the_source_and_in_the_history() {
-    let host = Host::new();
+    let host = Fixture::new();
     let rules = "groups: [{name: g, rules: [{record: level:twice, expr: 2 * level}, {alert: High, expr: level:twice > 5}]}]";
     let manager = host.start(RuleManager::builder().file(file(rules)));
     let source = manager.source();
@@ -173,20 +176,20 @@ fn recorded_series_are_in_the_source_and_in_the_history() {
     let evaluate = |text: &str, source: &dyn tachometer::query::Source| {
         let answer = Query::parse(text).unwrap().instant(source, now, &Settings::default());
         let Answer::Vector(samples) = answer.unwrap() else { panic!("{text} is no vector") };
-        samples.iter().map(|one| one.value.as_float().unwrap()).sum::<f64>()
+        samples.iter().map(|sample| sample.value.as_float().unwrap()).sum::<f64>()
     };
-    for (text, wanted) in [
+    for (text, expected) in [
         ("level", 3.0),
         ("level:twice", 6.0),
         ("ALERTS{alertname=\"High\",alertstate=\"firing\"}", 1.0),
         ("ALERTS_FOR_STATE", START as f64 + 1.0),
         ("label_values_are_here or vector(9)", 9.0),
     ] {
-        assert_eq!(evaluate(text, &*source), wanted, "{text}");
+        assert_eq!(evaluate(text, &*source), expected, "{text}");
     }
     assert_eq!(evaluate("level:twice", &host.history), 6.0);
-    let known = evaluate("count_over_time(level:twice[1m]) or vector(0)", &host.history);
-    assert_eq!(known, 0.0, "the sample is stored with the next snapshot");
+    let recorded_count = evaluate("count_over_time(level:twice[1m]) or vector(0)", &host.history);
+    assert_eq!(recorded_count, 0.0, "the sample is stored with the next snapshot");
     // The source outlives the manager.
     drop(manager);
     assert_eq!(evaluate("level:twice", &*source), 6.0);
@@ -205,18 +208,18 @@ fn an_observer_panic_is_counted_and_the_other_observers_are_called() {
     let registry = Registry::new();
     let engine = by_hand_with_own_metrics(&registry);
     let history = History::builder().start(&engine).unwrap();
-    let seen = Arc::new(Memory::default());
+    let observed = Arc::new(TransitionLog::default());
     let rules = "groups: [{name: g, rules: [{alert: A, expr: vector(1)}, {record: r, expr: level * on () level}, {record: bad, expr: '\"x\"'}]}]";
     let manager = RuleManager::builder()
         .file(file(rules))
         .observer(Arc::new(Panics))
-        .observer(seen.clone())
+        .observer(observed.clone())
         .start(&engine, &history)
         .unwrap();
     for _ in 0..3 {
         engine.refresh();
     }
-    assert_eq!(seen.take().len(), 2);
+    assert_eq!(observed.take().len(), 2);
     let now = engine.refresh();
     let counter = |name: &str| now.counter(name).unwrap();
     // Updates made during a snapshot appear in the next one.
@@ -236,26 +239,26 @@ fn an_observer_panic_is_counted_and_the_other_observers_are_called() {
 
 #[test]
 fn reloading_keeps_the_alerts_of_retained_rules_and_ends_the_others() {
-    let host = Host::new();
+    let host = Fixture::new();
     let both = "groups:\n- name: g\n  rules:\n  - {alert: Kept, expr: level > 5, for: 2s, labels: {s: a}}\n  - {alert: Gone, expr: level > 5}\n  - {alert: Waits, expr: level > 5, for: 1h}\n  - {record: gone, expr: level}\n  - {record: kept, expr: level}\n";
     let manager = host.start(RuleManager::builder().file(file(both)));
     for _ in 0..3 {
         host.step(6.0);
     }
-    host.seen.take();
+    host.observed.take();
     // `Kept` has a new threshold and position, but is still the same rule.
     manager.replace([file(
         "groups: [{name: g, rules: [{record: kept, expr: level}, {alert: New, expr: level > 5, for: 1s}, {alert: Kept, expr: level > 4, for: 2s, labels: {s: a}}]}]",
     )]);
     host.step(6.0);
     assert_eq!(
-        host.seen.take(),
+        host.observed.take(),
         changes(&[(4, "Gone", Resolved), (4, "Waits", Inactive), (4, "New", Pending)])
     );
     assert_eq!(manager.read(|rules| rules.count(Firing)), 1, "the retained alert keeps firing");
     let statuses = manager.read(|rules| {
         let status = rules.status().next().unwrap().2;
-        status.iter().map(|one| one.evaluations).collect::<Vec<_>>()
+        status.iter().map(|group| group.evaluations).collect::<Vec<_>>()
     });
     assert_eq!(statuses, [4, 1, 4]);
     let now = (START as i64 + 4) * 1_000;
@@ -270,7 +273,7 @@ fn reloading_keeps_the_alerts_of_retained_rules_and_ends_the_others() {
 
 #[test]
 fn a_history_of_another_engine_is_refused() {
-    let (one, other) = (Host::new(), Host::new());
+    let (one, other) = (Fixture::new(), Fixture::new());
     let error = RuleManager::builder().start(&one.engine, &other.history).unwrap_err();
     assert!(matches!(error, Error::InvalidSetting { setting: "history", .. }), "{error}");
     one.engine.stop();
@@ -281,14 +284,15 @@ fn a_history_of_another_engine_is_refused() {
 /// An observer that sends each evaluation's transitions and then, if it has a receiver, blocks
 /// until released.
 struct Gate {
-    seen: Mutex<Sender<Vec<Change>>>,
+    observed: Mutex<Sender<Vec<Change>>>,
     release: Option<Mutex<Receiver<()>>>,
 }
 
 impl RuleObserver for Gate {
     fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, _: &Rules) {
-        let changes = evaluation.transitions.iter().map(|one| (now_ms, one.rule.clone(), one.to));
-        let _ = self.seen.lock().unwrap().send(changes.collect());
+        let changes =
+            evaluation.transitions.iter().map(|change| (now_ms, change.rule.clone(), change.to));
+        let _ = self.observed.lock().unwrap().send(changes.collect());
         // Dropping the sender releases all further evaluations.
         if let Some(release) = &self.release {
             let _ = release.lock().unwrap().recv();
@@ -302,8 +306,8 @@ fn a_slow_evaluation_does_not_block_snapshots_and_skips_are_counted() {
     let engine = Engine::builder().registry(&registry).interval(Duration::from_secs(3_600));
     let engine = engine.start().unwrap();
     let history = History::builder().start(&engine).unwrap();
-    let ((seen, changes), (go, release)) = (channel(), channel());
-    let gate = Gate { seen: Mutex::new(seen), release: Some(Mutex::new(release)) };
+    let ((observed, changes), (unblock, release)) = (channel(), channel());
+    let gate = Gate { observed: Mutex::new(observed), release: Some(Mutex::new(release)) };
     let rules = "groups: [{name: g, rules: [{alert: A, expr: vector(1)}]}]";
     let manager = RuleManager::builder().file(file(rules)).observer(Arc::new(gate));
     let manager = manager.start(&engine, &history).unwrap();
@@ -317,7 +321,7 @@ fn a_slow_evaluation_does_not_block_snapshots_and_skips_are_counted() {
         |now: &tachometer::Snapshot| now.counter("tachometer_rule_skipped_generations_total");
     // The first of the ten was never taken, and each of the other nine replaced its predecessor.
     assert_eq!(skipped(&engine.refresh()).unwrap(), 9);
-    drop(go);
+    drop(unblock);
     assert!(changes.recv_timeout(Duration::from_secs(60)).unwrap().is_empty());
     let evaluated = || manager.read(|rules| rules.status().next().unwrap().2[0].evaluations);
     wait_until("the last snapshot", || evaluated() == 2);
@@ -332,9 +336,9 @@ fn a_stale_data_alert_fires_after_the_engine_stops() {
     let engine = Engine::builder().registry(&registry).interval(Duration::from_millis(20));
     let engine = engine.start().unwrap();
     let history = History::builder().start(&engine).unwrap();
-    let (seen, changes) = channel();
+    let (observed, changes) = channel();
     let rules = "groups: [{name: g, interval: 20ms, rules: [{alert: Stale, expr: time() - timestamp(level) > 0.5, for: 100ms}]}]";
-    let gate = Gate { seen: Mutex::new(seen), release: None };
+    let gate = Gate { observed: Mutex::new(observed), release: None };
     let manager = RuleManager::builder().file(file(rules)).observer(Arc::new(gate));
     let manager = manager.start(&engine, &history).unwrap();
     wait_until("a snapshot", || changes.try_recv().is_ok());
@@ -356,7 +360,7 @@ fn a_rule_that_reads_beyond_the_history_is_reported_until_it_is_replaced() {
             "groups: [{{name: g, rules: [{{alert: Halved, expr: level < level offset {offset} / 2}}]}}]"
         ))
     };
-    let host = Host::new();
+    let host = Fixture::new();
     let health = tachometer::Health::builder().start(&host.engine).unwrap();
     let manager = host.start(RuleManager::builder().file(rule("1w")));
     let notes =
@@ -375,7 +379,7 @@ fn a_rule_that_reads_beyond_the_history_is_reported_until_it_is_replaced() {
 fn rates_stay_correct_after_the_wall_clock_steps_back() {
     let rule = "groups: [{name: g, rules: [{record: speed, expr: 'deriv(level[30s])'}]}]";
     for step in [2, 20, 45, 3_600, 86_400] {
-        let host = Host::new();
+        let host = Fixture::new();
         let manager = host.start(RuleManager::builder().file(file(rule)));
         for second in 1..500 {
             if second == 60 {

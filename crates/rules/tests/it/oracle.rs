@@ -15,19 +15,19 @@ use test_support::promql::memory::{Memory, Stored};
 pub const STEP_MS: i64 = 60_000;
 
 /// A temporary directory that is deleted on drop.
-struct Folder(PathBuf);
+struct TempDir(PathBuf);
 
-impl Folder {
-    fn new() -> Folder {
+impl TempDir {
+    fn new() -> TempDir {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
         let name = format!("rules-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
         std::fs::create_dir_all(&folder).unwrap();
-        Folder(folder)
+        TempDir(folder)
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempDir {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
@@ -35,7 +35,7 @@ impl Drop for Folder {
 
 /// Runs `promtool` on `files`, and returns whether it succeeded and its output.
 fn promtool(arguments: &[&str], files: &[(&str, &str)]) -> (bool, String) {
-    let folder = Folder::new();
+    let folder = TempDir::new();
     for (name, text) in files {
         std::fs::write(folder.0.join(name), text).unwrap();
     }
@@ -83,7 +83,7 @@ fn selector(labels: &Labels) -> String {
     format!("{}{{{}}}", labels.metric().unwrap_or_default(), pairs.join(","))
 }
 
-fn map(labels: &Labels, without: &str) -> Value {
+fn labels_json(labels: &Labels, without: &str) -> Value {
     let pairs = labels.iter().filter(|(name, _)| *name != without);
     pairs
         .map(|(name, value)| (name.to_owned(), Value::from(value)))
@@ -94,7 +94,7 @@ fn map(labels: &Labels, without: &str) -> Value {
 /// Evaluates a rule file over `inputs` once per minute. For each minute, `promtool` must confirm
 /// the firing alerts with their labels and annotations, and the results of `expressions`, which can
 /// read recorded series.
-pub fn judge(
+pub fn evaluate_and_verify(
     rules_text: &str,
     inputs: &[Input],
     minutes: usize,
@@ -130,8 +130,8 @@ pub fn judge(
                 .filter(|(_, rule, alert)| rule == name && alert.state == AlertState::Firing);
             let expected = firing.map(|(_, _, alert)| {
                 json!({
-                    "exp_labels": map(&alert.labels, "alertname"),
-                    "exp_annotations": map(&alert.annotations, ""),
+                    "exp_labels": labels_json(&alert.labels, "alertname"),
+                    "exp_annotations": labels_json(&alert.annotations, ""),
                 })
             });
             let expected: Vec<_> = expected.collect();

@@ -41,7 +41,8 @@ const HEALTHY: Node = Node {
 
 fn series(node: &Node) -> Memory {
     let times = || (0..SECONDS).filter(|t| (node.is_sampled)(*t));
-    let of = |value: fn(i64) -> f64| -> Vec<_> { times().map(|t| (t * 1_000, value(t))).collect() };
+    let points =
+        |value: fn(i64) -> f64| -> Vec<_> { times().map(|t| (t * 1_000, value(t))).collect() };
     let mut counts: Vec<Bucket> = Vec::new();
     let mut histograms = Vec::new();
     for t in times() {
@@ -58,15 +59,15 @@ fn series(node: &Node) -> Memory {
         [("__name__", name), ("group", "orders"), (key, "2"), ("result", result)]
     };
     Memory::default()
-        .with(&name("raft_running"), &of(|_| 1.0))
-        .with(&name("raft_current_leader"), &of(node.leader))
-        .with(&name("raft_leader_changes_total"), &of(node.leader_changes))
-        .with(&name("raft_commit_index"), &of(node.commit_index))
-        .with(&name("raft_last_log_index"), &of(node.log_index))
-        .with(&peer("raft_follower_lag_seconds", "follower", ""), &of(node.lag_seconds))
-        .with(&peer("raft_follower_lag_entries", "follower", ""), &of(node.lag_entries))
-        .with(&peer("raft_rpc_requests_total", "peer", "error"), &of(node.errors))
-        .with(&peer("raft_rpc_requests_total", "peer", "ok"), &of(|t| 100.0 * t as f64))
+        .with(&name("raft_running"), &points(|_| 1.0))
+        .with(&name("raft_current_leader"), &points(node.leader))
+        .with(&name("raft_leader_changes_total"), &points(node.leader_changes))
+        .with(&name("raft_commit_index"), &points(node.commit_index))
+        .with(&name("raft_last_log_index"), &points(node.log_index))
+        .with(&peer("raft_follower_lag_seconds", "follower", ""), &points(node.lag_seconds))
+        .with(&peer("raft_follower_lag_entries", "follower", ""), &points(node.lag_entries))
+        .with(&peer("raft_rpc_requests_total", "peer", "error"), &points(node.errors))
+        .with(&peer("raft_rpc_requests_total", "peer", "ok"), &points(|t| 100.0 * t as f64))
         .with_histograms(&name("raft_commit_latency_seconds"), &histograms)
 }
 
@@ -151,8 +152,9 @@ fn faults_fire_and_resolve() {
     ];
     for (name, node, fires, resolves) in faults {
         let transitions = incidents(&node);
-        let of: Vec<_> = transitions.iter().filter(|(rule, ..)| rule == name).collect();
-        let [(_, fired, AlertState::Firing), (_, resolved, AlertState::Resolved)] = of.as_slice()
+        let changes: Vec<_> = transitions.iter().filter(|(rule, ..)| rule == name).collect();
+        let [(_, fired, AlertState::Firing), (_, resolved, AlertState::Resolved)] =
+            changes.as_slice()
         else {
             panic!("{name}: {transitions:?}");
         };
@@ -188,7 +190,8 @@ fn the_catalogue_has_the_series_of_the_rules() {
     let raft = RaftMetrics::register(&registry).unwrap();
     let _peer = raft.peer("2");
     let snapshot = by_hand(&registry).refresh();
-    let known: Vec<_> = snapshot.series().map(|series| series.definition.name.to_owned()).collect();
+    let metric_names: Vec<_> =
+        snapshot.series().map(|series| series.definition.name.to_owned()).collect();
     let file = RuleFile::parse("raft.yml", RAFT_RULES).unwrap();
     let mut count = 0;
     for rule in file.groups()[0].rules() {
@@ -199,7 +202,7 @@ fn the_catalogue_has_the_series_of_the_rules() {
         for name in words.filter(|word| word.starts_with("raft_")) {
             let name = name.strip_suffix("_bucket").unwrap_or(name);
             assert!(
-                known.iter().any(|known| known == name),
+                metric_names.iter().any(|metric_names| metric_names == name),
                 "{name} of {} is not in the catalogue",
                 rule.name()
             );

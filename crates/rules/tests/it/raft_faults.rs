@@ -25,22 +25,27 @@ impl Replica {
     /// Simulates one second of work, including the replica's fault if it is active.
     fn work(&self, second: i64) {
         let Replica { fault, raft, peer } = self;
-        let is = |name: &str| *fault == name && FAULT.contains(&second);
+        let has_fault = |name: &str| *fault == name && FAULT.contains(&second);
         raft.running.set(1.0);
-        raft.current_leader.set(if is("leader") { -1.0 } else { 1.0 });
-        if second == 0 || (is("flapping") && second % 10 == 0) {
+        raft.current_leader.set(if has_fault("leader") { -1.0 } else { 1.0 });
+        if second == 0 || (has_fault("flapping") && second % 10 == 0) {
             raft.leader_changes.inc();
         }
-        peer.lag_seconds.set(if is("lag_seconds") { 4.0 } else { 0.01 });
-        peer.lag_entries.set(if is("lag_entries") { 20_000.0 } else { 20.0 });
+        peer.lag_seconds.set(if has_fault("lag_seconds") { 4.0 } else { 0.01 });
+        peer.lag_entries.set(if has_fault("lag_entries") { 20_000.0 } else { 20.0 });
         let log = 1_000.0 * second as f64;
         raft.last_log_index.set(log + 10.0);
-        raft.commit_index.set(if is("stalled") { 1_000.0 * FAULT.start as f64 } else { log });
-        raft.commit_latency.record_n(if is("latency") { 500_000_000 } else { 4_000_000 }, 100);
+        raft.commit_index.set(if has_fault("stalled") {
+            1_000.0 * FAULT.start as f64
+        } else {
+            log
+        });
+        raft.commit_latency
+            .record_n(if has_fault("latency") { 500_000_000 } else { 4_000_000 }, 100);
         raft.proposals.at(Outcome::Ok).add(100);
         let requests = peer.requests(Rpc::AppendEntries);
         requests.ok.add(100);
-        if is("errors") {
+        if has_fault("errors") {
             (0..30).for_each(|_| requests.failed(RpcError::Timeout));
         }
     }

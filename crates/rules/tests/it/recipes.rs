@@ -115,7 +115,7 @@ fn inputs() -> Vec<Input> {
 #[ignore = "needs promtool"]
 fn promtool_sees_the_same_alerts_minute_by_minute() {
     let file = RuleFile::of_recipes("all.yml", "all", &all()).unwrap();
-    let transitions = oracle::judge(&file.to_yaml(), &inputs(), 150, &["ALERTS"]);
+    let transitions = oracle::evaluate_and_verify(&file.to_yaml(), &inputs(), 150, &["ALERTS"]);
     // The alerts that `promtool` confirmed must also be the intended ones.
     let fired = |rule: &str| {
         let firing = transitions
@@ -148,7 +148,7 @@ fn promtool_sees_the_same_alerts_minute_by_minute() {
 }
 
 #[track_caller]
-fn refused(recipe: Recipe, setting: &str, reason: &str) {
+fn assert_refused(recipe: Recipe, setting: &str, reason: &str) {
     let error = recipe.rules().expect_err(reason);
     assert_eq!(error.setting, setting, "{error}");
     assert!(error.reason.contains(reason), "{error}");
@@ -161,68 +161,84 @@ fn an_invalid_setting_is_named_in_the_error() {
     let above = Bound::Above(1.0);
     let minute = minutes(1);
     let rate = |series: &str, window| Recipe::rate_of_change("R", series, window, above);
-    refused(Recipe::threshold("my alert", "up", above), "name", "not a valid name for an alert");
-    refused(Recipe::threshold("", "up", above), "name", "not a valid name for an alert");
-    refused(Recipe::threshold("T", "sum(", above), "expression", "invalid query");
-    refused(
+    assert_refused(
+        Recipe::threshold("my alert", "up", above),
+        "name",
+        "not a valid name for an alert",
+    );
+    assert_refused(Recipe::threshold("", "up", above), "name", "not a valid name for an alert");
+    assert_refused(Recipe::threshold("T", "sum(", above), "expression", "invalid query");
+    assert_refused(
         Recipe::threshold("T", "up[5m]", above),
         "expression",
         "does not return an instant vector",
     );
-    refused(Recipe::threshold("T", "up # comment", above), "expression", "ends with a comment");
-    refused(Recipe::threshold("T", "up", Bound::Below(f64::NAN)), "bound", "finite number");
-    refused(rate("requests_total", Duration::ZERO), "window", "0s");
-    refused(rate("requests_total", Duration::from_nanos(1_500)), "window", "milliseconds");
-    refused(rate("requests_total", Duration::MAX), "window", "too long");
-    refused(rate("9requests", minute), "series", "invalid query");
-    refused(rate("sum(requests_total)", minute), "series", "does not select a single metric");
-    refused(rate(r#"{job="a"}"#, minute), "series", "use a name with optional labels");
+    assert_refused(
+        Recipe::threshold("T", "up # comment", above),
+        "expression",
+        "ends with a comment",
+    );
+    assert_refused(Recipe::threshold("T", "up", Bound::Below(f64::NAN)), "bound", "finite number");
+    assert_refused(rate("requests_total", Duration::ZERO), "window", "0s");
+    assert_refused(rate("requests_total", Duration::from_nanos(1_500)), "window", "milliseconds");
+    assert_refused(rate("requests_total", Duration::MAX), "window", "too long");
+    assert_refused(rate("9requests", minute), "series", "invalid query");
+    assert_refused(
+        rate("sum(requests_total)", minute),
+        "series",
+        "does not select a single metric",
+    );
+    assert_refused(rate(r#"{job="a"}"#, minute), "series", "use a name with optional labels");
     for expression in ["requests_total offset 5m", "up @ 3", "(up)", "a + b"] {
-        refused(rate(expression, minute), "series", "does not select a single metric");
+        assert_refused(rate(expression, minute), "series", "does not select a single metric");
     }
-    refused(
+    assert_refused(
         Recipe::absence("A", "rate(x[5m])", minute),
         "series",
         "does not select a single metric",
     );
-    refused(Recipe::vanished("A", "x", Duration::ZERO), "window", "0s");
-    refused(Recipe::stale_data("A", "x", Duration::ZERO), "age", "0s");
+    assert_refused(Recipe::vanished("A", "x", Duration::ZERO), "window", "0s");
+    assert_refused(Recipe::stale_data("A", "x", Duration::ZERO), "age", "0s");
 
     let anomaly = |anomaly| Recipe::anomaly("A", anomaly);
-    refused(anomaly(Anomaly::of("x", Duration::ZERO)), "window", "0s");
-    refused(anomaly(Anomaly::of("x", minute).beyond(0.0)), "z", "greater than 0");
-    refused(anomaly(Anomaly::of("x", minute).above(f64::INFINITY)), "z", "greater than 0");
-    refused(anomaly(Anomaly::of("x", minute).floor(-1.0)), "floor", "greater than 0");
-    refused(anomaly(Anomaly::of("x", minute).offset(Duration::MAX)), "window", "too long");
+    assert_refused(anomaly(Anomaly::of("x", Duration::ZERO)), "window", "0s");
+    assert_refused(anomaly(Anomaly::of("x", minute).beyond(0.0)), "z", "greater than 0");
+    assert_refused(anomaly(Anomaly::of("x", minute).above(f64::INFINITY)), "z", "greater than 0");
+    assert_refused(anomaly(Anomaly::of("x", minute).floor(-1.0)), "floor", "greater than 0");
+    assert_refused(anomaly(Anomaly::of("x", minute).offset(Duration::MAX)), "window", "too long");
 
     let burn = |burn_rate| Recipe::burn_rate("B", burn_rate);
     for objective in [1.2, 1.0, 0.0, -0.5, f64::NAN] {
-        refused(burn(budget(objective)), "objective", "as 0.999 for 99.9 %");
+        assert_refused(burn(budget(objective)), "objective", "as 0.999 for 99.9 %");
     }
-    refused(
+    assert_refused(
         burn(BurnRate::of("rate(x[5m])", "y", 0.9)),
         "errors",
         "does not select a single metric",
     );
-    refused(burn(BurnRate::of("x", "1", 0.9)), "total", "does not return an instant vector");
-    refused(burn(budget(0.99).by(["my-label"])), "by", "not a valid label name");
-    refused(burn(budget(0.99).kept(minute)), "windows", "no window for the objective");
+    assert_refused(burn(BurnRate::of("x", "1", 0.9)), "total", "does not return an instant vector");
+    assert_refused(burn(budget(0.99).by(["my-label"])), "by", "not a valid label name");
+    assert_refused(burn(budget(0.99).kept(minute)), "windows", "no window for the objective");
     let pair = |factor, long, short| BurnWindows { factor, long, short, severity: Severity::Page };
-    let own = |pair| burn(budget(0.99).windows([pair]));
-    refused(own(pair(0.0, minutes(60), minute)), "windows", "greater than 0");
-    refused(own(pair(2.0, minute, minute)), "windows", "must be shorter than");
-    refused(own(pair(2.0, minutes(60), Duration::ZERO)), "windows", "0s");
-    refused(own(pair(100.0, minutes(60), minute)), "windows", "can never be reached");
-    refused(own(BURN_WINDOWS[3]), "windows", "exceeds the retention");
+    let with_windows = |pair| burn(budget(0.99).windows([pair]));
+    assert_refused(with_windows(pair(0.0, minutes(60), minute)), "windows", "greater than 0");
+    assert_refused(with_windows(pair(2.0, minute, minute)), "windows", "must be shorter than");
+    assert_refused(with_windows(pair(2.0, minutes(60), Duration::ZERO)), "windows", "0s");
+    assert_refused(
+        with_windows(pair(100.0, minutes(60), minute)),
+        "windows",
+        "can never be reached",
+    );
+    assert_refused(with_windows(BURN_WINDOWS[3]), "windows", "exceeds the retention");
 
     let switch = || Recipe::dead_mans_switch("D");
-    refused(switch().label("my-label", "x"), "label", "not a valid name for labels");
-    refused(switch().label("alertname", "x"), "label", "reserved for the generated rules");
-    refused(switch().label("x", "{{ .Wrong"), "label", "\"x\": ");
-    refused(switch().summary("{{ if }}"), "annotation", "\"summary\": ");
-    refused(switch().annotation("", "x"), "annotation", "not a valid name for annotations");
-    refused(switch().hold(Duration::from_nanos(1)), "hold", "milliseconds");
-    refused(switch().interval(Duration::ZERO), "interval", "0s");
+    assert_refused(switch().label("my-label", "x"), "label", "not a valid name for labels");
+    assert_refused(switch().label("alertname", "x"), "label", "reserved for the generated rules");
+    assert_refused(switch().label("x", "{{ .Wrong"), "label", "\"x\": ");
+    assert_refused(switch().summary("{{ if }}"), "annotation", "\"summary\": ");
+    assert_refused(switch().annotation("", "x"), "annotation", "not a valid name for annotations");
+    assert_refused(switch().hold(Duration::from_nanos(1)), "hold", "milliseconds");
+    assert_refused(switch().interval(Duration::ZERO), "interval", "0s");
 
     let twice = RuleFile::of_recipes("f", "g", &[switch(), switch()]).unwrap_err();
     assert!(twice.to_string().contains("a recipe with this name"), "{twice}");

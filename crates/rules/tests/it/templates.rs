@@ -1,6 +1,6 @@
 //! Template output and errors match Prometheus.
 
-use crate::oracle::{input, judge};
+use crate::oracle::{evaluate_and_verify, input};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use test_support::promql::memory::Memory;
 
@@ -139,6 +139,6 @@ fn templates_expand_as_in_promtool() {
         .collect();
     assert!(rules.len() > 35);
     let file = serde_json::json!({"groups": [{"name": "g", "rules": rules}]});
-    let transitions = judge(&file.to_string(), &inputs, 1, &[]);
+    let transitions = evaluate_and_verify(&file.to_string(), &inputs, 1, &[]);
     assert_eq!(transitions.len(), 2 * rules.len());
 }

@@ -22,7 +22,7 @@ const MIN_EXPIRED: usize = 10;
 /// expires and is recreated.
 const CLIENTS: u64 = 64;
 
-/// The series of a succession of threads, of which one runs at a time.
+/// A set of series that short-lived threads update, one thread at a time.
 struct Lane {
     started: Counter,
     finished: Counter,
@@ -31,6 +31,7 @@ struct Lane {
     batches: Gauge,
     committed: Gauge,
     applied: Gauge,
+    /// The number of steps between histogram updates.
     period: u64,
 }
 
@@ -100,7 +101,7 @@ fn check_lane(now: &Snapshot, number: usize, period: u64) -> (u64, u64) {
 }
 
 #[derive(Default)]
-struct Seen {
+struct CheckerState {
     generation: u64,
     /// The finished steps and the bytes of each lane.
     lanes: Vec<(u64, u64)>,
@@ -111,18 +112,18 @@ struct Seen {
 
 /// A failed check poisons the lock, which fails the test.
 struct Checker {
-    seen: Mutex<Seen>,
+    state: Mutex<CheckerState>,
     generation: AtomicU64,
 }
 
 impl Subscriber for Checker {
     fn published(&self, now: &Snapshot) {
-        let Ok(mut seen) = self.seen.lock() else { return };
-        assert_eq!(now.generation(), seen.generation + 1);
-        seen.generation += 1;
+        let Ok(mut state) = self.state.lock() else { return };
+        assert_eq!(now.generation(), state.generation + 1);
+        state.generation += 1;
         assert!(now.is_complete(), "snapshot {}: {:?}", now.generation(), now.stragglers());
         let period = histogram_period();
-        for (number, before) in seen.lanes.iter_mut().enumerate() {
+        for (number, before) in state.lanes.iter_mut().enumerate() {
             let lane = check_lane(now, number, period);
             assert!(lane.0 >= before.0 && lane.1 >= before.1, "lane {number} went backwards");
             *before = lane;
@@ -131,10 +132,10 @@ impl Subscriber for Checker {
         for series in now.select("requests_total", &[]) {
             let Value::Counter(count) = series.value else { panic!("{series:?}") };
             let key = (series.label("client").unwrap().to_owned(), series.created);
-            assert!(seen.requests.insert(key, count) <= Some(count), "{series:?} went backwards");
+            assert!(state.requests.insert(key, count) <= Some(count), "{series:?} went backwards");
             present += 1;
         }
-        seen.expired = seen.requests.len() - present;
+        state.expired = state.requests.len() - present;
         self.generation.store(now.generation(), Ordering::Relaxed);
     }
 }
@@ -151,10 +152,10 @@ fn every_snapshot_is_consistent_under_churn() {
         let metric = registry.metric("requests_total", "Requests.").expire_after(tick);
         let requests: Family<Counter, 1> = metric.family(["client"]).unwrap();
         let engine = Engine::builder().registry(&registry).interval(tick).start().unwrap();
-        let seen = Seen { lanes: vec![(0, 0); lanes.len()], ..Seen::default() };
-        let checker = Arc::new(Checker { seen: Mutex::new(seen), generation: AtomicU64::new(0) });
+        let state = CheckerState { lanes: vec![(0, 0); lanes.len()], ..CheckerState::default() };
+        let checker = Arc::new(Checker { state: Mutex::new(state), generation: AtomicU64::new(0) });
         engine.handle().subscribe(Arc::<Checker>::downgrade(&checker), |latest, _| {
-            checker.seen.lock().unwrap().generation = latest.map_or(0, Snapshot::generation);
+            checker.state.lock().unwrap().generation = latest.map_or(0, Snapshot::generation);
         });
 
         let stop = AtomicBool::new(false);
@@ -187,24 +188,24 @@ fn every_snapshot_is_consistent_under_churn() {
             let spawn = |number| scope.spawn(move || run_lane(number));
             let threads: Vec<_> = (0..lanes.len()).map(spawn).collect();
             let began = Instant::now();
-            let is_enough = |_: &Snapshot| {
-                checker.seen.lock().map_or(true, |seen| {
-                    seen.generation >= MIN_SNAPSHOTS
-                        && seen.expired >= MIN_EXPIRED
+            let has_run_long_enough = |_: &Snapshot| {
+                checker.state.lock().map_or(true, |state| {
+                    state.generation >= MIN_SNAPSHOTS
+                        && state.expired >= MIN_EXPIRED
                         && began.elapsed() >= stress_time()
                 })
             };
-            engine.wait_for(NEVER, is_enough).unwrap();
+            engine.wait_for(NEVER, has_run_long_enough).unwrap();
             drop(stopper);
             threads.into_iter().map(|thread| thread.join().unwrap()).collect()
         });
 
         let last = engine.stop();
-        let seen = checker.seen.lock().expect("a snapshot failed a check");
-        assert_eq!(seen.generation, last.generation());
+        let state = checker.state.lock().expect("a snapshot failed a check");
+        assert_eq!(state.generation, last.generation());
         let expected: Vec<_> = totals.iter().map(|lane| (lane.steps, lane.bytes)).collect();
-        assert_eq!(seen.lanes, expected);
+        assert_eq!(state.lanes, expected);
         let requests: u64 = totals.iter().map(|lane| lane.requests).sum();
-        assert_eq!(seen.requests.values().sum::<u64>(), requests);
+        assert_eq!(state.requests.values().sum::<u64>(), requests);
     });
 }

@@ -11,10 +11,10 @@ thread_local! {
     static HOOK: Cell<Option<&'static dyn Fn()>> = const { Cell::new(None) };
 }
 
-pub struct Observed;
+pub struct TrackingAllocator;
 
 // SAFETY: `Counting` does the allocating, and no hook unwinds.
-unsafe impl GlobalAlloc for Observed {
+unsafe impl GlobalAlloc for TrackingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         if let Some(hook) = HOOK.take() {
             hook();
@@ -39,7 +39,7 @@ pub fn heap_bytes() -> usize {
 
 /// Runs `work`, and calls `hook` before each of its allocations, with whatever locks it then holds.
 /// `hook` must not panic.
-pub fn at_each_allocation<T>(hook: impl Fn() + 'static, work: impl FnOnce() -> T) -> T {
+pub fn with_allocation_hook<T>(hook: impl Fn() + 'static, work: impl FnOnce() -> T) -> T {
     HOOK.set(Some(Box::leak(Box::new(hook))));
     let result = work();
     HOOK.set(None);

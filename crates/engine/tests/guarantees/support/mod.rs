@@ -19,7 +19,7 @@ pub fn many_threads() -> usize {
 /// Returns the number of steps between histogram updates on each of the [`many_threads`].
 ///
 /// The aggregator gets no more CPU time than one of them. Without optimization, it would take
-/// seconds to read their full journals.
+/// seconds to read their journals if every step recorded a value.
 pub fn histogram_period() -> u64 {
     2 * many_threads() as u64
 }
@@ -63,16 +63,16 @@ impl OpenGroup {
 
 /// Takes a snapshot, and runs `action` while the cut waits for an [`OpenGroup`]. `action` must
 /// close all open groups.
-pub fn snapshot_around(engine: &Engine, action: impl FnOnce()) -> Arc<Snapshot> {
+pub fn snapshot_during(engine: &Engine, action: impl FnOnce()) -> Arc<Snapshot> {
     thread::scope(|scope| {
         let (sender, id) = mpsc::channel();
-        let cutter = scope.spawn(move || {
+        let snapshot_thread = scope.spawn(move || {
             sender.send(thread_id()).unwrap();
             engine.refresh()
         });
         wait_until_blocked(id.recv().unwrap());
         action();
-        cutter.join().unwrap()
+        snapshot_thread.join().unwrap()
     })
 }
 
@@ -103,12 +103,12 @@ pub fn check_while_busy(
                 }
             });
         }
-        let (mut checked, mut seen) = (0, 0);
+        let (mut checked, mut last_progress) = (0, 0);
         while checked < snapshots {
-            while progress().any(|count| count == 0) || progress().sum::<u64>() == seen {
+            while progress().any(|count| count == 0) || progress().sum::<u64>() == last_progress {
                 thread::yield_now();
             }
-            seen = progress().sum();
+            last_progress = progress().sum();
             let now = engine.refresh();
             assert!(now.is_complete(), "snapshot {}: {:?}", now.generation(), now.stragglers());
             checked += usize::from(check(&now));

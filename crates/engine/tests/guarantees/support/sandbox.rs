@@ -27,7 +27,7 @@ struct State {
 pub struct Recorder(Arc<State>);
 
 impl Recorder {
-    /// Starts the thread. `round` gets the number of rounds before it.
+    /// Starts the thread. The argument of `round` is the number of completed rounds.
     pub fn start(mut round: impl FnMut(u64) + Send + 'static) -> Self {
         let (recorder, allowed) = (Recorder(Arc::default()), allowed_calls());
         let state = recorder.0.clone();
@@ -123,7 +123,7 @@ fn allow_only(calls: &[i64]) -> bool {
         filter.push(instruction(libc::BPF_RET, 0, libc::SECCOMP_RET_ALLOW));
     }
     filter.push(instruction(libc::BPF_RET, 0, libc::SECCOMP_RET_TRAP));
-    // Freeing it afterwards could be a system call.
+    // Leak the filter, because freeing it afterwards could make a system call.
     let filter = filter.leak();
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
     // SAFETY: gives up a privilege, and passes a valid program, which the kernel copies.

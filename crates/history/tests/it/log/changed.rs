@@ -1,39 +1,39 @@
 //! Queries and windows across an upgrade that changes a metric's type, unit or precision.
 
-use crate::log::fixture::{Folder, START, seconds};
+use crate::log::fixture::{START, TempDir, seconds};
 use tachometer::query::{Answer, Query, Sample, Settings};
 use tachometer::{Engine, History, ManualClock, Precision, Registry, Unit};
 use test_support::by_hand_with;
 
 /// Runs one version of a program for twenty snapshots from `second`, updating every metric once per
 /// snapshot.
-fn version(folder: &Folder, second: u64, is_next: bool) -> (History, Engine) {
+fn run_version(dir: &TempDir, second: u64, is_upgraded: bool) -> (History, Engine) {
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + second)));
     let engine = by_hand_with(&registry, &clock);
-    let history = History::builder().directory(folder.log()).start(&engine).unwrap();
-    let (precision, unit, value) = if is_next {
+    let history = History::builder().directory(dir.log()).start(&engine).unwrap();
+    let (precision, unit, value) = if is_upgraded {
         (Precision::Three, Unit::Nanoseconds, 2_000_000_000)
     } else {
         (Precision::Two, Unit::Seconds, 2)
     };
-    let gauge = (!is_next).then(|| registry.gauge("kind", "K.").unwrap());
-    let counter = is_next.then(|| registry.counter("kind", "K.").unwrap());
-    let text = if is_next { "Another text." } else { "A text." };
+    let gauge = (!is_upgraded).then(|| registry.gauge("kind", "K.").unwrap());
+    let counter = is_upgraded.then(|| registry.counter("kind", "K.").unwrap());
+    let text = if is_upgraded { "Another text." } else { "A text." };
     let help = registry.counter("help_total", text).unwrap();
     let precise = registry.metric("precise", "P.").precision(precision).histogram().unwrap();
     let with_unit = registry.metric("united_seconds", "U.").unit(unit).histogram().unwrap();
     let same = registry.histogram("same", "S.").unwrap();
-    let retyped = is_next.then(|| registry.histogram("turned", "T.").unwrap());
-    let number = (!is_next).then(|| registry.gauge("turned", "T.").unwrap());
+    let retyped = is_upgraded.then(|| registry.histogram("turned", "T.").unwrap());
+    let number = (!is_upgraded).then(|| registry.gauge("turned", "T.").unwrap());
     for at in 1..=20 {
-        for one in gauge.iter().chain(&number) {
-            one.set(f64::from(at));
+        for handle in gauge.iter().chain(&number) {
+            handle.set(f64::from(at));
         }
-        if let Some(one) = &counter {
-            one.inc();
+        if let Some(handle) = &counter {
+            handle.inc();
         }
-        if let Some(one) = &retyped {
-            one.record(7);
+        if let Some(handle) = &retyped {
+            handle.record(7);
         }
         help.inc();
         precise.record(1_000);
@@ -47,9 +47,9 @@ fn version(folder: &Folder, second: u64, is_next: bool) -> (History, Engine) {
 
 #[test]
 fn queries_span_a_change_of_metric_definition() {
-    let folder = Folder::new();
-    drop(version(&folder, 0, false));
-    let (history, _engine) = version(&folder, 60, true);
+    let dir = TempDir::new();
+    drop(run_version(&dir, 0, false));
+    let (history, _engine) = run_version(&dir, 60, true);
     let evaluate = |query: &str, second: u64| {
         let at = (START + second) as i64 * 1_000;
         let result = Query::parse(query).unwrap().instant(&history, at, &Settings::default());
@@ -78,15 +78,15 @@ fn queries_span_a_change_of_metric_definition() {
         assert_eq!(evaluate(query, second), expected, "{query} at {second}");
     }
     // The increase is 39 in 79 seconds, extrapolated by half a second at each end as in Prometheus.
-    let all = evaluate("increase(help_total[2m])", 80);
-    assert!((39.0..41.0).contains(&all), "{all}");
-    assert_eq!(evaluate("increase(kind[2m])", 80), all);
-    let all = evaluate("histogram_count(increase(same[2m]))", 80);
-    assert!((39.0..41.0).contains(&all), "{all}");
+    let increase = evaluate("increase(help_total[2m])", 80);
+    assert!((39.0..41.0).contains(&increase), "{increase}");
+    assert_eq!(evaluate("increase(kind[2m])", 80), increase);
+    let increase = evaluate("histogram_count(increase(same[2m]))", 80);
+    assert!((39.0..41.0).contains(&increase), "{increase}");
     for changed in ["precise", "united_seconds"] {
         assert_eq!(
             evaluate(&format!("histogram_count(increase({changed}[2m]))"), 80),
-            all,
+            increase,
             "{changed}"
         );
     }

@@ -1,22 +1,22 @@
 //! Clock jumps, suspended machines, and restarts with a different clock: rows are retained, and the
 //! latest row is at the current time.
 
-use crate::log::fixture::{Folder, Run, START, builder, points, seconds};
+use crate::log::fixture::{Run, START, TempDir, builder, points, seconds};
 use tachometer::History;
 use test_support::loopback::PATIENCE;
 
 const DAYS: u64 = 2 * 86_400;
 
 /// The counter's increase over the last `span` seconds.
-fn counted(history: &History, span: u64) -> u64 {
+fn increase_over(history: &History, span: u64) -> u64 {
     history.window("work_total", &[], seconds(span)).unwrap().increase().unwrap()
 }
 
 #[test]
 fn rows_survive_a_long_gap() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut run = Run::begin(0);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(3_300);
     let kept = history.kept().unwrap();
     assert_eq!(kept, (seconds(START + 4), seconds(START + 3_300)), "from the first step on");
@@ -25,72 +25,73 @@ fn rows_survive_a_long_gap() {
     run.steps(100);
     history.sync(PATIENCE).unwrap();
     assert_eq!(history.kept().unwrap(), (kept.0, kept.1 + seconds(DAYS + 100)));
-    assert_eq!(counted(&history, 2 * DAYS), 3_400 * 3_401 / 2);
+    assert_eq!(increase_over(&history, 2 * DAYS), 3_400 * 3_401 / 2);
     drop((history, run));
     let run = Run::begin(2 * DAYS);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     assert_eq!(history.kept().unwrap().0, kept.0);
-    assert_eq!(counted(&history, 3 * DAYS), 3_400 * 3_401 / 2);
+    assert_eq!(increase_over(&history, 3 * DAYS), 3_400 * 3_401 / 2);
 }
 
 #[test]
 fn rows_age_by_recorded_time_only() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut run = Run::begin(0);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(1_300);
     run.clock.advance(seconds(DAYS));
     run.steps(5_000);
     history.sync(PATIENCE).unwrap();
     let oldest = history.kept().unwrap().0.as_secs();
-    assert!(oldest > START + DAYS, "an hour, and a block of twenty minutes");
+    assert!(oldest > START + DAYS, "the log keeps an hour plus a block of twenty minutes");
     assert!(history.persistence().unwrap().deleted_segments > 0);
 }
 
 #[test]
 fn rows_with_future_timestamps_are_kept_and_do_not_hide_new_rows() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let run = |second: u64, steps: u64| {
         let mut run = Run::begin(second);
-        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.steps(steps);
         (history, run)
     };
     drop(run(0, 50));
     // This process's clock is ahead.
     drop(run(DAYS, 3));
-    let at = |seconds: std::ops::RangeInclusive<u64>, first: u64| {
+    let levels = |seconds: std::ops::RangeInclusive<u64>, first: u64| {
         seconds.map(move |second| (second, 10.0 * (second - first) as f64))
     };
     let (history, _run) = run(100, 20);
-    let known: Vec<_> = at(1..=50, 0).chain(at(98..=100, 97)).chain(at(101..=120, 100)).collect();
-    assert_eq!(points(&history, "level"), known);
+    let expected: Vec<_> =
+        levels(1..=50, 0).chain(levels(98..=100, 97)).chain(levels(101..=120, 100)).collect();
+    assert_eq!(points(&history, "level"), expected);
     assert_eq!(history.kept(), Some((seconds(START + 1), seconds(START + 120))));
-    assert_eq!(counted(&history, 20), 210);
-    assert_eq!(counted(&history, 1_000), 50 * 51 / 2 + 6 + 210);
+    assert_eq!(increase_over(&history, 20), 210);
+    assert_eq!(increase_over(&history, 1_000), 50 * 51 / 2 + 6 + 210);
     drop((history, _run));
     // The next process sees the same rows, and so does one whose clock has passed them all.
     let (history, _run) = run(130, 10);
     assert!(history.damage().is_empty());
-    assert_eq!(counted(&history, 10), 55);
-    assert_eq!(counted(&history, 1_000), 50 * 51 / 2 + 6 + 210 + 55);
+    assert_eq!(increase_over(&history, 10), 55);
+    assert_eq!(increase_over(&history, 1_000), 50 * 51 / 2 + 6 + 210 + 55);
     drop((history, _run));
     let (history, _run) = run(2 * DAYS, 10);
     assert_eq!(history.kept().unwrap().1, seconds(START + 2 * DAYS + 10));
-    assert_eq!(counted(&history, 3 * DAYS), 50 * 51 / 2 + 6 + 210 + 55 + 55);
+    assert_eq!(increase_over(&history, 3 * DAYS), 50 * 51 / 2 + 6 + 210 + 55 + 55);
 }
 
 #[test]
 fn correcting_the_clock_loses_no_rows() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut before = Run::begin(4_000);
-    let history = builder(&folder.log()).start(&before.engine).unwrap();
+    let history = builder(&dir.log()).start(&before.engine).unwrap();
     before.steps(50);
     drop((history, before));
     // Ten seconds later a process starts with a clock that is an hour behind, and is corrected
     // after ten seconds.
     let mut run = Run::begin(460);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(10);
     assert_eq!(history.kept(), Some((seconds(START + 411), seconds(START + 470))));
     run.clock.set_wall(seconds(START + 4_070));

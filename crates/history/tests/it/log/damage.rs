@@ -1,25 +1,25 @@
 //! Truncated, corrupted, renamed and partly lost logs: all returned data is correct, and the damage
 //! is reported.
 
-use crate::log::fixture::{Folder, Run, START, TIERS, builder, flush, points, seconds, segments};
+use crate::log::fixture::{Run, START, TIERS, TempDir, builder, flush, points, seconds, segments};
 use std::path::PathBuf;
 use tachometer::History;
 use test_support::random::Random;
 
 /// The sizes of a segment header and a frame header.
-const HEADER: usize = 53;
-const FRAME: usize = 8;
+const HEADER_BYTES: usize = 53;
+const FRAME_BYTES: usize = 8;
 
 /// A small log of two runs that start a minute apart, with eleven snapshots each.
 fn small_log() -> Vec<(PathBuf, Vec<u8>)> {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     for run in 0..2 {
         let mut run = Run::begin(60 * run);
-        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.steps(11);
         flush(&history);
     }
-    segments(&folder.log())
+    segments(&dir.log())
 }
 
 /// The expected values of the counter and the gauge at `second`.
@@ -30,28 +30,29 @@ fn expected_values(second: u64) -> (f64, f64) {
 
 /// The end offsets of a segment's header and records.
 fn ends(bytes: &[u8]) -> Vec<usize> {
-    let mut ends = vec![HEADER];
+    let mut ends = vec![HEADER_BYTES];
     while let Some(length) = bytes[ends[ends.len() - 1]..].first_chunk::<4>() {
-        ends.push(ends[ends.len() - 1] + FRAME + u32::from_le_bytes(*length) as usize);
+        ends.push(ends[ends.len() - 1] + FRAME_BYTES + u32::from_le_bytes(*length) as usize);
     }
     ends
 }
 
+/// Reads the header flag that marks a segment of the finest tier.
 fn is_finest(bytes: &[u8]) -> bool {
     bytes[32] == 1
 }
 
 /// Asserts that all values in `history` are correct, and returns the seconds that have a row.
-fn check(history: &History, what: &str) -> Vec<u64> {
+fn check(history: &History, context: &str) -> Vec<u64> {
     let (work, levels) = (points(history, "work_total"), points(history, "level"));
     for (at, value) in &work {
-        assert_eq!(*value, expected_values(*at).0, "{what}: work at {at}");
+        assert_eq!(*value, expected_values(*at).0, "{context}: work at {at}");
     }
     for (at, value) in &levels {
-        assert_eq!(*value, expected_values(*at).1, "{what}: level at {at}");
+        assert_eq!(*value, expected_values(*at).1, "{context}: level at {at}");
     }
-    let seen: Vec<u64> = work.iter().map(|point| point.0).collect();
-    for pair in seen.windows(2) {
+    let row_seconds: Vec<u64> = work.iter().map(|point| point.0).collect();
+    for pair in row_seconds.windows(2) {
         let between = |name: &str| {
             let (from, to) = (seconds(START + pair[0]), seconds(START + pair[1]));
             history.between(name, &[], from, to).unwrap()
@@ -59,22 +60,22 @@ fn check(history: &History, what: &str) -> Vec<u64> {
         let (from, to) = (expected_values(pair[0]).0 as u64, expected_values(pair[1]).0 as u64);
         let same_run = pair[0] / 60 == pair[1] / 60;
         let increase = if same_run { to - from } else { to };
-        assert_eq!(between("work_total").increase().unwrap(), increase, "{what}: {pair:?}");
-        assert_eq!(between("size").count().unwrap(), increase, "{what}: sizes of {pair:?}");
+        assert_eq!(between("work_total").increase().unwrap(), increase, "{context}: {pair:?}");
+        assert_eq!(between("size").count().unwrap(), increase, "{context}: sizes of {pair:?}");
     }
-    seen
+    row_seconds
 }
 
-fn read(pieces: &[Vec<u8>]) -> (History, usize) {
-    let pieces: Vec<&[u8]> = pieces.iter().map(|piece| &piece[..]).collect();
-    tachometer_history::formats::history(&TIERS, 64 << 20, &pieces)
+fn load_segments(files: &[Vec<u8>]) -> (History, usize) {
+    let files: Vec<&[u8]> = files.iter().map(|file_bytes| &file_bytes[..]).collect();
+    tachometer_history::formats::history(&TIERS, 64 << 20, &files)
 }
 
 #[test]
 fn an_undamaged_log_has_all_rows() {
-    let pieces: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
-    assert_eq!(pieces.len(), 4, "a segment for each tier and run");
-    let (history, damaged) = read(&pieces);
+    let files: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
+    assert_eq!(files.len(), 4, "a segment for each tier and run");
+    let (history, damaged) = load_segments(&files);
     assert_eq!(damaged, 0);
     let expected: Vec<u64> = (1..=11).chain(61..=71).collect();
     assert_eq!(check(&history, "sound"), expected);
@@ -82,20 +83,22 @@ fn an_undamaged_log_has_all_rows() {
 
 #[test]
 fn truncation_at_any_byte_keeps_the_earlier_rows() {
-    let pieces: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
-    for (at, piece) in pieces.iter().enumerate().filter(|piece| is_finest(piece.1)) {
-        let run = 60 * (piece != pieces.iter().find(|piece| is_finest(piece)).unwrap()) as u64;
-        let ends = ends(piece);
-        for cut in 0..piece.len() {
-            let mut pieces = pieces.clone();
-            pieces[at].truncate(cut);
+    let files: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
+    for (at, file_bytes) in files.iter().enumerate().filter(|file_bytes| is_finest(file_bytes.1)) {
+        let run = 60
+            * (file_bytes != files.iter().find(|file_bytes| is_finest(file_bytes)).unwrap()) as u64;
+        let ends = ends(file_bytes);
+        for cut in 0..file_bytes.len() {
+            let mut files = files.clone();
+            files[at].truncate(cut);
             // Leave out the coarse tier, whose rows would also be visible.
-            pieces.retain(|piece| piece.len() < HEADER || is_finest(piece));
-            let (history, damaged) = read(&pieces);
-            let seen = check(&history, &format!("segment {at} cut at {cut}"));
-            let whole = ends.iter().skip(1).filter(|end| **end <= cut).count() as u64;
-            let kept: Vec<u64> = seen.into_iter().filter(|time| time / 60 * 60 == run).collect();
-            assert_eq!(kept, (run + 1..=run + whole).collect::<Vec<_>>(), "cut at {cut}");
+            files.retain(|file_bytes| file_bytes.len() < HEADER_BYTES || is_finest(file_bytes));
+            let (history, damaged) = load_segments(&files);
+            let row_seconds = check(&history, &format!("segment {at} cut at {cut}"));
+            let complete_rows = ends.iter().skip(1).filter(|end| **end <= cut).count() as u64;
+            let kept: Vec<u64> =
+                row_seconds.into_iter().filter(|time| time / 60 * 60 == run).collect();
+            assert_eq!(kept, (run + 1..=run + complete_rows).collect::<Vec<_>>(), "cut at {cut}");
             assert_eq!(damaged, usize::from(!ends.contains(&cut)), "cut at {cut}");
         }
     }
@@ -103,20 +106,22 @@ fn truncation_at_any_byte_keeps_the_earlier_rows() {
 
 #[test]
 fn any_corrupted_byte_is_reported_and_yields_no_wrong_values() {
-    let pieces: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
-    for at in 0..pieces.len() {
-        for byte in 0..pieces[at].len() {
+    let files: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
+    for at in 0..files.len() {
+        for byte in 0..files[at].len() {
             for flip in [1, 0x80, 0xff] {
-                let mut pieces = pieces.clone();
-                pieces[at][byte] ^= flip;
-                let (history, damaged) = read(&pieces);
-                let what = format!("segment {at}, byte {byte}, {flip:#x}");
-                let seen = check(&history, &what);
-                assert_eq!(damaged, 1, "{what}");
+                let mut files = files.clone();
+                files[at][byte] ^= flip;
+                let (history, damaged) = load_segments(&files);
+                let context = format!("segment {at}, byte {byte}, {flip:#x}");
+                let row_seconds = check(&history, &context);
+                assert_eq!(damaged, 1, "{context}");
                 // The other segments are unaffected.
-                let others =
-                    pieces.iter().enumerate().any(|(i, piece)| i != at && is_finest(piece));
-                assert!(!others || seen.len() >= 11, "{what}: {seen:?}");
+                let others = files
+                    .iter()
+                    .enumerate()
+                    .any(|(i, file_bytes)| i != at && is_finest(file_bytes));
+                assert!(!others || row_seconds.len() >= 11, "{context}: {row_seconds:?}");
             }
         }
     }
@@ -126,17 +131,22 @@ fn any_corrupted_byte_is_reported_and_yields_no_wrong_values() {
 #[test]
 fn truncated_rows_are_rejected_and_malformed_rows_are_harmless() {
     use tachometer_history::formats::{payloads, segment};
-    let piece = small_log().into_iter().map(|segment| segment.1).find(|piece| is_finest(piece));
-    let rows = payloads(&piece.unwrap());
+    let file_bytes =
+        small_log().into_iter().map(|segment| segment.1).find(|file_bytes| is_finest(file_bytes));
+    let rows = payloads(&file_bytes.unwrap());
     for at in [0, 1, 10] {
         for byte in 0..rows[at].len() {
             let mut cut = rows.clone();
             cut[at].truncate(byte.max(1));
-            assert_eq!(read(&[segment(1_000, true, 1, &cut)]).1, 1, "row {at} cut at {byte}");
+            assert_eq!(
+                load_segments(&[segment(1_000, true, 1, &cut)]).1,
+                1,
+                "row {at} cut at {byte}"
+            );
             for value in [0, 1, 0x7f, 0x80, 0xff] {
                 let mut other = rows.clone();
                 other[at][byte] = value;
-                let (history, _) = read(&[segment(1_000, true, 1, &other)]);
+                let (history, _) = load_segments(&[segment(1_000, true, 1, &other)]);
                 let _ = history.between("level", &[], seconds(0), seconds(1 << 40));
                 assert!(history.bytes() < 1 << 20);
             }
@@ -147,32 +157,33 @@ fn truncated_rows_are_rejected_and_malformed_rows_are_harmless() {
 /// If one of a run's segments is partly or wholly lost, the series continue after it.
 #[test]
 fn increases_across_a_damaged_segment_are_correct() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut run = Run::begin(0);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     for _ in 0..11 {
         run.steps(10);
         flush(&history);
     }
     drop(history);
     let total = |second: u64| second * (second + 1) / 2;
-    let all = segments(&folder.log());
+    let all = segments(&dir.log());
     let fine: Vec<usize> = (0..all.len()).filter(|at| is_finest(&all[*at].1)).collect();
     assert!(fine.len() >= 6, "a segment is an eighth of the span: {}", fine.len());
-    let pieces: Vec<_> = all.into_iter().map(|segment| segment.1).collect();
+    let files: Vec<_> = all.into_iter().map(|segment| segment.1).collect();
     let mut random = Random::new(7);
     for &at in &fine[..fine.len() - 1] {
-        let mut pieces: Vec<_> = pieces.clone();
-        let byte = HEADER + random.below((pieces[at].len() - HEADER) as u64) as usize;
-        pieces[at][byte] ^= 1;
-        pieces.retain(|piece| is_finest(piece));
-        let (history, damaged) = read(&pieces);
+        let mut files: Vec<_> = files.clone();
+        let byte = HEADER_BYTES + random.below((files[at].len() - HEADER_BYTES) as u64) as usize;
+        files[at][byte] ^= 1;
+        files.retain(|file_bytes| is_finest(file_bytes));
+        let (history, damaged) = load_segments(&files);
         assert_eq!(damaged, 1);
-        let seen: Vec<u64> = points(&history, "work_total").iter().map(|point| point.0).collect();
-        assert!(seen.len() < 110 && seen.last() == Some(&110), "{seen:?}");
-        let gap = seen.windows(2).find(|pair| pair[1] != pair[0] + 1);
+        let row_seconds: Vec<u64> =
+            points(&history, "work_total").iter().map(|point| point.0).collect();
+        assert!(row_seconds.len() < 110 && row_seconds.last() == Some(&110), "{row_seconds:?}");
+        let gap = row_seconds.windows(2).find(|pair| pair[1] != pair[0] + 1);
         // Losing the first segment leaves no gap: the rows just start later.
-        let (from, to) = gap.map_or((seen[0], seen[1]), |gap| (gap[0], gap[1]));
+        let (from, to) = gap.map_or((row_seconds[0], row_seconds[1]), |gap| (gap[0], gap[1]));
         let between = |name: &str| {
             history.between(name, &[], seconds(START + from), seconds(START + to)).unwrap()
         };
@@ -186,31 +197,34 @@ fn increases_across_a_damaged_segment_are_correct() {
 
 #[test]
 fn damage_is_reported_with_its_offset_and_torn_files_are_repaired() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut run = Run::begin(0);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(11);
     drop((history, run));
-    let all = segments(&folder.log());
+    let all = segments(&dir.log());
     let (path, bytes) = all.iter().find(|segment| is_finest(&segment.1)).unwrap();
     let ends = ends(bytes);
     // Truncated within the eighth row.
     std::fs::write(path, &bytes[..ends[7] + 3]).unwrap();
     let open = || {
         let run = Run::begin(1_000);
-        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        let history = builder(&dir.log()).start(&run.engine).unwrap();
         (check(&history, "torn"), history.damage().to_vec())
     };
-    let (seen, damage) = open();
+    let (row_seconds, damage) = open();
     // The coarse tier has the tenth second.
     assert_eq!(
-        seen.iter().copied().filter(|at| *at <= 7).collect::<Vec<_>>(),
+        row_seconds.iter().copied().filter(|at| *at <= 7).collect::<Vec<_>>(),
         [1, 2, 3, 4, 5, 6, 7]
     );
     assert_eq!(damage.len(), 1);
     assert_eq!((&damage[0].file, damage[0].offset, damage[0].bytes), (path, ends[7] as u64, 3));
-    let shown = damage[0].to_string();
-    assert!(shown.contains("ends in the middle of a record") && shown.contains("byte"), "{shown}");
+    let message = damage[0].to_string();
+    assert!(
+        message.contains("ends in the middle of a record") && message.contains("byte"),
+        "{message}"
+    );
     assert_eq!(
         std::fs::read(path).unwrap(),
         bytes[..ends[7]],
@@ -219,7 +233,7 @@ fn damage_is_reported_with_its_offset_and_torn_files_are_repaired() {
     assert_eq!(open().1, []);
     // A flipped bit in the third row.
     let mut flipped = bytes.clone();
-    flipped[ends[2] + FRAME] ^= 4;
+    flipped[ends[2] + FRAME_BYTES] ^= 4;
     std::fs::write(path, &flipped).unwrap();
     for _ in 0..2 {
         let (_, damage) = open();

@@ -1,6 +1,6 @@
 //! The disk size limit, and full disks.
 
-use crate::log::fixture::{Folder, Run, builder, flush, points, seconds, segments};
+use crate::log::fixture::{Run, TempDir, builder, flush, points, seconds, segments};
 use tachometer::limits::MIN_HISTORY_DISK_BYTES;
 use tachometer::{Gauge, History, ManualClock, Registry};
 use tachometer_engine::runtime::EngineExt as _;
@@ -10,54 +10,60 @@ use test_support::random::Random;
 
 #[test]
 fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let registry = Registry::new();
     let clock = ManualClock::at(seconds(crate::log::fixture::START));
     let engine = test_support::by_hand_with(&registry, &clock);
     let metric = |at: usize| registry.metric("level", "Level.").label("at", at.to_string());
     let levels: Vec<Gauge> = (0..100).map(|at| metric(at).gauge().unwrap()).collect();
-    let bound = MIN_HISTORY_DISK_BYTES;
+    let limit = MIN_HISTORY_DISK_BYTES;
     let tiers = || {
-        let builder = History::builder().directory(folder.log()).disk_bytes(bound);
+        let builder = History::builder().directory(dir.log()).disk_bytes(limit);
         builder.tier(seconds(1), seconds(200)).tier(seconds(5), seconds(100_000))
     };
     let history = tiers().start(&engine).unwrap();
     let mut random = Random::new(3);
-    let disk = || segments(&folder.log()).iter().map(|one| one.1.len() as u64).sum::<u64>();
+    let disk = || segments(&dir.log()).iter().map(|segment| segment.1.len() as u64).sum::<u64>();
     for generation in 0..3_000 {
-        for one in &levels {
-            one.set(f64::from_bits(random.next() >> 2));
+        for level in &levels {
+            level.set(f64::from_bits(random.next() >> 2));
         }
         clock.advance(seconds(1));
         engine.refresh();
         if generation % 50 == 0 {
             flush(&history);
-            assert!(disk() <= bound, "{} bytes", disk());
+            assert!(disk() <= limit, "{} bytes", disk());
         }
     }
     flush(&history);
     let persistence = history.persistence().unwrap();
-    assert!(persistence.deleted_segments > 0 && persistence.bytes <= bound, "{persistence:?}");
-    assert_eq!((persistence.bytes, persistence.segments), (disk(), segments(&folder.log()).len()));
+    assert!(persistence.deleted_segments > 0 && persistence.bytes <= limit, "{persistence:?}");
+    assert_eq!((persistence.bytes, persistence.segments), (disk(), segments(&dir.log()).len()));
     let problems = engine.handle().degradations();
-    assert!(problems.iter().any(|one| one.what.contains("retention on disk")), "{problems:?}");
-    assert!(persistence.written_bytes > 4 * bound, "{persistence:?}");
-    let known = history.window("level", &[("at", "7")], seconds(60)).unwrap();
-    let known = known.series().next().unwrap().points();
+    assert!(
+        problems.iter().any(|problem| problem.what.contains("retention on disk")),
+        "{problems:?}"
+    );
+    assert!(persistence.written_bytes > 4 * limit, "{persistence:?}");
+    let before_restart = history.window("level", &[("at", "7")], seconds(60)).unwrap();
+    let before_restart = before_restart.series().next().unwrap().points();
     drop((history, engine));
     let registry = Registry::new();
     let engine = test_support::by_hand_with(&registry, &clock);
     let history = tiers().start(&engine).unwrap();
     let (from, to) = history.kept().unwrap();
     assert!(to - from < seconds(3_000), "the oldest steps are gone");
-    let again = history.window("level", &[("at", "7")], seconds(60)).unwrap();
-    let again = again.series().next().unwrap().points();
-    assert!(again.len() >= 30 && known.ends_with(&again), "the newest are there: {again:?}");
+    let after_restart = history.window("level", &[("at", "7")], seconds(60)).unwrap();
+    let after_restart = after_restart.series().next().unwrap().points();
+    assert!(
+        after_restart.len() >= 30 && before_restart.ends_with(&after_restart),
+        "the newest are there: {after_restart:?}"
+    );
 }
 
 #[test]
 fn a_row_larger_than_the_size_limit_is_reported() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let registry = Registry::new();
     let engine = test_support::by_hand(&registry);
     for at in 0..3_000 {
@@ -65,7 +71,7 @@ fn a_row_larger_than_the_size_limit_is_reported() {
         let metric = registry.metric("level", "Level.").label("at", format!("{long}{at}"));
         metric.gauge().unwrap();
     }
-    let history = builder(&folder.log()).disk_bytes(MIN_HISTORY_DISK_BYTES);
+    let history = builder(&dir.log()).disk_bytes(MIN_HISTORY_DISK_BYTES);
     let history = history.start(&engine).unwrap();
     engine.refresh();
     let error = history.flush(PATIENCE).unwrap_err().to_string();
@@ -77,14 +83,16 @@ fn a_row_larger_than_the_size_limit_is_reported() {
 #[test]
 fn the_history_survives_write_errors() {
     own_process(|| {
-        let folder = Folder::new();
+        let dir = TempDir::new();
         let mut run = Run::begin(0);
-        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.steps(12);
         history.sync(PATIENCE).unwrap();
-        let sound = segments(&folder.log());
+        let intact = segments(&dir.log());
         // Make the write fail in the middle of a row.
-        limit_files(sound.iter().map(|one| one.1.len()).max().unwrap() as libc::rlim_t + 7);
+        limit_files(
+            intact.iter().map(|segment| segment.1.len()).max().unwrap() as libc::rlim_t + 7,
+        );
         run.steps(2);
         let error = history.flush(PATIENCE).unwrap_err().to_string();
         assert!(error.contains("cannot write to"), "{error}");
@@ -95,7 +103,10 @@ fn the_history_survives_write_errors() {
         assert!(full.dropped_rows >= 5 && full.errors >= 1 && full.failing.is_some(), "{full:?}");
         assert_eq!(points(&history, "work_total").len(), 19, "rows are still stored in memory");
         let problems = run.engine.handle().degradations();
-        assert!(problems.iter().any(|one| one.what.contains("cannot write to")), "{problems:?}");
+        assert!(
+            problems.iter().any(|problem| problem.what.contains("cannot write to")),
+            "{problems:?}"
+        );
         limit_files(libc::RLIM_INFINITY);
         wait_until("a row that is written again", || {
             run.step();
@@ -109,19 +120,26 @@ fn the_history_survives_write_errors() {
             flush(&history);
             run.engine.handle().degradations().is_empty()
         });
-        let known = points(&history, "work_total");
+        let before_restart = points(&history, "work_total");
         drop(history);
-        let again = Run::begin(100_000);
-        let history = builder(&folder.log()).start(&again.engine).unwrap();
+        let after_restart = Run::begin(100_000);
+        let history = builder(&dir.log()).start(&after_restart.engine).unwrap();
         assert!(
             history.damage().is_empty(),
             "the partial row was truncated: {:?}",
             history.damage()
         );
         let kept = points(&history, "work_total");
-        assert!(kept.len() < known.len() && kept.iter().all(|point| known.contains(point)));
-        assert_eq!(kept.last(), known.last());
+        assert!(
+            kept.len() < before_restart.len()
+                && kept.iter().all(|point| before_restart.contains(point))
+        );
+        assert_eq!(kept.last(), before_restart.last());
         let window = history.window("work_total", &[], seconds(3600)).unwrap();
-        assert_eq!(window.increase().unwrap() as f64, known.last().unwrap().1, "over the gap");
+        assert_eq!(
+            window.increase().unwrap() as f64,
+            before_restart.last().unwrap().1,
+            "over the gap"
+        );
     });
 }

@@ -15,17 +15,17 @@ pub fn seconds(seconds: u64) -> Duration {
 }
 
 /// A temporary directory that is deleted on drop.
-pub struct Folder(pub PathBuf);
+pub struct TempDir(pub PathBuf);
 
-impl Folder {
-    pub fn new() -> Folder {
+impl TempDir {
+    pub fn new() -> TempDir {
         static NUMBER: AtomicU32 = AtomicU32::new(0);
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let name = format!("tachometer-history-{}-{number}", std::process::id());
         let path = std::env::temp_dir().join(name);
         let _ = std::fs::remove_dir_all(&path);
         std::fs::create_dir(&path).unwrap();
-        Folder(path)
+        TempDir(path)
     }
 
     /// The path for the history, which does not exist yet.
@@ -34,7 +34,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempDir {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
@@ -94,8 +94,8 @@ impl Run {
         self.engine.refresh();
     }
 
-    pub fn steps(&mut self, many: u64) {
-        for _ in 0..many {
+    pub fn steps(&mut self, count: u64) {
+        for _ in 0..count {
             self.step();
         }
     }
@@ -112,6 +112,6 @@ pub fn points(history: &History, name: &str) -> Vec<(u64, f64)> {
     };
     let series = window.series().next().unwrap();
     let points = series.points();
-    let known = points.into_iter().filter_map(|(time, value)| Some((time, value?)));
-    known.map(|(time, value)| (time.as_secs() - START, value)).collect()
+    let present = points.into_iter().filter_map(|(time, value)| Some((time, value?)));
+    present.map(|(time, value)| (time.as_secs() - START, value)).collect()
 }

@@ -1,7 +1,7 @@
 //! Float counters and float histograms against a plain model, through resets, restarts and all
 //! tiers.
 
-use crate::log::fixture::{Folder, START, seconds};
+use crate::log::fixture::{START, TempDir, seconds};
 use std::collections::BTreeMap;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source as _, is_stale};
 use tachometer::{History, ManualClock, Registry};
@@ -20,7 +20,7 @@ struct Row {
     /// All values of the histogram since it started. The counter has their magnitudes, apart from
     /// NaN.
     values: Vec<f64>,
-    /// How many of them are new.
+    /// The number of `values` that were recorded since the previous snapshot.
     added: usize,
     sum: f64,
     counter: f64,
@@ -38,12 +38,12 @@ fn random_value(random: &mut Random, is_unusual: bool) -> f64 {
     }
 }
 
-/// Runs a process that writes to `folder`, and returns its history.
-fn run(seed: u64, first: u64, folder: &Folder, model: &mut Model) -> History {
+/// Runs a process that writes to `dir`, and returns its history.
+fn run(seed: u64, first: u64, dir: &TempDir, model: &mut Model) -> History {
     let mut random = Random::new(seed * 1_000 + first + 1);
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first)));
     let engine = by_hand_with(&registry, &clock);
-    let history = builder(seed, folder).start(&engine).unwrap();
+    let history = builder(seed, dir).start(&engine).unwrap();
     let bounds = BOUNDS[seed as usize % 3];
     let sizes = registry.metric("size", "Sizes.").float_histogram_family(&["a"], bounds).unwrap();
     let work = registry.metric("work_total", "Work.").float_counter_family(&["a"]).unwrap();
@@ -81,13 +81,13 @@ fn run(seed: u64, first: u64, folder: &Folder, model: &mut Model) -> History {
     history
 }
 
-fn builder(seed: u64, folder: &Folder) -> tachometer::history::HistoryBuilder {
+fn builder(seed: u64, dir: &TempDir) -> tachometer::history::HistoryBuilder {
     let all = TIERS[seed as usize / 3 % 3].iter();
-    let builder = History::builder().directory(folder.log());
+    let builder = History::builder().directory(dir.log());
     all.fold(builder, |builder, (step, span)| builder.tier(seconds(*step), seconds(*span)))
 }
 
-fn up_to(values: &[f64], bound: f64) -> u64 {
+fn count_up_to(values: &[f64], bound: f64) -> u64 {
     values.iter().filter(|value| **value <= bound || bound == f64::INFINITY).count() as u64
 }
 
@@ -105,9 +105,9 @@ fn has_sums(model: &Model, from: u64, to: u64) -> bool {
     model.range(from..to + 1).all(|(_, row)| !row.sum.is_nan())
 }
 
-fn assert_near(found: f64, expected: f64, what: &str) {
+fn assert_near(found: f64, expected: f64, context: &str) {
     let is_near = (found - expected).abs() <= 1e-9 * expected.abs().max(1.0);
-    assert!(is_near || found.is_nan() && expected.is_nan(), "{what}: {found}, not {expected}");
+    assert!(is_near || found.is_nan() && expected.is_nan(), "{context}: {found}, not {expected}");
 }
 
 /// Every stored sample is exactly that of its snapshot.
@@ -135,11 +135,11 @@ fn check_samples(history: &History, model: &Model, bounds: &[f64], from: u64) {
     check("size_sum", None, &|row| row.sum);
     check("size_count", None, &|row| row.values.len() as f64);
     for &bound in bounds.iter().chain([&f64::INFINITY]) {
-        check("size_bucket", Some(bound), &|row| up_to(&row.values, bound) as f64);
+        check("size_bucket", Some(bound), &|row| count_up_to(&row.values, bound) as f64);
     }
 }
 
-/// Returns whether the window has values, all of which have detail.
+/// Returns whether the window has values, all of which are in HDR buckets.
 fn check_window(history: &History, model: &Model, bounds: &[f64], from: u64, to: u64) -> bool {
     let window = |name| history.between(name, &[], seconds(START + from), seconds(START + to));
     let (Ok(sizes), Ok(work)) = (window("size"), window("work_total")) else {
@@ -147,34 +147,35 @@ fn check_window(history: &History, model: &Model, bounds: &[f64], from: u64, to:
         return false;
     };
     let (from, to) = (sizes.bounds().0.as_secs() - START, sizes.bounds().1.as_secs() - START);
-    let (values, what) = (recorded(model, from, to), format!("from {from} to {to}"));
-    let increase: f64 = values.iter().filter(|value| !value.is_nan()).map(|one| one.abs()).sum();
-    assert_near(work.float_increase().unwrap(), increase, &what);
+    let (values, context) = (recorded(model, from, to), format!("from {from} to {to}"));
+    let increase: f64 =
+        values.iter().filter(|value| !value.is_nan()).map(|value| value.abs()).sum();
+    assert_near(work.float_increase().unwrap(), increase, &context);
     let length = work.bounds().1 - work.bounds().0;
-    assert_near(work.rate().unwrap() * length.as_secs_f64(), increase, &what);
+    assert_near(work.rate().unwrap() * length.as_secs_f64(), increase, &context);
     assert_eq!(work.increase().unwrap(), work.float_increase().unwrap() as u64);
 
     let histogram = sizes.histogram().unwrap();
     let explicit = histogram.explicit().unwrap();
-    let cumulative: Vec<u64> = bounds.iter().map(|bound| up_to(&values, *bound)).collect();
-    assert_eq!((explicit.bounds(), explicit.cumulative()), (bounds, &*cumulative), "{what}");
-    assert_eq!(sizes.count().unwrap(), values.len() as u64, "{what}");
+    let cumulative: Vec<u64> = bounds.iter().map(|bound| count_up_to(&values, *bound)).collect();
+    assert_eq!((explicit.bounds(), explicit.cumulative()), (bounds, &*cumulative), "{context}");
+    assert_eq!(sizes.count().unwrap(), values.len() as u64, "{context}");
     if has_sums(model, from, to) {
-        assert_near(explicit.sum(), values.iter().sum(), &what);
+        assert_near(explicit.sum(), values.iter().sum(), &context);
     }
     let has_detail = !values.is_empty() && values.iter().all(|value| *value >= 0.0);
-    assert_eq!(histogram.max().is_some(), has_detail, "{what}");
+    assert_eq!(histogram.max().is_some(), has_detail, "{context}");
     for q in [0.0, 0.5, 0.99, 1.0].into_iter().filter(|_| has_detail) {
         let found = histogram.quantile(q).unwrap() as f64 / 1e9;
         let expected = values[((q * values.len() as f64).ceil() as usize).max(1) - 1];
-        assert!((found / expected - 1.0).abs() < 0.01, "{what}: {q} is {found}, not {expected}");
+        assert!((found / expected - 1.0).abs() < 0.01, "{context}: {q} is {found}, not {expected}");
     }
     has_detail
 }
 
 /// The quantile that Prometheus interpolates from classic buckets.
 fn interpolated(values: &[f64], bounds: &[f64], q: f64) -> f64 {
-    let (rank, count) = (q * values.len() as f64, |bound| up_to(values, bound) as f64);
+    let (rank, count) = (q * values.len() as f64, |bound| count_up_to(values, bound) as f64);
     match bounds.iter().position(|bound| count(*bound) >= rank) {
         None => bounds.last().copied().unwrap_or(f64::NAN),
         Some(0) if bounds[0] <= 0.0 => bounds[0],
@@ -203,32 +204,32 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
         assert_eq!(found.len(), 1, "{text} at {to}");
         found[0].value.as_float().unwrap()
     };
-    let what = format!("at {to}");
+    let context = format!("at {to}");
     if has_sums(model, to - 19, to) {
         let mean = values.iter().sum::<f64>() / values.len() as f64;
-        assert_near(evaluate("histogram_avg(rate(size[20s]))"), mean, &what);
+        assert_near(evaluate("histogram_avg(rate(size[20s]))"), mean, &context);
     }
     // No rank is a whole number, where the result could be on either side of empty buckets.
     for q in [0.101, 0.503, 0.997] {
         let found = evaluate(&format!("histogram_quantile({q}, sum(rate(size[20s])))"));
         if values.iter().all(|value| *value >= 0.0) {
             let expected = values[(q * values.len() as f64) as usize];
-            assert!((found / expected - 1.0).abs() < 0.01, "{what}: {found}, not {expected}");
+            assert!((found / expected - 1.0).abs() < 0.01, "{context}: {found}, not {expected}");
         } else {
-            assert_near(found, interpolated(&values, bounds, q), &what);
+            assert_near(found, interpolated(&values, bounds, q), &context);
         }
     }
     for &bound in bounds {
-        let expected = up_to(&values, bound) as f64 / values.len() as f64;
+        let expected = count_up_to(&values, bound) as f64 / values.len() as f64;
         assert_near(
             evaluate(&format!("histogram_fraction(-Inf, {bound}, rate(size[20s]))")),
             expected,
-            &what,
+            &context,
         );
     }
     if (to - 19..=to).all(|second| model.get(&second).is_some_and(|row| row.counter > 20.0)) {
         let rise = model[&to].counter - model[&(to - 19)].counter;
-        assert_near(evaluate("rate(work_total[20s])"), rise / 19.0, &what);
+        assert_near(evaluate("rate(work_total[20s])"), rise / 19.0, &context);
     }
 }
 
@@ -237,7 +238,7 @@ fn samples_windows_and_rates_match_the_model() {
     let mut windows = [0, 0];
     // These cover each set of bounds and each set of tiers.
     for seed in [0, 4, 8] {
-        let (folder, mut model, mut random) = (Folder::new(), Model::new(), Random::new(seed + 1));
+        let (dir, mut model, mut random) = (TempDir::new(), Model::new(), Random::new(seed + 1));
         let (bounds, fine) = (BOUNDS[seed as usize % 3], TIERS[seed as usize / 3][0].1);
         let mut check = |history: &History, model: &Model, end: u64| {
             check_samples(history, model, bounds, 0);
@@ -253,11 +254,11 @@ fn samples_windows_and_rates_match_the_model() {
                 check_rates(history, model, bounds, to);
             }
         };
-        drop(run(seed, 0, &folder, &mut model));
-        let history = run(seed, 530, &folder, &mut model);
+        drop(run(seed, 0, &dir, &mut model));
+        let history = run(seed, 530, &dir, &mut model);
         check(&history, &model, 1_050);
         drop(history);
-        let reopened = builder(seed, &folder).open().unwrap();
+        let reopened = builder(seed, &dir).open().unwrap();
         assert!(reopened.damage().is_empty(), "{:?}", reopened.damage());
         check(&reopened, &model, 1_050);
     }

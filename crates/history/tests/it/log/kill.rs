@@ -1,7 +1,7 @@
 //! Kills a writing process repeatedly, and checks that all flushed rows survive with the right
 //! values.
 
-use crate::log::fixture::{Folder, START, flush, seconds};
+use crate::log::fixture::{START, TempDir, flush, seconds};
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -47,8 +47,8 @@ fn append(directory: &Path, run: u64) {
     for generation in 1.. {
         work.add(generation);
         size.record(generation);
-        for (at, one) in levels.iter().enumerate() {
-            one.set(level(at, generation));
+        for (at, level_gauge) in levels.iter().enumerate() {
+            level_gauge.set(level(at, generation));
         }
         clock.advance(seconds(1));
         engine.refresh();
@@ -61,7 +61,7 @@ fn append(directory: &Path, run: u64) {
 }
 
 /// Starts a child process and kills it. Returns the last snapshot that it reported as flushed.
-fn run_and_kill(directory: &Path, run: u64, after: u64, random: &mut Random) -> u64 {
+fn run_and_kill(directory: &Path, run: u64, min_flushed: u64, random: &mut Random) -> u64 {
     let mut child = test_support::process::this_test()
         .env(DIRECTORY, directory)
         .env(RUN_NUMBER, run.to_string())
@@ -71,8 +71,8 @@ fn run_and_kill(directory: &Path, run: u64, after: u64, random: &mut Random) -> 
         .unwrap();
     let lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let mut written = lines.filter_map(|line| line.ok()?.strip_prefix("written ")?.parse().ok());
-    let mut last: u64 = written.by_ref().find(|generation| *generation >= after).unwrap_or(0);
-    assert!(last >= after, "run {run} exited before it was killed");
+    let mut last: u64 = written.by_ref().find(|generation| *generation >= min_flushed).unwrap_or(0);
+    assert!(last >= min_flushed, "run {run} exited before it was killed");
     // Kill it at a random point in its work.
     std::thread::sleep(Duration::from_micros(random.below(20_000)));
     child.kill().unwrap();
@@ -87,21 +87,21 @@ fn flushed_rows_survive_a_kill_at_any_moment() {
     if let (Some(directory), Ok(run)) = (std::env::var_os(DIRECTORY), std::env::var(RUN_NUMBER)) {
         return append(&PathBuf::from(directory), run.parse().unwrap());
     }
-    let folder = Folder::new();
-    let directory = folder.log();
+    let dir = TempDir::new();
+    let directory = dir.log();
     let mut random = Random::new(11);
     let mut rows: BTreeMap<u64, u64> = BTreeMap::new();
     for run in 0..RUNS {
-        let after = 1 + random.below(60);
-        let written = run_and_kill(&directory, run, after, &mut random);
+        let min_flushed = 1 + random.below(60);
+        let written = run_and_kill(&directory, run, min_flushed, &mut random);
         // This engine takes no snapshots, so it adds no rows.
         let registry = Registry::new();
         let engine = by_hand_with(&registry, &ManualClock::at(seconds(START)));
         let history = history(&directory).start(&engine).unwrap();
-        let all = |name: &str, labels: &[(&str, &str)]| {
+        let window = |name: &str, labels: &[(&str, &str)]| {
             history.between(name, labels, Duration::ZERO, seconds(2 * START)).unwrap()
         };
-        let work = all("work_total", &[]);
+        let work = window("work_total", &[]);
         let mut found: BTreeMap<u64, u64> = BTreeMap::new();
         for (time, value) in work.series().next().unwrap().points() {
             let since = time.as_secs() - START;
@@ -112,16 +112,19 @@ fn flushed_rows_survive_a_kill_at_any_moment() {
                 assert_eq!(generation, last + 1, "no row of run {run} is missing");
             }
         }
-        let seen = found[&run];
-        assert!(seen >= written, "run {run}: {written} snapshots were flushed, {seen} were loaded");
-        rows.insert(run, seen);
+        let loaded = found[&run];
+        assert!(
+            loaded >= written,
+            "run {run}: {written} snapshots were flushed, {loaded} were loaded"
+        );
+        rows.insert(run, loaded);
         assert_eq!(found, rows, "earlier runs are unchanged");
         let total: u64 = rows.values().map(|last| last * (last + 1) / 2).sum();
         assert_eq!(work.increase().unwrap(), total);
-        assert_eq!(all("size", &[]).count().unwrap(), rows.values().sum::<u64>());
-        assert_eq!(all("size", &[]).sum().unwrap(), u128::from(total));
+        assert_eq!(window("size", &[]).count().unwrap(), rows.values().sum::<u64>());
+        assert_eq!(window("size", &[]).sum().unwrap(), u128::from(total));
         let gauge = random.below(GAUGES as u64) as usize;
-        let levels = all("level", &[("at", &gauge.to_string())]);
+        let levels = window("level", &[("at", &gauge.to_string())]);
         for (time, value) in levels.series().next().unwrap().points() {
             let generation = (time.as_secs() - START) % RUN_SPACING;
             assert!(value.is_none_or(|value| value == level(gauge, generation)), "{gauge}");

@@ -1,7 +1,7 @@
 //! A history with little memory may drop data, but stays within its limit and returns only values
 //! that were recorded.
 
-use crate::log::fixture::{Folder, Run, START, builder, flush, seconds};
+use crate::log::fixture::{Run, START, TempDir, builder, flush, seconds};
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::time::Duration;
@@ -35,19 +35,19 @@ fn samples(history: &History, name: &str) -> Vec<(Labels, Vec<(u64, f64)>)> {
 
 #[test]
 fn a_histogram_has_its_own_counts_after_snapshots_that_the_history_missed() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut run = Run::begin(0);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(3);
     drop(history);
     run.steps(3);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(2);
     flush(&history);
 
     let counts = [(1, 1.0), (2, 3.0), (3, 6.0), (6, 21.0), (7, 28.0), (8, 36.0)];
     let sums = [(1, 1.0), (2, 5.0), (3, 14.0), (6, 91.0), (7, 140.0), (8, 204.0)];
-    for history in [history, builder(&folder.log()).open().unwrap()] {
+    for history in [history, builder(&dir.log()).open().unwrap()] {
         for (name, expected) in [("size", counts), ("size_count", counts), ("size_sum", sums)] {
             assert_eq!(samples(&history, name)[0].1, expected, "{name}");
         }
@@ -60,24 +60,24 @@ fn a_histogram_has_its_own_counts_after_snapshots_that_the_history_missed() {
 #[test]
 fn the_definitions_in_a_directory_stay_within_the_limit() {
     const LIMIT: usize = 64 << 10;
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let registry = Registry::new();
     let help = "A long description. ".repeat(20);
     for at in 0..300 {
         registry.gauge(&format!("level_{at:03}"), &help).unwrap().set(at.into());
     }
     let engine = by_hand_with(&registry, &ManualClock::at(seconds(START)));
-    let history = builder(&folder.log()).start(&engine).unwrap();
+    let history = builder(&dir.log()).start(&engine).unwrap();
     engine.refresh();
     flush(&history);
     drop((history, engine));
 
-    let opened = builder(&folder.log()).max_bytes(LIMIT).open().unwrap();
+    let opened = builder(&dir.log()).max_bytes(LIMIT).open().unwrap();
     assert!(opened.bytes() <= LIMIT, "{} bytes", opened.bytes());
     assert_eq!(samples(&opened, "level_007")[0].1, [(0, 7.0)]);
 
     let mut run = Run::begin(10);
-    let history = builder(&folder.log()).max_bytes(LIMIT).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).max_bytes(LIMIT).start(&run.engine).unwrap();
     history.loaded(PATIENCE).unwrap();
     run.steps(3);
     assert!(history.bytes() <= LIMIT, "{} bytes", history.bytes());
@@ -118,7 +118,7 @@ impl Random {
     }
 }
 
-/// The value of a series in one snapshot. That of a histogram is its count.
+/// The value of a series in one snapshot. For a histogram, this is its count.
 #[derive(Clone, Copy)]
 struct Published {
     value: u64,
@@ -131,7 +131,7 @@ struct Published {
 #[derive(Default)]
 struct Model {
     series: HashMap<(String, String), BTreeMap<u64, Published>>,
-    /// The number of samples that were compared with it.
+    /// The number of samples that were compared with the model.
     checked: usize,
 }
 
@@ -161,7 +161,7 @@ impl Model {
         }
     }
 
-    fn of(&self, name: &str, key: Option<&str>) -> &BTreeMap<u64, Published> {
+    fn values_of(&self, name: &str, key: Option<&str>) -> &BTreeMap<u64, Published> {
         &self.series[&(name.to_owned(), key.unwrap().to_owned())]
     }
 
@@ -170,12 +170,12 @@ impl Model {
         for name in ["work_total", "level", "size", "size_count", "size_sum"] {
             for (labels, points) in samples(history, name) {
                 self.checked += points.len();
-                let published = self.of(name, labels.get("key"));
+                let published = self.values_of(name, labels.get("key"));
                 for (second, value) in points {
                     // A row of the coarse tier has the last values of the series that ended in its
                     // step.
                     let last = published.range(second - second % 5..=second).next_back();
-                    let expected = last.map(|(_, one)| one.value as f64);
+                    let expected = last.map(|(_, published)| published.value as f64);
                     assert_eq!(Some(value), expected, "{context}: {labels} at {second}");
                 }
             }
@@ -191,8 +191,9 @@ impl Model {
             for series in window.series() {
                 let (key, count) = (series.label("key"), |all: HistogramSnapshot| all.count());
                 let found = series.increase().or_else(|_| series.histogram().map(count)).unwrap();
-                let until = |second| self.of(name, key).range(..=second).next_back();
-                let [before, after] = [from, to].map(|at| until(at).map_or(0, |one| one.1.total));
+                let until = |second| self.values_of(name, key).range(..=second).next_back();
+                let [before, after] =
+                    [from, to].map(|at| until(at).map_or(0, |entry| entry.1.total));
                 assert!(found <= after - before, "{context}: {name} of {key:?}, {from} to {to}");
             }
         }
@@ -212,9 +213,9 @@ fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &
     let key = |number: u64| format!("{number:0>40}");
     let (keys, end) = (limit as u64 / 1_200, start + 300);
     for second in start + 1..=end {
-        let (updates, among) = if random.below(15) == 0 { (keys / 2, keys) } else { (3, 8) };
+        let (updates, key_range) = if random.below(15) == 0 { (keys / 2, keys) } else { (3, 8) };
         for _ in 0..updates {
-            let key = key(random.below(among));
+            let key = key(random.below(key_range));
             work.at([&key]).inc();
             level.at([&key]).set(second as f64);
             size.at([&key]).record(random.below(1 << 20));
@@ -241,12 +242,12 @@ fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &
 #[test]
 fn samples_are_correct_while_series_are_refused_and_rows_are_dropped() {
     for (seed, kib) in [(0, 64), (1, 100), (2, 160)] {
-        let (folder, limit) = (Folder::new(), kib << 10);
+        let (dir, limit) = (TempDir::new(), kib << 10);
         let (mut random, mut model, mut second) = (Random(seed), Model::default(), 0);
         for _ in 0..2 {
-            second = run(&folder.log(), limit, second + 2, &mut random, &mut model);
+            second = run(&dir.log(), limit, second + 2, &mut random, &mut model);
             for limit in [64 << 10, limit, 64 << 20] {
-                let opened = builder(&folder.log()).max_bytes(limit).open().unwrap();
+                let opened = builder(&dir.log()).max_bytes(limit).open().unwrap();
                 model.check(&opened, limit, &format!("seed {seed}, opened with {limit} bytes"));
             }
         }

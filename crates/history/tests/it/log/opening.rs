@@ -1,6 +1,6 @@
 //! The history's behaviour while its directory is loading or cannot be opened.
 
-use crate::log::fixture::{Folder, Run, START, builder, points, seconds, segments};
+use crate::log::fixture::{Run, START, TempDir, builder, points, seconds, segments};
 use std::time::Duration;
 use tachometer::limits::MAX_HISTORY_QUEUE_ROWS;
 use tachometer::query::{Labels, METRIC_NAME, Matcher, Sample, Source as _};
@@ -9,37 +9,37 @@ use test_support::disks::with_disks;
 use test_support::loopback::{PATIENCE, wait_until};
 
 /// Writes a log that is large enough for the first snapshots to arrive while it loads.
-fn write_large_log(folder: &Folder) -> usize {
+fn write_large_log(dir: &TempDir) -> usize {
     let run = Run::begin(0);
     let metric =
         |at: usize| run.engine.registry().metric("many_total", "M.").label("at", at.to_string());
     let many: Vec<Counter> = (0..500).map(|at| metric(at).counter().unwrap()).collect();
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     for _ in 0..3_000 {
-        for (one, by) in many.iter().zip(1..) {
-            one.add(by);
+        for (counter, amount) in many.iter().zip(1..) {
+            counter.add(amount);
         }
         run.clock.advance(seconds(1));
         run.engine.refresh();
     }
     history.sync(PATIENCE).unwrap();
-    segments(&folder.log()).len()
+    segments(&dir.log()).len()
 }
 
 /// Starts a process whose history is loading a large log.
-fn start_loading(folder: &Folder) -> (Run, History) {
-    write_large_log(folder);
+fn start_loading(dir: &TempDir) -> (Run, History) {
+    write_large_log(dir);
     let run = Run::begin(4_000);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     (run, history)
 }
 
 #[test]
 fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
-    let folder = Folder::new();
-    write_large_log(&folder);
+    let dir = TempDir::new();
+    write_large_log(&dir);
     let mut run = Run::begin(4_000);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.step();
     history.loaded(PATIENCE).unwrap();
     run.steps(9);
@@ -48,18 +48,18 @@ fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
     assert_eq!(work.increase(), Ok(55));
     let many = history.window("many_total", &[("at", "7")], seconds(5_000)).unwrap();
     assert_eq!(many.increase(), Ok(3_000 * 8));
-    let seen = |history: &History| {
+    let new_seconds = |history: &History| {
         let all = points(history, "level").into_iter().map(|point| point.0);
         all.filter(|second| *second > 3_000).collect::<Vec<_>>()
     };
-    assert_eq!(seen(&history), (4_001..=4_010).collect::<Vec<_>>());
+    assert_eq!(new_seconds(&history), (4_001..=4_010).collect::<Vec<_>>());
     history.sync(PATIENCE).unwrap();
     // The new rows are also on disk, in the same order.
     drop((history, run));
     let run = Run::begin(5_000);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     assert!(history.damage().is_empty(), "{:?}", history.damage());
-    assert_eq!(seen(&history), (4_001..=4_010).collect::<Vec<_>>());
+    assert_eq!(new_seconds(&history), (4_001..=4_010).collect::<Vec<_>>());
     drop((history, run));
 
     // Neither the start nor a snapshot waits for the load. The load may win that race, but not
@@ -68,7 +68,7 @@ fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
     test_support::loopback::wait_until("a snapshot while the history is loading", || {
         began += 10;
         let mut run = Run::begin(began);
-        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.step();
         history.loaded(std::time::Duration::ZERO).is_err()
     });
@@ -76,20 +76,20 @@ fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
 
 #[test]
 fn snapshots_taken_during_loading_are_written_at_shutdown() {
-    let folder = Folder::new();
-    let (mut run, history) = start_loading(&folder);
+    let dir = TempDir::new();
+    let (mut run, history) = start_loading(&dir);
     run.steps(5);
     drop((history, run));
     let run = Run::begin(5_000);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
-    let known = points(&history, "level").into_iter().filter(|point| point.0 > 3_000);
-    assert_eq!(known.count(), 5);
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
+    let loaded_points = points(&history, "level").into_iter().filter(|point| point.0 > 3_000);
+    assert_eq!(loaded_points.count(), 5);
 }
 
 #[test]
 fn a_manual_clock_does_not_outrun_the_disk() {
-    let folder = Folder::new();
-    let (mut run, history) = start_loading(&folder);
+    let dir = TempDir::new();
+    let (mut run, history) = start_loading(&dir);
     let steps = 20 * MAX_HISTORY_QUEUE_ROWS as u64;
     run.steps(steps);
     history.flush(PATIENCE).unwrap();
@@ -100,8 +100,8 @@ fn a_manual_clock_does_not_outrun_the_disk() {
 
 #[test]
 fn rule_results_recorded_during_loading_are_kept() {
-    let folder = Folder::new();
-    let (mut run, history) = start_loading(&folder);
+    let dir = TempDir::new();
+    let (mut run, history) = start_loading(&dir);
     run.step();
     let labels = Labels::new([(METRIC_NAME, "kept")]);
     tachometer_history::rules::record(&history, &[(labels, 0, Sample::Float(7.0))]);
@@ -115,32 +115,32 @@ fn rule_results_recorded_during_loading_are_kept() {
 
 #[test]
 fn a_query_that_does_not_wait_for_loading_reports_incomplete_data() {
-    let folder = Folder::new();
-    let (mut run, history) = start_loading(&folder);
+    let dir = TempDir::new();
+    let (mut run, history) = start_loading(&dir);
     run.step();
-    let all = || {
+    let count_series = || {
         let named = [Matcher::new("at", tachometer::query::MatchOp::Equal, "7").unwrap()];
         history.select(&named, 0, i64::MAX).unwrap().len()
     };
     let request = tachometer_query::Request::new(Default::default(), usize::MAX, None);
     let _entered = tachometer_query::current::enter(&request.clone().context());
-    let (early, left_out) = request.without_waiting(all);
+    let (early, is_incomplete) = request.without_waiting(count_series);
     // Loading may already have finished.
-    assert_eq!(early, usize::from(!left_out));
-    assert_eq!(all(), 1);
-    assert_eq!(request.without_waiting(all), (1, false));
+    assert_eq!(early, usize::from(!is_incomplete));
+    assert_eq!(count_series(), 1);
+    assert_eq!(request.without_waiting(count_series), (1, false));
 }
 
 #[test]
 fn a_copy_without_its_lock_opens_and_has_one_owner() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut run = Run::begin(0);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(20);
     history.sync(PATIENCE).unwrap();
-    let copy = folder.0.join("copy");
+    let copy = dir.0.join("copy");
     std::fs::create_dir(&copy).unwrap();
-    for (path, bytes) in segments(&folder.log()) {
+    for (path, bytes) in segments(&dir.log()) {
         std::fs::write(copy.join(path.file_name().unwrap()), bytes).unwrap();
     }
     let other = Run::begin(100);
@@ -158,12 +158,12 @@ const WARNING: &str = "the history continues in memory, and is written to disk a
 #[ignore = "needs permission to create user namespaces"]
 fn a_disk_that_is_full_at_startup_is_used_once_it_has_space() {
     let output = with_disks(|mount| {
-        let folder = Folder::new();
-        mount(&["-t", "tmpfs", "-o", "size=1m,nr_inodes=32", "none", folder.0.to_str().unwrap()]);
-        let filler = |at: usize| folder.0.join(at.to_string());
+        let dir = TempDir::new();
+        mount(&["-t", "tmpfs", "-o", "size=1m,nr_inodes=32", "none", dir.0.to_str().unwrap()]);
+        let filler = |at: usize| dir.0.join(at.to_string());
         let fillers = (0..).find(|at| std::fs::write(filler(*at), "").is_err()).unwrap();
         let mut run = Run::begin(0);
-        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.steps(10);
         assert_eq!(points(&history, "work_total").len(), 10);
         let error = history.sync(PATIENCE).unwrap_err().to_string();
@@ -178,9 +178,10 @@ fn a_disk_that_is_full_at_startup_is_used_once_it_has_space() {
         assert_eq!(history.persistence().unwrap().failing, None);
         drop((history, run));
         let run = Run::begin(100);
-        let history = builder(&folder.log()).start(&run.engine).unwrap();
-        let known: Vec<_> = points(&history, "level").into_iter().map(|point| point.0).collect();
-        assert_eq!(known, (11..=20).collect::<Vec<_>>());
+        let history = builder(&dir.log()).start(&run.engine).unwrap();
+        let loaded_points: Vec<_> =
+            points(&history, "level").into_iter().map(|point| point.0).collect();
+        assert_eq!(loaded_points, (11..=20).collect::<Vec<_>>());
     });
     assert!(output.is_none_or(|output| output.matches(WARNING).count() == 1));
 }
@@ -189,30 +190,32 @@ fn a_disk_that_is_full_at_startup_is_used_once_it_has_space() {
 #[ignore = "needs permission to create user namespaces"]
 fn a_read_only_disk_is_loaded_and_written_to_once_writable() {
     let output = with_disks(|mount| {
-        let folder = Folder::new();
-        let disk = folder.0.to_str().unwrap();
+        let dir = TempDir::new();
+        let disk = dir.0.to_str().unwrap();
         mount(&["-t", "tmpfs", "-o", "size=1m", "none", disk]);
         let mut run = Run::begin(0);
-        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.steps(10);
         drop((history, run));
         mount(&["-o", "remount,ro", disk]);
         let mut run = Run::begin(100);
-        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.steps(10);
         assert_eq!(points(&history, "work_total").len(), 20);
         let _ = history.sync(PATIENCE);
         assert!(history.persistence().unwrap().failing.is_some());
         // A new directory cannot be created.
         let mut second = Run::begin(100);
-        let elsewhere = builder(&folder.0.join("other")).start(&second.engine).unwrap();
+        let elsewhere = builder(&dir.0.join("other")).start(&second.engine).unwrap();
         second.step();
         assert_eq!(points(&elsewhere, "work_total").len(), 1);
         mount(&["-o", "remount,rw", disk]);
         wait_until("the disk is written to", || {
             run.step();
             second.step();
-            [&history, &elsewhere].iter().all(|one| one.sync(Duration::from_secs(1)).is_ok())
+            [&history, &elsewhere]
+                .iter()
+                .all(|history| history.sync(Duration::from_secs(1)).is_ok())
         });
     });
     assert!(output.is_none_or(|output| output.matches(WARNING).count() == 1));

@@ -1,7 +1,7 @@
 //! Opening a directory read-only does not affect its writer, whether that is running, dead or
 //! panicking.
 
-use crate::log::fixture::{Folder, Run, builder, flush, points, seconds, segments};
+use crate::log::fixture::{Run, TempDir, builder, flush, points, seconds, segments};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tachometer::query::{Query, Settings};
@@ -12,78 +12,83 @@ fn open(directory: &Path) -> History {
     History::builder().directory(directory).open().unwrap()
 }
 
-fn work(history: &History) -> u64 {
+fn work_increase(history: &History) -> u64 {
     history.window("work_total", &[], seconds(3600)).unwrap().increase().unwrap()
 }
 
 #[test]
 fn a_running_process_can_be_read_without_changing_its_files() {
-    let (folder, mut run) = (Folder::new(), Run::begin(0));
-    let history = History::builder().directory(folder.log()).start(&run.engine).unwrap();
+    let (dir, mut run) = (TempDir::new(), Run::begin(0));
+    let history = History::builder().directory(dir.log()).start(&run.engine).unwrap();
     for _ in 0..300 {
         run.step();
     }
     flush(&history);
-    let before = segments(&folder.log());
-    let seen = open(&folder.log());
-    assert_eq!(segments(&folder.log()), before);
-    let end = |of: &History| of.kept().map(|kept| kept.1);
-    assert_eq!((work(&seen), end(&seen)), (work(&history), end(&history)));
-    assert_eq!((seen.series(), seen.damage().len()), (history.series(), 0));
+    let before = segments(&dir.log());
+    let reader = open(&dir.log());
+    assert_eq!(segments(&dir.log()), before);
+    let end = |history: &History| history.kept().map(|kept| kept.1);
+    assert_eq!((work_increase(&reader), end(&reader)), (work_increase(&history), end(&history)));
+    assert_eq!((reader.series(), reader.damage().len()), (history.series(), 0));
     // Queries at the last snapshot return the same results as in the writing process.
     let now = history.kept().unwrap().1.as_millis() as i64;
     for text in ["level", "rate(work_total[1m])", "histogram_quantile(0.5, increase(size[200s]))"] {
         let query = Query::parse(text).unwrap();
-        let evaluate = |of: &History| query.instant(of, now, &Settings::default()).unwrap();
-        assert_eq!(format!("{:?}", evaluate(&seen)), format!("{:?}", evaluate(&history)), "{text}");
+        let evaluate =
+            |history: &History| query.instant(history, now, &Settings::default()).unwrap();
+        assert_eq!(
+            format!("{:?}", evaluate(&reader)),
+            format!("{:?}", evaluate(&history)),
+            "{text}"
+        );
     }
     // The writer continues, but the opened history does not change.
     run.step();
     flush(&history);
-    assert_eq!(work(&seen) + 301, work(&history));
-    assert_eq!(work(&open(&folder.log())), work(&history));
+    assert_eq!(work_increase(&reader) + 301, work_increase(&history));
+    assert_eq!(work_increase(&open(&dir.log())), work_increase(&history));
 }
 
 #[test]
 fn a_record_truncated_by_a_kill_is_not_reported_as_damage() {
-    let (folder, mut run) = (Folder::new(), Run::begin(0));
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let (dir, mut run) = (TempDir::new(), Run::begin(0));
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     for _ in 0..18 {
         run.step();
     }
     drop(history);
     // Truncate the last row of each tier.
     let cut = |(path, bytes): (PathBuf, Vec<u8>)| (path, bytes[..bytes.len() - 3].to_vec());
-    let torn: Vec<_> = segments(&folder.log()).into_iter().map(cut).collect();
+    let torn: Vec<_> = segments(&dir.log()).into_iter().map(cut).collect();
     for (path, bytes) in &torn {
         std::fs::write(path, bytes).unwrap();
     }
-    let seen = open(&folder.log());
-    assert_eq!((work(&seen), seen.damage().len()), ((1..18).sum(), 0));
-    assert_eq!(segments(&folder.log()), torn, "the files are unchanged");
+    let reader = open(&dir.log());
+    assert_eq!((work_increase(&reader), reader.damage().len()), ((1..18).sum(), 0));
+    assert_eq!(segments(&dir.log()), torn, "the files are unchanged");
 }
 
 #[test]
 fn a_directory_without_a_history_is_refused() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let refusal = |path: &Path| match History::builder().directory(path).open() {
         Err(error) => error.to_string(),
         Ok(_) => panic!("{} was opened", path.display()),
     };
-    assert!(refusal(&folder.0).contains("contains no history"));
-    assert!(refusal(&folder.log()).contains("read the history in"), "{}", refusal(&folder.log()));
-    assert!(!folder.log().exists());
+    assert!(refusal(&dir.0).contains("contains no history"));
+    assert!(refusal(&dir.log()).contains("read the history in"), "{}", refusal(&dir.log()));
+    assert!(!dir.log().exists());
     assert!(matches!(History::builder().open(), Err(Error::InvalidSetting { .. })));
 }
 
 #[test]
 fn a_panic_writes_the_updates_since_the_last_snapshot() {
-    let (folder, registry) = (Folder::new(), Registry::new());
+    let (dir, registry) = (TempDir::new(), Registry::new());
     let jobs = registry.counter("work_total", "Work.").unwrap();
     // The next regular snapshot is an hour away.
     let engine = Engine::builder().registry(&registry).interval(Duration::from_secs(3600));
     let engine = engine.start().unwrap();
-    let history = History::builder().directory(folder.log()).start(&engine).unwrap();
+    let history = History::builder().directory(dir.log()).start(&engine).unwrap();
     engine.refresh();
     flush(&history);
     let worker = std::thread::spawn(move || {
@@ -92,12 +97,12 @@ fn a_panic_writes_the_updates_since_the_last_snapshot() {
     });
     assert!(worker.join().is_err());
     // The panic hook waits only briefly for the write.
-    wait_until("the last snapshot on disk", || work(&open(&folder.log())) == 7);
+    wait_until("the last snapshot on disk", || work_increase(&open(&dir.log())) == 7);
 }
 
 #[test]
 fn an_opened_history_keeps_its_memory_limit() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut run = Run::begin(0);
     for at in 0..40 {
         let wide = run.engine.registry().metric("wide", "W.").label("at", at.to_string());
@@ -106,10 +111,10 @@ fn an_opened_history_keeps_its_memory_limit() {
             wide.record(1 << power);
         }
     }
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(20);
     drop(history);
-    let opened = History::builder().directory(folder.log()).max_bytes(128 << 10).open().unwrap();
+    let opened = History::builder().directory(dir.log()).max_bytes(128 << 10).open().unwrap();
     assert!(opened.bytes() <= 128 << 10, "{} bytes", opened.bytes());
     assert_eq!(points(&opened, "level").last(), Some(&(20, 200.0)));
 }

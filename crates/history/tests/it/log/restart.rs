@@ -1,30 +1,30 @@
 //! The history continues across a restart of the process, apart from the gap.
 
-use crate::log::fixture::{Folder, Run, START, builder, flush, points, seconds, segments};
+use crate::log::fixture::{Run, START, TempDir, builder, flush, points, seconds, segments};
 use std::time::Duration;
 use tachometer::{History, Registry};
 use test_support::loopback::PATIENCE;
 
 /// The counter's total increase over runs with these numbers of snapshots.
 fn total(generations: impl IntoIterator<Item = u64>) -> u64 {
-    generations.into_iter().map(|many| many * (many + 1) / 2).sum()
+    generations.into_iter().map(|count| count * (count + 1) / 2).sum()
 }
 
 #[test]
 fn counts_before_and_after_a_restart_add_up() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut before = Run::begin(0);
-    let history = builder(&folder.log()).start(&before.engine).unwrap();
+    let history = builder(&dir.log()).start(&before.engine).unwrap();
     assert_eq!(history.persistence().unwrap().replayed_rows, 0);
     before.steps(47);
-    let known = (points(&history, "work_total"), points(&history, "level"));
+    let stored = (points(&history, "work_total"), points(&history, "level"));
     drop((history, before));
     // A minute later.
     let mut after = Run::begin(107);
-    let history = builder(&folder.log()).start(&after.engine).unwrap();
+    let history = builder(&dir.log()).start(&after.engine).unwrap();
     assert!(history.damage().is_empty(), "{:?}", history.damage());
     assert_eq!(history.persistence().unwrap().replayed_rows, 47 + 9);
-    assert_eq!((points(&history, "work_total"), points(&history, "level")), known);
+    assert_eq!((points(&history, "work_total"), points(&history, "level")), stored);
     assert_eq!(history.kept(), Some((seconds(START + 1), seconds(START + 47))));
     after.steps(33);
     let window = history.window("work_total", &[], seconds(3600)).unwrap();
@@ -32,7 +32,7 @@ fn counts_before_and_after_a_restart_add_up() {
     assert_eq!(window.longest_gap(), seconds(61));
     let sizes = history.window("size", &[], seconds(3600)).unwrap();
     assert_eq!(sizes.count().unwrap(), total([47, 33]));
-    let squares = |many: u64| (1..=many).map(|at| u128::from(at * at)).sum::<u128>();
+    let squares = |count: u64| (1..=count).map(|at| u128::from(at * at)).sum::<u128>();
     assert_eq!(sizes.sum().unwrap(), squares(47) + squares(33));
     // Windows that span the restart are exact.
     let within = |from: u64, to: u64| {
@@ -46,25 +46,25 @@ fn counts_before_and_after_a_restart_add_up() {
             (1..=to.saturating_sub(107)).skip(from.saturating_sub(107) as usize).sum::<u64>();
         assert_eq!(within(from, to), (first + second, first + second), "{from} to {to}");
     }
-    let known: Vec<_> = points(&history, "level").into_iter().map(|point| point.0).collect();
+    let stored: Vec<_> = points(&history, "level").into_iter().map(|point| point.0).collect();
     let expected: Vec<_> = (1..=47).chain(108..=140).collect();
-    assert_eq!(known, expected);
+    assert_eq!(stored, expected);
 }
 
 #[test]
 fn the_coarse_tier_includes_the_last_partial_step_of_each_run() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let (mut runs, mut counted) = (Vec::new(), 0);
     for run in 0..40 {
-        let mut one = Run::begin(1000 * run);
-        let history = builder(&folder.log()).start(&one.engine).unwrap();
-        one.steps(13);
+        let mut process = Run::begin(1000 * run);
+        let history = builder(&dir.log()).start(&process.engine).unwrap();
+        process.steps(13);
         runs.push(13);
         let window = history.window("work_total", &[], seconds(60_000)).unwrap();
         let recent = runs.iter().rev().take(3).copied();
         let recent = history.window("work_total", &[], seconds(2_900)).map(|w| (w, total(recent)));
-        let (near, expected) = recent.unwrap();
-        assert_eq!(near.increase().unwrap(), expected, "run {run}");
+        let (recent_window, expected) = recent.unwrap();
+        assert_eq!(recent_window.increase().unwrap(), expected, "run {run}");
         counted = window.increase().unwrap();
     }
     assert_eq!(counted, total(runs), "downtime does not age rows");
@@ -72,13 +72,13 @@ fn the_coarse_tier_includes_the_last_partial_step_of_each_run() {
 
 #[test]
 fn rows_stay_ordered_if_the_clock_is_set_back_between_runs() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut before = Run::begin(1_000);
-    let history = builder(&folder.log()).start(&before.engine).unwrap();
+    let history = builder(&dir.log()).start(&before.engine).unwrap();
     before.steps(10);
     drop((history, before));
     let mut after = Run::begin(500);
-    let history = builder(&folder.log()).start(&after.engine).unwrap();
+    let history = builder(&dir.log()).start(&after.engine).unwrap();
     after.steps(10);
     let times = history.window("level", &[], seconds(3600)).unwrap();
     let times: Vec<_> = times.series().next().unwrap().points().iter().map(|p| p.0).collect();
@@ -91,13 +91,13 @@ fn rows_stay_ordered_if_the_clock_is_set_back_between_runs() {
 
 #[test]
 fn one_registry_is_not_counted_twice() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut run = Run::begin(0);
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(10);
     drop(history);
     run.steps(5); // No history stores these.
-    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(5);
     let window = history.window("work_total", &[], seconds(3600)).unwrap();
     assert_eq!(window.increase().unwrap(), (1..=10).sum::<u64>() + (16..=20).sum::<u64>());
@@ -107,7 +107,7 @@ fn one_registry_is_not_counted_twice() {
 
 #[test]
 fn series_end_with_their_process() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let run = |name: &str, second: u64, directory| {
         let registry = Registry::new();
         let counter = registry.metric(name, "Work.").label("node", "größe \"1\"\n").counter();
@@ -122,7 +122,7 @@ fn series_end_with_their_process() {
         flush(&history);
         (history, engine, counter)
     };
-    let directory = folder.log();
+    let directory = dir.log();
     drop(run("a_total", 0, &directory));
     drop(run("b_total", 100, &directory));
     let (history, _engine, _counter) = run("a_total", 200, &directory);
@@ -135,13 +135,13 @@ fn series_end_with_their_process() {
         points.iter().map(|p| (p.0.as_secs() - START, p.1)).collect::<Vec<_>>()
     };
     let expected = |from: u64, end: Option<u64>| {
-        let there = (1..=10).map(move |at| (from + at, Some(at as f64)));
-        there.chain(end.map(|end| (end, None))).collect::<Vec<_>>()
+        let present = (1..=10).map(move |at| (from + at, Some(at as f64)));
+        present.chain(end.map(|end| (end, None))).collect::<Vec<_>>()
     };
     assert_eq!(
         points("b_total"),
         expected(100, Some(201)),
-        "it ends where the next process begins"
+        "the series ends where the next process begins"
     );
     let again = [expected(0, Some(101)), expected(200, None)].concat();
     assert_eq!(points("a_total"), again);
@@ -150,15 +150,15 @@ fn series_end_with_their_process() {
 
 #[test]
 fn changed_tiers_load_only_their_matching_segments() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut before = Run::begin(0);
-    let history = builder(&folder.log()).start(&before.engine).unwrap();
+    let history = builder(&dir.log()).start(&before.engine).unwrap();
     before.steps(60);
     drop((history, before));
     // The finest tier matches regardless of its step. The 5 s tier is gone, and the 7 s tier is
     // new.
     let tiers = || {
-        let builder = History::builder().directory(folder.log());
+        let builder = History::builder().directory(dir.log());
         builder.tier(Duration::from_millis(500), seconds(140)).tier(seconds(7), seconds(3600))
     };
     let mut after = Run::begin(100);
@@ -169,7 +169,7 @@ fn changed_tiers_load_only_their_matching_segments() {
     assert_eq!(window.increase().unwrap(), total([60, 10]));
     drop((history, after));
     let after = Run::begin(200);
-    let history = builder(&folder.log()).start(&after.engine).unwrap();
+    let history = builder(&dir.log()).start(&after.engine).unwrap();
     // The 60 and 10 snapshots of both runs, and the first run's 5 s steps.
     assert_eq!(history.persistence().unwrap().replayed_rows, 70 + 12);
     assert!(history.damage().is_empty(), "{:?}", history.damage());
@@ -177,16 +177,16 @@ fn changed_tiers_load_only_their_matching_segments() {
 
 #[test]
 fn the_log_records_its_own_metrics() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let registry = Registry::new();
     let engine = test_support::by_hand_with_own_metrics(&registry);
-    let history = builder(&folder.log()).start(&engine).unwrap();
+    let history = builder(&dir.log()).start(&engine).unwrap();
     engine.refresh();
     history.sync(PATIENCE).unwrap();
     engine.refresh(); // The history updates its metrics after each snapshot.
     let now = engine.refresh();
     let persistence = history.persistence().unwrap();
-    let bytes: u64 = segments(&folder.log()).iter().map(|segment| segment.1.len() as u64).sum();
+    let bytes: u64 = segments(&dir.log()).iter().map(|segment| segment.1.len() as u64).sum();
     flush(&history);
     assert!(persistence.written_rows >= 1 && persistence.failing.is_none(), "{persistence:?}");
     assert_eq!((persistence.dropped_rows, persistence.errors), (0, 0));
@@ -194,22 +194,30 @@ fn the_log_records_its_own_metrics() {
     assert!(now.gauge("tachometer_history_log_segments").unwrap() >= 1.0);
     let written = now.counter("tachometer_history_log_written_bytes_total").unwrap();
     assert!(written > 53 && written <= bytes, "{written} of {bytes}");
-    for none in ["dropped_rows_total", "deleted_segments_total", "errors_total"] {
-        assert_eq!(now.counter(&format!("tachometer_history_log_{none}")).unwrap(), 0, "{none}");
+    for suffix in ["dropped_rows_total", "deleted_segments_total", "errors_total"] {
+        assert_eq!(
+            now.counter(&format!("tachometer_history_log_{suffix}")).unwrap(),
+            0,
+            "{suffix}"
+        );
     }
-    for none in ["damaged_segments", "damaged_bytes"] {
-        assert_eq!(now.gauge(&format!("tachometer_history_log_{none}")).unwrap(), 0.0, "{none}");
+    for suffix in ["damaged_segments", "damaged_bytes"] {
+        assert_eq!(
+            now.gauge(&format!("tachometer_history_log_{suffix}")).unwrap(),
+            0.0,
+            "{suffix}"
+        );
     }
     assert!(now.gauge("tachometer_history_log_replay_seconds").is_ok());
 }
 
-/// Loading collects the gains of a histogram, and adds them to its column at a size limit and at
-/// the end of a block.
+/// Loading buffers a histogram's increases, and adds them to its column when the buffer is full and
+/// at the end of a block.
 #[test]
 fn a_busy_histogram_is_loaded_as_it_was_recorded() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let mut run = Run::begin(0);
-    let builder = || History::builder().directory(folder.log()).tier(seconds(1), seconds(3600));
+    let builder = || History::builder().directory(dir.log()).tier(seconds(1), seconds(3600));
     let history = builder().start(&run.engine).unwrap();
     let values = |second: u64| (0..second % 7 * 10).map(move |at| second * at * at % 100_003);
     for second in 1..=500 {

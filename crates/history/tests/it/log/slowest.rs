@@ -1,6 +1,6 @@
 //! The slowest operations in the tiers of a history, and on disk.
 
-use super::fixture::{Folder, START, builder, seconds};
+use super::fixture::{START, TempDir, builder, seconds};
 use std::time::Duration;
 use tachometer::{
     Counter, Engine, EnumFamily, History, ManualClock, Registry, SlowOperation, StageTimer, Stages,
@@ -18,7 +18,7 @@ struct Writer {
     clock: ManualClock,
     writes: Stages<Stage>,
     /// The operations of all snapshots.
-    seen: Vec<SlowOperation>,
+    published: Vec<SlowOperation>,
 }
 
 impl Writer {
@@ -29,25 +29,26 @@ impl Writer {
         let stages: EnumFamily<Counter, Stage> =
             metric("stage_seconds_total").enum_family().unwrap();
         let writes = Stages::new(&metric("write_seconds").histogram().unwrap(), &stages).unwrap();
-        Writer { engine: by_hand_with(&registry, &clock), clock, writes, seen: Vec::new() }
+        Writer { engine: by_hand_with(&registry, &clock), clock, writes, published: Vec::new() }
     }
 
-    /// Runs for a second that starts with a write, which takes one millisecond more than its ID.
+    /// Records a write that takes `id + 1` milliseconds, and takes a snapshot one second after its
+    /// start.
     fn step(&mut self, id: u32) {
         let snapshot = self.clock.drive_timers(|| {
             let mut timer = StageTimer::start();
-            for (stage, took) in [(Stage::Queue, MS), (Stage::Disk, id * MS)] {
-                self.clock.advance(took);
+            for (stage, duration) in [(Stage::Queue, MS), (Stage::Disk, id * MS)] {
+                self.clock.advance(duration);
                 timer.end_stage(stage);
             }
             self.clock.advance(seconds(1) - self.writes.finish(timer, id.into()));
             self.engine.refresh()
         });
-        self.seen.splice(0..0, snapshot.slowest().iter().cloned());
+        self.published.splice(0..0, snapshot.slowest().iter().cloned());
     }
 }
 
-fn everything(history: &History) -> Vec<SlowOperation> {
+fn all_operations(history: &History) -> Vec<SlowOperation> {
     history.slowest(Duration::ZERO, Duration::MAX)
 }
 
@@ -58,14 +59,14 @@ fn ids(operations: &[SlowOperation]) -> Vec<u64> {
 #[test]
 fn operations_are_read_back_by_another_process_and_after_a_restart() {
     own_process(|| {
-        let (folder, mut writer) = (Folder::new(), Writer::at(START));
-        let history = builder(&folder.log()).start(&writer.engine).unwrap();
+        let (dir, mut writer) = (TempDir::new(), Writer::at(START));
+        let history = builder(&dir.log()).start(&writer.engine).unwrap();
         (0..12).for_each(|id| writer.step(id));
         history.flush(PATIENCE).unwrap();
-        assert_eq!(writer.seen.len(), 12);
-        assert_eq!(everything(&history), writer.seen);
-        let opened = History::builder().directory(folder.log()).open().unwrap();
-        assert_eq!(everything(&opened), writer.seen);
+        assert_eq!(writer.published.len(), 12);
+        assert_eq!(all_operations(&history), writer.published);
+        let opened = History::builder().directory(dir.log()).open().unwrap();
+        assert_eq!(all_operations(&opened), writer.published);
         // The range includes the last millisecond of one operation and the start of another.
         assert_eq!(
             ids(&opened.slowest(seconds(START + 3) + 4 * MS, seconds(START + 5))),
@@ -76,23 +77,23 @@ fn operations_are_read_back_by_another_process_and_after_a_restart() {
 
         // The clock of the next process is an hour behind, so all earlier times are shifted.
         let mut next = Writer::at(START - 3_600);
-        let history = builder(&folder.log()).start(&next.engine).unwrap();
+        let history = builder(&dir.log()).start(&next.engine).unwrap();
         history.loaded(PATIENCE).unwrap();
         next.step(12);
         let all = history.slowest(seconds(START - 3_620), seconds(START - 3_599));
         assert_eq!(ids(&all), Vec::from_iter((0..=12).rev()));
-        assert_eq!(all[0], next.seen[0]);
+        assert_eq!(all[0], next.published[0]);
     });
 }
 
 #[test]
 fn a_coarse_tier_keeps_the_slowest_of_each_step() {
     own_process(|| {
-        let (folder, mut writer) = (Folder::new(), Writer::at(START));
-        let history = builder(&folder.log()).start(&writer.engine).unwrap();
+        let (dir, mut writer) = (TempDir::new(), Writer::at(START));
+        let history = builder(&dir.log()).start(&writer.engine).unwrap();
         (0..200).for_each(|id| writer.step(id));
         history.flush(PATIENCE).unwrap();
-        let opened = History::builder().directory(folder.log()).open().unwrap();
+        let opened = History::builder().directory(dir.log()).open().unwrap();
         for history in [history, opened] {
             // These five snapshots are one step, and older than the finest tier.
             let step = history.slowest(seconds(START + 9), seconds(START + 14) - MS);
@@ -109,8 +110,8 @@ fn a_small_history_keeps_the_latest_operations() {
         let builder = History::builder().tier(seconds(1), seconds(3_600)).max_bytes(256 << 10);
         let history = builder.start(&writer.engine).unwrap();
         (0..500).for_each(|id| writer.step(id));
-        let kept = everything(&history);
+        let kept = all_operations(&history);
         assert!((50..200).contains(&kept.len()), "{}", kept.len());
-        assert_eq!(kept, writer.seen[..kept.len()]);
+        assert_eq!(kept, writer.published[..kept.len()]);
     });
 }

@@ -1,6 +1,6 @@
 //! A directory of format 1 continues with the kinds of series that format 2 adds.
 
-use crate::log::fixture::{Folder, START, seconds, segments};
+use crate::log::fixture::{START, TempDir, seconds, segments};
 use std::path::Path;
 use tachometer::query::{Answer, Query, Settings, Source as _};
 use tachometer::{History, ManualClock, Registry, SummarySettings};
@@ -13,16 +13,18 @@ const RELEASED: &str = "../../tests/released/7362652c/data/kinds/history";
 fn evaluate(history: &History, text: &str, second: u64) -> Vec<f64> {
     let time = (START + second) as i64 * 1_000;
     match Query::parse(text).unwrap().instant(history, time, &Settings::default()) {
-        Ok(Answer::Vector(all)) => all.iter().map(|one| one.value.as_float().unwrap()).collect(),
+        Ok(Answer::Vector(all)) => {
+            all.iter().map(|sample| sample.value.as_float().unwrap()).collect()
+        }
         other => panic!("{text}: {other:?}"),
     }
 }
 
 /// Runs seconds 42 to 81, which repeat the updates of seconds 1 to 40.
-fn next_version(folder: &Folder) -> History {
-    std::fs::create_dir(folder.log()).unwrap();
+fn run_next_version(dir: &TempDir) -> History {
+    std::fs::create_dir(dir.log()).unwrap();
     for (path, bytes) in segments(&Path::new(env!("CARGO_MANIFEST_DIR")).join(RELEASED)) {
-        std::fs::write(folder.log().join(path.file_name().unwrap()), bytes).unwrap();
+        std::fs::write(dir.log().join(path.file_name().unwrap()), bytes).unwrap();
     }
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + 41)));
     let metric = |name| registry.metric(name, "Help.");
@@ -33,7 +35,7 @@ fn next_version(folder: &Folder) -> History {
     let scores = metric("score").float_histogram(&[-0.875, 0.5]).unwrap();
     let pauses = registry.summary("pause_seconds", "Help.", SummarySettings::new()).unwrap();
     let engine = by_hand_with(&registry, &clock);
-    let history = History::builder().directory(folder.log()).start(&engine).unwrap();
+    let history = History::builder().directory(dir.log()).start(&engine).unwrap();
     for second in 1..=40 {
         let wait = [0.125, 0.25, 0.5, 2.0][second % 4];
         orders.add(2.0);
@@ -107,9 +109,9 @@ fn check(history: &History) {
 
 #[test]
 fn queries_and_windows_span_the_upgrade() {
-    let folder = Folder::new();
-    check(&next_version(&folder));
-    check(&History::builder().directory(folder.log()).open().unwrap());
+    let dir = TempDir::new();
+    check(&run_next_version(&dir));
+    check(&History::builder().directory(dir.log()).open().unwrap());
 }
 
 #[test]
@@ -124,11 +126,11 @@ fn a_format_1_window_includes_the_first_fractional_increment() {
 fn the_mean_of_a_summary_is_correct_from_its_first_value() {
     // As in Prometheus, a sum that falls is extrapolated beyond its zero, by half a sample
     // interval.
-    for (value, seconds_asked, tolerance) in [(30.0, [10, 30], 1e-9), (-30.0, [25, 30], 1.0)] {
-        let (folder, registry) = (Folder::new(), Registry::new());
+    for (value, query_seconds, tolerance) in [(30.0, [10, 30], 1e-9), (-30.0, [25, 30], 1.0)] {
+        let (dir, registry) = (TempDir::new(), Registry::new());
         let clock = ManualClock::at(seconds(START));
         let engine = by_hand_with(&registry, &clock);
-        let history = History::builder().directory(folder.log()).start(&engine).unwrap();
+        let history = History::builder().directory(dir.log()).start(&engine).unwrap();
         let mut summary = None;
         for second in 1..=30 {
             if second == 10 {
@@ -140,24 +142,24 @@ fn the_mean_of_a_summary_is_correct_from_its_first_value() {
         }
         let check = |history: &History| {
             let mean = "rate(request_seconds_sum[5m]) / rate(request_seconds_count[5m])";
-            for second in seconds_asked {
+            for second in query_seconds {
                 let found = evaluate(history, mean, second);
                 assert!((found[0] - value).abs() < tolerance, "{found:?} at {second}");
             }
         };
         check(&history);
         drop(history);
-        check(&History::builder().directory(folder.log()).open().unwrap());
+        check(&History::builder().directory(dir.log()).open().unwrap());
     }
 }
 
 #[test]
 fn a_window_over_a_change_of_bounds_has_the_bounds_of_both() {
-    let folder = Folder::new();
+    let dir = TempDir::new();
     let run = |first, bounds: &[f64]| {
         let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first)));
         let engine = by_hand_with(&registry, &clock);
-        let history = History::builder().directory(folder.log()).start(&engine).unwrap();
+        let history = History::builder().directory(dir.log()).start(&engine).unwrap();
         let sizes = registry.metric("size", "Help.").float_histogram(bounds).unwrap();
         for value in [-1.0, 1.5, 2.5, 3.5] {
             sizes.record(value);

@@ -8,7 +8,7 @@ use test_support::{by_hand_with, page, page_of};
 const START: u64 = 1_700_000_000;
 
 /// The value of a query that returns at most one sample.
-fn number(history: &History, query: &str, seconds: u64) -> Option<f64> {
+fn single_value(history: &History, query: &str, seconds: u64) -> Option<f64> {
     let result = Query::parse(query).unwrap().instant(
         history,
         (seconds * 1_000) as i64,
@@ -44,12 +44,12 @@ fn classic_histogram_series_match_the_scrape_response() {
         for ((name, labels), value) in samples {
             let labels: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
             let query = format!("{name}{{{}}}", labels.join(","));
-            let found = number(&history, &query, START + second);
+            let found = single_value(&history, &query, START + second);
             assert_eq!(found, Some(value.parse().unwrap()), "{query} after {second} s");
         }
     }
     let now = START + 60;
-    let evaluate = |query: &str| number(&history, query, now);
+    let evaluate = |query: &str| single_value(&history, query, now);
     // The increase counts from the sample one second before the window.
     let mean = evaluate(
         "sum(rate(wait_seconds_sum{peer='a'}[10s])) / sum(rate(wait_seconds_count{peer='a'}[10s]))",

@@ -33,9 +33,10 @@ fn expired_series_are_marked_and_restart_from_zero() {
     let points = window.series().next().unwrap().points();
     let ends: Vec<_> =
         points.iter().filter(|point| point.1.is_none()).map(|point| point.0).collect();
-    let gone = |from: usize| from + present[from..].iter().position(|present| !present).unwrap();
+    let first_absent =
+        |from: usize| from + present[from..].iter().position(|present| !present).unwrap();
     let time = |generation: usize| START + Duration::from_secs(1 + generation as u64);
-    assert_eq!(ends, [time(gone(0)), time(gone(20))]);
+    assert_eq!(ends, [time(first_absent(0)), time(first_absent(20))]);
     assert_eq!(points.len(), present.iter().filter(|present| **present).count() + 2);
     // The counter starts from zero twice, and both increases count, in the fine tier and later in
     // the coarse one.

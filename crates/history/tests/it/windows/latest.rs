@@ -7,9 +7,9 @@ use tachometer::{Counter, Gauge, History, ManualClock, Registry, Unit, UpDownCou
 use test_support::by_hand_with;
 
 /// A source that implements only `select`, which disables the shortcut.
-struct BySeries<'a>(&'a dyn Source);
+struct SelectOnly<'a>(&'a dyn Source);
 
-impl Source for BySeries<'_> {
+impl Source for SelectOnly<'_> {
     fn select(
         &self,
         matchers: &[Matcher],
@@ -69,7 +69,7 @@ fn the_latest_values_match_the_columns() {
                 let result = evaluate(query, &history, at_ms);
                 assert_eq!(
                     result,
-                    evaluate(query, &BySeries(&history), at_ms),
+                    evaluate(query, &SelectOnly(&history), at_ms),
                     "{query} at {at_ms}"
                 );
                 *found += result.len();

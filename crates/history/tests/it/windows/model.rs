@@ -20,11 +20,11 @@ const KEYS: [&str; 3] = ["a", "b", "c"];
 struct Phase {
     generations: usize,
     /// The interval between snapshots, in milliseconds.
-    pace: u64,
+    interval_ms: u64,
     /// The maximum number of updates per snapshot.
     records: u64,
     /// The event that precedes the snapshots.
-    clock: Event,
+    event: Event,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -45,13 +45,16 @@ fn phase(restarts: u32) -> impl Strategy<Value = Phase> {
         1 => (-50_000i64..50_000).prop_map(Event::Wall),
         restarts => Just(Event::Restart),
     ];
-    let pace = prop_oneof![3 => Just(1_000u64), 1 => Just(0), 1 => 1u64..3_000, 1 => Just(7_000)];
-    (1usize..350, pace, 0u64..6, event).prop_map(|(generations, pace, records, clock)| Phase {
-        generations,
-        pace,
-        records,
-        clock,
-    })
+    let interval_ms =
+        prop_oneof![3 => Just(1_000u64), 1 => Just(0), 1 => 1u64..3_000, 1 => Just(7_000)];
+    (1usize..350, interval_ms, 0u64..6, event).prop_map(
+        |(generations, interval_ms, records, event)| Phase {
+            generations,
+            interval_ms,
+            records,
+            event,
+        },
+    )
 }
 
 /// The updates in one snapshot.
@@ -112,7 +115,7 @@ impl Fixture {
     }
 
     fn run(&mut self, phase: Phase, random: &mut Random) {
-        match phase.clock {
+        match phase.event {
             Event::None => {}
             Event::Gap(millis) => {
                 self.clock.advance(Duration::from_millis(millis));
@@ -137,7 +140,7 @@ impl Fixture {
                 assert!(history.damage().is_empty(), "{:?}", history.damage());
             }
         }
-        let mut passed = if let Event::Gap(millis) = phase.clock { millis } else { 0 };
+        let mut elapsed_ms = if let Event::Gap(millis) = phase.event { millis } else { 0 };
         for generation in 0..phase.generations {
             if generation % 100 == 0 {
                 self.process().history.flush(Duration::from_secs(60)).unwrap();
@@ -168,31 +171,31 @@ impl Fixture {
             }
             now.level = random.below(1_000) as f64 / 10.0;
             process.level.set(now.level);
-            self.clock.advance(Duration::from_millis(phase.pace));
-            passed += phase.pace;
+            self.clock.advance(Duration::from_millis(phase.interval_ms));
+            elapsed_ms += phase.interval_ms;
             let time = process.engine.refresh().unix_time().as_millis() as u64;
             let last = self.all.last().map(|last| last.time);
             now.time = match last {
-                Some(last) if time <= last => last + passed.max(1),
+                Some(last) if time <= last => last + elapsed_ms.max(1),
                 _ => time,
             };
-            passed = 0;
+            elapsed_ms = 0;
             self.all.push(now);
         }
     }
 
     fn between(&self, from: u64, to: u64) -> impl Iterator<Item = &Recorded> {
-        self.all.iter().filter(move |one| from < one.time && one.time <= to)
+        self.all.iter().filter(move |row| from < row.time && row.time <= to)
     }
 
-    fn counted(&self, key: &str, from: u64, to: u64) -> u64 {
-        self.between(from, to).filter_map(|one| one.counts.get(key)).sum()
+    fn increase_of(&self, key: &str, from: u64, to: u64) -> u64 {
+        self.between(from, to).filter_map(|row| row.counts.get(key)).sum()
     }
 
     fn values(&self, key: &str, from: u64, to: u64) -> Vec<u64> {
         let mut all: Vec<u64> = self
             .between(from, to)
-            .filter_map(|one| one.values.get(key))
+            .filter_map(|row| row.values.get(key))
             .flatten()
             .copied()
             .collect();
@@ -204,7 +207,7 @@ impl Fixture {
     /// reach the window's start, any snapshot in the step that ends at that bound, because a series
     /// that starts there counts from zero.
     fn possible_starts(&self, low: u64, from: u64) -> impl Iterator<Item = u64> {
-        let step = self.between(low.saturating_sub(60_001), low).map(|one| one.time - 1);
+        let step = self.between(low.saturating_sub(60_001), low).map(|row| row.time - 1);
         std::iter::once(low).chain(step.filter(move |_| low > from))
     }
 
@@ -221,8 +224,8 @@ impl Fixture {
         let evaluate = |name: &str, labels: &[(&str, &str)]| {
             history.between(name, labels, millis(from), millis(to)).ok()
         };
-        let rows = self.all.iter().map(|one| one.time);
-        let known = (
+        let rows = self.all.iter().map(|row| row.time);
+        let row_bounds = (
             rows.clone().filter(|time| *time <= from).max(),
             rows.filter(|time| *time <= to).max(),
         );
@@ -239,27 +242,29 @@ impl Fixture {
                 (low.as_millis() as u64, high.as_millis() as u64)
             };
             match evaluate(total, labels) {
-                None if exact => prop_assert_eq!(self.counted(key, known.0.unwrap_or(0), to), 0),
+                None if exact => {
+                    prop_assert_eq!(self.increase_of(key, row_bounds.0.unwrap_or(0), to), 0)
+                }
                 None => {}
                 Some(window) => {
                     let (low, high) = bounds(&window);
                     if exact {
-                        prop_assert_eq!((Some(low), Some(high)), (known.0, known.1));
+                        prop_assert_eq!((Some(low), Some(high)), (row_bounds.0, row_bounds.1));
                     }
                     let increase = window.increase().unwrap();
                     let matches_model = self
                         .possible_starts(low, from)
-                        .any(|low| increase == self.counted(key, low, high));
+                        .any(|low| increase == self.increase_of(key, low, high));
                     prop_assert!(
                         matches_model,
                         "{increase}, not {} of {key:?}",
-                        self.counted(key, low, high)
+                        self.increase_of(key, low, high)
                     );
                 }
             }
             match evaluate(size, labels) {
                 None if exact => {
-                    prop_assert!(self.values(key, known.0.unwrap_or(0), to).is_empty())
+                    prop_assert!(self.values(key, row_bounds.0.unwrap_or(0), to).is_empty())
                 }
                 None => {}
                 Some(window) => {
@@ -299,15 +304,15 @@ impl Fixture {
         if let Some(window) = evaluate("level", &[]) {
             let level = |time: Duration| {
                 let time = time.as_millis() as u64;
-                self.all.iter().find(|one| one.time == time).map(|one| one.level)
+                self.all.iter().find(|row| row.time == time).map(|row| row.level)
             };
             let points = window.series().next().unwrap().points();
             prop_assert!(points.is_sorted_by_key(|point| point.0));
             prop_assert!(points.iter().all(|(time, value)| *value == level(*time)), "{points:?}");
             // If the row before the window is older than the finest tier (on disk, after a long
             // gap), coarser rows are used up to the first row that both tiers have.
-            let last = self.all.last().map_or(0, |one| one.time);
-            let finest = known.0.is_some_and(|low| last - low <= 120_000);
+            let last = self.all.last().map_or(0, |row| row.time);
+            let finest = row_bounds.0.is_some_and(|low| last - low <= 120_000);
             if exact && finest {
                 prop_assert_eq!(points.len(), self.between(from, to).count());
             }
@@ -355,6 +360,8 @@ fn settings(max_bytes: usize) -> HistoryBuilder {
     builder.tier(span(1), span(120)).tier(span(15), span(900)).tier(span(60), span(7200))
 }
 
+/// Runs the phases, and checks windows after each one. A range is a pair of fractions: how far back
+/// in the run the window starts, and how much of the remaining time it covers.
 fn run(
     settings: HistoryBuilder,
     phases: Vec<Phase>,
@@ -371,9 +378,9 @@ fn run(
         prop_assert!(history.bytes() <= max_bytes, "{} bytes", history.bytes());
         let (first, last) = (fixture.all[0].time, fixture.all[fixture.all.len() - 1].time);
         fixture.check(history, 0, last, false)?;
-        for (at, (back, part)) in ranges.iter().enumerate() {
-            let from = last - ((last - first) as f64 * back).min(last as f64) as u64;
-            let to = from + ((last - from.min(last)) as f64 * part) as u64;
+        for (at, (start_fraction, length_fraction)) in ranges.iter().enumerate() {
+            let from = last - ((last - first) as f64 * start_fraction).min(last as f64) as u64;
+            let to = from + ((last - from.min(last)) as f64 * length_fraction) as u64;
             let recent = has_ample_memory && from >= first && last - from <= 120_000;
             for to in [to, last] {
                 fixture.check(history, from, to, recent)?;
@@ -393,13 +400,13 @@ fn run(
 #[test]
 fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
     let phases = vec![
-        Phase { generations: 284, pace: 1000, records: 0, clock: Event::None },
-        Phase { generations: 165, pace: 7000, records: 0, clock: Event::Wall(-7000) },
-        Phase { generations: 1, pace: 1000, records: 0, clock: Event::Restart },
+        Phase { generations: 284, interval_ms: 1000, records: 0, event: Event::None },
+        Phase { generations: 165, interval_ms: 7000, records: 0, event: Event::Wall(-7000) },
+        Phase { generations: 1, interval_ms: 1000, records: 0, event: Event::Restart },
     ];
     let path = format!("tachometer-history-span-{}", std::process::id());
     let path = std::env::temp_dir().join(path);
-    let ranges: Vec<_> = (0..40).map(|part| (f64::from(part) / 450.0, 0.0)).collect();
+    let ranges: Vec<_> = (0..40).map(|i| (f64::from(i) / 450.0, 0.0)).collect();
     let result = run(settings(256 << 20).directory(&path), phases, 0, 256 << 20, &ranges);
     let _ = std::fs::remove_dir_all(&path);
     result.unwrap();
@@ -409,8 +416,8 @@ fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
 #[test]
 fn windows_match_the_model_at_the_memory_limit() {
     let phases = vec![
-        Phase { generations: 225, pace: 1000, records: 1, clock: Event::None },
-        Phase { generations: 136, pace: 0, records: 0, clock: Event::None },
+        Phase { generations: 225, interval_ms: 1000, records: 1, event: Event::None },
+        Phase { generations: 136, interval_ms: 0, records: 0, event: Event::None },
     ];
     let ranges = [
         (0.9745633937895078, 0.8430314581570579),
@@ -461,8 +468,8 @@ fn windows_match_the_model_at_the_memory_limit() {
 #[test]
 fn windows_match_the_model_after_all_rows_are_dropped() {
     let phases = vec![
-        Phase { generations: 302, pace: 1000, records: 1, clock: Event::Wall(-7999) },
-        Phase { generations: 3, pace: 333, records: 3, clock: Event::None },
+        Phase { generations: 302, interval_ms: 1000, records: 1, event: Event::Wall(-7999) },
+        Phase { generations: 3, interval_ms: 333, records: 3, event: Event::None },
     ];
     let ranges = [
         (1.0598352308822876, 0.292521996781845),

@@ -9,11 +9,11 @@ use tachometer::query::{
 };
 
 /// A history that only provides samples, without any shortcuts.
-struct Plain<'a>(&'a History);
+struct PlainSource<'a>(&'a History);
 
 struct PlainSeries(Arc<dyn Series>);
 
-impl Source for Plain<'_> {
+impl Source for PlainSource<'_> {
     fn select(
         &self,
         matchers: &[Matcher],
@@ -21,7 +21,7 @@ impl Source for Plain<'_> {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let all = self.0.select(matchers, from_ms, to_ms)?;
-        Ok(all.into_iter().map(|one| Arc::new(PlainSeries(one)) as Arc<dyn Series>).collect())
+        Ok(all.into_iter().map(|inner| Arc::new(PlainSeries(inner)) as Arc<dyn Series>).collect())
     }
 }
 
@@ -70,7 +70,7 @@ pub fn check(
         // Compare strings, so that NaNs are equal.
         format!("{:?}", query.instant(source, to as i64, &Settings::default()))
     };
-    prop_assert_eq!(evaluate(history), evaluate(&Plain(history)), "{}", text);
+    prop_assert_eq!(evaluate(history), evaluate(&PlainSource(history)), "{}", text);
 
     // Reading every histogram sample is slow, so do it for only half of the windows.
     if from % 2 > 0 {
@@ -94,9 +94,9 @@ pub fn check(
         prop_assert_eq!(found.samples, all.len() as u64);
         prop_assert_eq!((found.first_ms, found.last_ms), (all[0].0, all[all.len() - 1].0));
         // Windows of equal length, each of which is computed from a cached one.
-        let moved = [0, 1, 2, 3, 8, 9, 4].map(|part| from + part * (to - from) / 16);
-        let moved = moved.map(|from_then| series.increase(from_then, from_then + (to - from) / 2));
-        for found in moved.into_iter().flatten().chain([found]) {
+        let shifted = [0, 1, 2, 3, 8, 9, 4].map(|part| from + part * (to - from) / 16);
+        let shifted = shifted.map(|start| series.increase(start, start + (to - from) / 2));
+        for found in shifted.into_iter().flatten().chain([found]) {
             let expected = recorded(key, found.first_ms as u64, found.last_ms as u64);
             let Some(expected) = expected else { continue };
             let sum = expected.iter().map(|&value| u128::from(value)).sum::<u128>();

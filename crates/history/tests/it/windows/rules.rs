@@ -32,26 +32,29 @@ impl Fixture {
 #[test]
 fn settings_out_of_range_are_refused() {
     let Fixture { engine, .. } = fixture();
-    let refused = |builder: tachometer::history::HistoryBuilder, why: &str| {
-        let error = builder.start(&engine).expect_err(why).to_string();
-        assert!(error.contains(why), "{error}");
+    let assert_refused = |builder: tachometer::history::HistoryBuilder, reason: &str| {
+        let error = builder.start(&engine).expect_err(reason).to_string();
+        assert!(error.contains(reason), "{error}");
     };
     let builder = History::builder;
-    refused(builder().max_bytes(1), "max_bytes");
-    refused(builder().tier(Duration::ZERO, seconds(1)), "a step of 0ns");
-    refused(builder().tier(seconds(2), seconds(1)), "is not between");
-    refused(builder().tier(seconds(1), Duration::MAX), "is not between");
-    refused(
+    assert_refused(builder().max_bytes(1), "max_bytes");
+    assert_refused(builder().tier(Duration::ZERO, seconds(1)), "a step of 0ns");
+    assert_refused(builder().tier(seconds(2), seconds(1)), "is not between");
+    assert_refused(builder().tier(seconds(1), Duration::MAX), "is not between");
+    assert_refused(
         builder().tier(seconds(1), seconds(60)).tier(seconds(1), seconds(120)),
         "increase from tier to tier",
     );
-    refused(
+    assert_refused(
         builder().tier(seconds(1), seconds(60)).tier(seconds(5), seconds(60)),
         "increase from tier to tier",
     );
-    refused(builder().tier(seconds(1), seconds(60)).tier(seconds(31), seconds(600)), "too short");
+    assert_refused(
+        builder().tier(seconds(1), seconds(60)).tier(seconds(31), seconds(600)),
+        "too short",
+    );
     let five = (1..=5).fold(builder(), |builder, at| builder.tier(seconds(at), seconds(100 * at)));
-    refused(five, "5 tiers");
+    assert_refused(five, "5 tiers");
 }
 
 #[test]
@@ -140,19 +143,19 @@ fn gaps_are_visible_but_clock_steps_are_not() {
     let level = fixture.registry.gauge("level", "Level.").unwrap();
     let history = History::builder().start(&fixture.engine).unwrap();
     let mut expected = Vec::new();
-    let mut show = |value: f64, at: u64, by: u64| {
+    let mut set_and_step = |value: f64, at: u64, by: u64| {
         level.set(value);
         fixture.step(Duration::from_millis(by));
         expected.push((START + Duration::from_millis(at), Some(value)));
     };
-    show(1.0, 1_000, 1_000);
-    show(2.0, 61_000, 60_000); // stopped for a minute
-    show(3.0, 61_001, 0);
+    set_and_step(1.0, 1_000, 1_000);
+    set_and_step(2.0, 61_000, 60_000); // stopped for a minute
+    set_and_step(3.0, 61_001, 0);
     fixture.clock.set_wall(START);
-    show(4.0, 62_000, 1_000);
-    show(5.0, 63_000, 1_000);
+    set_and_step(4.0, 62_000, 1_000);
+    set_and_step(5.0, 63_000, 1_000);
     fixture.clock.set_wall(START + seconds(100));
-    show(6.0, 64_000, 1_000);
+    set_and_step(6.0, 64_000, 1_000);
     let window = history.window("level", &[], seconds(200)).unwrap();
     assert_eq!(window.series().next().unwrap().points(), expected);
     assert_eq!(window.longest_gap(), seconds(60));
@@ -192,8 +195,8 @@ fn series_beyond_the_memory_limit_are_refused() {
     let history = History::builder().tier(seconds(1), seconds(60)).max_bytes(64 << 10);
     let history = history.start(&fixture.engine).unwrap();
     for at in 0..1_000u32 {
-        for one in &many {
-            one.set(f64::from(at));
+        for gauge in &many {
+            gauge.set(f64::from(at));
         }
         fixture.step(seconds(1));
         assert!(history.bytes() <= 64 << 10);
@@ -233,25 +236,25 @@ mod queried {
             fixture.step(seconds(1));
         }
         let now = super::START + seconds(3_600);
-        let near = |query: &str, at: Duration, expected: f64| {
+        let assert_near = |query: &str, at: Duration, expected: f64| {
             let found = evaluate(&history, query, at);
             assert!(
-                matches!(found[..], [one] if (one - expected).abs() <= 0.01 * expected),
+                matches!(found[..], [value] if (value - expected).abs() <= 0.01 * expected),
                 "{query}: {found:?}"
             );
         };
-        near(r#"rate(work_total{at="a"}[5m])"#, now, 3.0);
-        near("increase(work_total[50m])", now, 9_000.0);
-        near("work_total", now, 10_800.0);
-        near("work_total", now - seconds(1_800), 5_400.0);
+        assert_near(r#"rate(work_total{at="a"}[5m])"#, now, 3.0);
+        assert_near("increase(work_total[50m])", now, 9_000.0);
+        assert_near("work_total", now, 10_800.0);
+        assert_near("work_total", now - seconds(1_800), 5_400.0);
         for (at, wait) in [(now, 0.002), (now - seconds(2_000), 0.001)] {
-            near("histogram_quantile(0.99, rate(wait_seconds[5m]))", at, wait);
-            near("histogram_count(rate(wait_seconds[5m]))", at, 2.0);
-            near("histogram_sum(increase(wait_seconds[10m]))", at, 1_200.0 * wait);
+            assert_near("histogram_quantile(0.99, rate(wait_seconds[5m]))", at, wait);
+            assert_near("histogram_count(rate(wait_seconds[5m]))", at, 2.0);
+            assert_near("histogram_sum(increase(wait_seconds[10m]))", at, 1_200.0 * wait);
         }
-        near("histogram_count(wait_seconds)", now - seconds(1_800), 3_600.0);
-        near("histogram_count(wait_seconds)", now, 7_200.0);
-        near("histogram_sum(wait_seconds)", now, 3_600.0 * 0.003);
+        assert_near("histogram_count(wait_seconds)", now - seconds(1_800), 3_600.0);
+        assert_near("histogram_count(wait_seconds)", now, 7_200.0);
+        assert_near("histogram_sum(wait_seconds)", now, 3_600.0 * 0.003);
         let query = Query::parse("rate(wait_seconds[2m])").unwrap();
         let Ok(Answer::Vector(samples)) =
             query.instant(&history, now.as_millis() as i64, &Settings::default())

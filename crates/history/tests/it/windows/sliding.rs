@@ -24,10 +24,10 @@ fn a_sliding_window_equals_one_that_is_read_in_full() {
         engine.refresh();
         let now_ms = (start + second) as i64 * 1_000;
         let evaluate = |history: &History| query.instant(history, now_ms, &Settings::default());
-        let moved = evaluate(&sliding).unwrap();
+        let incremental = evaluate(&sliding).unwrap();
         // These windows do not overlap, so nothing is reused.
         if second % 21 == 0 {
-            assert_eq!(moved, evaluate(&fresh).unwrap(), "at second {second}");
+            assert_eq!(incremental, evaluate(&fresh).unwrap(), "at second {second}");
         }
     }
 }

@@ -183,7 +183,7 @@ fn a_counter_that_gets_a_fraction_is_not_counted_again() {
 
 #[test]
 fn a_window_includes_the_first_fractional_increment() {
-    // After an hour, only the coarser tier has it.
+    // After an hour, only the coarser tier has the increments.
     for seconds in [5, 3_600] {
         let fixture = Fixture::new();
         let history = fixture.history();
@@ -301,7 +301,8 @@ fn an_idle_histogram_that_restarts_stays_empty_in_later_blocks() {
     let history = fixture.history();
     let size = fixture.registry.histogram("size", "Sizes.").unwrap();
     size.record_n(7, 3);
-    // Blocks have 240 rows. It restarts in the second one, and then stays empty for two more.
+    // Blocks have 240 rows. The histogram restarts in the second block, and then stays empty for
+    // two more.
     fixture.run(300);
     size.unregister();
     let _restarted = fixture.registry.histogram("size", "Sizes.").unwrap();

@@ -3,9 +3,9 @@
 use super::*;
 
 /// Returns a path at which no file exists.
-pub fn place(name: &str) -> PathBuf {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
-    let path = folder.join(format!("state-{name}-{}", std::process::id()));
+pub fn temp_path(name: &str) -> PathBuf {
+    let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
+    let path = dir.join(format!("state-{name}-{}", std::process::id()));
     let _ = std::fs::remove_dir_all(&path);
     for end in ["", ".new", ".damaged"] {
         let _ = std::fs::remove_file(format!("{}{end}", path.display()));
@@ -25,9 +25,9 @@ fn silence(value: &str, until: u64) -> Silence {
 
 #[test]
 fn alerts_and_silences_survive_a_restart() {
-    let path = place("restart");
+    let path = temp_path("restart");
     let in_file = |path: &PathBuf| RuleManager::builder().file(file(HIGH)).state_file(path);
-    let host = Host::new();
+    let host = Fixture::new();
     let manager = host.start(in_file(&path));
     let found = manager.saved_state().unwrap();
     assert_eq!((found.restored.alerts, &found.damaged), (0, &None));
@@ -37,38 +37,38 @@ fn alerts_and_silences_survive_a_restart() {
         host.step(6.0);
     }
     // Copying the file while the manager runs simulates a kill.
-    let copy = place("copy");
+    let copy = temp_path("copy");
     std::fs::copy(&path, &copy).unwrap();
     let builder = || in_file(&copy);
-    let host = Host::at(START + 60);
+    let host = Fixture::at(START + 60);
     let manager = host.start(builder());
     let restored = manager.saved_state().unwrap().restored;
     assert_eq!((restored.alerts, restored.silences), (2, 1));
-    let seen: Vec<_> = (0..4)
+    let observed: Vec<_> = (0..4)
         .flat_map(|_| {
             host.step(6.0);
-            host.seen.take()
+            host.observed.take()
         })
         .collect();
     // `AtOnce` keeps firing without a transition. `Held` had just become pending when the file was
     // last written.
-    assert_eq!(seen, changes(&[(63, "Held", Firing)]));
+    assert_eq!(observed, changes(&[(63, "Held", Firing)]));
     assert!(manager.read(|rules| {
         let mut held = rules.alerts().filter(|(_, rule, _)| *rule == "Held");
         held.all(|(_, _, alert)| rules.is_silenced(alert, (START as i64 + 63) * 1_000))
     }));
     assert!(manager.unsilence(1) && !manager.unsilence(1));
     drop(manager);
-    let host = Host::at(START + 70);
+    let host = Fixture::at(START + 70);
     let restored = host.start(builder()).saved_state().unwrap().restored;
     assert_eq!((restored.alerts, restored.silences), (2, 0));
 }
 
 #[test]
 fn a_damaged_state_file_is_renamed_and_an_unrelated_one_is_rejected() {
-    let host = Host::new();
+    let host = Fixture::new();
     let builder = |path: &PathBuf| RuleManager::builder().file(file(HIGH)).state_file(path);
-    let path = place("damaged");
+    let path = temp_path("damaged");
     drop(host.start(builder(&path)));
     let whole = std::fs::read(&path).unwrap();
     // Simulate a power failure or a damaged disk.
@@ -80,19 +80,19 @@ fn a_damaged_state_file_is_renamed_and_an_unrelated_one_is_rejected() {
         assert!(damaged.contains("state-damaged") && damaged.contains(".damaged"), "{damaged}");
         assert_eq!(std::fs::read(format!("{}.damaged", path.display())).unwrap(), bytes);
         host.step(6.0);
-        assert!(host.seen.take().len() >= 3, "alerts are still evaluated");
+        assert!(host.observed.take().len() >= 3, "alerts are still evaluated");
         drop(manager);
         assert!(host.start(builder(&path)).saved_state().unwrap().damaged.is_none());
-        host.seen.take();
+        host.observed.take();
     }
-    let refused = |builder: RuleManagerBuilder, why: &str| {
+    let refused = |builder: RuleManagerBuilder, reason: &str| {
         let error = builder.start(&host.engine, &host.history).unwrap_err().to_string();
-        assert!(error.contains(why), "{error}");
+        assert!(error.contains(reason), "{error}");
     };
-    for foreign in ["root:x:0:0:root:/root:/bin/sh\n", "{\"format\":\"other\"}"] {
-        std::fs::write(&path, foreign).unwrap();
+    for unrelated in ["root:x:0:0:root:/root:/bin/sh\n", "{\"format\":\"other\"}"] {
+        std::fs::write(&path, unrelated).unwrap();
         refused(builder(&path), "is not a rule state file");
-        assert_eq!(std::fs::read_to_string(&path).unwrap(), foreign);
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), unrelated);
     }
     let later = "{\"format\":\"tachometer-rules\",\"version\":2,\"state\":[]}";
     std::fs::write(&path, later).unwrap();
@@ -104,34 +104,34 @@ fn a_damaged_state_file_is_renamed_and_an_unrelated_one_is_rejected() {
 /// Covers a file in place of the directory, a missing directory, and a full disk.
 #[test]
 fn the_state_stays_in_memory_until_the_disk_is_usable() {
-    let folder = place("disk");
-    let path = folder.join("state");
+    let dir = temp_path("disk");
+    let path = dir.join("state");
     let builder = || RuleManager::builder().file(file(HIGH)).state_file(&path);
-    let host = Host::new();
-    std::fs::write(&folder, "no folder").unwrap();
+    let host = Fixture::new();
+    std::fs::write(&dir, "no folder").unwrap();
     let manager = host.start(builder());
     manager.silence(silence("Held", START + 100)).unwrap();
     host.step(6.0);
-    assert_eq!(host.seen.take().len(), 3, "alerts are still evaluated");
-    let trouble = manager.state_trouble().unwrap();
-    assert!(trouble.contains("Not a directory"), "{trouble}");
+    assert_eq!(host.observed.take().len(), 3, "alerts are still evaluated");
+    let error_text = manager.state_trouble().unwrap();
+    assert!(error_text.contains("Not a directory"), "{error_text}");
     let stats = || Responder::new(&host.engine).unwrap().respond("GET", "/stats", []);
     let stats = || String::from_utf8(stats().body().to_vec()).unwrap();
     let expected = r#"{"what":"the rule state","reason":"Not a directory"#;
     assert!(stats().contains(expected), "{}", stats());
-    std::fs::remove_file(&folder).unwrap();
+    std::fs::remove_file(&dir).unwrap();
     host.step(6.0);
     assert!(manager.state_trouble().unwrap().contains("the parent directory does not exist"));
-    std::fs::create_dir(&folder).unwrap();
+    std::fs::create_dir(&dir).unwrap();
     host.step(6.0);
     assert_eq!(manager.state_trouble(), None);
     // Simulate a full disk for the temporary file.
-    let new = folder.join("state.new");
+    let new = dir.join("state.new");
     std::os::unix::fs::symlink("/dev/full", &new).unwrap();
     manager.unsilence(7);
     host.step(6.0);
-    let trouble = manager.state_trouble().unwrap();
-    assert!(trouble.contains("the disk is full"), "{trouble}");
+    let error_text = manager.state_trouble().unwrap();
+    assert!(error_text.contains("the disk is full"), "{error_text}");
     std::fs::remove_file(&new).unwrap();
     drop(manager);
     let restored = host.start(builder()).saved_state().unwrap().restored;
@@ -142,18 +142,18 @@ fn the_state_stays_in_memory_until_the_disk_is_usable() {
 fn a_second_process_leaves_the_state_to_its_owner_and_takes_it_over_later() {
     // This branch runs in the child process.
     if let Ok(path) = std::env::var("TACHOMETER_TEST_STATE") {
-        let host = Host::new();
+        let host = Fixture::new();
         let manager = host.start(RuleManager::builder().file(file(HIGH)).state_file(path));
-        let trouble = manager.state_trouble().unwrap();
+        let error_text = manager.state_trouble().unwrap();
         manager.silence(silence("AtOnce", START + 100)).unwrap();
         for _ in 0..3 {
             host.step(6.0);
         }
-        return println!("state error: {trouble}");
+        return println!("state error: {error_text}");
     }
-    let path = place("owned");
+    let path = temp_path("owned");
     let builder = || RuleManager::builder().file(file(HIGH)).state_file(&path);
-    let host = Host::new();
+    let host = Fixture::new();
     let first = host.start(builder());
     first.silence(silence("Held", START + 100)).unwrap();
     host.step(6.0);
@@ -185,9 +185,9 @@ fn a_second_process_leaves_the_state_to_its_owner_and_takes_it_over_later() {
 
 #[test]
 fn a_state_file_with_a_byte_order_mark_is_restored() {
-    let path = place("marked");
+    let path = temp_path("marked");
     let builder = || RuleManager::builder().file(file(HIGH)).state_file(&path);
-    let host = Host::new();
+    let host = Fixture::new();
     let manager = host.start(builder());
     manager.silence(silence("Held", START + 100)).unwrap();
     for _ in 0..2 {
