@@ -71,8 +71,8 @@ macro_rules! local_vec {
             /// Flushes all series.
             pub fn flush(&self) {
                 for series in self.series.iter() {
-series.flush();
-}
+                    series.flush();
+                }
             }
         }
 

@@ -66,7 +66,8 @@ proptest! {
         let (mut cursor, mut increase) = (Cursor::new(Tracked::Values), HistogramIncrease::default());
         // The receiver's total for each series, and the series in the last snapshot that it
         // received.
-        let (mut totals, mut last_received) = (std::collections::HashMap::new(), series_of(&Layout::default()));
+        let mut totals = std::collections::HashMap::new();
+        let mut last_received = series_of(&Layout::default());
         for operation in operations {
             let lost = match operation {
                 Operation::Record(key, value) => {
@@ -101,7 +102,8 @@ proptest! {
                 let key = (family.definition.name.clone(), family.series[at].labels.clone());
                 (key, ended.is_replaced, ended.is_renamed)
             });
-            let expected = last_received.iter().filter(|(key, identity)| live.get(*key) != Some(*identity));
+            let expected =
+                last_received.iter().filter(|(key, identity)| live.get(*key) != Some(*identity));
             let expected = expected.map(|(key, _)| (key.clone(), live.contains_key(key), false));
             prop_assert_eq!(Vec::from_iter(ended), Vec::from_iter(expected));
 

@@ -245,7 +245,8 @@ proptest! {
             prop_assert_eq!(ours.sum(), sum);
             prop_assert_eq!(ours.mean(), Some(sum as f64 / count));
         }
-        for q in [0.001, 0.01, 0.25, 0.5, 0.75, 0.9, 0.99, 0.999, 1.0].into_iter().chain(extra_quantiles) {
+        let fixed_quantiles = [0.001, 0.01, 0.25, 0.5, 0.75, 0.9, 0.99, 0.999, 1.0];
+        for q in fixed_quantiles.into_iter().chain(extra_quantiles) {
             // tachometer clamps quantiles to the exact extremes. At quantile zero, which is not
             // tested, `hdrhistogram` returns the first bucket's lower bound and tachometer its
             // upper bound.
@@ -262,7 +263,7 @@ proptest! {
         let (ours, hdr) = record_in_both(PRECISIONS[figures], &values);
         prop_assert_eq!(counts(&ours.to_hdr()), counts(&hdr));
         let round_tripped = HistogramSnapshot::from_hdr(&hdr, Unit::Bytes).unwrap();
-        prop_assert_eq!(round_tripped.buckets().collect::<Vec<_>>(), ours.buckets().collect::<Vec<_>>());
+        prop_assert_eq!(Vec::from_iter(round_tripped.buckets()), Vec::from_iter(ours.buckets()));
         prop_assert_eq!((round_tripped.count(), round_tripped.unit()), (ours.count(), Unit::Bytes));
         prop_assert_eq!(round_tripped.precision(), ours.precision());
         // Without an exact sum, each bucket contributes its midpoint.

@@ -178,7 +178,10 @@ fn registering_a_static_with_an_invalid_name_returns_the_error() {
             ("bad-typed", TYPED.register()),
             ("bad-label", BAD_LABEL.register()),
         ] {
-            let is_named = matches!(&result, Err(Error::InvalidName { name: reported_name, .. }) if reported_name == name);
+            let is_named = matches!(
+                &result,
+                Err(Error::InvalidName { name: reported_name, .. }) if reported_name == name
+            );
             assert!(is_named, "{name}: {result:?}");
         }
     });

@@ -57,7 +57,8 @@ macro_rules! programs {
                     &|| assert!(local.start_timer().stop_and_discard() >= 0.0),
                     &|| local.flush(),
                 ];
-                timing_methods.iter().inspect(|method| method()).map(|_| histogram.get_sample_count()).collect()
+                let called = timing_methods.iter().inspect(|method| method());
+                called.map(|_| histogram.get_sample_count()).collect()
             }
 
             /// A local counter that flushes with every third update.
