@@ -148,7 +148,7 @@ fn a_change_of_constant_labels_does_not_reset_a_series() {
     cursor.advance(&engine.refresh());
     counter.add(4);
     let mut outgoing = Outgoing::new([("a".to_owned(), "b".to_owned())].into());
-    let (labelled, _) = outgoing.definition(&engine.refresh(), &Default::default(), false);
+    let (labelled, _) = outgoing.of(&engine.refresh(), &Default::default(), false);
     let diff = cursor.diff(&labelled);
     assert_eq!(diff.counter(0), CounterIncrease { change: Change::Increased, from: 3, to: 7 });
     let flags = diff.ended().iter().map(|ended| (ended.is_replaced, ended.is_renamed));

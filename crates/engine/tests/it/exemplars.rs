@@ -52,7 +52,7 @@ fn values_of(now: &Snapshot, name: &str) -> Vec<u64> {
 fn the_last_exemplar_of_each_power_of_two_is_kept() {
     own_process(|| {
         let registry = Registry::new();
-        let clock = ManualClock::record_value(START);
+        let clock = ManualClock::at(START);
         let engine = by_hand_with(&registry, &clock);
         let histogram = registry.histogram("values", "Values.").unwrap();
         assert!(exemplars_of(&engine.refresh(), "values").is_empty());
@@ -120,8 +120,8 @@ fn every_way_to_record_takes_exemplars() {
     let peers: Family<Histogram, 1> = registry.metric("peers", "Values.").family(["peer"]).unwrap();
     let (trace, span) = ids(40, 9);
     for _ in 0..2 {
-        colors.record_value(Color::Blue).record_with_exemplar(40, trace, span);
-        peers.record_value(["a"]).record_with_exemplar(40, trace, span);
+        colors.at(Color::Blue).record_with_exemplar(40, trace, span);
+        peers.at(["a"]).record_with_exemplar(40, trace, span);
         peers.handle(["b"]).record_with_exemplar(40, trace, span);
         let open = group();
         open.record_with_exemplar(&plain, 40, trace, span);
@@ -227,7 +227,7 @@ fn concurrent_exemplars_are_never_torn() {
 fn an_incomplete_cut_defers_new_exemplars() {
     own_process(|| {
         let registry = Registry::new();
-        let clock = ManualClock::record_value(START);
+        let clock = ManualClock::at(START);
         let engine = tachometer::Engine::builder()
             .registry(&registry)
             .manual(&clock)
@@ -262,7 +262,7 @@ fn an_incomplete_cut_defers_new_exemplars() {
 fn a_reused_slot_has_no_old_exemplars() {
     const IDLE: Duration = Duration::from_secs(60);
     let registry = Registry::new();
-    let clock = ManualClock::record_value(START);
+    let clock = ManualClock::at(START);
     let engine = by_hand_with(&registry, &clock);
     let family: Family<Histogram, 1> =
         registry.metric("values", "By key.").expire_after(IDLE).family(["key"]).unwrap();
@@ -270,7 +270,7 @@ fn a_reused_slot_has_no_old_exemplars() {
         let key = format!("key-{round}");
         let record_value = |value| {
             let (trace, span) = ids(value, round);
-            family.record_value([&key]).record_with_exemplar(value, trace, span);
+            family.at([&key]).record_with_exemplar(value, trace, span);
         };
         record_value(100 + round);
         // Put an exemplar in each of the two buffers.
@@ -296,7 +296,7 @@ fn a_reused_slot_has_no_old_exemplars() {
 fn a_new_engine_keeps_existing_exemplars() {
     let registry = Registry::new();
     let histogram = registry.histogram("values", "Values.").unwrap();
-    let clock = ManualClock::record_value(START);
+    let clock = ManualClock::at(START);
     let first = by_hand_with(&registry, &clock);
     record(&histogram, 10, 1);
     let before = first.refresh();

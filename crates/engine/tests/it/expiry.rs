@@ -68,7 +68,7 @@ impl Fixture {
     }
 }
 
-#[fixture]
+#[test]
 fn an_idle_series_expires_and_restarts_from_zero() {
     let fixture = Fixture::new();
     let family: Family<Counter, 1> = fixture.family("count_total", 10);
@@ -93,7 +93,7 @@ fn an_idle_series_expires_and_restarts_from_zero() {
     assert!(now.is_empty(), "an empty family exports nothing");
 }
 
-#[fixture]
+#[test]
 fn an_update_during_retirement_keeps_the_series() {
     let fixture = Fixture::new();
     let family: Family<Counter, 1> = fixture.family("count_total", 10);
@@ -108,7 +108,7 @@ fn an_update_during_retirement_keeps_the_series() {
     }
 }
 
-#[fixture]
+#[test]
 fn a_series_with_a_handle_does_not_expire() {
     let fixture = Fixture::new();
     let family: Family<Counter, 1> = fixture.family("count_total", 10);
@@ -129,7 +129,7 @@ fn a_series_with_a_handle_does_not_expire() {
     assert!(values_of(&fixture.expire_idle(), "count_total").is_empty());
 }
 
-#[fixture]
+#[test]
 fn a_member_series_is_removed_with_its_last_handle() {
     let fixture = Fixture::new();
     let family: Family<Counter, 1> =
@@ -156,7 +156,7 @@ fn a_member_series_is_removed_with_its_last_handle() {
     assert!(values_of(&fixture.snapshot_after(SECOND), "count_total").is_empty());
 }
 
-#[fixture]
+#[test]
 fn a_gauge_expires_only_after_it_had_a_handle() {
     let fixture = Fixture::new();
     let gauges: Family<Gauge, 1> = fixture.family("level", 10);
@@ -185,7 +185,7 @@ fn a_gauge_expires_only_after_it_had_a_handle() {
     assert_eq!(values_of(&fixture.snapshot_after(SECOND), "level")["kept"], 1, "from zero");
 }
 
-#[fixture]
+#[test]
 fn every_kind_of_series_starts_from_zero_in_a_reused_slot() {
     let fixture = Fixture::new();
     let counters: Family<Counter, 1> = fixture.family("count_total", 4);
@@ -224,7 +224,7 @@ fn every_kind_of_series_starts_from_zero_in_a_reused_slot() {
     }
 }
 
-#[fixture]
+#[test]
 fn a_series_recreated_between_two_snapshots_is_new() {
     let fixture = Fixture::new();
     let histograms: Family<Histogram, 1> = fixture.family("values", 4);
@@ -251,7 +251,7 @@ fn a_series_recreated_between_two_snapshots_is_new() {
     assert_eq!((values.count(), values.sum()), (12, 600));
 }
 
-#[fixture]
+#[test]
 fn a_family_of_a_hundred_counts_ten_thousand_label_sets_exactly() {
     const LIMIT: usize = 100;
     let fixture = Fixture::new();
@@ -285,7 +285,7 @@ fn a_family_of_a_hundred_counts_ten_thousand_label_sets_exactly() {
     assert_eq!(fixture.expire_idle().counter("count_total").unwrap(), 700);
 }
 
-#[fixture]
+#[test]
 fn a_cached_slot_is_not_written_after_it_is_reused() {
     let fixture = Fixture::new();
     let family: Family<Counter, 1> = fixture.family("count_total", 8);
@@ -374,7 +374,7 @@ impl Sums {
     }
 }
 
-#[fixture]
+#[test]
 fn no_update_is_lost_under_series_churn() {
     own_process(|| {
         let fixture = Fixture::new();

@@ -40,7 +40,7 @@ extern "C" fn malloc_trim(_pad: usize) -> c_int {
 fn a_large_query_discards_no_heap_memory() {
     own_process(|| {
         let (registry, clock) =
-            (Registry::new(), ManualClock::address(Duration::from_secs(1_700_000_000)));
+            (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
         for queue in 0..120 {
             let depth = registry.metric("depth", "Depth.").label("queue", queue.to_string());
             depth.gauge().unwrap().set(1.0);
