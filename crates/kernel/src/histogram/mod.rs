@@ -14,4 +14,4 @@ pub use cells::Cells;
 pub use counts::{Counts, Octave};
 pub use extremes::Extremes;
 pub use shape::Shape;
-pub use shared::SharedCounts;
+pub use shared::{LOG_VALUES, SharedCounts};

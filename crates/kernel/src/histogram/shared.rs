@@ -9,9 +9,11 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// The maximum number of values in a log.
-const LOG_VALUES: usize = 64;
+pub const LOG_VALUES: usize = 64;
 /// The value of [`Inner::claimed`] while no handle may append.
 const CLOSED: usize = usize::MAX;
+/// The value of [`Inner::lineage`] before a log is opened, and after the buckets are modified.
+const NO_LINEAGE: u64 = 0;
 
 /// A [`Counts`] with cheap clones.
 ///
@@ -37,6 +39,11 @@ struct Inner<Log: ?Sized = [AtomicU64]> {
     /// The number of log entries in use, or [`CLOSED`]. It is the first field so that it is
     /// adjacent to the `Arc`'s reference counts, which are accessed at the same time.
     claimed: AtomicUsize,
+    /// Identifies a chain of logs, each of which begins where the previous one ends. The handles of
+    /// a lineage are therefore prefixes of one sequence of values.
+    lineage: u64,
+    /// The number of log entries that may be used.
+    limit: usize,
     counts: Counts,
     log: Log,
 }
@@ -50,7 +57,8 @@ impl From<Counts> for SharedCounts {
 impl SharedCounts {
     fn with_log<const VALUES: usize>(counts: Counts) -> Self {
         let log = [const { AtomicU64::new(0) }; VALUES];
-        let inner = Arc::new(Inner { claimed: AtomicUsize::new(0), counts, log });
+        let claimed = AtomicUsize::new(CLOSED);
+        let inner = Arc::new(Inner { claimed, lineage: NO_LINEAGE, limit: 0, counts, log });
         SharedCounts { inner, len: 0, merged: OnceLock::new() }
     }
 
@@ -116,12 +124,18 @@ impl SharedCounts {
         })
     }
 
-    /// Returns the values recorded since `earlier`, or `None` unless both handles share a log and
-    /// `earlier` is a prefix of `self`.
+    /// Returns the values recorded since `earlier`, or `None` unless `earlier` is a prefix of `self`
+    /// and the log has all of those values.
     #[inline]
     pub fn logged_since(&self, earlier: &Self) -> Option<impl Iterator<Item = u64> + Clone> {
-        let continues = Arc::ptr_eq(&self.inner, &earlier.inner) && self.len >= earlier.len;
-        continues.then(|| self.logged(earlier.len))
+        let Inner { lineage, counts, .. } = &*self.inner;
+        let start = if Arc::ptr_eq(&self.inner, &earlier.inner) {
+            earlier.len
+        } else {
+            let is_related = *lineage != NO_LINEAGE && *lineage == earlier.inner.lineage;
+            (is_related && counts.count() == earlier.count()).then_some(0)?
+        };
+        (start <= self.len).then(|| self.logged(start))
     }
 
     /// Whether both are clones of one handle, and therefore equal.
@@ -151,25 +165,54 @@ impl SharedCounts {
     /// Records each value once.
     #[inline]
     pub(crate) fn record_all(&mut self, values: &[u64]) {
+        if !self.try_append(values) {
+            self.record_in_new_log(values);
+        }
+    }
+
+    #[inline]
+    fn try_append(&mut self, values: &[u64]) -> bool {
         let (start, end) = (self.len, self.len + values.len());
-        let Inner { claimed, log, .. } = &*self.inner;
-        if end <= log.len()
-            && claimed.compare_exchange(start, end, Ordering::Relaxed, Ordering::Relaxed).is_ok()
-        {
-            for (entry, &value) in log[start..end].iter().zip(values) {
-                entry.store(value, Ordering::Relaxed);
+        if end > self.inner.limit || !self.claim(end) {
+            return false;
+        }
+        for (entry, &value) in self.inner.log[start..end].iter().zip(values) {
+            entry.store(value, Ordering::Relaxed);
+        }
+        self.len = end;
+        self.merged.take();
+        true
+    }
+
+    /// Sets [`Inner::claimed`] to `end`, unless the log is closed or continues beyond this handle.
+    #[inline]
+    fn claim(&self, end: usize) -> bool {
+        let claimed = &self.inner.claimed;
+        claimed.compare_exchange(self.len, end, Ordering::Relaxed, Ordering::Relaxed).is_ok()
+    }
+
+    /// Merges the log into the buckets, and records `values` in a new log if they fit in one.
+    fn record_in_new_log(&mut self, values: &[u64]) {
+        static LINEAGES: AtomicU64 = AtomicU64::new(NO_LINEAGE + 1);
+        // Only one handle can close a log, so a lineage never forks.
+        let lineage = self.claim(CLOSED).then_some(self.inner.lineage);
+        let inner = self.unshare(values.len());
+        // Bucket arithmetic saturates, but adding the log to the count and the sum does not. Open
+        // a log only if it cannot make them overflow.
+        let can_overflow =
+            inner.counts.count() >= u64::MAX / 2 || inner.counts.sum() >= u128::MAX / 2;
+        if can_overflow || values.len() > inner.log.len() {
+            return inner.counts.record_all(values);
+        }
+        (inner.lineage, inner.limit) = match lineage {
+            Some(lineage) => (lineage, inner.log.len()),
+            None => {
+                (LINEAGES.fetch_add(1, Ordering::Relaxed), first_limit(values, inner.log.len()))
             }
-            self.len = end;
-            self.merged.take();
-            return;
-        }
-        let Inner { claimed, counts, .. } = self.unshare(values.len());
-        counts.record_all(values);
-        // Bucket arithmetic saturates, but adding the log to the count and the sum does not. Reopen
-        // the log only if it cannot make them overflow.
-        if counts.count() < u64::MAX / 2 && counts.sum() < u128::MAX / 2 {
-            *claimed.get_mut() = 0;
-        }
+        };
+        *inner.claimed.get_mut() = 0;
+        let is_appended = self.try_append(values);
+        debug_assert!(is_appended, "the new log has room for the values");
     }
 
     /// Copies the buckets if they are shared, merges the log into them and closes the log. A copy
@@ -182,6 +225,7 @@ impl SharedCounts {
         let inner = Arc::get_mut(&mut self.inner).expect("it has just been unshared");
         record_log(&mut inner.counts, &inner.log[..std::mem::take(&mut self.len)]);
         *inner.claimed.get_mut() = CLOSED;
+        inner.lineage = NO_LINEAGE;
         inner
     }
 
@@ -207,6 +251,16 @@ impl SharedCounts {
     fn logged(&self, start: usize) -> impl Iterator<Item = u64> + Clone + use<'_> {
         self.inner.log[start..self.len].iter().map(|entry| entry.load(Ordering::Relaxed))
     }
+}
+
+/// Returns the limit of a lineage's first log, which begins with `values` and has `len` entries.
+///
+/// The buckets exist twice during the snapshot in which their log fills up. Limits that depend on
+/// the values keep histograms with equal rates from doing that in the same snapshot.
+fn first_limit(values: &[u64], len: usize) -> usize {
+    let mix = |hash: u64, value: &u64| (hash ^ value).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+    let hash = values.iter().fold(0, mix) >> 32;
+    values.len() + hash as usize % (len - values.len() + 1)
 }
 
 fn record_log(counts: &mut Counts, log: &[AtomicU64]) {
@@ -299,5 +353,42 @@ mod tests {
             }
         }
         assert!(logged > 500, "{logged}");
+    }
+
+    #[test]
+    fn new_values_stay_in_the_log_and_logs_fill_at_different_times() {
+        let mut all = vec![SharedCounts::from(Counts::new(Shape::COMMON)); 600];
+        let mut most_copies = 0;
+        for round in 0..20 {
+            let mut copies = 0;
+            for (index, counts) in (0..).zip(&mut all) {
+                let earlier = counts.clone();
+                let values = Vec::from_iter((0..10).map(|n| 1_000 * (index + round + n)));
+                counts.record_all(&values);
+                if round > 0 {
+                    assert!(counts.logged_since(&earlier).unwrap().eq(values));
+                    copies += usize::from(!Arc::ptr_eq(&counts.inner, &earlier.inner));
+                }
+            }
+            most_copies = most_copies.max(copies);
+        }
+        assert!((100..150).contains(&most_copies), "{most_copies}");
+    }
+
+    #[test]
+    fn a_sibling_with_the_same_count_is_not_a_prefix() {
+        let mut left = SharedCounts::from(Counts::new(Shape::COMMON));
+        let _empty = left.clone();
+        left.record_all(&[1]);
+        let mut right = left.clone();
+        for _ in 0..3 * LOG_VALUES {
+            let earlier = [left.clone(), right.clone()];
+            left.record_all(&[2]);
+            right.record_all(&[3]);
+            if earlier[0] != earlier[1] {
+                assert!(left.logged_since(&earlier[1]).is_none());
+                assert!(right.logged_since(&earlier[0]).is_none());
+            }
+        }
     }
 }
