@@ -25,7 +25,6 @@ use tachometer_model::page::Place;
 use tachometer_model::snapshot::Header;
 use tachometer_model::snapshot::SnapshotExt as _;
 use tachometer_model::snapshot::columns::{Columns, Demand};
-use tachometer_model::snapshot::gain::Gains;
 use tachometer_model::snapshot::straggler::stragglers_of;
 
 /// A registry's generations, one after the other.
@@ -156,8 +155,10 @@ impl Generations {
         let (sources, layout) = (&self.sources, &self.sources.layout);
         let (mut callbacks, mut pages) = (Vec::new(), PageReader::default());
         histograms::carry_over(sources, &mut all);
-        let gains = || Gains::with_capacity(layout.histograms, &base.columns().gains);
-        let mut gains = self.tells.then(gains);
+        let mut gains = self.tells.then_some(std::mem::take(&mut all.gains));
+        if let Some(gains) = &mut gains {
+            gains.reset(layout.histograms, &base.columns().gains);
+        }
         histograms::read(sources, (cutter, &mut pages), moment.unix, &mut all, gains.as_mut());
         sources.read_slots(cutter, all.turn, &mut all.scalars);
         for (at, Source { family, source }) in &sources.others {

@@ -208,7 +208,6 @@ impl Columns {
             self.push(newer.histogram(at));
             self.cumulative[at] = newer.cumulative[at].clone();
         }
-        self.gains = Gains::default();
     }
 
     /// Copies the layout from `newer`, and at least the scalars of added and removed series.

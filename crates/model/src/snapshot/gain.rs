@@ -4,7 +4,7 @@ use super::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;
 use crate::snapshot::histogram::parts::HistogramCells;
 use std::sync::Arc;
-use tachometer_kernel::histogram::Shape;
+use tachometer_kernel::histogram::{LOG_VALUES, Shape};
 
 /// The observations that were added to a histogram's HDR buckets between two points in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -90,24 +90,41 @@ fn gained(
 }
 
 /// Appends the ordinal and the count of each bucket that holds any of `values`, in ascending order.
+/// There are at most [`LOG_VALUES`] values.
 fn append_values(shape: Shape, values: impl Iterator<Item = u64>, buckets: &mut Vec<(u32, u64)>) {
-    let start = buckets.len();
+    let (mut ordinals, mut len) = ([0; LOG_VALUES], 0);
     for value in values {
         let (octave, index) = shape.locate(value);
-        let ordinal = (shape.first_ordinal(octave) + index) as u32;
-        match buckets[start..].binary_search_by_key(&ordinal, |bucket| bucket.0) {
-            Ok(at) => buckets[start + at].1 += 1,
-            Err(at) => buckets.insert(start + at, (ordinal, 1)),
-        }
+        ordinals[len] = (shape.first_ordinal(octave) + index) as u32;
+        len += 1;
     }
+    // Placing each ordinal by its rank takes no unpredictable branch, unlike a sort.
+    let (ordinals, start) = (&ordinals[..len], buckets.len());
+    buckets.resize(start + len, (0, 0));
+    for &ordinal in ordinals {
+        let rank: u32 = ordinals.iter().map(|&other| u32::from(other < ordinal)).sum();
+        let bucket = &mut buckets[start + rank as usize];
+        *bucket = (ordinal, bucket.1 + 1);
+    }
+    // Equal ordinals have the same rank, which leaves gaps.
+    let mut end = start;
+    for at in start..start + len {
+        buckets[end] = buckets[at];
+        end += usize::from(buckets[at].1 > 0);
+    }
+    buckets.truncate(end);
 }
 
 /// The gain of each histogram since the previous snapshot. It is computed while the snapshot is
 /// taken, when the buckets are in the CPU cache.
 #[derive(Debug, Default)]
 pub struct Gains {
-    buckets: Vec<(u32, u64)>,
+    /// One word for each bucket that rose, with the ordinal in its upper half and the increase in
+    /// its lower half. An increase that does not fit is zero there, and follows in two more words.
+    words: Vec<u32>,
     entries: Vec<GainEntry>,
+    /// The buckets of the histogram that is being added.
+    buckets: Vec<(u32, u64)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -115,35 +132,38 @@ struct GainEntry {
     /// The address of the earlier histogram, or 0 if the gain is unknown. The address is unique
     /// while a reader holds that histogram.
     since: usize,
-    /// The end of this histogram's entries in `Gains::buckets`.
+    /// The end of this histogram's entries in `Gains::words`.
     end: usize,
     sum: u128,
 }
 
 impl Gains {
-    /// Reserves capacity for `histograms` histograms, and for slightly more changed buckets than
-    /// `before` has.
-    pub fn with_capacity(histograms: usize, before: &Gains) -> Gains {
-        let buckets = Vec::with_capacity(before.buckets.len() + before.buckets.len() / 8);
-        Gains { buckets, entries: Vec::with_capacity(histograms) }
+    /// Removes all gains. Keeps or reserves capacity for `histograms` histograms, and for slightly
+    /// more changed buckets than `before` has.
+    pub fn reset(&mut self, histograms: usize, before: &Gains) {
+        clear_for(&mut self.words, before.words.len());
+        clear_for(&mut self.entries, histograms);
     }
 
     /// Computes and stores the gain of histogram `at`. `at` must increase from call to call.
     pub fn push(&mut self, at: usize, now: &HistogramSnapshot, before: &Arc<HistogramSnapshot>) {
-        let begin = self.buckets.len();
+        let begin = self.words.len();
+        self.buckets.clear();
         self.entries.resize(at, GainEntry { since: 0, end: begin, sum: 0 });
         // Readers detect unchanged and new histograms without a stored gain.
         let known = !std::ptr::eq(now, &**before) && !before.is_empty();
         let sum = if known { gained(now, before, &mut self.buckets) } else { None };
-        if sum.is_none() {
-            self.buckets.truncate(begin);
+        if sum.is_some() {
+            for &(ordinal, count) in &self.buckets {
+                debug_assert!(ordinal <= 0xFFFF, "no precision has more buckets");
+                match u16::try_from(count) {
+                    Ok(count @ 1..) => self.words.push(ordinal << 16 | u32::from(count)),
+                    _ => self.words.extend([ordinal << 16, (count >> 32) as u32, count as u32]),
+                }
+            }
         }
         let since = if sum.is_some() { Arc::as_ptr(before).addr() } else { 0 };
-        self.entries.push(GainEntry {
-            since,
-            end: self.buckets.len(),
-            sum: sum.unwrap_or_default(),
-        });
+        self.entries.push(GainEntry { since, end: self.words.len(), sum: sum.unwrap_or_default() });
     }
 
     /// Sets `gain` to the gain of histogram `at` since its earlier state `before`. Returns `false`
@@ -153,7 +173,14 @@ impl Gains {
         let Some(entry) = entry else { return false };
         let begin = if at == 0 { 0 } else { self.entries[at - 1].end };
         gain.buckets.clear();
-        gain.buckets.extend_from_slice(&self.buckets[begin..entry.end]);
+        let mut words = self.words[begin..entry.end].iter().copied();
+        while let Some(word) = words.next() {
+            let count = match word & 0xFFFF {
+                0 => words.by_ref().take(2).fold(0, |high, low| high << 32 | u64::from(low)),
+                count => count.into(),
+            };
+            gain.buckets.push((word >> 16, count));
+        }
         gain.sum = entry.sum;
         true
     }
@@ -161,6 +188,14 @@ impl Gains {
     /// Returns `true` if no gains were computed.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
+    }
+}
+
+/// Empties `list`, and reallocates it only if its capacity does not suit about `len` elements.
+fn clear_for<T>(list: &mut Vec<T>, len: usize) {
+    list.clear();
+    if !(len + len / 16..=len + len / 2).contains(&list.capacity()) {
+        *list = Vec::with_capacity(len + len / 8);
     }
 }
 

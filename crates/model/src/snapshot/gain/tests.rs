@@ -16,6 +16,20 @@ pub(crate) fn values() -> impl Strategy<Value = Vec<u64>> {
     vec((any::<u64>(), 0u32..64).prop_map(|(value, shift)| value >> shift), 0..60)
 }
 
+#[test]
+fn stored_gains_keep_large_counts_and_the_highest_bucket() {
+    let before = Arc::new(snapshot(Precision::Three, &[1]));
+    let mut hdr = before.to_hdr();
+    for (value, count) in [(2, 0xFFFF), (3, 0x1_0000), (4, 0x5_0000_0007), (u64::MAX, 1)] {
+        hdr.record_n(value, count).unwrap();
+    }
+    let now = HistogramSnapshot::from_hdr(&hdr, Unit::None).unwrap();
+    let (mut gains, mut gain) = (Gains::default(), Gain::default());
+    gains.push(0, &now, &before);
+    assert!(gains.copy_into(0, &before, &mut gain));
+    assert_eq!(gain.buckets, [(2, 0xFFFF), (3, 0x1_0000), (4, 0x5_0000_0007), (56_319, 1)]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
 
@@ -27,8 +41,10 @@ proptest! {
         let precision = [Precision::One, Precision::Two, Precision::Three][figures];
         let empty = Arc::new(HistogramSnapshot::empty(precision, Unit::None));
         let (mut all, mut before) = ([0; 3].map(|_| empty.clone()), Gains::default());
+        let mut gains = Gains::default();
         for step in &steps {
-            let (last, mut gains) = (all.clone(), Gains::with_capacity(all.len(), &before));
+            let last = all.clone();
+            gains.reset(all.len(), &before);
             for (one, (values, falls)) in all.iter_mut().zip(step) {
                 let more = snapshot(precision, values);
                 if *falls {
@@ -49,8 +65,16 @@ proptest! {
                 let other = Arc::new(HistogramSnapshot::clone(last));
                 prop_assert!(!gains.copy_into(at, &other, &mut Gain::default()), "the gain since another histogram is unknown");
             }
-            before = gains;
+            std::mem::swap(&mut before, &mut gains);
         }
+    }
+
+    #[test]
+    fn logged_values_are_counted_by_bucket(values in values()) {
+        let mut buckets = vec![(7, 7)];
+        let expected = snapshot(Precision::One, &values);
+        append_values(expected.counts().shape(), values.iter().copied(), &mut buckets);
+        prop_assert_eq!(buckets, [vec![(7, 7)], Gain::whole(&expected).buckets].concat());
     }
 
     #[test]
