@@ -32,7 +32,7 @@ use filter::Filter;
 use key::{Field, Packed, has_value, is_key};
 use once_cell::race::OnceBox;
 use removals::Removals;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tachometer_kernel::lease::Lease;
@@ -49,15 +49,10 @@ use tachometer_model::layout::Labels;
 pub(crate) struct Members {
     table: Table<Member>,
     definition: Arc<Definition>,
-    /// Shared between the scopes of a metric.
-    keys: Arc<[String]>,
-    /// The encoding of each label in `keys`, or empty if all labels are strings.
-    encodings: &'static [Encoding],
+    config: Arc<Config>,
     /// Its constant labels, interned.
     scope: Labels,
     pub(crate) scale: DurationScale,
-    limit: usize,
-    expire_after: Option<Duration>,
     /// The scope that it was registered through.
     home: Arc<Scope>,
     /// Whether a member may be due for removal even though the family has no expiry: [`NONE`] or
@@ -90,6 +85,16 @@ pub(crate) struct Members {
     refused: bool,
 }
 
+/// The labels and the limits of a family. The scopes of a metric usually share them.
+#[derive(Debug, PartialEq)]
+struct Config {
+    keys: Box<[String]>,
+    /// The encoding of each label in `keys`, or empty if all labels are strings.
+    encodings: &'static [Encoding],
+    limit: usize,
+    expire_after: Option<Duration>,
+}
+
 /// The part of a series' state that updates access.
 #[derive(Debug)]
 pub(crate) struct Member {
@@ -99,11 +104,30 @@ pub(crate) struct Member {
     /// The owner of its slots. The reference is weak, because a series can expire only if it has no
     /// holders.
     registration: Weak<Registration>,
-    /// The index of its entry. Used under the mutex.
-    position: AtomicU32,
+    /// The index of its entry.
+    position: Position,
     /// Whether a gauge was updated, or a float metric looked up, since the last sweep. Comparing
     /// values is not enough, because a gauge can be set to the same value repeatedly.
     is_touched: AtomicBool,
+}
+
+/// An index in a [`MemberList`]. Each member has a slot, so 24 bits are enough, which keeps a
+/// [`Member`] at five words. Relaxed: it is used under the mutex.
+#[derive(Debug, Default)]
+struct Position([AtomicU8; 3]);
+
+impl Position {
+    fn get(&self) -> usize {
+        let [low, middle, high] = self.0.each_ref().map(|byte| byte.load(Ordering::Relaxed));
+        u32::from_le_bytes([low, middle, high, 0]) as usize
+    }
+
+    fn set(&self, index: usize) {
+        assert!(index < 1 << 24, "a process has fewer slots");
+        for (byte, value) in self.0.iter().zip(index.to_le_bytes()) {
+            byte.store(value, Ordering::Relaxed);
+        }
+    }
 }
 
 impl Hashed for Member {
@@ -208,18 +232,18 @@ impl Members {
 
     fn may_join(&self, values: &[Packed<'_>]) -> bool {
         !self.refused
-            && values.len() == self.keys.len()
+            && values.len() == self.config.keys.len()
             && values.iter().enumerate().all(|(nth, value)| self.encoding(nth).admits(*value))
     }
 
     fn encoding(&self, nth: usize) -> Encoding {
-        Encoding::nth(self.encodings, nth)
+        Encoding::nth(self.config.encodings, nth)
     }
 
     /// The labels of a member apart from the constant ones, in the canonical form: see
     /// [`checked_labels`](super::checked_labels).
     fn own_labels<'a>(&'a self, texts: &'a [impl AsRef<str>]) -> Vec<(&'a str, &'a str)> {
-        let all = self.keys.iter().map(String::as_str).zip(texts.iter().map(AsRef::as_ref));
+        let all = self.config.keys.iter().map(String::as_str).zip(texts.iter().map(AsRef::as_ref));
         let mut own: Vec<_> = all.filter(|(_, value)| !value.is_empty()).collect();
         own.sort_unstable();
         own
@@ -232,7 +256,7 @@ impl Members {
     /// Removes the members whose label `key` is `value`, once they have no handles and are no
     /// longer updated.
     pub(crate) fn forget(&self, key: &str, value: &str) {
-        let Some(nth) = self.keys.iter().position(|own| own == key) else { return };
+        let Some(nth) = self.config.keys.iter().position(|own| own == key) else { return };
         let Some(value) = self.encoding(nth).parse(value) else { return };
         let _setup = locks::setup();
         let mut entries = self.lock();
@@ -260,7 +284,7 @@ impl MemberList {
     fn take(&mut self, position: usize, table: &Table<Member>) -> MemberState {
         let entry = self.all.swap_remove(position);
         if let Some(moved) = self.all.get(position) {
-            moved.member.position.store(position as u32, Ordering::Relaxed);
+            moved.member.position.set(position);
         }
         table.remove(&entry.member);
         if self.all.len() < self.all.capacity() / 4 {
@@ -276,5 +300,25 @@ impl MemberState {
         self.idle.keep();
         self.member.lease.renew(self.bound.slot() as u32);
         self.forgotten = false;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[cfg(target_pointer_width = "64")]
+    fn a_member_and_its_state_take_five_words_each() {
+        assert_eq!([size_of::<Member>(), size_of::<MemberState>()], [40, 40]);
+    }
+
+    #[test]
+    fn a_position_holds_any_slot() {
+        let position = Position::default();
+        for index in [0, 0xFF, 0x100, 0x01_0203, (1 << 24) - 1] {
+            position.set(index);
+            assert_eq!(position.get(), index);
+        }
     }
 }

@@ -1,12 +1,12 @@
 //! Adds members to a family.
 
 use super::key::{Packed, is_key};
-use super::{Member, MemberState, Members, hash_of};
+use super::{Member, MemberState, Members, Position, hash_of};
 use crate::registry::HeldSlot;
 use crate::registry::held::{Allocation, Flag};
 use crate::registry::idle::Idle;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_kernel::lease::Lease;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
@@ -62,7 +62,7 @@ impl Members {
         }
         let hash = hash_of(values);
         if let Some(member) = self.table.find(hash, |member| is_key(&member.key, values)) {
-            let entry = &mut entries.all[member.position.load(Ordering::Relaxed) as usize];
+            let entry = &mut entries.all[member.position.get()];
             entry.cancel_removal();
             if had_handle {
                 // Updates through a handle do not mark the member as used.
@@ -80,7 +80,7 @@ impl Members {
         let registered = state.families[&self.definition.name].live(&labels);
         let is_adopted = registered.is_some();
         let bound = match registered {
-            _ if entries.all.len() >= self.limit => None,
+            _ if entries.all.len() >= self.config.limit => None,
             // A series that cannot be adopted does not make the family full.
             Some(series) => Some(series.hold()?),
             None => self.allot(&mut slots, labels),
@@ -88,7 +88,7 @@ impl Members {
         let Some(bound) = bound else {
             self.export_overflow_in(&mut state);
             self.is_full.store(true, Ordering::Release);
-            self.lacks_slots.store(entries.all.len() < self.limit, Ordering::Release);
+            self.lacks_slots.store(entries.all.len() < self.config.limit, Ordering::Release);
             self.home.request_sweep();
             return None;
         };
@@ -106,9 +106,10 @@ impl Members {
             key: state.member_keys.share(hash, values),
             lease: Lease::new(bound.slot() as u32),
             registration: Arc::downgrade(bound.registration()),
-            position: AtomicU32::new(entries.all.len() as u32),
+            position: Position::default(),
             is_touched: AtomicBool::new(!had_handle),
         });
+        member.position.set(entries.all.len());
         self.table.insert(member.clone());
         let len = entries.all.len();
         if len == entries.all.capacity() {

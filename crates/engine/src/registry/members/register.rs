@@ -1,7 +1,7 @@
 //! Registers a family with dynamic labels, or finds the existing one.
 
 use super::encoding::Encoding;
-use super::{Members, NONE};
+use super::{Config, Members, NONE};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::logging::{Level, log_message};
 use crate::registry::configure::configured_buckets;
@@ -63,6 +63,14 @@ impl Options {
     }
 }
 
+impl Config {
+    fn new(keys: &[&str], options: Options) -> Config {
+        let Options { encodings, limit, expire_after, .. } = options;
+        let limit = limit.unwrap_or(DEFAULT_FAMILY_LIMIT);
+        Config { keys: owned(keys), encodings, limit, expire_after }
+    }
+}
+
 impl Members {
     /// Registers a family whose series carry the `constant` labels and those of `home`, or finds it
     /// registered alike.
@@ -101,11 +109,11 @@ impl Members {
         let family = state.families.get(&definition.name);
         if let Some(found) = family.and_then(|family| family.dynamic.get(&Key::of(&scope))) {
             let is_same = |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
-            if *found.keys == *keys && (0..keys.len()).all(is_same) {
+            if *found.config.keys == *keys && (0..keys.len()).all(is_same) {
                 found.warn_of_other_options(options);
                 return Ok(found.clone());
             }
-            let existing = describe(definition, &found.keys, found.encodings);
+            let existing = describe(definition, &found.config.keys, found.config.encodings);
             let refused = describe(definition, &owned(keys), options.encodings);
             return Err(Error::Conflict { existing, refused });
         }
@@ -116,14 +124,15 @@ impl Members {
         let Tables { families, scopes, .. } = &mut *state;
         let family = families.get_mut(&definition.name).expect("made above");
         let contents = home.contents(scopes);
-        let sibling = family.dynamic.values().next().filter(|other| *other.keys == *keys);
-        let keys = sibling.map_or_else(|| owned(keys), |other| other.keys.clone());
+        let config = Config::new(keys, options);
+        let sibling = family.dynamic.values().next().filter(|other| *other.config == config);
+        let config = sibling.map_or_else(|| Arc::new(config), |other| other.config.clone());
         let overflow = HeldSlot::owning(registered, allocation, &contents.scope, &[labels]);
         // It ends only with its family.
         overflow.registration().set(Flag::Pinned);
         contents.scope.request_sweep();
         let members =
-            Arc::new(Members::new(contents.scope.clone(), scope.clone(), keys, options, overflow));
+            Arc::new(Members::new(contents.scope.clone(), scope.clone(), config, overflow));
         family.dynamic.insert(Key::of(&scope), members.clone());
         contents.families.push(members.clone());
         Ok(members)
@@ -132,14 +141,14 @@ impl Members {
     /// Logs a warning, once, if a later registration of the family asks for another limit or
     /// expiry.
     fn warn_of_other_options(&self, requested: Options) {
-        let differs = requested.limit.is_some_and(|limit| limit != self.limit)
-            || requested.expire_after.is_some_and(|idle| Some(idle) != self.expire_after);
+        let differs = requested.limit.is_some_and(|limit| limit != self.config.limit)
+            || requested.expire_after.is_some_and(|idle| Some(idle) != self.config.expire_after);
         // Relaxed: under the registry's lock.
         if differs && !self.warned.swap(true, Ordering::Relaxed) {
             let message = format!(
                 "ignored `limit` or `expire_after`: the family {:?} is already registered with a \
                  limit of {} and an expiry of {:?}; use the same settings in each registration",
-                self.definition.name, self.limit, self.expire_after
+                self.definition.name, self.config.limit, self.config.expire_after
             );
             log_message(Level::Warn, message);
         }
@@ -160,30 +169,21 @@ impl Members {
         };
         // The family was rejected. Its updates go to one sink, which is exported with the reason.
         let bound = registry.reject(definition, 1, error);
-        let mut members =
-            Members::new(registry.new_scope(), registry.scope.clone(), owned(keys), options, bound);
+        let config = Arc::new(Config::new(keys, options));
+        let mut members = Members::new(registry.new_scope(), registry.scope.clone(), config, bound);
         members.refused = true;
         Arc::new(members)
     }
 
     /// A family of the metric that `overflow` was allocated for.
-    fn new(
-        home: Arc<Scope>,
-        scope: Labels,
-        keys: Arc<[String]>,
-        options: Options,
-        overflow: HeldSlot,
-    ) -> Members {
+    fn new(home: Arc<Scope>, scope: Labels, config: Arc<Config>, overflow: HeldSlot) -> Members {
         let definition = overflow.definition().clone();
         Members {
             table: Table::new(),
             definition: definition.clone(),
-            keys,
-            encodings: options.encodings,
+            config,
             scope,
             scale: DurationScale::of(&definition),
-            limit: options.limit.unwrap_or(DEFAULT_FAMILY_LIMIT),
-            expire_after: options.expire_after,
             home,
             removals: Default::default(),
             is_full: AtomicBool::new(false),
@@ -209,6 +209,6 @@ fn describe(definition: &Definition, keys: &[String], encodings: &[Encoding]) ->
     }
 }
 
-fn owned(keys: &[&str]) -> Arc<[String]> {
+fn owned(keys: &[&str]) -> Box<[String]> {
     keys.iter().map(|key| key.to_string()).collect()
 }

@@ -82,7 +82,7 @@ impl Members {
             registration.labels().filter(|all| self.scope.iter().all(|it| all.contains(it)))
         {
             let value = |key: &String| labels.get(key).unwrap_or_default();
-            let texts: Vec<&str> = self.keys.iter().map(value).collect();
+            let texts: Vec<&str> = self.config.keys.iter().map(value).collect();
             let values = texts.iter().enumerate().map(|(nth, text)| self.encoding(nth).parse(text));
             if self.scope.len() + self.own_labels(&texts).len() == labels.len()
                 && let Some(values) = values.collect::<Option<Vec<_>>>()
@@ -95,7 +95,8 @@ impl Members {
     /// Call this before the application's removal takes a member out of the table.
     pub(super) fn count_removal(&self, hash: u64) {
         // Only histograms have timers, and without expiry every missing series was removed.
-        let keeps_hash = self.definition.kind == Kind::Histogram && self.expire_after.is_some();
+        let keeps_hash =
+            self.definition.kind == Kind::Histogram && self.config.expire_after.is_some();
         self.removals.push(hash, keeps_hash);
     }
 
@@ -104,7 +105,7 @@ impl Members {
         let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(member.hash);
-        Some(entries.take(member.position.load(Ordering::Relaxed) as usize, &self.table))
+        Some(entries.take(member.position.get(), &self.table))
     }
 
     fn take_all(&self) -> Vec<MemberState> {

@@ -21,7 +21,7 @@ impl Members {
     /// Called after a cut if the family's scope has asked for it.
     pub(in crate::registry) fn sweep(&self, generation: &Generation<'_>) {
         self.sweep_members(generation);
-        if self.expire_after.is_some() || self.departures.load(Ordering::Relaxed) == SOME {
+        if self.config.expire_after.is_some() || self.departures.load(Ordering::Relaxed) == SOME {
             self.home.request_sweep();
         }
     }
@@ -37,12 +37,12 @@ impl Members {
         // Relaxed: a store that this load misses is handled after the next snapshot.
         let (departures, releases) =
             (self.departures.load(Ordering::Relaxed), self.home.releases());
-        if self.expire_after.is_none() && [NONE, releases].contains(&departures) {
+        if self.config.expire_after.is_none() && [NONE, releases].contains(&departures) {
             return;
         }
         let Some(registry) = self.home.registry() else { return };
         // The members were not looked at for a while, so a higher count does not mean recent use.
-        let was_quiet = self.expire_after.is_none() && departures != SOME;
+        let was_quiet = self.config.expire_after.is_none() && departures != SOME;
         let (mut end, mut sweep_requests, mut all_held) = (usize::MAX, None, true);
         while end > 0 {
             let mut entries = self.lock();
@@ -103,7 +103,7 @@ impl Members {
             Kind::Gauge => !entry.had_handle,
             _ => false,
         };
-        let after = self.expire_after.filter(|_| !is_open);
+        let after = self.config.expire_after.filter(|_| !is_open);
         let at_once = entry.owned || entry.forgotten;
         let is_due = |idle| at_once || after.is_some_and(|limit| idle >= limit);
         entry.idle.step(generation, is_new && !was_quiet || held, is_due)
@@ -113,7 +113,7 @@ impl Members {
     /// found idle.
     fn remove_idle(&self, state: &mut Tables, entries: &mut MemberList, due: &[Arc<Member>]) {
         for member in due {
-            let position = member.position.load(Ordering::Relaxed) as usize;
+            let position = member.position.get();
             let entry = entries.all.get_mut(position);
             let Some(entry) = entry.filter(|it| Arc::ptr_eq(&it.member, member)) else {
                 continue;
