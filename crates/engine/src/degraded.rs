@@ -103,7 +103,8 @@ struct Entry {
     hold: Duration,
     /// Whether an active problem stays listed after its condition is dropped.
     persists: bool,
-    is_orphan: bool,
+    /// Whether the condition was dropped while its problem persists.
+is_orphan: bool,
 }
 
 #[derive(Debug)]
@@ -136,7 +137,7 @@ impl Entry {
 
     /// Ends the problem if it has been absent for long enough.
     fn expire(&mut self, now: Duration, lines: &mut Lines) {
-        if let Some(active) = self.active.take_if(|active| active.until.is_some_and(|at| at <= now))
+        if let Some(active) = self.active.take_if(|active| active.until.is_some_and(|end| end <= now))
         {
             self.ended = active.until;
             lines.push((Level::Info, self.recovery.clone()));
@@ -207,10 +208,10 @@ impl Conditions {
     pub(crate) fn current(&self) -> Vec<Degradation> {
         let moment = self.clock.now();
         let now = moment.elapsed;
-        let mut all: Vec<_> = self.change(|state, lines| {
+        let mut problems: Vec<_> = self.change(|state, lines| {
             let active = state.entries.values_mut().filter_map(|entry| {
                 entry.expire(now, lines);
-                if let Some((_, what)) = entry.pending.take_if(|(at, _)| *at <= now)
+                if let Some((_, what)) = entry.pending.take_if(|(start, _)| *start <= now)
                     && entry.raise(what.clone(), moment, None)
                 {
                     lines.push((Level::Warn, what));
@@ -220,9 +221,9 @@ impl Conditions {
             });
             active.collect()
         });
-        all.extend(self.registry.iter().flat_map(|registry| registry.current()));
-        all.sort_by_key(|one| one.since.unix);
-        all
+        problems.extend(self.registry.iter().flat_map(|registry| registry.current()));
+        problems.sort_by_key(|problem| problem.since.unix);
+        problems
     }
 }
 

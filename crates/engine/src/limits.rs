@@ -25,13 +25,14 @@ pub const SLOWEST_OPERATIONS: usize = 8;
 pub const DEFAULT_CUT_TIMEOUT: Duration = Duration::from_millis(100);
 /// The maximum number of series that name a thread which delayed snapshots.
 pub const STRAGGLER_SERIES: usize = 64;
-/// How long such a series remains after the thread continues.
+/// How long a straggler's series remains after the thread continues.
 pub const STRAGGLER_SERIES_IDLE: Duration = Duration::from_secs(15 * 60);
 /// How long a snapshot waits for a gauge's callback, or for one that runs before snapshots.
 pub const CALLBACK_TIMEOUT: Duration = Duration::from_millis(500);
 /// The maximum number of an engine's callbacks that can be blocked at once, each on its own thread.
 pub const MAX_BLOCKED_CALLBACKS: usize = 256;
-/// How long no data must be dropped before monitoring stops being reported as degraded. It is at least two snapshot intervals.
+/// How long monitoring is reported as degraded after the last loss of data. The actual time is at
+/// least two snapshot intervals.
 pub const DEGRADATION_QUIET: Duration = Duration::from_secs(30);
 /// A degradation that returns within this time is flapping. It then ends only after it has been absent for twice
 /// [`DEGRADATION_QUIET`], a time that doubles with each relapse up to this limit.

@@ -53,8 +53,8 @@ impl Peaks {
     }
 
     crate::setters! {
-        /// Sets how long a peak is exported. It can last up to 1/16 of the window longer. Use at
-        /// least the longest scrape or push interval.
+        /// Sets how long a peak is exported. A peak can last up to 1/16 of the window longer. Use
+        /// at least the longest scrape or push interval.
         ///
         /// A history extends the window to two steps of its coarsest tier, so that every tier has
         /// every peak.
@@ -67,9 +67,9 @@ impl Peaks {
     /// The gauge is the largest value within the window, in the exported unit, or 0 if there is
     /// none. It appears one snapshot after the histogram's series.
     ///
-    /// It is exact, except for an external histogram, and for a float histogram with a value that
-    /// its HDR buckets [omit](crate::HistogramSnapshot). It is then the upper bound of the value's
-    /// bucket, or the highest bound if the value is above that.
+    /// The maximum is exact, except for an external histogram, and for a float histogram with a
+    /// value that its HDR buckets [omit](crate::HistogramSnapshot). In those cases it is the upper
+    /// bound of the value's bucket, or the highest bound if the value is above that.
     pub fn histograms(mut self, patterns: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.histograms.extend(patterns.into_iter().map(Into::into));
         self
@@ -85,7 +85,7 @@ pub fn check_peaks(peaks: &Peaks) -> Result<(), Error> {
         let reason = "the value must not be zero; use at least the scrape interval".to_owned();
         return Err(Error::InvalidSetting { setting: "window", reason });
     }
-    peaks.histograms.iter().try_for_each(|it| check_pattern(it)).map_err(in_setting("histograms"))
+    peaks.histograms.iter().try_for_each(|pattern| check_pattern(pattern)).map_err(in_setting("histograms"))
 }
 
 /// The window and the histograms from [`configure_peaks`].
@@ -97,8 +97,8 @@ pub fn configure_peaks(window: Option<Duration>, histograms: Vec<String>) {
     *CONFIGURED.lock() = (window, histograms);
 }
 
-/// Returns `own` with the settings of [`configure_peaks`].
-pub(crate) fn with_configured(own: Peaks) -> Peaks {
+/// Returns `peaks` with the settings of [`configure_peaks`].
+pub(crate) fn with_configured(peaks: Peaks) -> Peaks {
     let (window, histograms) = CONFIGURED.lock().clone();
-    Peaks { window: window.unwrap_or(own.window), ..own }.histograms(histograms)
+    Peaks { window: window.unwrap_or(peaks.window), ..peaks }.histograms(histograms)
 }

@@ -76,12 +76,12 @@ impl ProcessSettings {
                 "a thread has already recorded; apply the process settings at the start of main()";
             return invalid("process", reason.to_owned());
         }
-        const LEAST: usize = ProcessSettings::MIN_ARENA_BYTES;
-        if let Some(bytes) = self.arena_bytes.filter(|bytes| !(LEAST..=ARENA_BYTES).contains(bytes))
+        const MIN: usize = ProcessSettings::MIN_ARENA_BYTES;
+        if let Some(bytes) = self.arena_bytes.filter(|bytes| !(MIN..=ARENA_BYTES).contains(bytes))
         {
             return invalid(
                 "arena_bytes",
-                format!("{bytes} is not between {LEAST} and {ARENA_BYTES}"),
+                format!("{bytes} is not between {MIN} and {ARENA_BYTES}"),
             );
         }
         if self.max_shards > MAX_SHARDS {

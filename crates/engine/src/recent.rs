@@ -10,7 +10,7 @@ const STEPS: u128 = 16;
 /// window, and for at most a sixteenth longer.
 ///
 /// The entries have descending values and ascending expiry times, in nanoseconds. There is at most
-/// one for each step.
+/// one entry for each step.
 #[derive(Clone, Debug)]
 pub(crate) struct RecentMax<T>(VecDeque<(T, u128)>);
 
@@ -55,7 +55,7 @@ mod tests {
     use test_support::random::Random;
 
     #[test]
-    fn the_maximum_is_that_of_the_window_or_one_step_more() {
+    fn the_maximum_covers_the_window_and_at_most_one_more_step() {
         let (mut random, window) = (Random::new(1), 1_600);
         let (mut recent, mut all, mut now) = (RecentMax::default(), Vec::new(), 0);
         for round in 0..2_000 {
@@ -64,7 +64,7 @@ mod tests {
             let value = (random.below(4) > 0).then(|| 10_000 - round + random.magnitude(6));
             all.extend(value.map(|value| (now, value)));
             recent.advance(Duration::from_millis(now), Duration::from_millis(window), value);
-            let within = |span| all.iter().filter(|it| it.0 + span >= now).map(|it| it.1).max();
+            let within = |span| all.iter().filter(|sample| sample.0 + span >= now).map(|sample| sample.1).max();
             assert!((within(window)..=within(window + 100)).contains(&recent.get()), "{round}");
             assert!(recent.0.len() <= STEPS as usize + 1);
         }

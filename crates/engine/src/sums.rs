@@ -39,8 +39,8 @@ use tachometer_model::snapshot::{Snapshot, SnapshotExt as _};
 
 /// Returns the family `name` of `layout`.
 pub(crate) fn family<'a>(layout: &'a Layout, name: &str) -> Option<&'a FamilyLayout> {
-    let at = layout.families.binary_search_by(|family| family.definition.name.as_str().cmp(name));
-    Some(&layout.families[at.ok()?])
+    let index = layout.families.binary_search_by(|family| family.definition.name.as_str().cmp(name));
+    Some(&layout.families[index.ok()?])
 }
 
 /// Derives snapshots in which metrics are combined over labels, for one reader.
@@ -53,10 +53,10 @@ pub struct LabelSums {
 }
 
 impl LabelSums {
-    /// Starts following `engine`, with the sums `over` and the engine's [`Worst`] setting. Returns
+    /// Starts following `engine`, with the sums `sum_over` and the engine's [`Worst`] setting. Returns
     /// `None` if nothing is to be combined.
-    pub fn new(engine: &EngineHandle, over: &SumOver) -> Option<LabelSums> {
-        let tracker = SumTracker::new(engine, engine.latest(), over, Part::Http)?;
+    pub fn new(engine: &EngineHandle, sum_over: &SumOver) -> Option<LabelSums> {
+        let tracker = SumTracker::new(engine, engine.latest(), sum_over, Part::Http)?;
         let subscriber = Arc::downgrade(&tracker);
         engine.finish_with(subscriber);
         Some(LabelSums::with_tracker(tracker))

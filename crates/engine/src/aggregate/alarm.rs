@@ -10,21 +10,22 @@ use tachometer_support::worker::Mailbox;
 
 const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const LONGEST_POLL: Duration = Duration::from_millis(100);
-/// Journals are read about when they are this full.
+/// The poll period adapts so that journals are read at about this fill ratio.
 const TARGET_FILL: f64 = 0.25;
-/// They are read between snapshots if this much of a journal was written in the previous interval.
+/// Journals are read between snapshots if this much of a journal was written in the previous
+/// interval.
 const BUSY_FILL: f64 = 0.75;
 
-/// The state through which the aggregator's thread is woken.
+/// The state of the mailbox that wakes the aggregator thread.
 #[derive(Debug, Default)]
-pub(super) struct Alarm {
+pub(super) struct WakeState {
     /// Journals must be read between snapshots even while they are quiet.
-    polls: bool,
+    must_poll: bool,
 }
 
-/// The aggregator's side of an [`Alarm`].
+/// Puts the aggregator thread to sleep between snapshots, and polls the journals meanwhile.
 pub(super) struct Sleeper {
-    alarm: Mailbox<Alarm>,
+    mailbox: Mailbox<WakeState>,
     /// The time between two reads of the journals.
     period: Duration,
     /// [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when the previous
@@ -38,12 +39,12 @@ pub(super) struct Sleeper {
 }
 
 impl Sleeper {
-    pub(super) fn new(alarm: Mailbox<Alarm>) -> Sleeper {
-        let (watched, fork_generation) = (alarm.clone(), locks::forks());
+    pub(super) fn new(mailbox: Mailbox<WakeState>) -> Sleeper {
+        let (watcher_mailbox, fork_generation) = (mailbox.clone(), locks::forks());
         let watcher: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
             // In a forked child the thread does not exist, and may have left the mutex locked.
             if locks::forks() == fork_generation {
-                watched.update(|state| state.polls = true);
+                watcher_mailbox.update(|state| state.must_poll = true);
             }
         });
         let mut slots = locks::setup();
@@ -53,7 +54,7 @@ impl Sleeper {
             slots.watch_histograms(Arc::downgrade(&watcher));
         }
         Sleeper {
-            alarm,
+            mailbox,
             period: SHORTEST_POLL,
             journals_read: 0.0,
             discarded_pools: 0,
@@ -80,14 +81,14 @@ impl Sleeper {
         const LONG: Duration = Duration::from_secs(86_400);
         let is_busy = self.check_journals();
         loop {
-            let left = due.map_or(LONG, |due| due.saturating_duration_since(Instant::now()));
-            let state = self.alarm.lock();
-            if self.alarm.is_stopping() || left.is_zero() {
-                return self.alarm.is_stopping();
+            let remaining = due.map_or(LONG, |due| due.saturating_duration_since(Instant::now()));
+            let state = self.mailbox.lock();
+            if self.mailbox.is_stopping() || remaining.is_zero() {
+                return self.mailbox.is_stopping();
             }
-            let polls = (state.polls || is_busy) && self.period < left;
-            drop(self.alarm.wait_timeout(state, if polls { self.period } else { left }));
-            if polls {
+            let must_poll = (state.must_poll || is_busy) && self.period < remaining;
+            drop(self.mailbox.wait_timeout(state, if must_poll { self.period } else { remaining }));
+            if must_poll {
                 let _working = Working::begin(Work::Cuts);
                 self.period = next_period(self.period, locks::cutter().poll());
             }

@@ -1,13 +1,13 @@
-//! Calls the application's callbacks, those of gauges and those that run before a snapshot, so that
-//! one that blocks cannot stop snapshots.
+//! Calls the application's gauge and `before_snapshots` callbacks in such a way that a blocked
+//! callback cannot stop snapshots.
 //!
 //! A helper thread calls them in order while the thread that takes the snapshot waits. If a call
-//! times out, its helper is left behind and a new one continues with the next callback. The blocked
-//! callback is skipped until it returns. An engine with a manual clock has no threads and calls
-//! them directly.
+//! times out, its helper is abandoned and a new helper continues with the next callback. The
+//! blocked callback is skipped until it returns. An engine with a manual clock has no threads and
+//! calls them directly.
 
-use super::losses::listed;
-use super::pulse::Pulse;
+use super::losses::format_names;
+use super::pulse::Heartbeat;
 use super::tick::{IS_AGGREGATOR, is_tick};
 use crate::Definition;
 use crate::budget::processor::{Work, Working};
@@ -25,9 +25,10 @@ use tachometer_support::worker::{Mailbox, Worker};
 
 /// A timeout is this many waits without progress, so that a pause of the whole process counts as
 /// only one of them.
-const WAITS: u32 = 20;
-/// The same after one call of a snapshot has timed out. Callbacks often block on the same lock.
-const FURTHER_WAITS: u32 = 4;
+const WAITS_PER_TIMEOUT: u32 = 20;
+/// The shorter timeout that applies once a call has timed out in the current snapshot, because
+/// callbacks often block on the same lock.
+const WAITS_AFTER_TIMEOUT: u32 = 4;
 /// After this many calls of a snapshot have timed out, the timeout is a single wait.
 const MANY_TIMEOUTS: usize = 16;
 /// The number of blocked callbacks of one metric at which its other callbacks are skipped, which
@@ -35,13 +36,13 @@ const MANY_TIMEOUTS: usize = 16;
 const BLOCKED_PER_METRIC: usize = 4;
 
 thread_local! {
-    /// On a helper thread, the address of its engine's pulse.
+    /// On a helper thread, the address of its engine's heartbeat.
     static HELPER_OF: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Returns `true` if the calling thread runs callbacks for the engine that has `pulse`.
-pub(super) fn is_helper_of(pulse: &Arc<Pulse>) -> bool {
-    HELPER_OF.get() == Arc::as_ptr(pulse).addr()
+/// Returns `true` if the calling thread runs callbacks for the engine that owns `heartbeat`.
+pub(super) fn is_helper_of(heartbeat: &Arc<Heartbeat>) -> bool {
+    HELPER_OF.get() == Arc::as_ptr(heartbeat).addr()
 }
 
 /// A callback of the application.
@@ -104,10 +105,10 @@ impl Results {
 #[derive(Debug)]
 pub(super) struct Callbacks {
     /// `None` if the engine has no threads.
-    pulse: Option<Arc<Pulse>>,
+    heartbeat: Option<Arc<Heartbeat>>,
     /// Started when it is first needed.
     helper: Option<Helper>,
-    /// Calls that timed out, and the helpers that they hold.
+    /// Calls that timed out, and the helpers that they block.
     blocked: Vec<(Callback, Helper)>,
     /// Calls that timed out and returned before the current snapshot, and their values.
     late: Vec<(Callback, f64)>,
@@ -115,10 +116,10 @@ pub(super) struct Callbacks {
 }
 
 impl Callbacks {
-    pub(super) fn new(pulse: Option<Arc<Pulse>>, conditions: &Arc<Conditions>) -> Callbacks {
+    pub(super) fn new(heartbeat: Option<Arc<Heartbeat>>, conditions: &Arc<Conditions>) -> Callbacks {
         let condition =
             conditions.add(Part::Engine, "metric callbacks are no longer blocked".into());
-        Callbacks { pulse, helper: None, blocked: Vec::new(), late: Vec::new(), condition }
+        Callbacks { heartbeat, helper: None, blocked: Vec::new(), late: Vec::new(), condition }
     }
 
     /// Begins a snapshot: calls the collectors and returns how many panicked.
@@ -130,7 +131,7 @@ impl Callbacks {
             value.is_none()
         });
         self.run(
-            collectors.into_iter().map(|one| Callback::Collector(one.name, one.call)).collect(),
+            collectors.into_iter().map(|hook| Callback::Collector(hook.name, hook.call)).collect(),
         )
         .panics
     }
@@ -153,36 +154,36 @@ impl Callbacks {
 
     fn run(&mut self, callbacks: Vec<Callback>) -> Results {
         let (callbacks, mut results) = (Arc::<[Callback]>::from(callbacks), Results::default());
-        let (mut waits, blocked_before) = (WAITS, self.blocked.len());
+        let (mut waits, blocked_before) = (WAITS_PER_TIMEOUT, self.blocked.len());
         while let Some(next) = callbacks.get(results.values.len()) {
             if self.should_skip(next) {
                 results.values.push(f64::NAN);
                 continue;
             }
-            let helper = self.helper.take().or_else(|| Helper::start(self.pulse.as_ref()?));
-            let (Some(helper), Some(pulse)) = (helper, &self.pulse) else {
+            let helper = self.helper.take().or_else(|| Helper::start(self.heartbeat.as_ref()?));
+            let (Some(helper), Some(heartbeat)) = (helper, &self.heartbeat) else {
                 // If no thread can be started while callbacks are blocked, this one could stop the
                 // snapshot too.
                 results.push(if self.blocked.is_empty() { next.call() } else { Some(f64::NAN) });
                 continue;
             };
             let from = results.values.len();
-            let count = callbacks[from..].iter().take_while(|one| !self.should_skip(one)).count();
+            let count = callbacks[from..].iter().take_while(|next| !self.should_skip(next)).count();
             let batch = Batch { callbacks: callbacks.clone(), from, count, is_tick: is_tick() };
-            let done = helper.run(batch, waits, pulse);
+            let done = helper.run(batch, waits, heartbeat);
             results.panics += done.panics;
             results.values.extend(&done.values);
             if done.values.len() == count {
                 self.helper = Some(helper);
                 continue;
             }
-            // A callback that is always slow shows the value of its previous call.
+            // A callback that is always slow reports the value of its previous call.
             let slow = &callbacks[results.values.len()];
-            let late = self.late.iter().find(|(known, _)| known.address() == slow.address());
+            let late = self.late.iter().find(|(earlier, _)| earlier.address() == slow.address());
             results.values.push(late.map_or(f64::NAN, |(_, value)| *value));
             self.blocked.push((slow.clone(), helper));
             waits =
-                if self.blocked.len() - blocked_before < MANY_TIMEOUTS { FURTHER_WAITS } else { 1 };
+                if self.blocked.len() - blocked_before < MANY_TIMEOUTS { WAITS_AFTER_TIMEOUT } else { 1 };
         }
         results
     }
@@ -208,7 +209,7 @@ impl Callbacks {
         } else {
             ""
         };
-        let names = listed(names.into_iter());
+        let names = format_names(names.into_iter());
         let message = format!(
             "metrics are not updated because their callback is blocked or takes longer than \
              {CALLBACK_TIMEOUT:?}: {names}{others}"
@@ -239,20 +240,20 @@ struct Batch {
 }
 
 impl Helper {
-    fn start(pulse: &Arc<Pulse>) -> Option<Helper> {
-        let pulse = pulse.clone();
+    fn start(heartbeat: &Arc<Heartbeat>) -> Option<Helper> {
+        let heartbeat = heartbeat.clone();
         let run = move |mailbox: &Mailbox<Calls>| {
-            HELPER_OF.set(Arc::as_ptr(&pulse).addr());
+            HELPER_OF.set(Arc::as_ptr(&heartbeat).addr());
             serve(mailbox);
         };
         let attempt = "start a thread for metric callbacks";
         Worker::spawn("tachometer-call", attempt, Mailbox::default(), run).ok().map(Helper)
     }
 
-    /// Has the thread call `batch`, and returns the results up to the first call that lasts for
-    /// more than `waits` waits.
-    fn run(&self, batch: Batch, waits: u32, pulse: &Pulse) -> Results {
-        const WAIT: Duration = CALLBACK_TIMEOUT.checked_div(WAITS).expect("WAITS is not zero");
+    /// Runs `batch` on the helper thread, and returns the results up to the first call that lasts
+    /// for more than `waits` waits.
+    fn run(&self, batch: Batch, waits: u32, heartbeat: &Heartbeat) -> Results {
+        const WAIT: Duration = CALLBACK_TIMEOUT.checked_div(WAITS_PER_TIMEOUT).expect("the divisor is not zero");
         let (mailbox, count) = (self.0.mailbox(), batch.count);
         let mut state = mailbox.lock();
         state.batch = Some(batch);
@@ -264,7 +265,7 @@ impl Helper {
             let is_same_call = before == (true, state.results.values.len());
             stalled = if is_same_call { stalled + u32::from(began.elapsed() >= WAIT) } else { 0 };
             // This wait is bounded, so the engine is alive.
-            pulse.beat();
+            heartbeat.beat();
         }
         state.batch = None;
         std::mem::take(&mut state.results)

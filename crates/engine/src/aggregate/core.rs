@@ -4,12 +4,12 @@
 //! `generation`), and publish it. Refresh requests are coalesced: a request builds a snapshot on
 //! the calling thread, unless another thread's cut began after the request.
 
-use super::alarm::{Alarm, Sleeper};
+use super::alarm::{WakeState, Sleeper};
 use super::callbacks::Callbacks;
 use super::generation::{Generation, Generations};
 use super::losses::Losses;
 use super::own::OwnMetrics;
-use super::pulse::{EngineStatus, Pulse};
+use super::pulse::{EngineStatus, Heartbeat};
 use super::stragglers::Stragglers;
 use super::subscribe::{Subscriber, Subscribers};
 use super::tick::IS_AGGREGATOR;
@@ -43,10 +43,10 @@ pub(super) struct Core {
     pub(super) clock: Arc<EngineClock>,
     pub(super) own: Option<OwnMetrics>,
     /// The aggregator thread's liveness, or `None` with a manual clock.
-    pub(super) pulse: Option<Arc<Pulse>>,
+    pub(super) heartbeat: Option<Arc<Heartbeat>>,
     pub(super) conditions: Arc<Conditions>,
     /// The fork generation that the engine belongs to.
-    pub(super) born: u64,
+    pub(super) fork_generation: u64,
     pub(super) publisher: Arc<Publisher<Snapshot>>,
     pub(super) subscribers: Subscribers,
     pub(super) worst: Option<Arc<Worst>>,
@@ -121,10 +121,10 @@ impl Core {
         let clock = Arc::new(EngineClock::new(clock));
         let jumps = clock.jumps().0;
         let spent = Processor::now().work.map(|work| work.1);
-        let pulse = has_thread.then(|| Arc::new(Pulse::new()));
+        let heartbeat = has_thread.then(|| Arc::new(Heartbeat::new()));
         let conditions = Arc::new(Conditions::new(clock.clone(), interval, Some(&registry)));
         let generations = Generations {
-            callbacks: Callbacks::new(pulse.clone(), &conditions),
+            callbacks: Callbacks::new(heartbeat.clone(), &conditions),
             registry: registry.clone(),
             constant,
             cut_timeout,
@@ -134,7 +134,7 @@ impl Core {
             base,
             spare: None,
             is_spare_current: false,
-            tells: false,
+            tracks_gains: false,
             demand: Arc::default(),
             peaks: HistogramPeaks::default(),
         };
@@ -143,8 +143,8 @@ impl Core {
             interval,
             clock,
             own: None,
-            pulse,
-            born: locks::forks(),
+            heartbeat,
+            fork_generation: locks::forks(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
             subscribers: Subscribers::default(),
             worst: None,
@@ -165,11 +165,11 @@ impl Core {
     }
 
     /// The main loop of the aggregator thread.
-    pub(super) fn run(&self, alarm: &Mailbox<Alarm>) {
+    pub(super) fn run(&self, mailbox: &Mailbox<WakeState>) {
         IS_AGGREGATOR.set(true);
-        let _watch = self.pulse.as_deref().map(Pulse::watch);
+        let _guard = self.heartbeat.as_deref().map(Heartbeat::panic_guard);
         clock::calibrate();
-        let mut sleeper = Sleeper::new(alarm.clone());
+        let mut sleeper = Sleeper::new(mailbox.clone());
         // `None` means that the next tick is too far away for `Instant` to represent.
         let mut due = Instant::now().checked_add(self.interval);
         loop {
@@ -177,10 +177,10 @@ impl Core {
                 return;
             }
             self.tick();
-            if let Some(pulse) = &self.pulse {
-                pulse.beat();
+            if let Some(heartbeat) = &self.heartbeat {
+                heartbeat.beat();
             }
-            processor::plan();
+            processor::update_plan();
             clock::refine();
             let Some(tick) = due else { continue };
             let missed;
@@ -201,12 +201,12 @@ impl Core {
         // Set the flag under the lock, so that a concurrent refresh cannot publish after the final
         // snapshot. Relaxed: it is read under the lock wherever that matters.
         self.closed.store(true, Ordering::Relaxed);
-        let last = processor::last(|| self.take_snapshot(state));
+        let last = processor::unthrottled(|| self.take_snapshot(state));
         self.release_registry();
         last
     }
 
-    /// Releases the registry, and leaves it the baseline from which the next engine continues.
+    /// Releases the registry, and stores in it the baseline from which the next engine continues.
     fn release_registry(&self) {
         let mut state = self.lock();
         state.generations.spare = None;
@@ -214,7 +214,7 @@ impl Core {
         state.generations.peaks.stop();
         let base = state.generations.base.take();
         drop(state);
-        self.registry.inner.release_engine(self.born, base);
+        self.registry.inner.release_engine(self.fork_generation, base);
     }
 
     pub(super) fn is_stopped(&self) -> bool {
@@ -224,7 +224,7 @@ impl Core {
 
     /// Returns whether the engine was inherited through `fork`.
     pub(super) fn is_foreign(&self) -> bool {
-        self.born != locks::forks()
+        self.fork_generation != locks::forks()
     }
 
     /// See [`EngineHandle::subscribe`](super::handle::EngineHandle::subscribe).
@@ -234,7 +234,7 @@ impl Core {
         on_subscribe: impl FnOnce(Option<&Snapshot>, bool),
     ) {
         let mut state = self.lock();
-        state.generations.tells = true;
+        state.generations.tracks_gains = true;
         let latest = self.publisher.latest();
         let previous = (latest.generation() > 0).then_some(&*latest);
         on_subscribe(previous, state.generations.base.is_none());
@@ -245,15 +245,15 @@ impl Core {
         change(&mut self.lock().generations.peaks);
     }
 
-    pub(super) fn constant(&self) -> Labels {
+    pub(super) fn constant_labels(&self) -> Labels {
         self.lock().generations.constant.clone()
     }
 
-    pub(super) fn vital(&self) -> EngineStatus {
-        match &self.pulse {
+    pub(super) fn status(&self) -> EngineStatus {
+        match &self.heartbeat {
             _ if self.is_stopped() || self.is_foreign() => EngineStatus::Stopped,
             None => EngineStatus::Manual,
-            Some(pulse) => pulse.vital(self.interval),
+            Some(heartbeat) => heartbeat.status(self.interval),
         }
     }
 

@@ -1,6 +1,6 @@
 //! The engine and its builder. [`core`](super::core) takes the snapshots.
 
-use super::alarm::Alarm;
+use super::alarm::WakeState;
 use super::callbacks::is_helper_of;
 use super::core::Core;
 use super::own::OwnMetrics;
@@ -40,7 +40,7 @@ use tachometer_support::worker::{Mailbox, Worker};
 pub struct Engine {
     pub(super) core: Arc<Core>,
     /// Empty with a manual clock, and where threads cannot be started.
-    thread: Worker<Alarm>,
+    thread: Worker<WakeState>,
 }
 
 /// A builder for an [`Engine`].
@@ -125,7 +125,7 @@ impl Engine {
     /// The snapshot contains every update that finished before this call. Later updates are not
     /// reported. Calling `stop` again returns the same snapshot.
     pub fn stop(&self) -> Arc<Snapshot> {
-        if !self.thread.is_forked() && self.core.pulse.as_ref().is_some_and(is_helper_of) {
+        if !self.thread.is_forked() && self.core.heartbeat.as_ref().is_some_and(is_helper_of) {
             // The aggregator may be waiting for this callback.
             self.thread.mailbox().stop();
             return self.snapshot();
@@ -247,7 +247,7 @@ impl EngineBuilder {
         let mut core =
             Core::new(self.registry, (self.interval, self.cut_timeout), constant, self.clock)?;
         core.worst = worst.map(Arc::new);
-        core.with_peaks(|own| *own = HistogramPeaks::new(peaks, &core.registry));
+        core.with_peaks(|current| *current = HistogramPeaks::new(peaks, &core.registry));
         if self.own_metrics.unwrap_or(!manual) {
             core.own = Some(OwnMetrics::register(&core.registry)?);
         }
@@ -258,7 +258,7 @@ impl EngineBuilder {
             Worker::without_thread()
         } else {
             let attempt = "start the aggregator thread";
-            let run = move |alarm: &Mailbox<Alarm>| thread_core.run(alarm);
+            let run = move |mailbox: &Mailbox<WakeState>| thread_core.run(mailbox);
             Worker::spawn("tachometer", attempt, Mailbox::default(), run).map_err(spawn_error)?
         };
         Ok(Engine { core, thread })

@@ -6,20 +6,20 @@ use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::snapshot::columns::SpareRows;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
-/// The sum and the number of values in `cells`, which are those of one histogram. Cells that are
-/// missing at the end are zero.
+/// Returns the sum and the number of values in one histogram's `cells`. Missing trailing cells
+/// count as zero.
 fn totals(cells: &[u64]) -> (f64, u64) {
     let (sum, buckets) = cells.split_first().unwrap_or((&0, &[]));
     (f64::from_bits(*sum), buckets.iter().fold(0, |count, more| count.wrapping_add(*more)))
 }
 
-/// Whether the `cells` of a histogram have changed since it was `last`.
+/// Returns whether a histogram's `cells` differ from its `last` snapshot.
 pub(super) fn has_changed(cells: &[u64], last: &HistogramSnapshot) -> bool {
     let (sum, count) = totals(cells);
     sum.to_bits() != last.sum_exported().to_bits() || count != last.count()
 }
 
-/// The histogram that has these `cells`.
+/// Builds a histogram snapshot from its `cells`.
 pub(super) fn histogram(
     definition: &Definition,
     cells: &[u64],
@@ -27,10 +27,10 @@ pub(super) fn histogram(
     spare_rows: &mut SpareRows,
 ) -> HistogramSnapshot {
     let (sum, count) = totals(cells);
-    let mut below = 0_u64;
+    let mut running_count = 0_u64;
     let cumulative = spare_rows.explicit_counts((0..definition.bounds().len()).map(|bucket| {
-        below = below.wrapping_add(cells.get(1 + bucket).copied().unwrap_or(0));
-        below
+        running_count = running_count.wrapping_add(cells.get(1 + bucket).copied().unwrap_or(0));
+        running_count
     }));
     match detail {
         Some(detail) => HistogramSnapshot::from_counts(definition, detail.clone())

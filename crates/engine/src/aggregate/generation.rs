@@ -1,8 +1,8 @@
-//! Making a generation: from what all threads recorded to a snapshot.
+//! Builds a snapshot from the updates of all threads.
 //!
-//! Call what the host wants called before a cut; lock the process's cutter; cut; read the
-//! registry's layout; take the totals; release the cutter; call the gauges' callbacks. The engine
-//! decides when, and publishes what comes of it.
+//! The steps are: call the application's collectors, lock the process-wide cutter, take the cut,
+//! read the registry's layout, copy the totals, release the cutter, and call the gauge callbacks.
+//! The engine schedules the snapshots and publishes them.
 
 use super::callbacks::{Callback, Callbacks};
 use super::histograms;
@@ -28,7 +28,7 @@ use tachometer_model::snapshot::columns::{Columns, Demand};
 use tachometer_model::snapshot::gain::Gains;
 use tachometer_model::snapshot::straggler::stragglers_of;
 
-/// A registry's generations, one after the other.
+/// Builds the successive snapshots of a registry.
 #[derive(Debug)]
 pub(super) struct Generations {
     pub(super) registry: Registry,
@@ -39,31 +39,31 @@ pub(super) struct Generations {
     pub(super) started: Moment,
     pub(super) layout: Option<Arc<Layout>>,
     pub(super) sources: Sources,
-    /// The last complete snapshot, this engine's or that of the one before it.
+    /// The last complete snapshot, which may be from the registry's previous engine.
     pub(super) base: Option<Arc<Snapshot>>,
-    /// The complete snapshot before that: the next one reuses its columns, if it has no readers by
-    /// then.
+    /// The complete snapshot before `base`. The next snapshot reuses its columns if it has no
+    /// readers by then.
     pub(super) spare: Option<Arc<Snapshot>>,
     /// Whether the columns of `spare` have caught up with those of `base`.
     pub(super) is_spare_current: bool,
     /// Whether snapshots include the increase of each histogram. Set once there is a subscriber.
-    pub(super) tells: bool,
+    pub(super) tracks_gains: bool,
     pub(super) demand: Arc<Demand>,
     pub(super) peaks: HistogramPeaks,
 }
 
-/// A snapshot, and what making it was like.
+/// A snapshot, with statistics on how it was built.
 pub struct Generation {
     pub(super) snapshot: Arc<Snapshot>,
     pub(super) cut: Cut,
-    /// How many of the host's callbacks panicked.
+    /// The number of application callbacks that panicked.
     pub(super) panics: u64,
 }
 
 impl Generations {
-    /// Makes the generation after `last`.
+    /// Builds the snapshot that follows `last`.
     pub(super) fn next(&mut self, clock: &dyn Clock, last: &Snapshot) -> Generation {
-        let failed = self.callbacks.collect(self.registry.inner.collectors());
+        let collector_panics = self.callbacks.collect(self.registry.inner.collectors());
         let spare = self.spare.take().and_then(Arc::into_inner);
         let is_current = std::mem::take(&mut self.is_spare_current) && spare.is_some();
         let mut columns =
@@ -86,27 +86,28 @@ impl Generations {
             registry.balance_overflows(&mut cutter);
         }
         let since = if last.generation() == 0 { self.started } else { last.moment() };
-        let none = Snapshot::none(moment);
-        let base = self.base.as_deref().unwrap_or(&none);
-        // Where time stepped back, no series can have begun later than now.
+        let empty = Snapshot::none(moment);
+        let base = self.base.as_deref().unwrap_or(&empty);
+        // If the clock stepped back, rebuild the layout so that no series starts in the future.
         let newest = self.layout.as_ref().filter(|_| since.unix <= moment.unix);
-        let known = self.layout.as_ref().unwrap_or(&base.columns().layout);
+        let previous_layout = self.layout.as_ref().unwrap_or(&base.columns().layout);
         let since = since.unix.min(moment.unix);
         self.registry.inner.find_first_durations(|slot| count(&cutter, slot, Kind::Histogram) > 0);
         let layout = crate::registry::layout::layout_of(
             &self.registry.inner,
             newest,
             &self.constant,
-            known,
+            previous_layout,
             since,
         );
         self.sources.follow(&layout);
-        let (mut columns, callbacks) = self.take(&mut cutter, (&cut, moment), base, columns);
+        let (mut columns, callbacks) = self.read_totals(&mut cutter, (&cut, moment), base, columns);
         let (rejected, reasons) = self.rejected(&cutter);
         registry.keep_final_values(ended, &columns);
         let removed = registry.remove_ended(ended);
         drop(cutter);
-        // It may own callbacks, whose destructors may use the registry.
+        // Drop the removed series outside the lock: the destructors of their callbacks may use the
+        // registry.
         drop(removed);
         let header = Header {
             generation: last.generation() + 1,
@@ -131,7 +132,7 @@ impl Generations {
             self.spare = self.base.replace(snapshot.clone());
             self.sources.reassigned = Some(Vec::new());
         }
-        Generation { snapshot, cut, panics: panics + failed }
+        Generation { snapshot, cut, panics: panics + collector_panics }
     }
 
     /// Brings the histograms of the spare snapshot up to date, if it has no readers, so that it
@@ -144,28 +145,27 @@ impl Generations {
         }
     }
 
-    /// Takes this registry's totals out of the cutter's. `base` is the last complete snapshot, and
-    /// `all` have caught up with it.
-    fn take(
+    /// Copies this registry's totals from the cutter into `columns`, which must match `base`, the
+    /// last complete snapshot. Also returns the gauge callbacks to call, with their scalar indices.
+    fn read_totals(
         &self,
         cutter: &mut Cutter,
         (cut, moment): (&Cut, Moment),
         base: &Snapshot,
-        mut all: Columns,
+        mut columns: Columns,
     ) -> (Columns, Vec<(usize, Callback)>) {
         let (sources, layout) = (&self.sources, &self.sources.layout);
         let (mut callbacks, mut pages) = (Vec::new(), PageReader::default());
-        histograms::carry_over(sources, &mut all);
+        histograms::carry_over(sources, &mut columns);
         let gains = || Gains::with_capacity(layout.histograms, &base.columns().gains);
-        let mut gains = self.tells.then(gains);
-        histograms::read(sources, (cutter, &mut pages), moment.unix, &mut all, gains.as_mut());
-        sources.read_slots(cutter, all.turn, &mut all.scalars);
-        for (at, Source { family, source }) in &sources.others {
+        let mut gains = self.tracks_gains.then(gains);
+        histograms::read(sources, (cutter, &mut pages), moment.unix, &mut columns, gains.as_mut());
+        sources.read_slots(cutter, columns.turn, &mut columns.scalars);
+        for (index, Source { family, source }) in &sources.others {
             let definition = &layout.families[*family as usize].definition;
-            all.scalars[*at] = match source {
+            columns.scalars[*index] = match source {
                 ValueSource::Process(which) => statistic(*which),
-                ValueSource::State(slot, index) => {
-                    f64::from(cutter.scalar(*slot) == u64::from(*index)).to_bits()
+                ValueSource::State(slot, state) => { f64::from(cutter.scalar(*slot) == u64::from(*state)).to_bits()
                 }
                 ValueSource::Cells(slot) => cutter.scalar(*slot),
                 ValueSource::Integer { slot, is_signed } => {
@@ -174,11 +174,11 @@ impl Generations {
                 }
                 ValueSource::One => 1f64.to_bits(),
                 ValueSource::Callback(read) => {
-                    callbacks.push((*at, Callback::Gauge(definition.clone(), Arc::clone(&**read))));
+                    callbacks.push((*index, Callback::Gauge(definition.clone(), Arc::clone(&**read))));
                     0
                 }
                 ValueSource::External(external) => match external.place {
-                    Place::Scalar(at) => definition.bits_of(pages.values(external).scalars[at]),
+                    Place::Scalar(index) => definition.bits_of(pages.values(external).scalars[index]),
                     Place::Histogram(_) => continue,
                 },
                 ValueSource::Head(_)
@@ -189,7 +189,7 @@ impl Generations {
                 }
             };
         }
-        (all.layout, all.turn, all.gains) =
+        (columns.layout, columns.turn, columns.gains) =
             (layout.clone(), cutter.cuts(), gains.unwrap_or_default());
         let cutter = RefCell::new(cutter);
         self.registry.inner.expire(&idle::Generation {
@@ -199,31 +199,31 @@ impl Generations {
             take_extremes: &|slot| cutter.borrow_mut().take_extremes(slot),
             peak_window: self.peaks.window(),
         });
-        (all, callbacks)
+        (columns, callbacks)
     }
 
-    /// Calls the gauges' callbacks, outside every lock of the process; returns how many panicked.
+    /// Calls the gauge callbacks and returns how many panicked. No process-wide lock may be held.
     fn read_callback_gauges(
         &mut self,
         columns: &mut Columns,
         gauges: Vec<(usize, Callback)>,
     ) -> u64 {
-        let (places, gauges): (Vec<_>, Vec<_>) = gauges.into_iter().unzip();
+        let (indices, gauges): (Vec<_>, Vec<_>) = gauges.into_iter().unzip();
         let results = self.callbacks.read(gauges);
-        for (at, value) in places.into_iter().zip(results.values) {
-            columns.scalars[at] = value.to_bits();
+        for (index, value) in indices.into_iter().zip(results.values) {
+            columns.scalars[index] = value.to_bits();
         }
         results.panics
     }
 
     fn rejected(&self, cutter: &Cutter) -> (Vec<(String, u64)>, Vec<Error>) {
         let state = self.registry.inner.lock();
-        let one = |r: &Rejected| ((r.name.clone(), recorded(cutter, r)), r.error.clone());
-        state.rejected.iter().map(one).unzip()
+        let describe = |r: &Rejected| ((r.name.clone(), rejected_updates(cutter, r)), r.error.clone());
+        state.rejected.iter().map(describe).unzip()
     }
 }
 
-/// How often something was recorded at `slot` (or, for a scalar, its value).
+/// Returns the number of observations of the histogram at `slot`, or the value of a scalar.
 fn count(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
     match kind {
         Kind::Histogram => cutter.counts(slot).map_or(0, |counts| counts.count()),
@@ -233,12 +233,12 @@ fn count(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
 
 /// Returns the number of updates made through a rejected handle, across all of its series. Metrics
 /// that can decrease do not track this.
-fn recorded(cutter: &Cutter, rejected: &Rejected) -> u64 {
+fn rejected_updates(cutter: &Cutter, rejected: &Rejected) -> u64 {
     let Rejected { bound, kind, .. } = rejected;
     match bound.range() {
         _ if matches!(kind, Kind::Gauge | Kind::StateSet | Kind::UpDownCounter) => 0,
         Some(range) => (0..range.len)
-            .map(|at| count(cutter, range.slot + at, *kind))
+            .map(|index| count(cutter, range.slot + index, *kind))
             .fold(0, u64::wrapping_add),
         None => count(cutter, bound.slot(), *kind),
     }

@@ -66,8 +66,8 @@ impl EngineExt for Engine {
             clock: core.clock.clone(),
             conditions: core.conditions.clone(),
             interval: core.interval,
-            is_manual: core.pulse.is_none(),
-            fork_generation: core.born,
+            is_manual: core.heartbeat.is_none(),
+            fork_generation: core.fork_generation,
         }
     }
 }
@@ -123,7 +123,7 @@ impl EngineHandle {
 
     /// Returns the engine's status without blocking.
     pub fn vital(&self) -> EngineStatus {
-        self.core.upgrade().map_or(EngineStatus::Stopped, |core| core.vital())
+        self.core.upgrade().map_or(EngineStatus::Stopped, |core| core.status())
     }
 
     /// Returns a new condition through which `part` reports one kind of problem. `recovery` is
@@ -146,7 +146,7 @@ impl EngineHandle {
 
     /// Returns the engine's constant labels, or an empty set if it has been dropped.
     pub fn labels(&self) -> Labels {
-        self.core.upgrade().map_or_else(Labels::default, |core| core.constant())
+        self.core.upgrade().map_or_else(Labels::default, |core| core.constant_labels())
     }
 
     /// Returns the engine's registry, or `None` if the engine has been dropped.
@@ -162,16 +162,16 @@ impl EngineHandle {
     /// Adds a source of alerts by which [`Worst`] ranks groups. It is used until it is dropped.
     pub fn rank_by_alerts(&self, alerts: Weak<dyn ActiveAlerts>) {
         if let Some(core) = self.core.upgrade() {
-            let mut all = core.alerts.lock().unwrap_or_else(PoisonError::into_inner);
-            all.retain(|known| known.strong_count() > 0);
-            all.push(alerts);
+            let mut sources = core.alerts.lock().unwrap_or_else(PoisonError::into_inner);
+            sources.retain(|source| source.strong_count() > 0);
+            sources.push(alerts);
         }
     }
 
     pub(crate) fn active_alerts(&self) -> Vec<Arc<dyn ActiveAlerts>> {
         let Some(core) = self.core.upgrade() else { return Vec::new() };
-        let all = core.alerts.lock().unwrap_or_else(PoisonError::into_inner);
-        all.iter().filter_map(Weak::upgrade).collect()
+        let sources = core.alerts.lock().unwrap_or_else(PoisonError::into_inner);
+        sources.iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Lengthens the [window of peaks](crate::Peaks::window) to at least `window`.
@@ -184,8 +184,8 @@ impl EngineHandle {
     /// Passes every snapshot that starts after this call to `subscriber`.
     ///
     /// `on_subscribe` is called before the first of them, with the latest snapshot if there is one.
-    /// If there is none, its second argument is whether the series in the first snapshot started
-    /// with this engine.
+    /// If there is none, the second argument indicates whether the series in the first snapshot
+    /// started with this engine.
     pub fn subscribe(
         &self,
         subscriber: Weak<dyn Subscriber>,

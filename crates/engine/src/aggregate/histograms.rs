@@ -1,7 +1,7 @@
 //! Brings the histograms of a snapshot up to date.
 //!
 //! The columns start as those of the last complete snapshot. Most histograms have not changed
-//! since, and are passed on without a look at their memory.
+//! since, and are reused without reading their memory.
 
 use super::sources::{Column, Source, Sources};
 use super::{explicit, paired};
@@ -28,24 +28,24 @@ const UNREAD: u64 = u64::MAX;
 pub(super) fn carry_over(sources: &Sources, columns: &mut Columns) {
     let (layout, mut empty) = (&sources.layout, EmptyRows::new(sources));
     if let Some(reassigned) = &sources.reassigned {
-        for at in columns.histograms.len()..layout.histograms {
-            columns.push(empty.row(at));
+        for index in columns.histograms.len()..layout.histograms {
+            columns.push(empty.row(index));
         }
         for &column in reassigned {
-            if let Column::Histogram(at) = column {
-                columns.set(at as usize, empty.row(at as usize));
+            if let Column::Histogram(index) = column {
+                columns.set(index as usize, empty.row(index as usize));
             }
         }
     } else {
         let before = std::mem::replace(columns, Columns::with_capacity_for(layout.clone()));
         let earlier: HashMap<_, _> =
-            histograms(&before.layout).map(|one| (one.identity(), one.value)).collect();
-        for at in 0..layout.histograms {
-            columns.push(empty.row(at));
+            histograms(&before.layout).map(|series| (series.identity(), series.value)).collect();
+        for index in 0..layout.histograms {
+            columns.push(empty.row(index));
         }
-        for one in histograms(layout) {
-            if let Some(&at) = earlier.get(&one.identity()) {
-                columns.set(one.value, before.histogram(at));
+        for series in histograms(layout) {
+            if let Some(&index) = earlier.get(&series.identity()) {
+                columns.set(series.value, before.histogram(index));
             }
         }
     }
@@ -53,14 +53,14 @@ pub(super) fn carry_over(sources: &Sources, columns: &mut Columns) {
 }
 
 fn histograms(layout: &Layout) -> impl Iterator<Item = &SeriesLayout> {
-    let families = layout.families.iter().filter(|it| is_histogram(it.definition.kind));
+    let families = layout.families.iter().filter(|family| is_histogram(family.definition.kind));
     families.flat_map(|family| &family.series)
 }
 
-/// Rows without values. Those of one family share their allocations.
+/// Creates empty rows. The rows of one family share their allocations.
 struct EmptyRows<'a> {
     sources: &'a Sources,
-    /// By family; `None` stands for the unused indices.
+    /// The empty row of each family. The key `None` is for unused indices.
     rows: HashMap<Option<u32>, HistogramRow, foldhash::fast::RandomState>,
 }
 
@@ -69,10 +69,10 @@ impl<'a> EmptyRows<'a> {
         EmptyRows { sources, rows: HashMap::default() }
     }
 
-    fn row(&mut self, at: usize) -> HistogramRow {
-        let family = self.sources.histograms[at].as_ref().map(|source| source.family);
+    fn row(&mut self, index: usize) -> HistogramRow {
+        let family = self.sources.histograms[index].as_ref().map(|source| source.family);
         let make = || match family.map(|family| &self.sources.layout.families[family as usize]) {
-            Some(of) => row(Arc::new(HistogramSnapshot::empty_of(&of.definition)), UNREAD),
+            Some(family) => row(Arc::new(HistogramSnapshot::empty_of(&family.definition)), UNREAD),
             None => row(Arc::new(HistogramSnapshot::empty(Precision::One, Unit::None)), 0),
         };
         self.rows.entry(family).or_insert_with(make).clone()
@@ -83,8 +83,7 @@ fn row(histogram: Arc<HistogramSnapshot>, version: u64) -> HistogramRow {
     HistogramRow { histogram, version, extremes: Extremes::default(), exemplars: None }
 }
 
-/// Reads the histograms that have changed since `columns` had them, and notes in `gains` what they
-/// gained.
+/// Updates the histograms in `columns` that have changed, and adds their increases to `gains`.
 pub(super) fn read(
     sources: &Sources,
     (cutter, pages): (&mut Cutter, &mut PageReader),
@@ -93,33 +92,33 @@ pub(super) fn read(
     mut gains: Option<&mut Gains>,
 ) {
     let mut changed = Vec::new();
-    for (at, source) in sources.histograms.iter().enumerate() {
+    for (index, source) in sources.histograms.iter().enumerate() {
         let Some(Source { family, source }) = source else { continue };
-        let (family, known) = (&sources.layout.families[*family as usize], columns.versions[at]);
+        let (family, last_version) = (&sources.layout.families[*family as usize], columns.versions[index]);
         match source {
-            ValueSource::Head(slot) if cutter.version(*slot) != known => {
-                changed.push(Changed { at, slot: *slot, first_cell: None, family });
+            ValueSource::Head(slot) if cutter.version(*slot) != last_version => {
+                changed.push(Changed { index, slot: *slot, first_cell: None, family });
             }
             ValueSource::Buckets { slot, detail } => {
-                if let Some(ahead) = columns.histograms.get(at + prefetch::BATCH) {
+                if let Some(ahead) = columns.histograms.get(index + prefetch::BATCH) {
                     prefetch::shared(ahead);
                 }
                 let cells = cells(cutter, family, *slot);
-                if known == UNREAD || explicit::has_changed(cells, &columns.histograms[at]) {
+                if last_version == UNREAD || explicit::has_changed(cells, &columns.histograms[index]) {
                     changed.push(Changed {
-                        at,
+                        index,
                         slot: *detail as usize,
                         first_cell: Some(*slot),
                         family,
                     });
                 }
             }
-            ValueSource::Pair(slot) if paired::version(cutter, *slot) != known => {
-                columns.set(at, paired::row(cutter, family, *slot, now));
+            ValueSource::Pair(slot) if paired::version(cutter, *slot) != last_version => {
+                columns.set(index, paired::row(cutter, family, *slot, now));
             }
             ValueSource::External(external) => {
                 if let Place::Histogram(place) = external.place {
-                    read_external(family, &pages.values(external).histograms[place], at, columns);
+                    read_external(family, &pages.values(external).histograms[place], index, columns);
                 }
             }
             _ => {}
@@ -139,7 +138,7 @@ fn cells<'a>(cutter: &'a Cutter, family: &FamilyLayout, slot: usize) -> &'a [u64
 
 /// A row that has new values.
 struct Changed<'a> {
-    at: usize,
+    index: usize,
     /// The slot of its HDR buckets.
     slot: usize,
     /// The first cell of a float histogram.
@@ -157,19 +156,19 @@ fn read_changed(
 ) {
     // One level of pointers at a time, so that the cache misses of all rows overlap.
     for row in &*changed {
-        prefetch::shared(&columns.histograms[row.at]);
+        prefetch::shared(&columns.histograms[row.index]);
         cutter.counts(row.slot).inspect(|counts| counts.prefetch());
     }
     columns.spare_rows.prefetch(changed.len());
     if gains.is_some() {
-        let earlier = || changed.iter().map(|row| columns.histograms[row.at].counts());
+        let earlier = || changed.iter().map(|row| columns.histograms[row.index].counts());
         earlier().for_each(SharedCounts::prefetch);
         let later = changed.iter().filter_map(|row| cutter.counts(row.slot));
         earlier().chain(later).for_each(SharedCounts::prefetch_buckets);
     }
 
-    for Changed { at, slot, first_cell, family } in changed.drain(..) {
-        let (definition, last) = (&*family.definition, &columns.histograms[at]);
+    for Changed { index, slot, first_cell, family } in changed.drain(..) {
+        let (definition, last) = (&*family.definition, &columns.histograms[index]);
         let mut extremes = cutter.take_extremes(slot);
         let (counts, spare_rows) = (cutter.counts(slot), &mut columns.spare_rows);
         let next = match first_cell {
@@ -178,7 +177,7 @@ fn read_changed(
                 let next = explicit::histogram(definition, cells, counts, spare_rows);
                 // The extremes of the HDR buckets are valid only if those buckets hold all new
                 // values.
-                let omitted = |of: &HistogramSnapshot| of.count().wrapping_sub(of.counts().count());
+                let omitted = |histogram: &HistogramSnapshot| histogram.count().wrapping_sub(histogram.counts().count());
                 if omitted(&next) != omitted(last) {
                     extremes = Extremes::default();
                 }
@@ -189,26 +188,26 @@ fn read_changed(
                 .map(|counts| HistogramSnapshot::from_counts(definition, counts.clone())),
         };
         if let (Some(gains), Some(next)) = (&mut gains, &next) {
-            gains.push(at, next, last);
+            gains.push(index, next, last);
         }
         let histogram = next.map_or_else(|| last.clone(), |next| spare_rows.histogram(next));
         let (version, exemplars) = match first_cell {
             Some(_) => (cutter.cuts(), None),
             None => (cutter.version(slot), cutter.exemplars(slot, now)),
         };
-        columns.set(at, HistogramRow { histogram, version, extremes, exemplars });
+        columns.set(index, HistogramRow { histogram, version, extremes, exemplars });
     }
 }
 
-fn read_external(family: &FamilyLayout, read: &Versioned, at: usize, columns: &mut Columns) {
+fn read_external(family: &FamilyLayout, read: &Versioned, index: usize, columns: &mut Columns) {
     // The program's own series of this metric may have durations, and another source may have added
     // bounds to it.
-    let is_same = columns.versions[at] == read.version
-        && columns.histograms[at].unit() == family.definition.unit
-        && columns.cumulative[at].get().is_none_or(|counts| counts.len() == family.bounds.len());
+    let is_same = columns.versions[index] == read.version
+        && columns.histograms[index].unit() == family.definition.unit
+        && columns.cumulative[index].get().is_none_or(|counts| counts.len() == family.bounds.len());
     if !is_same {
         let scaled = read.histogram.to_billionths(family.definition.unit);
         let histogram = scaled.map_or_else(|| read.histogram.clone(), Arc::new);
-        columns.set(at, row(histogram, read.version));
+        columns.set(index, row(histogram, read.version));
     }
 }

@@ -94,7 +94,7 @@ impl Losses {
             rejected => self.rejected.raise_logged(format!(
                 "metrics could not be registered, and their updates are only counted in \
                  {REJECTED_RECORDS}: {}",
-                listed(rejected.iter().map(|(name, _)| name.as_str()))
+                format_names(rejected.iter().map(|(name, _)| name.as_str()))
             )),
         }
         if let Some(description) = processor::throttling() {
@@ -164,7 +164,7 @@ impl FullFamilies {
             self.pending_searches = 2;
         }
         let now = snapshot.elapsed();
-        let is_recent = self.last_search.is_some_and(|at| now.saturating_sub(at) < SEARCH_PERIOD);
+        let is_recent = self.last_search.is_some_and(|last| now.saturating_sub(last) < SEARCH_PERIOD);
         if self.pending_searches == 0
             || self.overflows.1 == 0
             || is_recent && snapshot.len() > SMALL_SNAPSHOT
@@ -174,7 +174,7 @@ impl FullFamilies {
         (self.pending_searches, self.last_search) = (self.pending_searches - 1, Some(now));
         let before = std::mem::take(&mut self.counts);
         let all = snapshot.columns().layout.series();
-        for (definition, series) in all.filter(|(_, it)| it.labels.get("overflow") == Some("true"))
+        for (definition, series) in all.filter(|(_, series)| series.labels.get("overflow") == Some("true"))
         {
             let count = match snapshot.value(definition, series) {
                 Value::Counter(count) => count,
@@ -187,7 +187,7 @@ impl FullFamilies {
             *sum = sum.wrapping_add(count);
         }
         let changed = self.counts.iter().filter(|(name, sum)| before.get(*name) != Some(sum));
-        let names = listed(changed.map(|(name, _)| name.as_str()));
+        let names = format_names(changed.map(|(name, _)| name.as_str()));
         if !names.is_empty() {
             // A handle to an overflow series keeps updating it without being counted.
             self.pending_searches = self.pending_searches.max(1);
@@ -202,7 +202,7 @@ impl FullFamilies {
 }
 
 /// Joins the first few `names` and counts the others.
-pub(super) fn listed<'a>(mut names: impl Iterator<Item = &'a str>) -> String {
+pub(super) fn format_names<'a>(mut names: impl Iterator<Item = &'a str>) -> String {
     let first = names.by_ref().take(5).collect::<Vec<_>>().join(", ");
     match names.count() {
         0 => first,

@@ -152,7 +152,7 @@ impl OwnMetrics {
     pub(crate) fn record_snapshot(
         &self,
         cut: &Cut,
-        took: Duration,
+        elapsed: Duration,
         series: usize,
         rejected: usize,
     ) {
@@ -160,7 +160,7 @@ impl OwnMetrics {
         self.incomplete.add(u64::from(!cut.is_complete()));
         self.moving.add(cut.moving as u64);
         self.wait.record_duration(cut.waited);
-        self.generation.record_duration(took);
+        self.generation.record_duration(elapsed);
         let usage = Usage::now();
         self.shards.set(usage.shards as f64);
         self.shards_in_use.set(usage.owned as f64);
@@ -198,11 +198,11 @@ impl OwnMetrics {
         }
     }
 
-    pub(crate) fn record_degradations(&self, all: &[Degradation]) {
+    pub(crate) fn record_degradations(&self, degradations: &[Degradation]) {
         for &part in Part::ALL {
             self.degradations
                 .at(part)
-                .set(all.iter().filter(|one| one.part == part).count() as f64);
+                .set(degradations.iter().filter(|problem| problem.part == part).count() as f64);
         }
     }
 
@@ -211,8 +211,8 @@ impl OwnMetrics {
     }
 }
 
-/// Adds the `labels` of the scope that a component registers `bundle` in to every series of the
-/// declaration.
+/// Adds `labels` to every series of `bundle`. They are the labels of the scope in which a component
+/// registers the bundle.
 pub fn in_scope(mut bundle: Bundle, labels: &[&str]) -> Bundle {
     for series in bundle.series.iter_mut() {
         series.scoped(labels);

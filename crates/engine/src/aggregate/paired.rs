@@ -11,13 +11,13 @@ use tachometer_model::layout::FamilyLayout;
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
-/// A number that changes whenever either slot does. It is above every version that the first slot
-/// had alone.
+/// Returns a version that changes whenever either slot changes. It is greater than every version of
+/// the first slot alone.
 pub(super) fn version(cutter: &Cutter, slot: usize) -> u64 {
     cutter.version(slot) + cutter.version(second_of_pair(slot)) + 1
 }
 
-/// The sum of both slots, in the unit of `family`.
+/// Merges both slots into one row, in the unit of `family`.
 pub(super) fn row(
     cutter: &mut Cutter,
     family: &FamilyLayout,
@@ -40,18 +40,18 @@ pub(super) fn row(
     let histogram = Arc::new(histogram);
 
     let scale = |value: u64| saturate(u128::from(value) * u128::from(unit.divisor()));
-    let (mut extremes, whole) = (cutter.take_extremes(second), cutter.take_extremes(slot));
-    if !whole.is_empty() {
-        extremes.widen(Extremes::new(scale(!whole.not_min), scale(whole.max)));
+    let (mut extremes, unscaled) = (cutter.take_extremes(second), cutter.take_extremes(slot));
+    if !unscaled.is_empty() {
+        extremes.widen(Extremes::new(scale(!unscaled.not_min), scale(unscaled.max)));
     }
 
     let mut exemplars = cutter.exemplars(second, now);
-    if let Some(whole) = cutter.exemplars(slot, now) {
-        let scaled = whole.iter().map(|one| Exemplar { value: scale(one.value), ..*one });
+    if let Some(unscaled) = cutter.exemplars(slot, now) {
+        let scaled = unscaled.iter().map(|exemplar| Exemplar { value: scale(exemplar.value), ..*exemplar });
         let mut all: Vec<_> = scaled.chain(exemplars.iter().flat_map(|all| all.to_vec())).collect();
-        // The latest of each factor of two.
-        all.sort_by_key(|one| (magnitude(one.value), std::cmp::Reverse(one.unix_time)));
-        all.dedup_by_key(|one| magnitude(one.value));
+        // Keep the latest exemplar in each power-of-two range.
+        all.sort_by_key(|exemplar| (magnitude(exemplar.value), std::cmp::Reverse(exemplar.unix_time)));
+        all.dedup_by_key(|exemplar| magnitude(exemplar.value));
         exemplars = Some(all.into());
     }
 

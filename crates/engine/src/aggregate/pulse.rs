@@ -10,7 +10,7 @@ pub const LATE_INTERVALS: u32 = 3;
 
 /// The aggregator thread's heartbeat.
 #[derive(Debug)]
-pub(crate) struct Pulse {
+pub(crate) struct Heartbeat {
     started: Instant,
     /// When the last snapshot finished, in nanoseconds since `started`.
     beat_ns: AtomicU64,
@@ -27,7 +27,7 @@ pub enum EngineStatus {
     Manual,
     /// The next snapshot is overdue by this duration.
     Late(Duration),
-    /// Its thread panicked.
+    /// The aggregator thread panicked.
     Died,
     /// The engine was stopped, or this process is a forked child of the one that started it.
     Stopped,
@@ -69,15 +69,15 @@ impl EngineStatus {
 
 /// A guard that records a panic of the aggregator thread.
 #[derive(Debug)]
-pub(crate) struct Watch<'a>(&'a Pulse);
+pub(crate) struct PanicGuard<'a>(&'a Heartbeat);
 
-impl Pulse {
+impl Heartbeat {
     pub(crate) fn new() -> Self {
-        Pulse { started: Instant::now(), beat_ns: AtomicU64::new(0), died: AtomicBool::new(false) }
+        Heartbeat { started: Instant::now(), beat_ns: AtomicU64::new(0), died: AtomicBool::new(false) }
     }
 
-    pub(crate) fn watch(&self) -> Watch<'_> {
-        Watch(self)
+    pub(crate) fn panic_guard(&self) -> PanicGuard<'_> {
+        PanicGuard(self)
     }
 
     /// Records that a snapshot has finished.
@@ -86,7 +86,7 @@ impl Pulse {
         self.beat_ns.store(self.started.elapsed().as_nanos() as u64, Ordering::Relaxed);
     }
 
-    pub(crate) fn vital(&self, interval: Duration) -> EngineStatus {
+    pub(crate) fn status(&self, interval: Duration) -> EngineStatus {
         // Relaxed: no other data is read on the basis of these values.
         if self.died.load(Ordering::Relaxed) {
             return EngineStatus::Died;
@@ -100,7 +100,7 @@ impl Pulse {
     }
 }
 
-impl Drop for Watch<'_> {
+impl Drop for PanicGuard<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
             // Relaxed: the flag publishes no other data.
@@ -115,23 +115,23 @@ mod tests {
 
     #[test]
     fn a_late_or_panicked_thread_is_detected() {
-        let pulse = Pulse::new();
+        let heartbeat = Heartbeat::new();
         let interval = Duration::from_secs(60);
-        assert_eq!(pulse.vital(interval), EngineStatus::Running);
+        assert_eq!(heartbeat.status(interval), EngineStatus::Running);
         let short = Duration::from_millis(1);
         std::thread::sleep(5 * short);
-        assert!(matches!(pulse.vital(short), EngineStatus::Late(by) if by >= 4 * short));
-        assert_eq!(pulse.vital(Duration::MAX), EngineStatus::Running);
-        std::thread::scope(|scope| scope.spawn(|| drop(pulse.watch())).join()).unwrap();
-        assert_eq!(pulse.vital(interval), EngineStatus::Running, "a normal exit is not a panic");
+        assert!(matches!(heartbeat.status(short), EngineStatus::Late(by) if by >= 4 * short));
+        assert_eq!(heartbeat.status(Duration::MAX), EngineStatus::Running);
+        std::thread::scope(|scope| scope.spawn(|| drop(heartbeat.panic_guard())).join()).unwrap();
+        assert_eq!(heartbeat.status(interval), EngineStatus::Running, "a normal exit is not a panic");
         let died = std::thread::scope(|scope| {
             let thread = scope.spawn(|| {
-                let _watch = pulse.watch();
+                let _guard = heartbeat.panic_guard();
                 std::panic::resume_unwind(Box::new("on purpose"));
             });
             thread.join()
         });
         assert!(died.is_err());
-        assert_eq!(pulse.vital(interval), EngineStatus::Died);
+        assert_eq!(heartbeat.status(interval), EngineStatus::Died);
     }
 }

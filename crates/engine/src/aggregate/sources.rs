@@ -1,5 +1,5 @@
-//! Where each value in a snapshot's columns comes from. These tables follow the engine's layout,
-//! and change only where it does.
+//! Maps each value in a snapshot's columns to its source. The tables are updated incrementally when
+//! the engine's layout changes.
 
 use crate::Kind;
 use std::sync::Arc;
@@ -29,38 +29,38 @@ pub(super) enum Column {
 #[derive(Debug, Default)]
 pub(super) struct Sources {
     pub(super) layout: Arc<Layout>,
-    /// By scalar: its slot, or [`NONE`]. Most series are nothing else, and a snapshot reads them
-    /// all at once.
-    cells: Vec<u32>,
-    /// By slot: the scalar that shows it, or [`NONE`]. With this a snapshot updates only the values
+    /// The slot of each scalar, or [`NONE`]. Most series are just the value of a slot, and a
+    /// snapshot reads those in bulk.
+    slot_by_scalar: Vec<u32>,
+    /// The scalar that exports each slot, or [`NONE`]. This lets a snapshot update only the values
     /// that have changed.
-    places: Vec<u32>,
+    scalar_by_slot: Vec<u32>,
     /// The scalars that are not the value of a slot, with their indices.
     pub(super) others: Vec<(usize, Source)>,
-    /// By histogram; `None` at an unused index.
+    /// The source of each histogram, or `None` at an unused index.
     pub(super) histograms: Vec<Option<Source>>,
     /// The indices that have gained or lost a series since the last complete snapshot. `None` if
-    /// that could be any.
+    /// any index may have.
     pub(super) reassigned: Option<Vec<Column>>,
 }
 
 impl Sources {
-    /// Changes the tables to those of `layout`.
+    /// Updates the tables to match `layout`.
     pub(super) fn follow(&mut self, layout: &Arc<Layout>) {
         if layout.id == self.layout.id {
             return;
         }
         let last = std::mem::replace(&mut self.layout, layout.clone());
         let changes = layout.changes.as_ref().filter(|changes| changes.since == last.id);
-        // The list only grows that long while no snapshot is complete.
-        let known = self.reassigned.take().filter(|known| known.len() <= last.len());
-        self.reassigned = known.zip(changes).map(|(mut all, changes)| {
-            all.extend(changes.removed.iter().map(|at| column(&last, *at)));
-            all.extend(changes.added.iter().map(|at| column(layout, *at)));
+        // Give up on a list that is longer than the layout. It grows that long only during a run of
+        // incomplete snapshots.
+        let reassigned = self.reassigned.take().filter(|reassigned| reassigned.len() <= last.len());
+        self.reassigned = reassigned.zip(changes).map(|(mut all, changes)| {
+            all.extend(changes.removed.iter().map(|position| column(&last, *position)));
+            all.extend(changes.added.iter().map(|position| column(layout, *position)));
             all
         });
-        let definitions = |of: &Layout| -> Vec<_> {
-            of.families.iter().map(|family| Arc::as_ptr(&family.definition)).collect()
+        let definitions = |layout: &Layout| -> Vec<_> { layout.families.iter().map(|family| Arc::as_ptr(&family.definition)).collect()
         };
         match changes.filter(|_| definitions(&last) == definitions(layout)) {
             Some(changes) => self.update(&last, changes),
@@ -70,35 +70,34 @@ impl Sources {
 
     fn rebuild(&mut self) {
         let layout = self.layout.clone();
-        (self.cells, self.histograms) = (vec![NONE; layout.scalars], vec![None; layout.histograms]);
-        (self.places, self.others) = Default::default();
+        (self.slot_by_scalar, self.histograms) = (vec![NONE; layout.scalars], vec![None; layout.histograms]);
+        (self.scalar_by_slot, self.others) = Default::default();
         for (index, family) in layout.families.iter().enumerate() {
-            for one in &family.series {
-                self.add(index, family.definition.kind, one);
+            for series in &family.series {
+                self.add(index, family.definition.kind, series);
             }
         }
-        self.places.shrink_to_fit();
+        self.scalar_by_slot.shrink_to_fit();
         self.others.shrink_to_fit();
     }
 
     /// Applies `changes`, which leave the list of families as it is.
     fn update(&mut self, last: &Layout, changes: &Changes) {
-        let mut gone = Vec::new();
-        for &at in &changes.removed {
-            match column(last, at) {
+        let mut removed_others = Vec::new();
+        for &position in &changes.removed { match column(last, position) {
                 Column::Histogram(index) => self.histograms[index as usize] = None,
-                Column::Scalar(index) => match self.cells[index as usize] {
-                    NONE => gone.push(index as usize),
-                    slot => (self.cells[index as usize], self.places[slot as usize]) = (NONE, NONE),
+                Column::Scalar(index) => match self.slot_by_scalar[index as usize] {
+                    NONE => removed_others.push(index as usize),
+                    slot => (self.slot_by_scalar[index as usize], self.scalar_by_slot[slot as usize]) = (NONE, NONE),
                 },
             }
         }
-        if !gone.is_empty() {
-            gone.sort_unstable();
-            self.others.retain(|(index, _)| gone.binary_search(index).is_err());
+        if !removed_others.is_empty() {
+            removed_others.sort_unstable();
+            self.others.retain(|(index, _)| removed_others.binary_search(index).is_err());
         }
         let layout = self.layout.clone();
-        grow(&mut self.cells, layout.scalars, || NONE);
+        grow(&mut self.slot_by_scalar, layout.scalars, || NONE);
         grow(&mut self.histograms, layout.histograms, || None);
         for &Position { family: index, at } in &changes.added {
             let family = &layout.families[index];
@@ -110,9 +109,9 @@ impl Sources {
         let source = || Source { family: family as u32, source: series.source.storage().clone() };
         match *series.source.storage() {
             // A standalone series can be included twice, under different names.
-            ValueSource::Cells(slot) if self.places.get(slot).is_none_or(|at| *at == NONE) => {
-                grow(&mut self.places, slot + 1, || NONE);
-                (self.cells[series.value], self.places[slot]) = (slot as u32, series.value as u32);
+            ValueSource::Cells(slot) if self.scalar_by_slot.get(slot).is_none_or(|index| *index == NONE) => {
+                grow(&mut self.scalar_by_slot, slot + 1, || NONE);
+                (self.slot_by_scalar[series.value], self.scalar_by_slot[slot]) = (slot as u32, series.value as u32);
             }
             _ if is_histogram(kind) => self.histograms[series.value] = Some(source()),
             _ => self.others.push((series.value, source())),
@@ -125,18 +124,18 @@ impl Sources {
         let changed = cutter.changed_scalars(since).filter(|_| since > 0);
         let Some((changed, reassigned)) = changed.zip(self.reassigned.as_ref()) else {
             values.clear();
-            values.reserve_exact(self.cells.len());
-            return values.extend(self.cells.iter().map(|&slot| cutter.scalar(slot as usize)));
+            values.reserve_exact(self.slot_by_scalar.len());
+            return values.extend(self.slot_by_scalar.iter().map(|&slot| cutter.scalar(slot as usize)));
         };
-        grow(values, self.cells.len(), || 0);
+        grow(values, self.slot_by_scalar.len(), || 0);
         for &column in reassigned {
             if let Column::Scalar(index) = column {
-                values[index as usize] = cutter.scalar(self.cells[index as usize] as usize);
+                values[index as usize] = cutter.scalar(self.slot_by_scalar[index as usize] as usize);
             }
         }
         for slot in changed {
-            if let Some(&place) = self.places.get(slot).filter(|place| **place != NONE) {
-                values[place as usize] = cutter.scalar(slot);
+            if let Some(&index) = self.scalar_by_slot.get(slot).filter(|index| **index != NONE) {
+                values[index as usize] = cutter.scalar(slot);
             }
         }
     }

@@ -30,7 +30,7 @@ pub(super) struct Reading {
     /// Time since the Unix epoch.
     pub(super) wall: u64,
     /// Time since boot.
-    pub(super) up: u64,
+    pub(super) uptime: u64,
 }
 
 /// A wall clock that ignores short-lived jumps. Reading it also advances it.
@@ -55,12 +55,12 @@ struct State {
 
 impl Steady {
     pub(super) fn new(reading: Reading) -> Steady {
-        let Reading { wall, up } = reading;
+        let Reading { wall, uptime } = reading;
         Steady {
-            uptime_offset: AtomicU64::new(wall.wrapping_sub(up)),
+            uptime_offset: AtomicU64::new(wall.wrapping_sub(uptime)),
             wall_offset: AtomicI64::new(0),
             jumps: AtomicU64::new(0),
-            last: Mutex::new(State { reading, time: wall, wall_offset: 0, since: up }),
+            last: Mutex::new(State { reading, time: wall, wall_offset: 0, since: uptime }),
         }
     }
 
@@ -69,11 +69,11 @@ impl Steady {
         // Relaxed: each value is self-contained. If the lock is held, possibly by a thread that did
         // not survive a fork, use the last known offset.
         let Ok(mut last) = self.last.try_lock() else {
-            return read().up.wrapping_add(self.uptime_offset.load(Ordering::Relaxed));
+            return read().uptime.wrapping_add(self.uptime_offset.load(Ordering::Relaxed));
         };
         let reading = read();
         self.jumps.fetch_add(last.advance(reading).into(), Ordering::Relaxed);
-        self.uptime_offset.store(last.time.wrapping_sub(reading.up), Ordering::Relaxed);
+        self.uptime_offset.store(last.time.wrapping_sub(reading.uptime), Ordering::Relaxed);
         self.wall_offset.store(last.wall_offset, Ordering::Relaxed);
         last.time
     }
@@ -87,17 +87,17 @@ impl Steady {
 impl State {
     /// Advances the time to a new reading. Returns whether the wall clock jumped.
     fn advance(&mut self, now: Reading) -> bool {
-        let up = now.up.saturating_sub(self.reading.up);
+        let uptime = now.uptime.saturating_sub(self.reading.uptime);
         // After a long gap, the process may have migrated to a machine with a longer uptime.
         let elapsed = match now.wall.checked_sub(self.reading.wall) {
-            Some(by_wall) if up > PATIENCE => up.min(by_wall),
-            _ => up,
+            Some(wall_elapsed) if uptime > PATIENCE => uptime.min(wall_elapsed),
+            _ => uptime,
         };
         self.time = self.time.saturating_add(elapsed);
         let wall_offset = now.wall.wrapping_sub(self.time) as i64;
         let jumped = wall_offset.abs_diff(self.wall_offset) > TOLERANCE;
-        self.since = if jumped { now.up } else { self.since.min(now.up) };
-        let is_persistent = now.up - self.since >= PATIENCE;
+        self.since = if jumped { now.uptime } else { self.since.min(now.uptime) };
+        let is_persistent = now.uptime - self.since >= PATIENCE;
         if wall_offset.unsigned_abs() <= TOLERANCE
             || is_persistent
             || self.time < MIN_PLAUSIBLE_TIME && MIN_PLAUSIBLE_TIME <= now.wall

@@ -33,7 +33,7 @@ impl Subscribers {
     /// Returns whether `subscriber` is subscribed.
     pub(super) fn has(&self, subscriber: *const ()) -> bool {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.iter().any(|it| std::ptr::addr_eq(it.as_ptr(), subscriber))
+        all.iter().any(|other| std::ptr::addr_eq(other.as_ptr(), subscriber))
     }
 
     fn alive(&self) -> Vec<Arc<dyn Subscriber>> {
@@ -50,12 +50,12 @@ impl Subscribers {
     /// Passes `snapshot` to every subscriber. Returns the number that panicked.
     pub(super) fn notify(&self, snapshot: &Snapshot) -> u64 {
         let notify =
-            |it: &Arc<dyn Subscriber>| catch_unwind(AssertUnwindSafe(|| it.published(snapshot)));
-        self.alive().iter().map(|it| u64::from(notify(it).is_err())).sum()
+            |subscriber: &Arc<dyn Subscriber>| catch_unwind(AssertUnwindSafe(|| subscriber.published(snapshot)));
+        self.alive().iter().map(|subscriber| u64::from(notify(subscriber).is_err())).sum()
     }
 
     /// Runs every subscriber's [`finish`](Subscriber::finish) in parallel. Returns whether all of
-    /// them completed within `limit`. Without threads, it runs them in turn.
+    /// them completed within `limit`. Without threads, it runs them sequentially.
     pub(super) fn finish(&self, limit: Duration) -> bool {
         if !HAS_THREADS {
             for subscriber in self.alive() {
@@ -63,19 +63,19 @@ impl Subscribers {
             }
             return true;
         }
-        let (start, (done, all)) = (Instant::now(), mpsc::channel());
+        let (start, (done, finished)) = (Instant::now(), mpsc::channel());
         let mut all_spawned = true;
-        for it in self.alive() {
+        for subscriber in self.alive() {
             let done = done.clone();
             let finish = move || {
-                it.finish(limit);
+                subscriber.finish(limit);
                 let _ = done.send(());
             };
             all_spawned &= spawn_thread("tachometer-finish", finish).is_ok();
         }
         drop(done);
         loop {
-            match all.recv_timeout(limit.saturating_sub(start.elapsed())) {
+            match finished.recv_timeout(limit.saturating_sub(start.elapsed())) {
                 Ok(()) => {}
                 Err(mpsc::RecvTimeoutError::Disconnected) => return all_spawned,
                 Err(mpsc::RecvTimeoutError::Timeout) => return false,

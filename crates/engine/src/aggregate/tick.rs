@@ -1,4 +1,4 @@
-//! Tells periodic snapshots from requested ones.
+//! Distinguishes periodic snapshots from requested snapshots.
 
 use std::cell::Cell;
 

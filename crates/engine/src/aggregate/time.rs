@@ -34,12 +34,12 @@ fn read_system() -> Reading {
     let read = || {
         let before = uptime();
         let wall = wall_clock();
-        let up = uptime();
-        (up.saturating_sub(before), Reading { wall: nanos(wall), up: nanos(up) })
+        let after = uptime();
+        (after.saturating_sub(before), Reading { wall: nanos(wall), uptime: nanos(after) })
     };
-    let (took, reading) = read();
+    let (elapsed, reading) = read();
     // Retry if the thread was preempted between the reads.
-    if took < Duration::from_millis(1) { reading } else { read().1 }
+    if elapsed < Duration::from_millis(1) { reading } else { read().1 }
 }
 
 /// Returns the time since the Unix epoch, as seen by engines that use the system clocks.
@@ -114,7 +114,7 @@ impl ManualClock {
 impl ManualClock {
     fn read(&self) -> Reading {
         let Moment { unix, elapsed } = self.now();
-        Reading { wall: nanos(unix), up: nanos(elapsed) }
+        Reading { wall: nanos(unix), uptime: nanos(elapsed) }
     }
 }
 

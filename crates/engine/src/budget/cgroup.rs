@@ -25,7 +25,7 @@ fn share(default: usize, limit: Option<u64>) -> usize {
 /// Returns the lowest limit of the process's group and its ancestors, for cgroup v1 or v2.
 fn limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
-    let of_line = |line: &str| {
+    let limit_of_line = |line: &str| {
         let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
         let (mount, file) = match controllers {
             "" => ("/sys/fs/cgroup", "memory.max"),
@@ -39,7 +39,7 @@ fn limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
         let texts = ancestors.filter_map(|group| read(&Path::new(mount).join(group).join(file)));
         texts.filter_map(|text| text.trim().parse::<u64>().ok()).min()
     };
-    groups.lines().filter_map(of_line).min()
+    groups.lines().filter_map(limit_of_line).min()
 }
 
 #[cfg(test)]
@@ -47,9 +47,9 @@ mod tests {
     use super::*;
 
     fn default_with(groups: &str, files: &[(&str, &str)]) -> usize {
-        let own = [("/proc/self/cgroup", groups)];
+        let membership = [("/proc/self/cgroup", groups)];
         let read = |path: &Path| {
-            let found = own.iter().chain(files).find(|(name, _)| Path::new(name) == path);
+            let found = membership.iter().chain(files).find(|(name, _)| Path::new(name) == path);
             found.map(|(_, text)| (*text).to_owned())
         };
         share(256 << 20, limit(read))

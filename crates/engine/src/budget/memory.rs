@@ -2,7 +2,7 @@
 //! [`Claim`] with its own limit. Requests share the remainder, each through a [`Room`]. A [`Cache`]
 //! releases its memory when a request needs it.
 
-use super::open;
+use super::lock_account;
 use crate::limits::DEFAULT_REQUESTS_BYTES;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Weak};
@@ -37,7 +37,7 @@ struct Share {
     max: usize,
     /// The part of `max` that the budget allows.
     limit: AtomicUsize,
-    held: AtomicUsize,
+    used: AtomicUsize,
 }
 
 pub(super) struct Ledger {
@@ -58,7 +58,7 @@ static QUERIES: AtomicU64 = AtomicU64::new(0);
 static REQUESTS_LIMIT: AtomicUsize = AtomicUsize::new(DEFAULT_REQUESTS_BYTES);
 
 fn ledger() -> Held<'static, Ledger> {
-    open(&LEDGER)
+    lock_account(&LEDGER)
 }
 
 /// The position of the process tag in [`REQUESTS`] and [`QUERIES`].
@@ -71,7 +71,7 @@ fn process_tag() -> u64 {
 }
 
 /// Returns the steps in `word` if it has the tag `process`, and zero otherwise.
-fn held(word: u64, process: u64) -> u64 {
+fn reserved_steps(word: u64, process: u64) -> u64 {
     Some(word ^ process).filter(|steps| steps >> TAG_SHIFT == 0).unwrap_or(0)
 }
 
@@ -112,13 +112,13 @@ fn release_caches() {
 fn try_reserve(account: &AtomicU64, steps: u64, limit: usize) -> bool {
     let process = process_tag();
     let try_reserve = |word| {
-        let steps = held(word, process) + steps;
+        let steps = reserved_steps(word, process) + steps;
         (steps <= (limit / STEP) as u64).then_some(process + steps)
     };
     account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, try_reserve).is_ok()
 }
 
-/// Returns `steps` that `process` took from `account`.
+/// Releases the `steps` that `process` reserved in `account`.
 fn unreserve(account: &AtomicU64, steps: u64, process: u64) {
     let unreserve = |word| (word >> TAG_SHIFT == process >> TAG_SHIFT).then(|| word - steps);
     let _ = account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, unreserve);
@@ -152,7 +152,7 @@ impl Ledger {
 impl Claim {
     /// Claims up to `max` bytes for `part`. The budget may allow less.
     pub fn new(part: Kept, max: usize) -> Claim {
-        let share = Share { part, max, limit: AtomicUsize::new(max), held: AtomicUsize::new(0) };
+        let share = Share { part, max, limit: AtomicUsize::new(max), used: AtomicUsize::new(0) };
         let share = Arc::new(share);
         let mut ledger = ledger();
         ledger.shares.push(share.clone());
@@ -167,7 +167,7 @@ impl Claim {
 
     /// Reports the number of bytes in use.
     pub fn hold(&self, bytes: usize) {
-        self.0.held.store(bytes, Ordering::Relaxed);
+        self.0.used.store(bytes, Ordering::Relaxed);
     }
 }
 
@@ -202,24 +202,24 @@ impl Room {
         if self.process != process {
             *self = Room { steps: 0, query_steps: 0, process };
         }
-        let more = (bytes.div_ceil(STEP) as u64).saturating_sub(self.steps);
-        if more == 0 {
+        let extra_steps = (bytes.div_ceil(STEP) as u64).saturating_sub(self.steps);
+        if extra_steps == 0 {
             return Ok(());
         }
         let quarter = REQUESTS_LIMIT.load(Ordering::Relaxed) / 4;
         let (limit, total) = (quarter * quarters, quarter * (quarters + 1).min(4));
-        let query_steps = if quarters < 4 { more } else { 0 };
+        let query_steps = if quarters < 4 { extra_steps } else { 0 };
         if !try_reserve(&QUERIES, query_steps, limit) {
             return Err(limit);
         }
-        if !try_reserve(&REQUESTS, more, total) {
+        if !try_reserve(&REQUESTS, extra_steps, total) {
             release_caches();
-            if !try_reserve(&REQUESTS, more, total) {
+            if !try_reserve(&REQUESTS, extra_steps, total) {
                 unreserve(&QUERIES, query_steps, process);
                 return Err(limit);
             }
         }
-        self.steps += more;
+        self.steps += extra_steps;
         self.query_steps += query_steps;
         Ok(())
     }
@@ -245,16 +245,15 @@ impl Memory {
     /// Returns the current values.
     pub fn now() -> Memory {
         let ledger = ledger();
-        let of = |part| {
+        let usage = |part| {
             let shares = || ledger.shares.iter().filter(|share| share.part == part);
-            let sum = |of: fn(&Share) -> &AtomicUsize| {
-                shares().map(|share| of(share).load(Ordering::Relaxed)).sum::<usize>()
+            let sum = |field: fn(&Share) -> &AtomicUsize| { shares().map(|share| field(share).load(Ordering::Relaxed)).sum::<usize>()
             };
-            (part, sum(|share| &share.held), sum(|share| &share.limit))
+            (part, sum(|share| &share.used), sum(|share| &share.limit))
         };
-        let steps = held(REQUESTS.load(Ordering::Relaxed), process_tag());
+        let steps = reserved_steps(REQUESTS.load(Ordering::Relaxed), process_tag());
         let requests = (steps as usize * STEP, REQUESTS_LIMIT.load(Ordering::Relaxed));
-        let parts = [of(Kept::History), of(Kept::Queues), (Kept::Requests, requests.0, requests.1)];
+        let parts = [usage(Kept::History), usage(Kept::Queues), (Kept::Requests, requests.0, requests.1)];
         let limit = ledger.total.unwrap_or_else(|| parts.iter().map(|part| part.2).sum());
         Memory { limit, parts }
     }

@@ -17,7 +17,7 @@ use tachometer_kernel::sync::held::Held;
 static ACCOUNTS: [&dyn AcrossForks; 2] = [&memory::LEDGER, &processor::PLANNER];
 
 /// Locks an account. `fork` waits for these locks, so a child never inherits one locked.
-fn open<T>(account: &'static ForkLock<T>) -> Held<'static, T> {
+fn lock_account<T>(account: &'static ForkLock<T>) -> Held<'static, T> {
     locks::join(&ACCOUNTS);
     account.lock()
 }

@@ -1,7 +1,7 @@
 //! Measures the CPU time of the engine's threads by kind of work, and throttles work to fit a
 //! [`Budget`](crate::Budget). All values are process-wide.
 
-use super::open;
+use super::lock_account;
 use super::plan::{Plan, Task};
 use crate::LabelEnum as _;
 use std::array::from_fn;
@@ -144,11 +144,11 @@ impl Pace {
 }
 
 /// Runs `make`, which takes the final snapshot, with throttling disabled.
-pub(crate) fn last<T>(make: impl FnOnce() -> T) -> T {
+pub(crate) fn unthrottled<T>(make: impl FnOnce() -> T) -> T {
     IS_FINAL.set(true);
-    let made = make();
+    let result = make();
     IS_FINAL.set(false);
-    made
+    result
 }
 
 pub(super) struct Planner {
@@ -170,7 +170,7 @@ pub(super) struct Planner {
 }
 
 fn planner() -> Held<'static, Planner> {
-    open(&PLANNER)
+    lock_account(&PLANNER)
 }
 
 pub(super) fn set(budget: Option<f64>) {
@@ -182,7 +182,7 @@ pub(super) fn set(budget: Option<f64>) {
 }
 
 /// Updates the costs and the plan, at most once per second.
-pub(crate) fn plan() {
+pub(crate) fn update_plan() {
     planner().update(Instant::now());
 }
 
@@ -232,26 +232,25 @@ impl Planner {
         let since = self
             .last_refill
             .replace(now)
-            .map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
+            .map_or(Duration::ZERO, |last| now.saturating_duration_since(last));
         let rate = self.plan.queries;
         self.tokens = (self.tokens + rate * since.as_secs_f64()).min(rate * BURST_SECONDS);
     }
 
     /// Folds the counters into the moving averages, and recomputes the plan.
     fn update(&mut self, now: Instant) {
-        let since = self.last_plan.map(|at| now.saturating_duration_since(at));
-        if since.is_some_and(|since| since < PERIOD) {
+        let since = self.last_plan.map(|last| now.saturating_duration_since(last)); if since.is_some_and(|since| since < PERIOD) {
             return;
         }
         self.last_plan = Some(now);
         let counted = [&SPENT, &RUNS_STARTED, &RUNS_REQUESTED]
-            .map(|all| from_fn(|at| all[at].load(Ordering::Relaxed)));
+            .map(|counters| from_fn(|work| counters[work].load(Ordering::Relaxed)));
         let before = std::mem::replace(&mut self.last_counters, counted);
         let Some(seconds) = since.map(|since| since.as_secs_f64()) else { return };
         let weight = 1.0 - (-seconds / AVERAGING_SECONDS).exp();
         for work in 0..KINDS {
             let [spent, started, requested] =
-                from_fn(|of| (counted[of][work] - before[of][work]) as f64);
+                from_fn(|counter| (counted[counter][work] - before[counter][work]) as f64);
             self.load[work] += (spent * 1e-9 / seconds - self.load[work]) * weight;
             self.rate[work] += (requested / seconds - self.rate[work]) * weight;
             // Runs may be far apart, so average their cost per run rather than over time.
@@ -298,7 +297,7 @@ impl Processor {
         let spent = |work: Work| Duration::from_nanos(SPENT[work as usize].load(Ordering::Relaxed));
         Processor {
             budget: planner.budget,
-            work: from_fn(|at| (Work::ALL[at], spent(Work::ALL[at]), planner.load[at])),
+            work: from_fn(|index| (Work::ALL[index], spent(Work::ALL[index]), planner.load[index])),
             rules_step: planner.plan.rules,
             rows_step: planner.plan.rows,
             queries_wait: planner.budget.is_some() && planner.tokens < 0.0,

@@ -141,6 +141,6 @@ impl Alert {
     pub(super) fn rename(&mut self, rename: &Rename<'_>) {
         let (Condition::Beyond { expression, .. } | Condition::Any { expression }) =
             &mut self.condition;
-        *expression = rename.of(expression);
+        *expression = rename.apply(expression);
     }
 }

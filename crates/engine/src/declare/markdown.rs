@@ -65,7 +65,7 @@ impl Bundle {
 }
 
 fn write_row(page: &mut String, series: &Series) {
-    let what = match series.expression() {
+    let description = match series.expression() {
         Some(expression) => format!("{} Derived: {}", escaped(series.help()), code(expression)),
         None => escaped(series.help()),
     };
@@ -73,7 +73,7 @@ fn write_row(page: &mut String, series: &Series) {
     let panels: Vec<_> = series.panels().iter().map(describe_panel).collect();
     let _ = writeln!(
         page,
-        "| `{}` | {} | {what} | {} | {} |",
+        "| `{}` | {} | {description} | {} | {} |",
         series.full_name(),
         kind_and_unit(series),
         labels.join("; "),
@@ -112,7 +112,7 @@ fn describe_panel(panel: &Panel) -> String {
 
 fn kind_and_unit(series: &Series) -> String {
     let kind = match series.kind() {
-        // Use the type that it is exported as.
+        // Document the exported type.
         Kind::UpDownCounter => "gauge",
         kind => kind.name(),
     };
@@ -148,17 +148,17 @@ fn write_alert(page: &mut String, series: &Series, alert: &Alert) {
         alert.severity.as_str(),
         alert.component
     );
-    for (span, what) in [(alert.hold, "fires after"), (alert.keep_firing, "keeps firing for")] {
+    for (span, lead_in) in [(alert.hold, "fires after"), (alert.keep_firing, "keeps firing for")] {
         if !span.is_zero() {
-            let _ = write!(page, ", {what} {}", seconds(span));
+            let _ = write!(page, ", {lead_in} {}", seconds(span));
         }
     }
     let _ = write!(page, ".\n\n```promql\n{expression}\n```\n\n");
-    for (what, text) in
+    for (lead_in, text) in
         [("", alert.summary), ("", alert.description), ("**What to do.** ", alert.action)]
     {
         if !text.is_empty() {
-            let _ = write!(page, "{what}{}", text);
+            let _ = write!(page, "{lead_in}{}", text);
             page.push_str(if text.ends_with(['.', '?', '!']) { "\n\n" } else { ".\n\n" });
         }
     }

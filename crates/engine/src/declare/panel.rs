@@ -73,7 +73,7 @@ impl Target {
     }
 
     pub(super) fn rename(&mut self, rename: &Rename<'_>) {
-        self.text = rename.of(&self.text);
+        self.text = rename.apply(&self.text);
     }
 }
 
@@ -162,7 +162,7 @@ impl Panel {
 impl Panel {
     /// Adds a target unless the panel already has its expression.
     pub(super) fn plot(&mut self, target: Target) {
-        if self.targets.iter().all(|known| known.text != target.text) {
+        if self.targets.iter().all(|existing| existing.text != target.text) {
             self.targets.push(target);
         }
     }
@@ -172,13 +172,13 @@ impl Apart {
     /// Finds or adds this panel in `panels`, skipping the first, which is the series' main panel.
     pub(super) fn find_or_add<'a>(&self, panels: &'a mut Vec<Panel>) -> &'a mut Panel {
         let matches = |panel: &Panel| panel.title == self.title && panel.unit == self.unit;
-        let found = panels.iter().skip(1).position(matches).map(|at| at + 1);
-        let at = found.unwrap_or(panels.len());
+        let found = panels.iter().skip(1).position(matches).map(|index| index + 1);
+        let index = found.unwrap_or(panels.len());
         if found.is_none() {
             let panel = Panel::new(self.title, PanelKind::Lines);
             panels.push(panel.asks(self.question).shown_in(self.unit));
         }
-        &mut panels[at]
+        &mut panels[index]
     }
 }
 

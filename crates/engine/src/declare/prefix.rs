@@ -20,7 +20,7 @@ impl<'a> Rename<'a> {
 
     /// Returns `expression` with the new prefix on the bundle's series. Quoted strings are
     /// unchanged.
-    pub(super) fn of(&self, expression: &str) -> String {
+    pub(super) fn apply(&self, expression: &str) -> String {
         if self.from == self.to {
             return expression.to_owned();
         }
@@ -65,11 +65,11 @@ mod tests {
         let names = ["reads_total", "store:wait:p99"];
         let rename = Rename::new("store_", "s_", &names);
         assert_eq!(
-        rename.of(r#"store_reads_total{a="store_reads_total",b='\'store_reads_total'} + store_writes_total + xstore_reads_total"#),
+        rename.apply(r#"store_reads_total{a="store_reads_total",b='\'store_reads_total'} + store_writes_total + xstore_reads_total"#),
         r#"s_reads_total{a="store_reads_total",b='\'store_reads_total'} + store_writes_total + xstore_reads_total"#
     );
         assert_eq!(
-            rename.of("store:wait:p99 > store:wait:p50 and \"é"),
+            rename.apply("store:wait:p99 > store:wait:p50 and \"é"),
             "s:wait:p99 > store:wait:p50 and \"é"
         );
     }

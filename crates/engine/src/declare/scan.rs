@@ -8,14 +8,14 @@ pub fn is_of_name(c: char) -> bool {
 
 /// Returns the length in bytes of the quoted string at the start of `rest`, including its quotes.
 pub fn quoted(rest: &str) -> usize {
-    let mut letters = rest.char_indices();
-    let Some((_, quote)) = letters.next() else { return 0 };
+    let mut chars = rest.char_indices();
+    let Some((_, quote)) = chars.next() else { return 0 };
     let mut escaped = false;
-    for (at, letter) in letters {
-        match letter {
+    for (index, c) in chars {
+        match c {
             _ if escaped => escaped = false,
             '\\' if quote != '`' => escaped = true,
-            letter if letter == quote => return at + letter.len_utf8(),
+            c if c == quote => return index + c.len_utf8(),
             _ => {}
         }
     }

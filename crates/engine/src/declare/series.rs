@@ -128,7 +128,7 @@ impl Series {
     }
 
     /// Applies the bundle's prefix. A series without a section inherits that of the previous one.
-    pub(super) fn place(&mut self, prefix: &str, rename: &Rename<'_>, section: &mut String) {
+    pub(super) fn apply_prefix(&mut self, prefix: &str, rename: &Rename<'_>, section: &mut String) {
         let declared = &mut *self.0;
         if declared.section.is_empty() {
             declared.section.clone_from(section);
@@ -136,12 +136,12 @@ impl Series {
             section.clone_from(&declared.section);
         }
         declared.full_name = if declared.name.contains(':') {
-            rename.of(declared.name)
+            rename.apply(declared.name)
         } else {
             format!("{prefix}{}", declared.name)
         };
         if let Some(expression) = &mut declared.expression {
-            *expression = rename.of(expression);
+            *expression = rename.apply(expression);
             let keys = std::mem::take(&mut declared.keys);
             declared.labels.extend(keys.into_iter().map(|name| Label { name, values: None }));
         }
@@ -394,10 +394,10 @@ impl Series {
 /// Derives a title from a name by dropping its suffixes: `commit_latency_seconds` becomes
 /// `Commit latency`.
 fn default_title(name: &str) -> String {
-    let plain = ["_total", "_seconds", "_bytes", "_ratio", "_timestamp"]
+    let stem = ["_total", "_seconds", "_bytes", "_ratio", "_timestamp"]
         .iter()
         .fold(name, |name, suffix| name.strip_suffix(suffix).unwrap_or(name));
-    let words = plain.replace(['_', ':'], " ");
-    let mut letters = words.chars();
-    letters.next().map_or(String::new(), |first| first.to_uppercase().chain(letters).collect())
+    let words = stem.replace(['_', ':'], " ");
+    let mut chars = words.chars();
+    chars.next().map_or(String::new(), |first| first.to_uppercase().chain(chars).collect())
 }

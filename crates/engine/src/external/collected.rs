@@ -63,7 +63,7 @@ impl Collected {
         Collected { table: Table::new(registry, Origin::Collected), omits_repeated_suffixes: false }
     }
 
-    /// Replaces all series by those of `families`, and returns those that were left out. A series
+    /// Replaces all series by those of `families`, and returns the refused series. A series
     /// that is removed or reset stays until a snapshot has its last value.
     ///
     /// If it is called from [`Registry::before_snapshots`], the values are in that snapshot. A
@@ -82,7 +82,7 @@ impl Collected {
         self.table.discard();
     }
 
-    /// Ends all series. The next snapshot is the last to show them.
+    /// Ends all series. The next snapshot is the last to include them.
     pub(crate) fn end(&mut self) {
         self.table.end();
     }
@@ -92,9 +92,9 @@ impl CollectedFamily {
     fn set(&self, update: &mut Update<'_>, omits_repeated_suffixes: bool) {
         let histogram = if update.is_split(&self.name) { None } else { self.histogram() };
         for (labels, value) in &self.series {
-            let whole = SeriesKey::new(&self.name, labels);
+            let key = SeriesKey::new(&self.name, labels);
             let mut set = |suffix, quantile: Option<f64>, kind, value| {
-                update.set(SeriesKey { suffix, bound: quantile, ..whole }, kind, value, || {
+                update.set(SeriesKey { suffix, bound: quantile, ..key }, kind, value, || {
                     let quantile = quantile.map(|q| ("quantile".to_owned(), q.to_string()));
                     (
                         self.definition(suffix, kind),
@@ -128,14 +128,14 @@ impl CollectedFamily {
                 CollectedValue::Histogram { ref buckets, sum, count } => {
                     let Some(definition) = &histogram else {
                         let describe = || (self.definition("", Kind::Gauge), labels.clone());
-                        update.set_parts(whole, buckets.iter().copied(), sum, count, &describe);
+                        update.set_parts(key, buckets.iter().copied(), sum, count, &describe);
                         continue;
                     };
                     let counts = buckets.iter().map(|bucket| bucket.1).collect();
                     let value = HistogramSnapshot::from_explicit(definition, counts, count, sum);
                     let value = Arc::new(value);
                     let value = ExternalValue::Histogram(&value);
-                    update.set(whole, definition.kind, value, || {
+                    update.set(key, definition.kind, value, || {
                         (definition.clone(), labels.clone())
                     });
                 }
@@ -151,14 +151,14 @@ impl CollectedFamily {
         };
         let bounds: Vec<f64> = buckets.iter().map(|bucket| bucket.0).collect();
         tachometer_model::definition::check_float_bounds(&bounds, &self.name).ok()?;
-        let fits = |(_, value): &(_, CollectedValue)| match value {
+        let is_compatible = |(_, value): &(_, CollectedValue)| match value {
             CollectedValue::Histogram { buckets, count, .. } => {
                 buckets.iter().map(|bucket| &bucket.0).eq(&bounds)
                     && buckets.iter().map(|bucket| bucket.1).chain([*count]).is_sorted()
             }
             _ => false,
         };
-        self.series.iter().all(fits).then(|| explicit_definition(&self.name, self.help(), &bounds))
+        self.series.iter().all(is_compatible).then(|| explicit_definition(&self.name, self.help(), &bounds))
     }
 
     fn definition(&self, suffix: &str, kind: Kind) -> Definition {
@@ -167,8 +167,8 @@ impl CollectedFamily {
 
     /// The help text, truncated to the limit.
     fn help(&self) -> &str {
-        let fits = |end: &usize| self.help.is_char_boundary(*end);
-        &self.help[..(0..=self.help.len().min(MAX_HELP_BYTES)).rev().find(fits).unwrap_or(0)]
+        let is_boundary = |end: &usize| self.help.is_char_boundary(*end);
+        &self.help[..(0..=self.help.len().min(MAX_HELP_BYTES)).rev().find(is_boundary).unwrap_or(0)]
     }
 }
 
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn updating_known_series_does_not_lock_the_registry() {
+    fn updating_existing_series_does_not_lock_the_registry() {
         let registry = Registry::new();
         let mut collected = Collected::new(&registry);
         let mut update = |n: f64| {

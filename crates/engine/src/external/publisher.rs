@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_support::sync::Mutex;
 
-/// A [`Collected`] that threads can share, and that a forked child can go on using. It reports
+/// A [`Collected`] that threads can share, and that a forked child can keep using. It reports
 /// monitoring as degraded while the registry refuses any of its series.
 #[derive(Debug)]
 pub struct Publisher {
@@ -37,8 +37,8 @@ impl Publisher {
         Publisher { registry: registry.downgrade(), state }
     }
 
-    /// Calls `change` under the locks, unless this is closed or the registry is gone. `change` must
-    /// not log, because a logger may record metrics.
+    /// Calls `change` under the locks, unless the publisher is closed or the registry was dropped.
+    /// `change` must not log, because a logger may record metrics.
     fn change<T>(&self, change: impl FnOnce(&Registry, &mut State) -> T) -> Option<T> {
         // Dropped after the locks: the last reference to a registry runs the application's
         // destructors.
@@ -63,11 +63,11 @@ impl Publisher {
         });
         let Some((condition, refusals)) = outcome.flatten() else { return };
         let Some(Refusal { error, .. }) = refusals.first() else { return condition.clear() };
-        let what = match refusals.len() {
+        let description = match refusals.len() {
             1 => format!("a series is omitted from snapshots: {error}"),
             count => format!("{count} series are omitted from snapshots; the first: {error}"),
         };
-        condition.raise(Level::Warn, what);
+        condition.raise(Level::Warn, description);
     }
 
     /// Removes all series because their values cannot be read. The counters and histograms of the
@@ -90,8 +90,8 @@ fn is_expected(refusal: &Refusal) -> bool {
     refusal.cause != Cause::Invalid && is_process_metric(&refusal.name)
 }
 
-/// Returns `true` if `name` is that of a standard metric of the process. Several libraries in one
-/// program may export these, and one copy is enough, so leaving out another does not degrade
+/// Returns `true` if `name` belongs to a standard process metric. Several libraries in one
+/// program may export these, and one copy is enough, so omitting a duplicate does not degrade
 /// monitoring.
 pub fn is_process_metric(name: &str) -> bool {
     name.starts_with("process_")

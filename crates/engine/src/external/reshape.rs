@@ -31,7 +31,7 @@ pub(super) fn reshape(
     let counts = match (histogram.explicit(), target.kind) {
         (Some(explicit), Kind::FloatHistogram) => {
             let count_up_to = |bound: &f64| {
-                let below = explicit.bounds().partition_point(|own| own <= bound);
+                let below = explicit.bounds().partition_point(|source| source <= bound);
                 explicit.cumulative()[..below].last().copied().unwrap_or(0)
             };
             target.bounds().iter().map(count_up_to).collect()
@@ -70,11 +70,11 @@ fn to_hdr(
             _ => buckets.push((ordinal, count)),
         }
     }
-    let whole = assemble(&buckets, histogram.sum());
+    let converted = assemble(&buckets, histogram.sum());
     let last = last.filter(|last| last.explicit().is_none() && last.precision() == precision);
-    let Some((last, added)) = last.and_then(|it| Some((it, whole.counts().since(it.counts())?)))
+    let Some((last, added)) = last.and_then(|last| Some((last, converted.counts().since(last.counts())?)))
     else {
-        return whole;
+        return converted;
     };
     // Deltas subtract the sum of each power-of-two range separately, so the increase in the total
     // sum must be assigned to the ranges that received the new values.
@@ -82,6 +82,6 @@ fn to_hdr(
     let mut next = last.clone();
     match next.merge(&assemble(&added, histogram.sum().saturating_sub(last.sum()))) {
         Ok(()) => next,
-        Err(_) => whole,
+        Err(_) => converted,
     }
 }

@@ -1,14 +1,14 @@
 //! Keeps track of which external series exist, and where their values are on the page.
 
 use super::update::{SeriesKey, Update};
-use crate::registry::external::{Cause, Placed, Refusal};
+use crate::registry::external::{Cause, ExternalHandle, Refusal};
 use crate::summary::FinalQuantile;
 use crate::{Definition, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_model::page::{Baseline, Page, Place, Values};
 
-/// A map by the bytes of a [`SeriesKey`].
+/// A map keyed by the bytes of a [`SeriesKey`].
 type ByKey<T> = HashMap<Box<[u8]>, T, foldhash::fast::RandomState>;
 
 /// Where the values of a [`Table`] come from.
@@ -45,7 +45,7 @@ pub struct Table {
     pub(super) free_scalars: Vec<usize>,
     pub(super) free_histograms: Vec<usize>,
     /// The number of updates that have begun.
-    pub(super) turn: u64,
+    pub(super) update_number: u64,
 }
 
 #[derive(Debug)]
@@ -53,9 +53,9 @@ pub(super) struct Entry {
     pub(super) kind: Kind,
     pub(super) place: Place,
     /// `None` until the registry has accepted it.
-    pub(super) placed: Option<Placed>,
+    pub(super) placed: Option<ExternalHandle>,
     /// The number of the last update that set it.
-    pub(super) turn: u64,
+    pub(super) update_number: u64,
     /// For a scalar that accumulates, the highest [total](super::ExternalValue::total) so far.
     pub(super) total: Option<f64>,
 }
@@ -73,8 +73,8 @@ impl Entry {
     /// accumulate.
     pub(super) fn interrupted(&self, values: &Values) -> Option<Interrupted> {
         let baseline = match self.place {
-            Place::Scalar(at) => Baseline::Count(self.total.map(|_| values.scalars[at])?),
-            Place::Histogram(at) => Baseline::Histogram(values.histograms[at].histogram.clone()),
+            Place::Scalar(index) => Baseline::Count(self.total.map(|_| values.scalars[index])?),
+            Place::Histogram(index) => Baseline::Histogram(values.histograms[index].histogram.clone()),
         };
         Some(Interrupted { kind: self.kind, total: self.total, baseline })
     }
@@ -93,25 +93,26 @@ impl Table {
             reshaped: HashMap::new(),
             free_scalars: Vec::new(),
             free_histograms: Vec::new(),
-            turn: 0,
+            update_number: 0,
         }
     }
 
-    /// Replaces all series by those that `fill` [sets](Update::set), and returns those that were
-    /// left out. A snapshot has all of the new values or none.
+    /// Replaces all series by those that `fill` [sets](Update::set), and returns the refused
+    /// series. A snapshot has all of the new values or none.
     ///
     /// All series of a float histogram have the same bounds. If those of one metric differ, in this
     /// table or between tables, it is published as `_bucket`, `_sum` and `_count` series instead. A
-    /// histogram that joins one of another kind, or one of the application, is converted to that
-    /// shape. `fill` is called again when either is first noticed.
+    /// histogram whose name belongs to a histogram of another kind, or to one that the application
+    /// registered, is converted to that shape. `fill` is called again when either case is first
+    /// detected.
     pub fn update(&mut self, fill: impl Fn(&mut Update<'_>)) -> Vec<Refusal> {
         let mut refusals = self.apply(&fill);
         if refusals.iter().any(|refusal| matches!(refusal.cause, Cause::Bounds | Cause::Shape)) {
             refusals = self.apply(&fill);
         }
         self.interrupted = ByKey::default();
-        self.split.retain(|_, turn| *turn == self.turn);
-        self.reshaped.retain(|_, (_, turn)| *turn == self.turn);
+        self.split.retain(|_, update_number| *update_number == self.update_number);
+        self.reshaped.retain(|_, (_, update_number)| *update_number == self.update_number);
         refusals
     }
 
@@ -164,7 +165,7 @@ impl Table {
         self.registry.upgrade()
     }
 
-    /// Ends all series. The next snapshot is the last to show them, and the table must not be
+    /// Ends all series. The next snapshot is the last to include them, and the table must not be
     /// updated again.
     pub(super) fn end(&mut self) {
         let all: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.placed).collect();
@@ -173,7 +174,7 @@ impl Table {
         }
     }
 
-    /// Removes all series at once, even if no snapshot has had their values.
+    /// Removes all series at once, even if no snapshot has included their values.
     pub(super) fn discard(&mut self) {
         let mut all = Vec::new();
         for entry in std::mem::take(&mut self.series).into_values() {
@@ -187,8 +188,8 @@ impl Table {
 
     pub(super) fn free(&mut self, place: Place) {
         match place {
-            Place::Scalar(at) => self.free_scalars.push(at),
-            Place::Histogram(at) => self.free_histograms.push(at),
+            Place::Scalar(index) => self.free_scalars.push(index),
+            Place::Histogram(index) => self.free_histograms.push(index),
         }
     }
 }

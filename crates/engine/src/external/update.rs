@@ -1,9 +1,10 @@
-//! One update of a table: decides for each value whether it continues a series or starts one.
+//! A single update of a table, which decides whether each value continues a series or starts a new
+//! series.
 
 use super::LabelPairs;
 use super::reshape::reshape;
 use super::table::{Entry, Interrupted, Origin, Table};
-use crate::registry::external::{Cause, NewSeries, Placed, Refusal};
+use crate::registry::external::{Cause, NewSeries, ExternalHandle, Refusal};
 use crate::{Definition, Error, ExplicitBuckets, HistogramSnapshot, Kind, Unit};
 use std::sync::Arc;
 use tachometer_model::definition::DefinitionExt as _;
@@ -53,7 +54,7 @@ impl<'a> SeriesKey<'a> {
 pub enum ExternalValue<'a> {
     /// The value of a counter, a gauge or a quantile.
     Number(f64),
-    /// The `_sum` of a summary. It can fall, so it is reset when the count is.
+    /// The `_sum` of a summary. The sum can decrease, so only the count indicates a reset.
     SummarySum {
         /// The sum of all values.
         sum: f64,
@@ -96,9 +97,9 @@ impl ExternalValue<'_> {
     fn resumes(self, kind: Kind, last: &Interrupted) -> bool {
         match (self, &last.baseline) {
             _ if kind != last.kind => false,
-            (ExternalValue::Histogram(now), Baseline::Histogram(then)) => has_grown(now, then),
-            (_, Baseline::Count(then)) => {
-                then.is_finite() && continues(self.total(kind), last.total)
+            (ExternalValue::Histogram(current), Baseline::Histogram(previous)) => has_grown(current, previous),
+            (_, Baseline::Count(previous)) => {
+                previous.is_finite() && continues(self.total(kind), last.total)
             }
             _ => false,
         }
@@ -132,7 +133,7 @@ struct Pending {
 
 impl<'a> Update<'a> {
     pub(super) fn begin(table: &'a mut Table) -> Self {
-        table.turn += 1;
+        table.update_number += 1;
         let values = Values::clone(&table.page.values());
         let (key, added, removed, refusals) = Default::default();
         Update { table, values, key, added, removed, refusals }
@@ -141,7 +142,7 @@ impl<'a> Update<'a> {
     /// Sets the value of a series. A counter or histogram that decreases restarts as a new series.
     ///
     /// `describe` is only called for a new series. It returns a definition of this `kind`, and the
-    /// series' labels without those of the registry's scope. A metric that exists keeps its
+    /// series' labels without those of the registry's scope. An existing metric keeps its
     /// definition.
     pub fn set(
         &mut self,
@@ -164,9 +165,9 @@ impl<'a> Update<'a> {
         {
             let describe = || ((*target).clone(), describe().1);
             let value = ExternalValue::Histogram(&histogram);
-            return self.set_one(key, target.kind, value, &describe, is_counted_here);
+            return self.set_series(key, target.kind, value, &describe, is_counted_here);
         }
-        self.set_one(key, kind, value, &describe, is_counted_here);
+        self.set_series(key, kind, value, &describe, is_counted_here);
     }
 
     /// Converts `histogram` if it belongs to a metric with a different bucket layout. Returns the
@@ -176,18 +177,18 @@ impl<'a> Update<'a> {
         key: SeriesKey<'_>,
         histogram: &HistogramSnapshot,
     ) -> Option<(Arc<Definition>, Arc<HistogramSnapshot>)> {
-        let Table { reshaped, series, turn, .. } = &mut *self.table;
+        let Table { reshaped, series, update_number, .. } = &mut *self.table;
         let (target, last_set) = reshaped.get_mut(key.name)?;
-        *last_set = *turn;
+        *last_set = *update_number;
         key.write(&mut self.key);
         let last = match series.get(&self.key[..]).map(|entry| entry.place) {
-            Some(Place::Histogram(at)) => Some(&*self.values.histograms[at].histogram),
+            Some(Place::Histogram(index)) => Some(&*self.values.histograms[index].histogram),
             _ => None,
         };
         Some((target.clone(), Arc::new(reshape(histogram, target, last)?)))
     }
 
-    /// Whether the histogram `name` is published in parts.
+    /// Whether the histogram `name` is published as `_bucket`, `_sum` and `_count` series.
     pub(super) fn is_split(&self, name: &str) -> bool {
         self.table.split.contains_key(name)
     }
@@ -196,13 +197,13 @@ impl<'a> Update<'a> {
     /// as long as it has series.
     pub(super) fn set_parts(
         &mut self,
-        whole: SeriesKey<'_>,
+        histogram_key: SeriesKey<'_>,
         buckets: impl Iterator<Item = (f64, u64)>,
         sum: f64,
         count: u64,
         describe: Describe<'_>,
     ) {
-        self.table.split.insert(whole.name.to_owned(), self.table.turn);
+        self.table.split.insert(histogram_key.name.to_owned(), self.table.update_number);
         let mut set = |suffix, bound: Option<f64>, kind, value| {
             let describe = || {
                 let (Definition { name, help, .. }, mut labels) = describe();
@@ -211,8 +212,8 @@ impl<'a> Update<'a> {
             };
             // These values may already have been exported as a single histogram, so they do not
             // count as an increase.
-            let key = SeriesKey { suffix, bound, ..whole };
-            self.set_one(key, kind, ExternalValue::Number(value), &describe, false);
+            let key = SeriesKey { suffix, bound, ..histogram_key };
+            self.set_series(key, kind, ExternalValue::Number(value), &describe, false);
         };
         for (bound, below) in buckets.chain([(f64::INFINITY, count)]) {
             set("_bucket", Some(bound), Kind::FloatCounter, below as f64);
@@ -221,7 +222,7 @@ impl<'a> Update<'a> {
         set("_count", None, Kind::FloatCounter, count as f64);
     }
 
-    fn set_one(
+    fn set_series(
         &mut self,
         key: SeriesKey<'_>,
         kind: Kind,
@@ -230,27 +231,26 @@ impl<'a> Update<'a> {
         is_counted_here: bool,
     ) {
         key.write(&mut self.key);
-        let Table { series, interrupted, turn, .. } = &mut *self.table;
+        let Table { series, interrupted, update_number, .. } = &mut *self.table;
         if let Some(entry) = series.get_mut(&self.key[..]) {
-            if entry.turn == *turn {
+            if entry.update_number == *update_number {
                 return self.refusals.push(duplicate(describe().0));
             }
             if entry.advance(kind, value, &mut self.values) {
-                entry.turn = *turn;
+                entry.update_number = *update_number;
                 return;
             }
-            let was_shown = |placed: &Placed| placed.is_evicted() && placed.value().was_read();
-            if entry.placed.as_ref().is_some_and(was_shown) {
+            let was_exported = |placed: &ExternalHandle| placed.is_evicted() && placed.value().was_read();
+            if entry.placed.as_ref().is_some_and(was_exported) {
                 let last = entry.interrupted(&self.values);
                 interrupted.extend(last.map(|last| (self.key[..].into(), last)));
             }
         }
         let last = interrupted.remove(&self.key[..]).filter(|last| value.resumes(kind, last));
-        let (total, turn) = (value.total(kind), *turn);
-        // A new place, because a snapshot may still read the last value of the series that this one
-        // replaces.
+        let (total, update_number) = (value.total(kind), *update_number);
+        // Use a new place, because a snapshot may still read the last value of the replaced series.
         let place = self.store(value);
-        let entry = Entry { kind, place, placed: None, turn, total };
+        let entry = Entry { kind, place, placed: None, update_number, total };
         self.removed.extend(self.table.series.insert(self.key[..].into(), entry));
 
         let accumulates = total.is_some() || is_histogram(kind);
@@ -258,7 +258,7 @@ impl<'a> Update<'a> {
         external.starts_at_zero = is_counted_here && accumulates && last.is_none();
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
-        let histogram = is_histogram(kind).then(|| key.name.to_owned());
+        let histogram = is_histogram(kind).previous(|| key.name.to_owned());
         let resumed = match &external.baseline {
             Some(Baseline::Histogram(last)) => Some(last.clone()),
             _ => None,
@@ -270,12 +270,12 @@ impl<'a> Update<'a> {
     /// Stores `value` in a free place.
     fn store(&mut self, value: ExternalValue<'_>) -> Place {
         fn store<T>(free: &mut Vec<usize>, all: &mut Vec<T>, value: T) -> usize {
-            let Some(at) = free.pop() else {
+            let Some(index) = free.pop() else {
                 all.push(value);
                 return all.len() - 1;
             };
-            all[at] = value;
-            at
+            all[index] = value;
+            index
         }
         let Table { free_scalars, free_histograms, .. } = &mut *self.table;
         match value {
@@ -291,13 +291,13 @@ impl<'a> Update<'a> {
         }
     }
 
-    /// Publishes the values, and returns the series that were left out.
+    /// Publishes the values, and returns the refused series.
     pub(super) fn finish(self) -> Vec<Refusal> {
         let Update { table, values, added, mut removed, mut refusals, .. } = self;
-        let turn = table.turn;
-        removed.extend(table.series.extract_if(|_, it| it.turn != turn).map(|(_, entry)| entry));
+        let update_number = table.update_number;
+        removed.extend(table.series.extract_if(|_, entry| entry.update_number != update_number).map(|(_, entry)| entry));
         let has_changed = !(removed.is_empty() && added.is_empty());
-        let Some(registry) = has_changed.then(|| table.registry()).flatten() else {
+        let Some(registry) = has_changed.previous(|| table.registry()).flatten() else {
             table.page.set(values);
             for entry in &removed {
                 table.free(entry.place);
@@ -305,13 +305,13 @@ impl<'a> Update<'a> {
             return refusals;
         };
 
-        let stays = |placed: &Placed| {
+        let needs_final_snapshot = |placed: &ExternalHandle| {
             table.origin == Origin::Collected
                 && !placed.is_evicted()
                 && placed.value().freeze_if_unread()
         };
         let all = removed.iter_mut().filter_map(|entry| entry.placed.take());
-        let (ended, discarded): (Vec<_>, Vec<_>) = all.partition(stays);
+        let (ended, discarded): (Vec<_>, Vec<_>) = all.partition(needs_final_snapshot);
         if !ended.is_empty() {
             registry.end_external(&ended);
         }
@@ -324,7 +324,7 @@ impl<'a> Update<'a> {
                 }
                 Err(refusal) => {
                     match (histogram, refusal.cause) {
-                        (Some(name), Cause::Bounds) => _ = table.split.insert(name, turn),
+                        (Some(name), Cause::Bounds) => _ = table.split.insert(name, update_number),
                         (Some(name), Cause::Shape) => {
                             if let Some(target) = registry.definition_of(&refusal.name) {
                                 let last = resumed.and_then(|last| reshape(&last, &target, None));
@@ -335,7 +335,7 @@ impl<'a> Update<'a> {
                                         Interrupted { kind: target.kind, total: None, baseline },
                                     )
                                 }));
-                                table.reshaped.insert(name, (target, turn));
+                                table.reshaped.insert(name, (target, update_number));
                             }
                         }
                         _ => {}
@@ -356,28 +356,28 @@ impl Entry {
     /// Stores the next value of the series. Returns `false` and changes nothing if a new series
     /// must replace it.
     fn advance(&mut self, kind: Kind, value: ExternalValue<'_>, values: &mut Values) -> bool {
-        let is_live = |placed: &&Placed| kind == self.kind && !placed.is_evicted();
+        let is_live = |placed: &&ExternalHandle| kind == self.kind && !placed.is_evicted();
         let Some(placed) = self.placed.as_ref().filter(is_live) else { return false };
         match (self.place, value, value.number()) {
-            (Place::Histogram(at), ExternalValue::Histogram(now), _) => {
-                let then = &values.histograms[at].histogram;
-                if !has_grown(now, then) {
+            (Place::Histogram(index), ExternalValue::Histogram(current), _) => {
+                let previous = &values.histograms[index].histogram;
+                if !has_grown(current, previous) {
                     return false;
                 }
-                if now != then {
-                    values.histograms[at] = Versioned::new(now.clone());
+                if current != previous {
+                    values.histograms[index] = Versioned::new(current.clone());
                 }
             }
-            (Place::Scalar(at), _, Some(number)) => {
+            (Place::Scalar(index), _, Some(number)) => {
                 let total = value.total(kind);
                 if !continues(total, self.total) {
                     return false;
                 }
                 // A NaN must not hide a later reset.
-                self.total = total.zip(self.total).map(|(now, then)| now.max(then));
+                self.total = total.zip(self.total).map(|(current, previous)| current.max(previous));
                 // An integer counter cannot represent NaN, and zero would look like a reset.
                 if !(number.is_nan() && placed.definition().kind == Kind::Counter) {
-                    values.scalars[at] = number;
+                    values.scalars[index] = number;
                 }
             }
             _ => return false,
@@ -386,29 +386,30 @@ impl Entry {
     }
 }
 
-/// Whether a scalar with the [total](ExternalValue::total) `now` continues one that had `then`.
-fn continues(now: Option<f64>, then: Option<f64>) -> bool {
-    let has_fallen = now < then;
-    now.is_some() == then.is_some() && !has_fallen
+/// Whether a scalar with the [total](ExternalValue::total) `current` continues a series whose total
+/// was `previous`.
+fn continues(current: Option<f64>, previous: Option<f64>) -> bool {
+    let has_decreased = current < previous;
+    current.is_some() == previous.is_some() && !has_decreased
 }
 
-/// Whether `now` can be the result of adding values to `then`.
-fn has_grown(now: &HistogramSnapshot, then: &HistogramSnapshot) -> bool {
-    let has_same_shape = (now.precision(), now.unit()) == (then.precision(), then.unit());
+/// Whether `current` can be the result of adding values to `previous`.
+fn has_grown(current: &HistogramSnapshot, previous: &HistogramSnapshot) -> bool {
+    let has_same_shape = (current.precision(), current.unit()) == (previous.precision(), previous.unit());
     has_same_shape
-        && match (now.explicit(), then.explicit()) {
-            (Some(now), Some(then)) => now.bounds() == then.bounds() && no_bucket_fell(now, then),
+        && match (current.explicit(), previous.explicit()) {
+            (Some(current), Some(previous)) => current.bounds() == previous.bounds() && no_bucket_decreased(current, previous),
             (None, None) => {
-                now.count() >= then.count() && now.exported_bounds() == then.exported_bounds()
+                current.count() >= previous.count() && current.exported_bounds() == previous.exported_bounds()
             }
             _ => false,
         }
 }
 
-fn no_bucket_fell(now: &ExplicitBuckets, then: &ExplicitBuckets) -> bool {
-    let pairs = now.cumulative().iter().copied().zip(then.cumulative().iter().copied());
-    let gains = pairs.chain([(now.count(), then.count())]);
-    let gains = gains.map(|(now, then)| i128::from(now) - i128::from(then));
+fn no_bucket_decreased(current: &ExplicitBuckets, previous: &ExplicitBuckets) -> bool {
+    let pairs = current.cumulative().iter().copied().zip(previous.cumulative().iter().copied());
+    let gains = pairs.chain([(current.count(), previous.count())]);
+    let gains = gains.map(|(current, previous)| i128::from(current) - i128::from(previous));
     std::iter::once(0).chain(gains).is_sorted()
 }
 

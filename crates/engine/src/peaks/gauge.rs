@@ -15,9 +15,9 @@ use tachometer_support::sync::Mutex;
 /// A gauge that also exports its smallest and largest recent value, as `NAME_min` and `NAME_max`.
 ///
 /// Use it for a value such as a queue's length, which can rise and fall again between two scrapes.
-/// The extremes include every value that it had within the [window](crate::Peaks::window), however
-/// briefly. Reading does not reset them. Like any gauge it starts at 0, which counts in the
-/// first window.
+/// The extremes include every value that the gauge had within the [window](crate::Peaks::window),
+/// however briefly. Reading does not reset them. Like any gauge, it starts at 0, which counts in
+/// the first window.
 ///
 /// ```
 /// use tachometer::{Engine, Registry};
@@ -116,14 +116,14 @@ impl Sweep for Tracker {
     fn sweep(&self, generation: &Generation<'_>) {
         let Window { last, negated_min, max } = &mut *self.window.lock();
         let value = f64::from_bits(self.value.load(Relaxed));
-        let extremes = Some((generation.take_extremes)(self.slot)).filter(|it| !it.is_empty());
-        let recorded = extremes.into_iter().flat_map(|it| [!it.not_min, it.max]).map(from_ordered);
+        let extremes = Some((generation.take_extremes)(self.slot)).filter(|range| !range.is_empty());
+        let recorded = extremes.into_iter().flat_map(|range| [!range.not_min, range.max]).map(from_ordered);
         let values =
-            recorded.chain([std::mem::replace(last, value), value]).filter(|it| !it.is_nan());
-        negated_min.advance(generation.now, generation.peak_window, values.clone().map(|it| -it));
+            recorded.chain([std::mem::replace(last, value), value]).filter(|value| !value.is_nan());
+        negated_min.advance(generation.now, generation.peak_window, values.clone().map(|value| -value));
         max.advance(generation.now, generation.peak_window, values);
         let (min, max) =
-            (negated_min.get().map_or(f64::NAN, |it| -it), max.get().unwrap_or(f64::NAN));
+            (negated_min.get().map_or(f64::NAN, |value| -value), max.get().unwrap_or(f64::NAN));
         for (exported, value) in self.exported.iter().zip([value, min, max]) {
             exported.store(value.to_bits(), Relaxed);
         }
@@ -137,8 +137,8 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::counter`], or an error if one of its three series is
     /// already registered. To share the gauge, clone it.
     pub fn peak_gauge(self) -> Result<PeakGauge, Error> {
-        let own = Registry::new();
-        let values = own.metric("values", "The values of a gauge.").precision(Precision::One);
+        let private_registry = Registry::new();
+        let values = private_registry.metric("values", "The values of a gauge.").precision(Precision::One);
         let values = register_slot(values, Kind::Histogram)?;
         let tracker = Arc::new(Tracker {
             value: AtomicU64::new(0),
@@ -149,27 +149,27 @@ impl MetricBuilder<'_> {
         let sweeper = Arc::downgrade(&tracker);
         add_sweeper(self.registry, sweeper);
         let values = values.into_handle().expect("registered as a histogram");
-        let gauge = PeakGauge(Arc::new(Inner { tracker, values, _registry: own }));
+        let gauge = PeakGauge(Arc::new(Inner { tracker, values, _registry: private_registry }));
 
-        let read = |at: usize, divisor: u64| {
+        let read = |index: usize, divisor: u64| {
             let gauge = gauge.clone();
-            move || f64::from_bits(gauge.0.tracker.exported[at].load(Relaxed)) / divisor as f64
+            move || f64::from_bits(gauge.0.tracker.exported[index].load(Relaxed)) / divisor as f64
         };
         // These names do not end in the unit, so their values are converted here.
         let divisor = self.options.unit.divisor();
-        let extremes = [("min", "smallest"), ("max", "largest")].map(|(suffix, which)| {
-            let help = format!("The {which} recent value of {}.", self.name);
+        let extremes = [("min", "smallest"), ("max", "largest")].map(|(suffix, adjective)| {
+            let help = format!("The {adjective} recent value of {}.", self.name);
             let metric = self.registry.metric(format!("{}_{suffix}", self.name), help);
             self.labels
                 .iter()
-                .fold(metric.unit(Unit::None), |it, (name, value)| it.label(name, value))
+                .fold(metric.unit(Unit::None), |metric, (name, value)| metric.label(name, value))
         });
         let (registry, labels) = (self.registry, self.labels.clone());
         let mut registered: Vec<String> = Vec::new();
-        for (at, metric) in std::iter::once(self).chain(extremes).enumerate() {
+        for (index, metric) in std::iter::once(self).chain(extremes).enumerate() {
             let name = metric.name.clone();
-            if let Err(error) = metric.gauge_from(read(at, if at == 0 { 1 } else { divisor })) {
-                let labels: Vec<_> = labels.iter().map(|it| (&*it.0, &*it.1)).collect();
+            if let Err(error) = metric.gauge_from(read(index, if index == 0 { 1 } else { divisor })) {
+                let labels: Vec<_> = labels.iter().map(|(name, value)| (&**name, &**value)).collect();
                 for name in &registered {
                     registry.unregister_series(name, &labels);
                 }

@@ -27,8 +27,9 @@ pub(crate) struct HistogramPeaks {
     publisher: Option<(Publisher, Condition)>,
     /// The ID of the layout that the indices in `tracked` belong to.
     layout: u64,
-    /// Whether patterns that match nothing have been looked for, which happens after one window.
-    is_checked: bool,
+    /// Whether the check for patterns that match nothing has run. It runs once, after the first
+    /// window.
+    has_checked_patterns: bool,
     /// Keyed by the histogram's name, then by its labels.
     tracked: BTreeMap<String, BTreeMap<Labels, Tracked>>,
 }
@@ -47,9 +48,9 @@ struct Tracked {
 
 impl Tracked {
     /// Returns the largest value since the last snapshot, in the exported unit.
-    fn latest(&mut self, columns: &Columns) -> Option<f64> {
-        let at = self.histogram?;
-        let (now, extremes) = (&columns.histograms[at], columns.extremes[at]);
+    fn latest_max(&mut self, columns: &Columns) -> Option<f64> {
+        let index = self.histogram?;
+        let (now, extremes) = (&columns.histograms[index], columns.extremes[index]);
         let last = self.last.replace(now.clone());
         let max = if extremes.is_empty() {
             // The cut has no extremes for external histograms, so use the highest bucket that grew.
@@ -86,14 +87,14 @@ impl HistogramPeaks {
 
     /// Lengthens the window to at least `window`.
     pub(crate) fn extend_window(&mut self, window: Duration) {
-        let own = self.settings.window;
-        if own < window && own != DEFAULT_PEAK_WINDOW {
+        let configured = self.settings.window;
+        if configured < window && configured != DEFAULT_PEAK_WINDOW {
             let message = format!(
-                "peaks are kept for {window:?} instead of {own:?}, so that the history's coarsest tier has them"
+                "peaks are kept for {window:?} instead of {configured:?}, so that the history's coarsest tier has them"
             );
             log_message(Level::Info, message);
         }
-        self.settings.window = own.max(window);
+        self.settings.window = configured.max(window);
     }
 
     /// Records the extremes in `columns`, and sets their gauges. The caller must not hold the
@@ -103,9 +104,9 @@ impl HistogramPeaks {
             return;
         }
         if std::mem::replace(&mut self.layout, columns.layout.id) != columns.layout.id {
-            self.follow(&columns.layout);
+            self.update_indices(&columns.layout);
         }
-        if now >= self.settings.window && !std::mem::replace(&mut self.is_checked, true) {
+        if now >= self.settings.window && !std::mem::replace(&mut self.has_checked_patterns, true) {
             for pattern in &self.settings.histograms {
                 if !self.tracked.keys().any(|name| matches_pattern(pattern, name)) {
                     log_message(
@@ -117,10 +118,10 @@ impl HistogramPeaks {
         }
         let mut has_changed = false;
         for tracked in self.tracked.values_mut().flat_map(BTreeMap::values_mut) {
-            let latest = tracked.latest(columns);
-            tracked.max.advance(now, self.settings.window, latest);
-            if let Some(at) = tracked.gauge {
-                columns.scalars[at] = tracked.value().to_bits();
+            let latest_max = tracked.latest_max(columns);
+            tracked.max.advance(now, self.settings.window, latest_max);
+            if let Some(index) = tracked.gauge {
+                columns.scalars[index] = tracked.value().to_bits();
             }
             has_changed |= tracked.is_published != tracked.histogram.is_some();
             tracked.is_published = tracked.histogram.is_some();
@@ -131,57 +132,57 @@ impl HistogramPeaks {
     }
 
     /// Finds the histograms and their gauges in a new layout.
-    fn follow(&mut self, layout: &Layout) {
+    fn update_indices(&mut self, layout: &Layout) {
         for tracked in self.tracked.values_mut().flat_map(BTreeMap::values_mut) {
             (tracked.histogram, tracked.gauge) = (None, None);
         }
-        let mut taken = None;
-        for histograms in layout.families.iter().filter(|it| is_histogram(it.definition.kind)) {
+        let mut conflicting_name = None;
+        for histograms in layout.families.iter().filter(|family| is_histogram(family.definition.kind)) {
             let name = &histograms.definition.name;
             if !self.settings.histograms.iter().any(|pattern| matches_pattern(pattern, name)) {
                 continue;
             }
             let (gauge, help) = name_and_help(name);
             if family(layout, &gauge).is_some_and(|other| other.definition.help != help) {
-                taken = Some(gauge);
+                conflicting_name = Some(gauge);
                 continue;
             }
-            let all = self.tracked.entry(name.clone()).or_default();
+            let by_labels = self.tracked.entry(name.clone()).or_default();
             for series in &histograms.series {
-                all.entry(series.labels.clone()).or_default().histogram = Some(series.value);
+                by_labels.entry(series.labels.clone()).or_default().histogram = Some(series.value);
             }
         }
-        match (&self.publisher, taken) {
+        match (&self.publisher, conflicting_name) {
             (Some((_, conflict)), Some(name)) => {
-                let what = format!(
+                let description = format!(
                     "a histogram's recent maximum is not exported, because another metric is named \
                      {name}; rename that metric, or remove the histogram from the peaks"
                 );
-                conflict.raise(Level::Warn, what);
+                conflict.raise(Level::Warn, description);
             }
             (Some((_, conflict)), None) => conflict.clear(),
             (None, _) => {}
         }
-        self.tracked.retain(|histogram, all| {
+        self.tracked.retain(|histogram, by_labels| {
             let (name, help) = name_and_help(histogram);
             let gauges = family(layout, &name).filter(|gauges| gauges.definition.help == help);
             for series in gauges.into_iter().flat_map(|gauges| &gauges.series) {
-                if let Some(tracked) = all.get_mut(&series.labels) {
+                if let Some(tracked) = by_labels.get_mut(&series.labels) {
                     tracked.gauge = Some(series.value);
                 }
             }
-            all.retain(|_, it| it.histogram.is_some() || it.gauge.is_some() || it.is_published);
-            !all.is_empty()
+            by_labels.retain(|_, tracked| tracked.histogram.is_some() || tracked.gauge.is_some() || tracked.is_published);
+            !by_labels.is_empty()
         });
     }
 
     /// Registers a gauge for each live histogram, and removes the others.
     fn publish(&self) {
-        let families = self.tracked.iter().map(|(histogram, all)| {
+        let families = self.tracked.iter().map(|(histogram, by_labels)| {
             let (name, help) = name_and_help(histogram);
-            let live = all.iter().filter(|(_, tracked)| tracked.is_published);
+            let live = by_labels.iter().filter(|(_, tracked)| tracked.is_published);
             let series =
-                live.map(|(labels, it)| (labels.to_vec(), CollectedValue::Gauge(it.value())));
+                live.map(|(labels, tracked)| (labels.to_vec(), CollectedValue::Gauge(tracked.value())));
             CollectedFamily { name, help, series: series.collect() }
         });
         if let Some((publisher, _)) = &self.publisher {

@@ -222,7 +222,8 @@ impl MetricBuilder<'_> {
         self.registry.bind_without_slot(&definition, self.labels, ValueSource::One)
     }
 
-    /// Registers a counter that shows a statistic of the process, or finds it registered alike.
+    /// Registers a counter that exports a process-wide statistic, or reuses an identical
+    /// registration.
     pub(crate) fn statistic(mut self, statistic: Statistic) -> Result<(), Error> {
         let definition = self.take_definition(Kind::Counter);
         self.registry.bind_without_slot(&definition, self.labels, ValueSource::Process(statistic))
@@ -236,8 +237,8 @@ impl MetricBuilder<'_> {
     /// valid label name.
     pub fn state_set<S: LabelEnum>(mut self) -> Result<StateSet<S>, Error> {
         let definition = self.take_definition(Kind::StateSet);
-        let with_own = |state: Vec<(String, String)>| [&self.labels[..], &state[..]].concat();
-        let states: Vec<_> = states::<S>(&definition.name).into_iter().map(with_own).collect();
+        let with_constant_labels = |state: Vec<(String, String)>| [&self.labels[..], &state[..]].concat();
+        let states: Vec<_> = states::<S>(&definition.name).into_iter().map(with_constant_labels).collect();
         Ok(StateSet::from_bound(self.registry.bind(&definition, &states)?))
     }
 
@@ -260,23 +261,24 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// See [`MetricBuilder::counter`].
     pub fn enum_family<M: Metric, L: EnumLabels>(self) -> Result<EnumFamily<M, L>, Error> {
-        Ok(EnumFamily::from_bound(self.combined(M::KIND, L::COUNT, L::pairs)?))
+        Ok(EnumFamily::from_bound(self.bind_combinations(M::KIND, L::COUNT, L::pairs)?))
     }
 
-    /// What all enum families have in common, compiled once.
-    fn combined(
+    /// Registers the series of an enum family. This function is not generic, so it is compiled only
+    /// once.
+    fn bind_combinations(
         mut self,
         kind: Kind,
         count: usize,
         pairs: fn(usize) -> Vec<(String, String)>,
     ) -> Result<HeldSlot, Error> {
         let definition = self.take_definition(kind);
-        let with_own = |index| {
+        let with_constant_labels = |index| {
             let mut all = pairs(index);
             all.extend_from_slice(&self.labels);
             all
         };
-        let combinations: Vec<_> = (0..count).map(with_own).collect();
+        let combinations: Vec<_> = (0..count).map(with_constant_labels).collect();
         self.registry.bind(&definition, &combinations)
     }
 
@@ -317,7 +319,8 @@ impl MetricBuilder<'_> {
         Ok(TypedFamily::from_members(self.members(M::KIND, L::ENCODINGS.len())?))
     }
 
-    /// What all families with `width` keys have in common, compiled once.
+    /// Registers a family with `width` keys. This function is not generic, so it is compiled only
+    /// once.
     pub(crate) fn members(mut self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
         if self.keys.len() != width {
             return Err(Error::InvalidSetting {

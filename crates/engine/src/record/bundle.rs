@@ -72,7 +72,7 @@ scalar_field!(Histogram, histogram);
 
 impl<S: LabelEnum> BundleField for StateSet<S> {
     const KIND: Kind = Kind::StateSet;
-    /// Labelled with the metric's own name, which the declaration fills in.
+    /// The label has the name of the metric, which the declaration fills in later.
     fn labels(_: &[String]) -> Vec<Label> {
         vec![Label { name: String::new(), values: Some(S::VALUES) }]
     }
@@ -129,7 +129,7 @@ impl<M: Metric, L: TypedLabels> BundleField for TypedFamily<M, L> {
     }
 }
 
-/// Registers a metric as the type of a field, which it returns boxed.
+/// Registers a metric as the field type `F`, and returns the boxed handle.
 #[doc(hidden)]
 pub fn field<F: BundleField + 'static>(metric: MetricBuilder<'_>) -> Result<Box<dyn Any>, Error> {
     Ok(Box::new(F::register(metric)?))
@@ -148,8 +148,8 @@ pub struct Field {
     pub register: fn(MetricBuilder<'_>) -> Result<Box<dyn Any>, Error>,
 }
 
-/// The fields of a bundle's struct, registered by one loop for all bundles, to be taken out in
-/// their order.
+/// The registered fields of a bundle, in declaration order. Their types are erased so that all
+/// bundles share one registration loop.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Fields(std::vec::IntoIter<Box<dyn Any>>);
@@ -170,27 +170,27 @@ impl Fields {
         fields: &[Field],
     ) -> Result<Fields, Error> {
         let declared = LazyCell::new(|| declaration(prefix));
-        let mut made = Vec::with_capacity(fields.len());
-        for (at, field) in fields.iter().enumerate() {
+        let mut handles = Vec::with_capacity(fields.len());
+        for (index, field) in fields.iter().enumerate() {
             let full_name = if field.name.contains(':') {
-                declared.series()[at].full_name().to_owned()
+                declared.series()[index].full_name().to_owned()
             } else {
                 [prefix, field.name].concat()
             };
             let metric = (field.configure)(registry.metric(full_name, field.comment.trim()));
-            made.push((field.register)(adjust(metric))?);
+            handles.push((field.register)(adjust(metric))?);
         }
         if !registry.has_bundle(name, prefix) {
             declare_bundle(registry, &declared);
         }
-        Ok(Fields(made.into_iter()))
+        Ok(Fields(handles.into_iter()))
     }
 
-    /// The next field. The macro asks for the types that it gave to [`Fields::register`], in the
-    /// same order.
+    /// Returns the next field. The macro requests the types that it passed to [`Fields::register`],
+    /// in the same order.
     ///
-    /// `extern "C"`: does not unwind, so that the caller has no code to drop the fields that it has
-    /// already.
+    /// `extern "C"` guarantees that this does not unwind, so the caller needs no code to drop the
+    /// fields that it has already taken.
     #[allow(improper_ctypes_definitions, reason = "called by Rust only")]
     #[inline(never)]
     pub extern "C" fn take<F: 'static>(&mut self) -> F {
@@ -261,13 +261,13 @@ macro_rules! bundle {
           $(#[doc = $help:literal])+
           $(#[cfg($($cfg:tt)+)])*
           $field_vis:vis $field:ident: $type:ty = $name:literal $(, $set:ident($($value:expr),*))*
-          $(=> $($say:ident($($said:expr),* $(,)?)),+)?;)+
+          $(=> $($setter:ident($($argument:expr),* $(,)?)),+)?;)+
     }
     $(derived {
         $($($derived_section:literal:)?
           $(#[doc = $derived_help:literal])+
           $derived_name:literal = $expression:expr $(, $derived_set:ident($($derived_value:expr),*))*
-          $(=> $($derived_say:ident($($derived_said:expr),* $(,)?)),+)?;)+
+          $(=> $($derived_method:ident($($derived_argument:expr),* $(,)?)),+)?;)+
     })?) => {
         $(#[doc = $about])*
         #[derive(Clone, Debug)]
@@ -310,9 +310,9 @@ macro_rules! bundle {
                 prefix: &str,
                 adjust: impl for<'a> Fn($crate::MetricBuilder<'a>) -> $crate::MetricBuilder<'a>,
             ) -> ::core::result::Result<Self, $crate::Error> {
-                // A function of its own, compiled once, not for each `adjust`.
+                // A separate function, so that it is compiled once rather than for each `adjust`.
                 #[inline]
-                fn made(mut fields: $crate::declare::Fields) -> $bundle {
+                fn from_fields(mut fields: $crate::declare::Fields) -> $bundle {
                     $bundle { $($(#[cfg($($cfg)+)])* $field: fields.take(),)+ }
                 }
                 let fields = const { &[$($(#[cfg($($cfg)+)])* $crate::declare::Field {
@@ -320,14 +320,14 @@ macro_rules! bundle {
                     comment: concat!($($help),+),
                     configure: |metric| {
                         $(let metric = $crate::bundle!(@configure metric, $set($($value),*));)*
-                        $($(let metric = $crate::bundle!(@configure metric, $say($($said),*));)+)?
+                        $($(let metric = $crate::bundle!(@configure metric, $setter($($argument),*));)+)?
                         metric
                     },
                     register: $crate::declare::field::<$type>,
                 }),+] };
                 let bundle = (stringify!($bundle), prefix);
                 $crate::declare::Fields::register(registry, bundle, Self::declaration_as, &adjust, fields)
-                .map(made)
+                .map(from_fields)
             }
 
             /// Removes all series whose label `label` is `value`, once they have no handles and are
@@ -353,13 +353,13 @@ macro_rules! bundle {
                         $(.in_section($section))?
                         $(.$set($($value),*))*
                         .of(<$type as $crate::BundleField>::KIND, <$type as $crate::BundleField>::labels)
-                        $($(.$say($($said),*))+)?
+                        $($(.$setter($($argument),*))+)?
                 );)+
                 $($(series.push(
                     $crate::declare::Series::derived($derived_name, concat!($($derived_help),+), $expression)
                         $(.in_section($derived_section))?
                         $(.$derived_set($($derived_value),*))*
-                        $($(.$derived_say($($derived_said),*))+)?
+                        $($(.$derived_method($($derived_argument),*))+)?
                 );)+)?
                 $crate::declare::Bundle::new(
                     (stringify!($bundle), concat!($($title)?), concat!($($about),*)),

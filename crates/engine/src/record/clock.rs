@@ -132,7 +132,7 @@ pub(crate) fn calibrate() {
     }
     // No lock is needed: threads may race here, and any of their results is good enough.
     let first = reading();
-    while first.at.elapsed() < INITIAL_MEASUREMENT {
+    while first.instant.elapsed() < INITIAL_MEASUREMENT {
         std::hint::spin_loop();
     }
     // If the counter did not advance, use a placeholder that the next measurement corrects.
@@ -153,15 +153,16 @@ pub(crate) fn refine() {
     if CALLS.fetch_add(1, Ordering::Relaxed).is_multiple_of(64) && !kernel_trusts_counter() {
         return use_system_clock();
     }
-    // Another engine's thread holds the lock, or held it when this process was forked.
+    // Skip this round if another engine's thread holds the lock, or held it when this process was
+    // forked.
     let Ok(mut calibration) = CALIBRATION.try_lock() else { return };
     let now = reading();
     // Relaxed, here and below: the rate publishes no other data.
-    let known = RATE.load(Ordering::Relaxed);
-    let rate = calibration.get_or_insert(Calibration::from(now)).update(now, known);
-    if rate != known && known != SYSTEM {
+    let current_rate = RATE.load(Ordering::Relaxed);
+    let rate = calibration.get_or_insert(Calibration::from(now)).update(now, current_rate);
+    if rate != current_rate && current_rate != SYSTEM {
         // Fails if another thread has just switched to the system clock.
-        let _ = RATE.compare_exchange(known, rate, Ordering::Relaxed, Ordering::Relaxed);
+        let _ = RATE.compare_exchange(current_rate, rate, Ordering::Relaxed, Ordering::Relaxed);
     }
 }
 
@@ -176,7 +177,7 @@ pub(super) fn use_system_clock() {
 #[derive(Clone, Copy, Debug)]
 struct Reading {
     tick: u64,
-    at: Instant,
+    instant: Instant,
 }
 
 /// The state of the rate measurement.
@@ -195,30 +196,30 @@ impl Calibration {
         Calibration { origin, last: origin, restarted: false }
     }
 
-    /// Returns the rate since the origin, or `known` (zero if there is none) if it cannot be
+    /// Returns the rate since the origin, or `current_rate` (zero if there is none) if it cannot be
     /// determined.
     ///
     /// The initial calibration is accurate to about 50 ppm. If the rate since the last reading
     /// differs by more than 0.1%, either a clock has jumped or the known rate is wrong. The next
     /// reading decides.
-    fn update(&mut self, now: Reading, known: u64) -> u64 {
-        if now.at.saturating_duration_since(self.last.at) < MIN_MEASUREMENT {
-            return known;
+    fn update(&mut self, now: Reading, current_rate: u64) -> u64 {
+        if now.instant.saturating_duration_since(self.last.instant) < MIN_MEASUREMENT {
+            return current_rate;
         }
         let recent = rate(self.last, now);
-        let is_known = |rate: u64| known == 0 || rate.abs_diff(known) <= known / 1_000;
-        if !recent.is_some_and(|rate| self.restarted || is_known(rate)) {
+        let is_consistent = |rate: u64| current_rate == 0 || rate.abs_diff(current_rate) <= current_rate / 1_000;
+        if !recent.is_some_and(|rate| self.restarted || is_consistent(rate)) {
             *self = Calibration { restarted: true, ..Calibration::from(now) };
-            return known;
+            return current_rate;
         }
         (self.last, self.restarted) = (now, false);
-        rate(self.origin, now).unwrap_or(known)
+        rate(self.origin, now).unwrap_or(current_rate)
     }
 }
 
 /// Returns the rate between two readings, or `None` if the counter did not advance.
 fn rate(from: Reading, to: Reading) -> Option<u64> {
-    let (ticks, span) = (to.tick.wrapping_sub(from.tick), to.at.saturating_duration_since(from.at));
+    let (ticks, span) = (to.tick.wrapping_sub(from.tick), to.instant.saturating_duration_since(from.instant));
     let is_forward = ticks > 0 && ticks < 1 << 62;
     let rate = is_forward.then(|| ((span.as_nanos() << 32) / u128::from(ticks)) as u64)?;
     // Avoid the sentinel values, zero and `SYSTEM`.
@@ -227,13 +228,13 @@ fn rate(from: Reading, to: Reading) -> Option<u64> {
 
 /// Reads both clocks several times and returns the tightest reading, to filter out preemption.
 fn reading() -> Reading {
-    let one = |_| {
+    let sample = |_| {
         let before = counter();
-        let at = Instant::now();
+        let instant = Instant::now();
         let width = counter().wrapping_sub(before);
-        (width, Reading { tick: before.wrapping_add(width / 2), at })
+        (width, Reading { tick: before.wrapping_add(width / 2), instant })
     };
-    (0..8).map(one).min_by_key(|(width, _)| *width).expect("eight readings").1
+    (0..8).map(sample).min_by_key(|(width, _)| *width).expect("eight readings").1
 }
 
 /// The system's monotonic clock, or the clock that replaces it on this thread. Never zero,
@@ -282,7 +283,7 @@ fn counter_is_usable() -> bool {
             IS_USABLE.store(1 + is_usable as u64, Ordering::Relaxed);
             is_usable
         }
-        known => known == 2,
+        cached => cached == 2,
     }
 }
 
@@ -339,9 +340,9 @@ mod tests {
         refine();
         // The inner and outer spans bracket the measured one, however long this thread is
         // preempted.
-        let (least, ours, most) = (inner.elapsed(), elapsed_ns(start), outer.elapsed());
+        let (least, measured, most) = (inner.elapsed(), elapsed_ns(start), outer.elapsed());
         let allowed = least.mul_f64(0.95)..most.mul_f64(1.05);
-        assert!(allowed.contains(&Duration::from_nanos(ours)), "{ours} ns is not in {allowed:?}");
+        assert!(allowed.contains(&Duration::from_nanos(measured)), "{measured} ns is not in {allowed:?}");
     }
 
     /// Simulates a 3 GHz counter that is read once per second. Returns whether each rate was
@@ -352,18 +353,18 @@ mod tests {
         rate: &mut u64,
         seconds: usize,
     ) -> Vec<bool> {
-        let second = |_| {
-            now.at += Duration::from_secs(1);
+        let run_one_second = |_| {
+            now.instant += Duration::from_secs(1);
             now.tick = now.tick.wrapping_add(3_000_000_000);
             *rate = calibration.update(*now, *rate);
             rate.abs_diff((1 << 32) / 3) < 10
         };
-        (0..seconds).map(second).collect()
+        (0..seconds).map(run_one_second).collect()
     }
 
     #[test]
     fn the_rate_survives_clock_jumps() {
-        let mut now = Reading { tick: 5, at: Instant::now() };
+        let mut now = Reading { tick: 5, instant: Instant::now() };
         let (mut calibration, mut rate) = (Calibration::from(now), 0);
         assert_eq!(run(&mut calibration, &mut now, &mut rate, 100), [true; 100]);
         // The machine was suspended, which the system clock does not count, or migrated to a host

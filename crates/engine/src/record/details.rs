@@ -35,8 +35,8 @@ const IS_HELD: Field = Field { shift: 31, width: 1 };
 const _: () = assert!(NAME_LEN.max() as usize > MAX_NAME_BYTES + 4);
 const _: () = assert!(HELP_LEN.max() as usize > MAX_HELP_BYTES + 4);
 
-/// The declaration of a `static` handle or the [`HeldSlot`] of any other, and the setters that were
-/// ignored.
+/// The declaration of a `static` handle or the [`HeldSlot`] of any other handle, and the setters
+/// that were ignored.
 #[repr(C, packed(4))]
 pub(super) struct Details {
     bits: u32,
@@ -132,7 +132,7 @@ impl Details {
 
     /// Returns a clone of the held slot, if there is one.
     pub(super) fn held(&self) -> Option<HeldSlot> {
-        // SAFETY: see `first`. The value that is made from the pointer is not dropped.
+        // SAFETY: see `first`. The value that is rebuilt from the pointer is not dropped.
         let borrow = || ManuallyDrop::new(unsafe { HeldSlot::from_raw(self.first.cast()) });
         (self.get(IS_HELD) == 1).then(|| HeldSlot::clone(&borrow()))
     }
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn long_text_is_cut_between_characters() {
+    fn long_text_is_truncated_at_a_character_boundary() {
         let text = "é".repeat(5_000).leak();
         let details = Details::declared(text, text);
         assert_eq!((details.name(), details.help()), (&text[..1_022], Some(&text[..8_190])));

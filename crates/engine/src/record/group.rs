@@ -13,9 +13,9 @@ use tachometer_kernel::record;
 /// thread learned of through a message while the group was open. For messages that are *sent*
 /// inside a group, see [`Snapshot::deferred_groups`](crate::Snapshot::deferred_groups).
 ///
-/// Every update that the thread makes while the group is open is part of it, also through a plain
-/// handle, which is slower than the group's methods. Groups nest: the inner one joins the outer
-/// one.
+/// Every update that the thread makes while the group is open is part of it, including updates
+/// through a plain handle, which are slower than the group's methods. Groups nest: the inner one
+/// joins the outer one.
 ///
 /// A gauge that is set in a group may be written only when the group closes. If several threads set
 /// the same gauge, close the group before releasing the lock that orders them. Additions to the
@@ -113,8 +113,8 @@ impl Group {
 impl Drop for Group {
     #[inline(always)]
     fn drop(&mut self) {
-        // SAFETY: it is dropped once, and the engine runs no code of the application while it has
-        // an `Access`.
+        // SAFETY: the group is dropped only once, and the engine runs no code of the application
+        // while it has an `Access`.
         unsafe { self.open.close() };
     }
 }

@@ -53,7 +53,7 @@ impl IgnoredSetters {
         static LOGGED: Mutex<BTreeSet<(&Location<'_>, String)>> = Mutex::new(BTreeSet::new());
         let Some(call) = self.last_call else { return };
         let is_new = {
-            // `fork` holds this lock, so a child never inherits the other one locked.
+            // `fork` holds this lock, so a child never inherits `LOGGED` locked.
             let _setup = locks::setup();
             lock(&LOGGED).insert((call, metric.to_owned()))
         };

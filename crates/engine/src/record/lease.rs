@@ -93,7 +93,7 @@ impl LeasedBuckets {
         let (detail, definition) = (AtomicU32::new(held.detail()), held.definition());
         LeasedBuckets {
             detail,
-            bounds: Bounds::of(definition),
+            bounds: Bounds::for_definition(definition),
             scale: definition.unit.divisor() as f64,
         }
     }

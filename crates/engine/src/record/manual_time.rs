@@ -20,10 +20,10 @@ static IS_USED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     /// This thread's installed clocks. The last one is in use.
-    static CLOCKS: RefCell<Vec<Rc<Installed>>> = const { RefCell::new(Vec::new()) };
+    static CLOCKS: RefCell<Vec<Rc<InstalledClock>>> = const { RefCell::new(Vec::new()) };
 }
 
-struct Installed {
+struct InstalledClock {
     now: Box<dyn Fn() -> Moment>,
     /// The number of samplers that were created under this clock.
     samplers: Cell<u64>,
@@ -60,7 +60,7 @@ struct Installed {
 /// counter to the system's monotonic clock, which is slower to read. A timer that is running on any
 /// thread at that moment measures a wrong duration.
 #[must_use = "the clock is removed when the guard is dropped"]
-pub struct TimerClock(Rc<Installed>);
+pub struct TimerClock(Rc<InstalledClock>);
 
 impl TimerClock {
     /// Makes the calling thread's timers read `now`, which returns the time since any fixed origin.
@@ -78,7 +78,7 @@ impl TimerClock {
         reset_sampled_timers();
         // Relaxed: only this thread depends on seeing it.
         IS_USED.store(true, Ordering::Relaxed);
-        let clock = Rc::new(Installed { now: Box::new(now), samplers: Cell::new(0) });
+        let clock = Rc::new(InstalledClock { now: Box::new(now), samplers: Cell::new(0) });
         CLOCKS.with_borrow_mut(|clocks| clocks.push(clock.clone()));
         TimerClock(clock)
     }
@@ -87,7 +87,7 @@ impl TimerClock {
 impl Drop for TimerClock {
     fn drop(&mut self) {
         // The list is already gone if this guard is in a thread-local that is destroyed later.
-        let _ = CLOCKS.try_with(|clocks| clocks.borrow_mut().retain(|it| !Rc::ptr_eq(it, &self.0)));
+        let _ = CLOCKS.try_with(|clocks| clocks.borrow_mut().retain(|clock| !Rc::ptr_eq(clock, &self.0)));
     }
 }
 
@@ -134,7 +134,7 @@ fn reset_sampled_timers() {
 
 /// Calls `f` with this thread's installed clock, if it has one.
 #[inline]
-fn with_installed<T>(f: impl FnOnce(&Installed) -> T) -> Option<T> {
+fn with_installed<T>(f: impl FnOnce(&InstalledClock) -> T) -> Option<T> {
     // Relaxed: see `with_wall_time`.
     if !IS_USED.load(Ordering::Relaxed) {
         return None;
@@ -156,8 +156,8 @@ pub(super) fn sampler_seed() -> u64 {
         hasher.write_u64(number);
         return hasher.finish();
     }
-    // madsim answers this from the simulation's generator. `RandomState` would also depend on the
-    // number of hash maps that the thread has created, including those of one-time setup.
+    // madsim serves this call from the simulation's generator. `RandomState` would also depend on
+    // the number of hash maps that the thread has created, including those of one-time setup.
     #[cfg(all(madsim, unix))]
     #[allow(unsafe_code)]
     {
@@ -189,7 +189,8 @@ impl TimerInstant {
     }
 }
 
-/// Returns the time since the Unix epoch, by this thread's [`TimerClock`] or else by the system's.
+/// Returns the time since the Unix epoch, from this thread's [`TimerClock`] if it has one, and
+/// otherwise from the system clock.
 pub fn wall_time() -> Duration {
     with_installed(|clock| (clock.now)().unix).unwrap_or_else(unix_now)
 }

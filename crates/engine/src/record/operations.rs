@@ -13,8 +13,8 @@ use tachometer_kernel::operations::{Table, Ticket};
 
 /// Tracks how many operations of one kind are in progress, and the age of the oldest.
 ///
-/// A [`Timer`](crate::Timer) records nothing until it stops, so it cannot show an operation that
-/// hangs. This type can.
+/// A [`Timer`](crate::Timer) records nothing until it stops, so it cannot reveal an operation that
+/// hangs. Use this type for that purpose.
 ///
 /// ```
 /// use std::time::Duration;
@@ -46,7 +46,7 @@ use tachometer_kernel::operations::{Table, Ticket};
 pub struct Operations(Arc<Table>);
 
 /// A tracker and the gauges that export it.
-struct Exported {
+struct ExportedTracker {
     name: String,
     operations: Operations,
     count: Gauge,
@@ -54,7 +54,7 @@ struct Exported {
     warning: Once,
 }
 
-impl Exported {
+impl ExportedTracker {
     fn update_gauges(&self) {
         let (reading, capacity) = (self.operations.0.read(), self.operations.0.capacity());
         let (count, untimed) = (reading.timed + reading.untimed, reading.untimed);
@@ -95,7 +95,7 @@ impl Operations {
         capacity: u16,
     ) -> Result<Operations, Error> {
         let gauge =
-            |suffix, about| registry.metric(format!("{name}_{suffix}"), format!("{help} {about}"));
+            |suffix, detail| registry.metric(format!("{name}_{suffix}"), format!("{help} {detail}"));
         let count = gauge("in_progress", "Number in progress.").gauge()?;
         let oldest_age =
             gauge("oldest_age_seconds", "Age of the oldest in progress; 0 if there is none.");
@@ -103,8 +103,8 @@ impl Operations {
         let exported = attached(registry, name, || {
             let operations = Operations::with_capacity(capacity);
             let (name, warning) = (name.to_owned(), Once::new());
-            let exported = Arc::new(Exported { name, operations, count, oldest_age, warning });
-            add_collector_of(registry, &exported, Exported::update_gauges);
+            let exported = Arc::new(ExportedTracker { name, operations, count, oldest_age, warning });
+            add_collector_of(registry, &exported, ExportedTracker::update_gauges);
             exported
         });
         Ok(exported.operations.clone())

@@ -17,27 +17,28 @@ pub struct OwnedTimer {
     start: Stamp,
 }
 
-/// A running timer of a series in a [`Family`](crate::Family). The series is created when the timer starts.
-/// If it is removed before the timer stops, it stays removed and nothing is recorded. If it has expired, it is created again,
-/// unless 1,024 or more series of the family were removed while the timer ran.
+/// A running timer of a series in a [`Family`](crate::Family). The series is created when the timer
+/// starts. If the series is removed before the timer stops, it stays removed and nothing is
+/// recorded. If the series has expired, it is created again, unless 1,024 or more series of the
+/// family were removed while the timer ran.
 ///
 /// It records its [duration](Histogram::record_duration) when it is stopped or dropped.
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct LookupTimer<'a, const N: usize> {
     /// `None` once the timer has stopped.
-    histogram: Option<Reserved<'a, N>>,
+    histogram: Option<ReservedSeries<'a, N>>,
     start: Stamp,
 }
 
 /// A series that a timer has created or found.
 #[derive(Debug)]
-struct Reserved<'a, const N: usize>(Lookup<'a, Histogram, N>, Reservation);
+struct ReservedSeries<'a, const N: usize> { lookup: Lookup<'a, Histogram, N>, reservation: Reservation }
 
-impl<const N: usize> Reserved<'_, N> {
+impl<const N: usize> ReservedSeries<'_, N> {
     #[inline]
     fn record_duration(self, duration: Duration) {
-        self.0.record_reserved(duration, self.1);
+        self.lookup.record_reserved(duration, self.reservation);
     }
 }
 
@@ -102,13 +103,13 @@ impl Histogram {
     /// # }
     /// ```
     pub fn time_future<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
-        Timed { future, histogram: Some(self.clone()), start: None }
+        TimedFuture { future, histogram: Some(self.clone()), start: None }
     }
 }
 
 pin_project_lite::pin_project! {
     /// The future of [`Histogram::time_future`]. An `async` block would store `future` twice.
-    struct Timed<F> {
+    struct TimedFuture<F> {
         #[pin]
         future: F,
         // `None` once the time has been recorded.
@@ -117,14 +118,14 @@ pin_project_lite::pin_project! {
         start: Option<Stamp>,
     }
 
-    impl<F> PinnedDrop for Timed<F> {
+    impl<F> PinnedDrop for TimedFuture<F> {
         fn drop(this: Pin<&mut Self>) {
             this.finish();
         }
     }
 }
 
-impl<F> Timed<F> {
+impl<F> TimedFuture<F> {
     fn finish(self: Pin<&mut Self>) {
         let this = self.project();
         if let Some((histogram, start)) = this.histogram.take().zip(this.start.take()) {
@@ -133,7 +134,7 @@ impl<F> Timed<F> {
     }
 }
 
-impl<F: Future> Future for Timed<F> {
+impl<F: Future> Future for TimedFuture<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
@@ -157,7 +158,7 @@ impl<'a, const N: usize> Lookup<'a, Histogram, N> {
     #[inline]
     pub fn start(self) -> LookupTimer<'a, N> {
         let reservation = self.reserve();
-        LookupTimer { histogram: Some(Reserved(self, reservation)), start: Stamp::now() }
+        LookupTimer { histogram: Some(ReservedSeries { lookup: self, reservation }), start: Stamp::now() }
     }
 
     /// Runs `f` and records its [duration](Histogram::record_duration).

@@ -104,18 +104,18 @@ impl<S: LabelEnum> Stages<S> {
     pub fn finish(&self, timer: StageTimer<S>, id: u64) -> Duration {
         let (total, nanos) = (self.total.as_ref(), &timer.nanos[..S::VALUES.len()]);
         let sum = nanos.iter().fold(0u64, |sum, nanos| sum.wrapping_add(*nanos));
-        let (all, group) = (S::ALL.iter().zip(nanos), group());
+        let (durations, group) = (S::ALL.iter().zip(nanos), group());
         match &self.stages {
             StageSeries::Histograms(family) => {
-                all.for_each(|(stage, nanos)| group.record(family.at(*stage), *nanos));
+                durations.for_each(|(stage, nanos)| group.record(family.at(*stage), *nanos));
             }
             StageSeries::Counters(family) => {
-                all.for_each(|(stage, nanos)| group.add(family.at(*stage), *nanos));
+                durations.for_each(|(stage, nanos)| group.add(family.at(*stage), *nanos));
             }
         }
         group.record(total, sum);
         drop(group);
-        // An operation of an unregistered series would take the place of one that can be shown.
+        // An operation of an unregistered series would displace an operation that can be reported.
         if self.slowest.admits(sum) && !self.held.as_ref().is_some_and(HeldSlot::is_unregistered) {
             self.slowest.offer(total.slot, id, timer.start, sum, nanos);
         }

@@ -171,41 +171,41 @@ impl Drop for SampledTimer<'_> {
 /// histogram.
 #[inline(always)]
 fn draw(slot: u32, one_in: u32) -> u32 {
-    let Some(skip) = sampling_word(slot) else { return 1 };
+    let Some(word) = sampling_word(slot) else { return 1 };
     // Relaxed, here and below: the word belongs to this thread and is not part of any cut.
-    let left = skip.load(Ordering::Relaxed);
-    if left as u32 > 1 {
-        skip.store(left - 1, Ordering::Relaxed);
+    let countdown = word.load(Ordering::Relaxed);
+    if countdown as u32 > 1 {
+        word.store(countdown - 1, Ordering::Relaxed);
         return 0;
     }
-    next_gap(slot, one_in, left)
+    next_gap(slot, one_in, countdown)
 }
 
 #[cold]
 #[inline(never)]
-fn next_gap(slot: u32, one_in: u32, left: u64) -> u32 {
+fn next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {
     // Countdowns outlive threads and histograms, so sampling would differ between two runs.
     if cfg!(madsim) || manual_time::is_installed() {
         return 1;
     }
-    let Some(skip) = sampling_word(slot) else { return 1 };
+    let Some(word) = sampling_word(slot) else { return 1 };
     // The gap must fit in the low 32 bits.
     let one_in = one_in.min(MAX_SAMPLE_EVERY);
     let n = u64::from(one_in);
-    let sampled = match left as u32 {
+    let weight = match countdown as u32 {
         // This thread's first call on this histogram is sampled only if the first gap is 1.
         0 => match first_gap(random(), n) {
             1 => one_in,
             gap => {
-                skip.store(n << 32 | (gap - 1), Ordering::Relaxed);
+                word.store(n << 32 | (gap - 1), Ordering::Relaxed);
                 return 0;
             }
         },
-        _ => (left >> 32) as u32,
+        _ => (countdown >> 32) as u32,
     };
     let gap = 1 + (random() >> 32) % (2 * n - 1);
-    skip.store(n << 32 | gap, Ordering::Relaxed);
-    sampled
+    word.store(n << 32 | gap, Ordering::Relaxed);
+    weight
 }
 
 /// Draws the first gap so that the first call is as likely to be sampled as any other. With gaps
@@ -213,9 +213,9 @@ fn next_gap(slot: u32, one_in: u32, left: u64) -> u32 {
 /// `(2N - k) / N(2N - 1)`. That is the distribution of the smaller of two distinct numbers from 1
 /// to 2N.
 pub(super) fn first_gap(random: u64, n: u64) -> u64 {
-    let one = (random >> 32) % (2 * n);
-    let other = u64::from(random as u32) % (2 * n - 1);
-    1 + one.min(if other < one { other } else { other + 1 })
+    let first = (random >> 32) % (2 * n);
+    let second = u64::from(random as u32) % (2 * n - 1);
+    1 + first.min(if second < first { second } else { second + 1 })
 }
 
 /// Returns the next number from a thread-local xorshift64 generator (Marsaglia 2003).

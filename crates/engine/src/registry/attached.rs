@@ -1,5 +1,5 @@
-//! State that collectors and adapters keep in a registry, so that registering one again finds what
-//! it registered before.
+//! State that collectors and adapters keep in a registry, so that a repeated registration finds the
+//! state of the first.
 
 use super::Registry;
 use std::any::{Any, TypeId};
@@ -25,17 +25,17 @@ pub fn attached<T: Any + Send + Sync>(
     make: impl FnOnce() -> T,
 ) -> Arc<T> {
     let key = (TypeId::of::<T>(), key.to_owned());
-    let find_or = |made: Option<&Arc<T>>| {
+    let find_or_insert = |new_value: Option<&Arc<T>>| {
         let _setup = locks::setup();
         let mut tables = registry.inner.lock();
         let attached = &mut registry.contents(&mut tables.scopes).attached;
-        let at = attached.binary_search_by(|(known, _)| known.cmp(&key));
-        if let Err(free) = at {
-            attached.insert(free, (key.clone(), made?.clone()));
+        let position = attached.binary_search_by(|(existing, _)| existing.cmp(&key));
+        if let Err(free) = position {
+            attached.insert(free, (key.clone(), new_value?.clone()));
         }
-        Some(attached[at.unwrap_or_else(|free| free)].1.clone())
+        Some(attached[position.unwrap_or_else(|free| free)].1.clone())
     };
-    let value = find_or(None).or_else(|| find_or(Some(&Arc::new(make()))));
+    let value = find_or_insert(None).or_else(|| find_or_insert(Some(&Arc::new(make()))));
     let value = value.expect("attached above");
     value.downcast().expect("the key includes the type")
 }

@@ -43,18 +43,18 @@ impl Registry {
             let reason = "it has no series: its label enum has no values".to_owned();
             return Err(Error::InvalidName { name: definition.name.clone(), reason });
         }
-        check_different(definition, &own)?;
+        check_distinct(definition, &own)?;
         let mut slots = locks::setup();
         let mut state = self.inner.lock();
         let labels: Vec<_> =
             own.iter().map(|own| state.labels.intern_in(&self.scope, own)).collect();
-        state.make_room(definition);
+        state.evict_conflicting(definition);
         for labels in &labels {
             state.evict(&definition.name, labels);
         }
         state.check(definition)?;
-        if let Some(found) = state.find(definition, &labels)? {
-            return Ok(found);
+        if let Some(existing) = state.find(definition, &labels)? {
+            return Ok(existing);
         }
         let allocation = Allocation::new(&mut slots, definition, labels.len())?;
         // Create the family only now, so that a failed allocation does not claim the name.
@@ -73,12 +73,12 @@ impl Registry {
     pub(super) fn own_labels<'a>(
         &self,
         own: impl Iterator<Item = (&'a str, &'a str)>,
-        of: &Definition,
+        definition: &Definition,
     ) -> Result<Vec<(&'a str, &'a str)>, Error> {
         let mut own: Vec<_> = own.collect();
-        check_and_sort(&self.scope, &mut own, of.kind)?;
+        check_and_sort(&self.scope, &mut own, definition.kind)?;
         own.retain(|(name, value)| {
-            !value.is_empty() || of.kind == Kind::StateSet && *name == of.name
+            !value.is_empty() || definition.kind == Kind::StateSet && *name == definition.name
         });
         Ok(own)
     }
@@ -104,7 +104,7 @@ impl Registry {
         own: Vec<(String, String)>,
         source: ValueSource,
     ) -> Result<(), Error> {
-        self.bind_one(definition, own, source, |found, _| match found {
+        self.bind_one(definition, own, source, |existing_source, _| match existing_source {
             ValueSource::Process(_) | ValueSource::One => Ok(()),
             _ => {
                 let existing = format!("{definition}, registered by the application");
@@ -113,25 +113,25 @@ impl Registry {
         })
     }
 
-    /// Registers one series without a slot. If the series is already registered, `found` determines
-    /// the result.
+    /// Registers one series without a slot. If the series is already registered, `on_existing`
+    /// determines the result.
     fn bind_one(
         &self,
         definition: &Definition,
         own: Vec<(String, String)>,
         source: ValueSource,
-        found: impl FnOnce(&ValueSource, &Labels) -> Result<(), Error>,
+        on_existing: impl FnOnce(&ValueSource, &Labels) -> Result<(), Error>,
     ) -> Result<(), Error> {
         definition.check()?;
         let own = self.own_labels(own.iter().map(borrowed), definition)?;
         let _setup = locks::setup();
         let mut state = self.inner.lock();
         let labels = state.labels.intern_in(&self.scope, &own);
-        state.make_room(definition);
+        state.evict_conflicting(definition);
         state.evict(&definition.name, &labels);
         let family = state.family(definition)?;
         if let Some(series) = family.live(&labels) {
-            return found(&series.source(), &labels);
+            return on_existing(&series.source(), &labels);
         }
         let registered = family.definition.clone();
         let contents = self.contents(&mut state.scopes);
@@ -163,8 +163,8 @@ impl Registry {
         }
     }
 
-    /// Keeps the series of `bound` from being unregistered. Returns `false` if that has just
-    /// happened.
+    /// Keeps the series of `bound` from being unregistered. Returns `false` if they were
+    /// unregistered in the meantime.
     fn pin(&self, bound: &HeldSlot) -> bool {
         let _setup = locks::setup();
         let _tables = self.inner.lock();
@@ -174,7 +174,7 @@ impl Registry {
         bound.owners().all(|registration| !registration.is(Flag::Ended))
     }
 
-    /// Slots for `len` series of a refused `static` handle.
+    /// Logs the refusal, and returns slots for the `len` series of a refused `static` handle.
     #[cold]
     pub(crate) fn reject(&self, definition: &Definition, len: usize, error: Error) -> HeldSlot {
         let refused = format!("the metric {:?} is refused: {error}", definition.name);
@@ -193,15 +193,15 @@ impl Registry {
         let mut table = locks::setup();
         let mut state = self.inner.lock();
         let class = class_of(definition);
-        let known = |r: &&Rejected| {
-            (&r.name, r.kind) == (&definition.name, definition.kind)
-                && r.bound.range().is_some_and(|l| l.class == class && l.len == len)
+        let is_same = |entry: &&Rejected| {
+            (&entry.name, entry.kind) == (&definition.name, definition.kind)
+                && entry.bound.range().is_some_and(|range| range.class == class && range.len == len)
         };
-        if let Some(known) = state.rejected.iter().find(known) {
-            return (known.bound.clone(), false);
+        if let Some(existing) = state.rejected.iter().find(is_same) {
+            return (existing.bound.clone(), false);
         }
-        let room = state.rejected.len() < MAX_REJECTED;
-        let range = room.then(|| table.allot(class, len).ok()).flatten();
+        let has_capacity = state.rejected.len() < MAX_REJECTED;
+        let range = has_capacity.then(|| table.allot(class, len).ok()).flatten();
         // Only the number of records is exported, so durations need no slots of their own.
         let counted = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
         let bound = match range {
@@ -209,10 +209,10 @@ impl Registry {
             None => HeldSlot::sink(counted),
         };
         // Handles that share a sink are exported together, under the name of the first.
-        let shares = |r: &Rejected| {
-            r.bound.range().is_none() && (r.kind == Kind::Histogram) == (class != Class::Scalar)
+        let shares_sink = |entry: &Rejected| {
+            entry.bound.range().is_none() && (entry.kind == Kind::Histogram) == (class != Class::Scalar)
         };
-        let is_new = range.is_some() || !state.rejected.iter().any(shares);
+        let is_new = range.is_some() || !state.rejected.iter().any(shares_sink);
         if is_new {
             let (name, kind) = (definition.name.clone(), definition.kind);
             state.rejected.push(Rejected { name, error, bound: bound.clone(), kind });
@@ -224,7 +224,7 @@ impl Registry {
 
 /// Checks that no two combinations of labels are equal, because two series would then be exported
 /// under the same labels.
-fn check_different(definition: &Definition, labels: &[Vec<(&str, &str)>]) -> Result<(), Error> {
+fn check_distinct(definition: &Definition, labels: &[Vec<(&str, &str)>]) -> Result<(), Error> {
     let mut sorted: Vec<_> = labels.iter().collect();
     sorted.sort();
     match sorted.windows(2).find(|pair| pair[0] == pair[1]) {

@@ -44,16 +44,16 @@ impl Registry {
         let family = &tables.families[&definition.name];
         let is_widened =
             (definition.kind, family.definition.kind) == (Kind::Counter, Kind::FloatCounter);
-        let shape = |of: &Definition| (of.unit.divisor(), of.precision, of.buckets);
-        let fits = (is_widened || definition.kind == family.definition.kind)
+        let shape = |metric: &Definition| (metric.unit.divisor(), metric.precision, metric.buckets);
+        let is_compatible = (is_widened || definition.kind == family.definition.kind)
             && shape(definition) == shape(&family.definition);
-        if !fits {
+        if !is_compatible {
             return false;
         }
         if let Some(live) = family.live(&labels) {
             let same = live.registration.borrowed().filter(|_| live.source().slot() == Some(slot));
             // Relaxed: it is used only under the registry's lock.
-            return same.map(|it| it.further_inclusions.fetch_add(1, Ordering::Relaxed)).is_some();
+            return same.map(|slots| slots.further_inclusions.fetch_add(1, Ordering::Relaxed)).is_some();
         }
         let borrowed = lend(&mut slots);
         if is_widened {
@@ -82,7 +82,7 @@ impl Registry {
         let cutter = locks::cutter();
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
-        if let Some(family) = tables.families.get_mut(name).filter(|it| can_widen(it)) {
+        if let Some(family) = tables.families.get_mut(name).filter(|family| can_widen(family)) {
             let widened = Definition { kind: Kind::FloatCounter, ..(*family.definition).clone() };
             family.definition = Arc::new(widened);
             for borrowed in family.all().filter_map(|series| series.registration.borrowed()) {
@@ -105,11 +105,11 @@ impl Registry {
         let Ok(own) = self.own_labels(labels, definition) else { return };
         self.inner.unregister(|tables, _| {
             let labels = tables.labels.intern_in(&self.scope, &own);
-            let series = tables.families.get(&definition.name).and_then(|it| it.live(&labels));
-            let Some(series) = series.filter(|it| it.source().slot() == Some(slot)) else { return };
+            let series = tables.families.get(&definition.name).and_then(|family| family.live(&labels));
+            let Some(series) = series.filter(|series| series.source().slot() == Some(slot)) else { return };
             let registration = series.registration.clone();
-            let further = registration.borrowed().map(|it| &it.further_inclusions);
-            if let Some(further) = further.filter(|it| it.load(Ordering::Relaxed) > 0) {
+            let further = registration.borrowed().map(|slots| &slots.further_inclusions);
+            if let Some(further) = further.filter(|count| count.load(Ordering::Relaxed) > 0) {
                 further.fetch_sub(1, Ordering::Relaxed);
                 return;
             }

@@ -135,14 +135,14 @@ impl Inner {
         if !self.had_collectors.load(Ordering::Relaxed) {
             return Vec::new();
         }
-        let (mut all, mut dead) = (Vec::new(), Vec::new());
+        let (mut live, mut dead) = (Vec::new(), Vec::new());
         let no_fork = locks::cutter();
         self.for_each(
             |tables| &mut tables.collectors,
             |id, hook| Some((id, hook.clone())),
             |(id, hook)| {
                 if hook.owner.as_ref().is_none_or(|owner| owner.strong_count() > 0) {
-                    all.push(hook)
+                    live.push(hook)
                 } else {
                     dead.push(id)
                 }
@@ -152,7 +152,7 @@ impl Inner {
         for id in dead {
             self.remove_collector(id);
         }
-        all
+        live
     }
 
     fn remove_collector(&self, id: u64) {
@@ -182,7 +182,7 @@ mod tests {
         let clock = ManualClock::at(Duration::ZERO);
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
         let calls = registry.gauge("calls", "Calls.").unwrap();
-        // It holds the registry, as one does that registers series.
+        // The owner holds the registry, as it must if it registers series.
         let owner = Arc::new((registry.clone(), calls));
         add_collector_of(&registry, &owner, |(_, calls): &(Registry, Gauge)| calls.add(1.0));
         registry.before_snapshots(|| ());

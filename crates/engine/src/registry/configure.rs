@@ -19,38 +19,38 @@ impl Registry {
         settings.check()?;
         let _setup = locks::setup();
         let mut state = self.inner.lock();
-        if state.settings.made == settings {
+        if state.settings.configured == settings {
             return Ok(());
         }
-        if let Some(name) = &state.settings.asked_by {
+        if let Some(name) = &state.settings.finalized_by {
             let reason = format!(
                 "{name} is already registered; configure the registry before registering any \
                  metric in it and before starting its engine"
             );
             return Err(Error::InvalidSetting { setting: "registry settings", reason });
         }
-        state.settings.made = settings;
+        state.settings.configured = settings;
         Ok(())
     }
 
-    /// Returns the precision of the metric `name`, whose own setting is `given`. The settings are
+    /// Returns the precision of the metric `name`, whose own setting is `explicit`. The settings are
     /// final after this call.
     pub(crate) fn precision_of(
         &self,
         kind: Kind,
         name: &str,
-        given: Option<Precision>,
+        explicit: Option<Precision>,
     ) -> Precision {
         if kind != Kind::Histogram {
-            return given.unwrap_or(Precision::Two);
+            return explicit.unwrap_or(Precision::Two);
         }
-        let settle = || {
+        let finalize = || {
             let _setup = locks::setup();
             let mut state = self.inner.lock();
-            state.settings.settle(name);
-            Box::new(state.settings.made.clone())
+            state.settings.finalize(name);
+            Box::new(state.settings.configured.clone())
         };
-        self.inner.final_settings.get_or_init(settle).of(name, given)
+        self.inner.final_settings.get_or_init(finalize).precision_for(name, explicit)
     }
 }
 
@@ -58,11 +58,11 @@ impl Registry {
 /// settings final.
 pub fn configured_family_limit(registry: &Registry) -> usize {
     let _setup = locks::setup();
-    registry.inner.lock().settings.made.family_limit
+    registry.inner.lock().settings.configured.family_limit
 }
 
-/// The bounds that the settings give the histogram `name`, if any.
+/// Returns the bounds that are configured for the histogram `name`, if any.
 pub fn configured_buckets(registry: &Registry, name: &str) -> Option<Buckets> {
     let _setup = locks::setup();
-    narrowest(&registry.inner.lock().settings.made.buckets, name)
+    narrowest(&registry.inner.lock().settings.configured.buckets, name)
 }

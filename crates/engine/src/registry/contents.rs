@@ -19,8 +19,8 @@ type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 #[derive(Debug)]
 pub(super) struct Contents {
     pub(super) scope: Arc<Scope>,
-    /// By ID. Members of families are not listed, and neither is anything in the scope without
-    /// labels, which cannot end.
+    /// Keyed by ID. Members of families are not listed. The scope without labels lists nothing,
+    /// because it cannot be unregistered.
     pub(super) registrations: SortedMap<u64, Weak<Registration>>,
     pub(super) families: Vec<Arc<Members>>,
     /// Keys in the registry's list of collectors.
@@ -39,9 +39,9 @@ impl Contents {
 /// The scopes of a registry that have any contents.
 #[derive(Debug, Default)]
 pub(super) struct Scopes {
-    /// The hash comes first, so that a search compares no strings on its way.
+    /// The hash comes first, so that a search compares strings only at its last step.
     pub(super) by_labels: BTreeMap<(u64, Labels), Contents>,
-    /// Each scope under the hash of each of its labels.
+    /// An index with one entry for each label of each scope, keyed by the label's hash.
     by_label: BTreeSet<(u64, Labels)>,
 }
 
@@ -67,7 +67,7 @@ impl Scopes {
         })
     }
 
-    /// Lets `remove` take something out of a scope. If that empties the scope, removes it and
+    /// Calls `remove` on the contents of a scope. If that empties the scope, removes it and
     /// returns it.
     ///
     /// The result must be dropped outside the locks, because attached values have destructors of
@@ -85,10 +85,10 @@ impl Scopes {
         (is_empty && !labels.is_empty()).then(|| self.remove(labels))?
     }
 
-    /// Takes a series that has expired out of its scope, which stays.
+    /// Removes an expired series from its scope. The scope is kept even if it becomes empty.
     pub(super) fn forget(&mut self, registration: &Registration) {
         if let Some(contents) =
-            registration.scope.as_ref().and_then(|it| self.by_labels.get_mut(&key_of(&it.labels)))
+            registration.scope.as_ref().and_then(|scope| self.by_labels.get_mut(&key_of(&scope.labels)))
         {
             contents.registrations.remove(&registration.id());
         }
@@ -103,17 +103,17 @@ impl Scopes {
 
     /// Removes and returns the scopes that have all of `labels`, which is not empty.
     pub(super) fn remove_within(&mut self, labels: &Labels) -> Vec<Contents> {
-        let with = |label: &(String, String)| {
+        let scopes_with = |label: &(String, String)| {
             let hash = hash_of(label);
             let from = self.by_label.range((hash, Labels::default())..);
             from.take_while(move |entry| entry.0 == hash).map(|entry| &entry.1)
         };
         // Advancing all lists together finds the shortest without reading the long ones.
-        let mut lists: Vec<_> = labels.iter().map(with).collect();
-        let rarest = (0..lists.len()).cycle().find(|&at| lists[at].next().is_none());
-        let candidates = rarest.into_iter().flat_map(|at| with(&labels[at]));
+        let mut lists: Vec<_> = labels.iter().map(scopes_with).collect();
+        let rarest = (0..lists.len()).cycle().find(|&index| lists[index].next().is_none());
+        let candidates = rarest.into_iter().flat_map(|index| scopes_with(&labels[index]));
         let has_all = |scope: &&Labels| labels.iter().all(|label| scope.contains(label));
-        let within: Vec<Labels> = candidates.filter(has_all).cloned().collect();
-        within.iter().filter_map(|scope| self.remove(scope)).collect()
+        let matching: Vec<Labels> = candidates.filter(has_all).cloned().collect();
+        matching.iter().filter_map(|scope| self.remove(scope)).collect()
     }
 }

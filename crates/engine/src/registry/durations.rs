@@ -39,7 +39,7 @@ impl Inner {
         definition: &Arc<Definition>,
         has_values: impl Fn(usize) -> bool,
     ) {
-        if !self.any_head(definition, |slot| has_values(second_of_pair(slot))) {
+        if !self.any_slot(definition, |slot| has_values(second_of_pair(slot))) {
             return;
         }
         let name = &definition.name;
@@ -47,13 +47,13 @@ impl Inner {
         let unit = if is_seconds { Unit::Nanoseconds } else { Unit::Billionths };
         let paired_definition = Arc::new(Definition { unit, ..(**definition).clone() });
         let mut tables = self.lock();
-        if !tables.families.get(name).is_some_and(|now| Arc::ptr_eq(&now.definition, definition)) {
+        if !tables.families.get(name).is_some_and(|family| Arc::ptr_eq(&family.definition, definition)) {
             return;
         }
         tables.paired.insert(name.clone(), Some(paired_definition));
         tables.edits.stop();
         drop(tables);
-        if self.any_head(definition, has_values) {
+        if self.any_slot(definition, has_values) {
             let message = format!(
                 "the histogram {name:?} has both integers and durations: its integers count as \
                  whole units, and its snapshots are in `Unit::{unit:?}` from now on; declare \
@@ -64,7 +64,7 @@ impl Inner {
     }
 
     /// Whether `test`, which runs outside the lock, accepts the slot of any series of a histogram.
-    fn any_head(&self, definition: &Arc<Definition>, test: impl Fn(usize) -> bool) -> bool {
+    fn any_slot(&self, definition: &Arc<Definition>, test: impl Fn(usize) -> bool) -> bool {
         let mut cursor = Cursor::new(definition.clone());
         let mut slots = [0; CHUNK];
         loop {

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use tachometer_model::Definition;
 use tachometer_model::layout::{Labels, ValueSource};
 
-/// The log has room for this many edits, plus half the series of its layout. With more, the next
-/// layout is built from scratch, which then costs about the same. That bounds the log if no
-/// snapshots are taken.
-const LEAST_ROOM: usize = 1 << 10;
+/// The log holds this many edits, plus half the number of series in its layout. With more edits,
+/// the next layout is built from scratch, which then costs about the same. That bounds the log if
+/// no snapshots are taken.
+const MIN_CAPACITY: usize = 1 << 10;
 
 /// The addition or removal of one series.
 #[derive(Debug)]
 pub(super) struct Edit {
-    /// For an addition, the definition that snapshots show.
+    /// For an addition, the definition that snapshots use.
     pub(super) definition: Arc<Definition>,
     pub(super) labels: Labels,
     pub(super) registration_id: u64,
@@ -22,7 +22,7 @@ pub(super) struct Edit {
 }
 
 impl Edit {
-    /// `with_durations` is the definition of a histogram that shows its [pair of
+    /// `with_durations` is the definition of a histogram that exports its [pair of
     /// slots](tachometer_model::durations).
     pub(super) fn add(
         definition: &Arc<Definition>,
@@ -52,16 +52,16 @@ impl Edit {
 /// The edits since a layout was started, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct EditLog {
-    /// The ID of that layout; `None` if edits are not being logged.
+    /// The ID of the layout; `None` if edits are not being logged.
     since: Option<u64>,
     edits: Vec<Edit>,
-    room: usize,
+    capacity: usize,
 }
 
 impl EditLog {
     pub(super) fn push(&mut self, edit: impl FnOnce() -> Edit) {
         match self.since {
-            Some(_) if self.edits.len() < self.room => self.edits.push(edit()),
+            Some(_) if self.edits.len() < self.capacity => self.edits.push(edit()),
             Some(_) => self.stop(),
             None => {}
         }
@@ -83,7 +83,7 @@ impl EditLog {
     pub(super) fn restart(&mut self, next: u64, series: usize) -> Option<(u64, Vec<Edit>)> {
         let last = std::mem::replace(
             self,
-            EditLog { since: Some(next), edits: Vec::new(), room: LEAST_ROOM + series / 2 },
+            EditLog { since: Some(next), edits: Vec::new(), capacity: MIN_CAPACITY + series / 2 },
         );
         Some((last.since?, last.edits))
     }

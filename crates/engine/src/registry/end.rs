@@ -133,8 +133,8 @@ impl HeldSlot {
 }
 
 impl Inner {
-    /// Calls `end` under the locks. Without an engine, no snapshot would ever remove what has
-    /// ended, so that is done at once.
+    /// Calls `end` under the locks. Without an engine, no snapshot would ever remove the ended
+    /// series, so they are removed immediately.
     pub(super) fn unregister<T>(&self, end: impl FnOnce(&mut Tables, &mut Removed) -> T) -> T {
         let mut removed = Removed::default();
         let setup = locks::setup();
@@ -158,8 +158,8 @@ impl Inner {
         self.lock().ended.len()
     }
 
-    /// Of the first `due` registrations that have ended, adds those that are waiting to the series
-    /// that is exported in their place.
+    /// Looks for waiting series among the first `due` ended registrations, and adds their values to
+    /// the exported series with the same labels.
     ///
     /// A counter or histogram can be registered and unregistered many times between two snapshots.
     /// One snapshot then shows the sum.
@@ -170,7 +170,7 @@ impl Inner {
             let mut tables = self.lock();
             for registration in tables.ended.range(start..due.min(start + CHUNK)) {
                 let family = tables.families.get(&registration.definition.name);
-                let Some(family) = family.filter(|it| !it.waiting.is_empty()) else { continue };
+                let Some(family) = family.filter(|family| !family.waiting.is_empty()) else { continue };
                 if registration.is(Flag::Superseded) {
                     continue;
                 }
@@ -179,11 +179,10 @@ impl Inner {
                     let exported = family
                         .series
                         .get(&Key::of(labels))
-                        .filter(|it| !Arc::ptr_eq(&it.registration, registration));
+                        .filter(|series| !Arc::ptr_eq(&series.registration, registration));
                     let Some(exported) = exported else { continue };
-                    if registration.must_follow(&exported.registration) {
-                        if let Some(own) = registration.borrowed() {
-                            own.is_deferred.store(true, Relaxed);
+                    if registration.needs_own_snapshot(&exported.registration) {
+                        if let Some(slots) = registration.borrowed() { slots.is_deferred.store(true, Relaxed);
                         }
                     } else if registration.definition.kind == Kind::Summary
                         && labels.get("quantile").is_some()
@@ -253,14 +252,14 @@ impl Tables {
             let family = self.families.get(&registration.definition.name);
             let families = family.into_iter().flat_map(|family| family.dynamic.values());
             for members in families {
-                members.dismiss(registration);
+                members.remove_members_of(registration);
             }
         }
-        self.end_alone(registration, removed)
+        self.end_non_member(registration, removed)
     }
 
     /// Like [`Tables::end`], for series that are not members of any family now.
-    pub(super) fn end_alone(
+    pub(super) fn end_non_member(
         &mut self,
         registration: &Arc<Registration>,
         removed: &mut Removed,
@@ -286,10 +285,10 @@ impl Tables {
         else {
             return;
         };
-        let more = self.final_quantiles.remove(&from.id());
-        match self.final_quantiles.get_mut(&to.id()).zip(more) {
-            Some((all, more)) => {
-                if let Some(value) = all.merge(&more) {
+        let later_values = self.final_quantiles.remove(&from.id());
+        match self.final_quantiles.get_mut(&to.id()).zip(later_values) {
+            Some((all, later_values)) => {
+                if let Some(value) = all.merge(&later_values) {
                     exported.set_number(value);
                 }
             }
@@ -314,7 +313,7 @@ impl Tables {
             self.ended.shrink_to(CHUNK);
         }
         for registration in &registrations {
-            if registration.borrowed().is_some_and(|it| it.is_deferred.swap(false, Relaxed)) {
+            if registration.borrowed().is_some_and(|slots| slots.is_deferred.swap(false, Relaxed)) {
                 self.ended.push_back(registration.clone());
                 continue;
             }
@@ -331,10 +330,10 @@ impl Tables {
 impl Registration {
     /// Whether the final value of this registration cannot be added to that of `exported`, and
     /// needs a snapshot of its own.
-    fn must_follow(&self, exported: &Registration) -> bool {
+    fn needs_own_snapshot(&self, exported: &Registration) -> bool {
         // The handles of a standalone series read the same totals, so they must not be modified.
-        let is_float = |it: &BorrowedSlots| *it.series().of() == Type::FloatCounter;
-        self.can_return()
+        let is_float = |slots: &BorrowedSlots| *slots.series().of() == Type::FloatCounter;
+        self.is_resumable()
             || exported.borrowed().is_some_and(|exported| {
                 exported.is_shared()
                     || self.borrowed().is_some_and(|own| is_float(own) != is_float(exported))

@@ -1,8 +1,8 @@
-//! Expiry of idle series: members of families, and those that an adapter holds.
+//! Expiry of idle series: members of families, and series that an adapter holds.
 //!
 //! After each cut, each series that can expire takes one [step](super::idle::Idle::step):
 //!
-//! When a series has been idle for its expiry time, its lease is revoked and it is *leaving*. If a
+//! When a series has been idle for its expiry time, its lease is revoked and it is *expiring*. If a
 //! settled cut that began after that has no new update, the lease ends and the series is removed.
 //! An update or a lookup in between keeps the series. [`tachometer_kernel::lease`] explains why
 //! nothing is lost.
@@ -27,12 +27,12 @@ impl Inner {
             |_, sweeper| sweeper.upgrade(),
             |sweeper| sweeper.sweep(generation),
         );
-        // Continue while it pays: the work is then proportional to the number of label sets that
-        // are freed.
+        // Continue only while pruning frees enough. The work is then proportional to the number of
+        // label sets that are freed.
         while self.lock().labels.prune() {}
     }
 
-    /// Calls `visit`, outside the lock, with the families of each scope that has asked for a sweep.
+    /// Calls `visit`, outside the lock, with the families of each scope that has requested a sweep.
     fn for_each_due_family(&self, mut visit: impl FnMut(&Members)) {
         let (mut start, mut due) = (Unbounded, Vec::new());
         loop {
@@ -80,7 +80,7 @@ pub fn unbind(
     if bound.registration().is(Flag::Ended) {
         return true;
     }
-    let Some(series) = family.and_then(|it| it.series.get(&Key::of(&labels))) else {
+    let Some(series) = family.and_then(|family| family.series.get(&Key::of(&labels))) else {
         return false;
     };
     // No new holder can be added while the lock is held.

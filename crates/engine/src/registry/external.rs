@@ -6,7 +6,7 @@
 //!
 //! The application's metrics take precedence. An external series is evicted if the application
 //! registers the same series, or the same name with a different definition. Its table detects this
-//! with [`Placed::is_evicted`].
+//! with [`ExternalHandle::is_evicted`].
 
 use super::held::Flag;
 use super::interner::Key;
@@ -30,7 +30,7 @@ pub(crate) struct NewSeries {
     pub(crate) external: ExternalSeries,
 }
 
-/// An external series that was left out.
+/// An external series that the registry refused.
 #[derive(Clone, Debug)]
 pub struct Refusal {
     /// The name of its metric.
@@ -41,7 +41,7 @@ pub struct Refusal {
     pub error: Error,
 }
 
-/// Why an external series was left out.
+/// Why an external series was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// Its name or a label breaks a rule or a limit.
@@ -58,12 +58,12 @@ pub enum Cause {
 
 /// A handle to an external series that has been added to a registry.
 #[derive(Debug)]
-pub(crate) struct Placed {
+pub(crate) struct ExternalHandle {
     labels: Labels,
     registration: Arc<Registration>,
 }
 
-impl Placed {
+impl ExternalHandle {
     /// Returns `true` if the registry has removed the series, because the application registered
     /// the same series or metric name.
     pub(crate) fn is_evicted(&self) -> bool {
@@ -75,11 +75,11 @@ impl Placed {
         &self.registration.definition
     }
 
-    /// Where the value of the series is.
+    /// Returns the location of the series' value.
     pub(crate) fn value(&self) -> Arc<ExternalSeries> {
         match self.registration.source(0) {
             ValueSource::External(external) => external,
-            _ => unreachable!("only external series are placed"),
+            _ => unreachable!("the handle refers to an external series"),
         }
     }
 }
@@ -89,10 +89,10 @@ impl Registry {
     /// result for each series in `added`.
     pub(crate) fn replace_external(
         &self,
-        removed: Vec<Placed>,
+        removed: Vec<ExternalHandle>,
         added: Vec<NewSeries>,
         set_values: impl FnOnce(),
-    ) -> Vec<Result<Placed, Refusal>> {
+    ) -> Vec<Result<ExternalHandle, Refusal>> {
         let check = |NewSeries { definition, labels, external }| {
             let all = super::inherited(&self.scope, &labels).chain(&labels).cloned().collect();
             match definition.check().and_then(|()| checked_labels(all, definition.kind)) {
@@ -105,11 +105,11 @@ impl Registry {
         let _cutter = locks::cutter();
         set_values();
         for placed in removed {
-            self.inner.lock().leave(&placed);
+            self.inner.lock().remove_external(&placed);
         }
-        let enter =
-            |(definition, labels, external)| self.inner.lock().enter(definition, labels, external);
-        checked.into_iter().map(|checked| checked.and_then(enter)).collect()
+        let insert_external =
+            |(definition, labels, external)| self.inner.lock().insert_external(definition, labels, external);
+        checked.into_iter().map(|checked| checked.and_then(insert_external)).collect()
     }
 
     /// Returns the definition of the metric `name`.
@@ -119,16 +119,16 @@ impl Registry {
     }
 
     /// Keeps the `values` behind a quantile until it is removed. The caller must end it.
-    pub(crate) fn keep_quantile(&self, placed: &Placed, values: FinalQuantile) {
+    pub(crate) fn keep_quantile(&self, placed: &ExternalHandle, values: FinalQuantile) {
         let _setup = locks::setup();
         self.inner.lock().final_quantiles.insert(placed.registration.id(), values);
     }
 
     /// [Ends](super::end) series whose page has their final values, and is not set again.
-    pub(crate) fn end_external(&self, all: &[Placed]) {
+    pub(crate) fn end_external(&self, all: &[ExternalHandle]) {
         self.inner.unregister(|tables, _| {
-            for one in all {
-                tables.push_ended(&one.registration);
+            for handle in all {
+                tables.push_ended(&handle.registration);
             }
         });
     }
@@ -150,12 +150,12 @@ impl Family {
     /// definition.
     ///
     /// This never depends on the series' value. A float counter that joins a counter of integers
-    /// shows its whole part.
+    /// is exported without its fraction.
     fn admits(&self, definition: &Definition) -> bool {
-        let known = &*self.definition;
+        let current = &*self.definition;
         let has_same_shape =
-            (known.unit, known.precision) == (definition.unit, definition.precision);
-        match (known.kind, definition.kind) {
+            (current.unit, current.precision) == (definition.unit, definition.precision);
+        match (current.kind, definition.kind) {
             (own, other) if is_counter(own) && is_counter(other) => true,
             // Programs may disagree about a metric's type, or omit it. These kinds are all floats,
             // so no value is lost.
@@ -163,12 +163,12 @@ impl Family {
                 Kind::FloatCounter | Kind::Gauge | Kind::Summary,
                 Kind::Counter | Kind::FloatCounter | Kind::Gauge | Kind::Summary,
             ) if self.is_external => true,
-            (Kind::Gauge, Kind::Gauge | Kind::Summary) => known.unit == definition.unit,
+            (Kind::Gauge, Kind::Gauge | Kind::Summary) => current.unit == definition.unit,
             (Kind::Histogram, Kind::Histogram) => has_same_shape,
             (Kind::FloatHistogram, Kind::FloatHistogram) => {
-                has_same_shape && known.bounds() == definition.bounds()
+                has_same_shape && current.bounds() == definition.bounds()
             }
-            (own, other) => own == other && known.unit == definition.unit,
+            (own, other) => own == other && current.unit == definition.unit,
         }
     }
 
@@ -178,39 +178,40 @@ impl Family {
 }
 
 impl Tables {
-    fn enter(
+    fn insert_external(
         &mut self,
         definition: Definition,
         labels: Labels,
         external: ExternalSeries,
-    ) -> Result<Placed, Refusal> {
+    ) -> Result<ExternalHandle, Refusal> {
         let refuse = |cause, existing: String| {
             let error =
                 Error::Conflict { existing, refused: format!("{definition}, from a source") };
             Refusal { name: definition.name.clone(), cause, error }
         };
         self.had_external = true;
-        while let Some(other) = self.obstacle(&definition) {
-            let known = other.definition.clone();
-            let is_whole = |it: &Definition| it.kind == Kind::FloatHistogram;
-            let is_part_of = |part: &Definition, whole: &Definition| {
-                is_whole(whole) && part.name.strip_suffix("_bucket") == Some(&whole.name)
+        while let Some(other) = self.conflicting_family(&definition) {
+            let current = other.definition.clone();
+            let is_float_histogram = |metric: &Definition| metric.kind == Kind::FloatHistogram;
+            let is_part_of = |part: &Definition, histogram: &Definition| {
+                is_float_histogram(histogram) && part.name.strip_suffix("_bucket") == Some(&histogram.name)
             };
-            // The table of an evicted histogram then finds the parts here, and publishes its own.
-            if other.is_external && (!other.has_live_series() || is_part_of(&definition, &known)) {
-                self.evict_family(&known.name);
+            // If a histogram is evicted by its `_bucket` series, its table then publishes it as
+            // separate series too.
+            if other.is_external && (!other.has_live_series() || is_part_of(&definition, &current)) {
+                self.evict_family(&current.name);
                 continue;
             }
             let can_split = other.is_external
-                && (is_whole(&known) && is_whole(&definition) || is_part_of(&known, &definition));
+                && (is_float_histogram(&current) && is_float_histogram(&definition) || is_part_of(&current, &definition));
             let cause = if can_split {
                 Cause::Bounds
-            } else if known.name == definition.name && can_reshape(&definition, &known) {
+            } else if current.name == definition.name && can_reshape(&definition, &current) {
                 Cause::Shape
             } else {
                 Cause::Conflict
             };
-            return Err(refuse(cause, known.to_string()));
+            return Err(refuse(cause, current.to_string()));
         }
         let labels = self.labels.intern(labels);
         let family = match self.families.get_mut(&definition.name) {
@@ -221,15 +222,15 @@ impl Tables {
                 family
             }
         };
-        let known = &family.definition;
+        let current = &family.definition;
         if family.live(&labels).is_some() {
-            return Err(refuse(Cause::Conflict, format!("{known} with the same labels")));
+            return Err(refuse(Cause::Conflict, format!("{current} with the same labels")));
         }
         // HDR buckets give the count at any bound, so each source gets the bounds that it exports.
-        let more = (family.is_external && known.kind == Kind::Histogram).then(|| {
-            tachometer_model::bounds::extended(known.buckets, definition.buckets, known.unit)
+        let extended_buckets = (family.is_external && current.kind == Kind::Histogram).then(|| {
+            tachometer_model::bounds::extended(current.buckets, definition.buckets, current.unit)
         });
-        let extended = more.flatten().map(|buckets| Definition { buckets, ..(**known).clone() });
+        let extended = extended_buckets.flatten().map(|buckets| Definition { buckets, ..(**current).clone() });
         let has_changed = extended.is_some();
         if let Some(extended) = extended {
             family.definition = Arc::new(extended);
@@ -241,18 +242,18 @@ impl Tables {
             self.edits.stop();
         }
         self.insert(&registration);
-        Ok(Placed { labels, registration })
+        Ok(ExternalHandle { labels, registration })
     }
 
     /// Returns the family whose name conflicts with an external series or with one of its samples.
-    fn obstacle(&self, definition: &Definition) -> Option<&Family> {
+    fn conflicting_family(&self, definition: &Definition) -> Option<&Family> {
         match self.families.get(&definition.name) {
             Some(family) => (!family.admits(definition)).then_some(family),
-            None => self.families.get(definition.claims().find_map(|it| self.claims.get(&it))?),
+            None => self.families.get(definition.claims().find_map(|claim| self.claims.get(&claim))?),
         }
     }
 
-    fn leave(&mut self, placed: &Placed) {
+    fn remove_external(&mut self, placed: &ExternalHandle) {
         self.remove(&placed.registration, &placed.labels);
         self.remove_family_if_unused(&placed.registration.definition.name);
     }
@@ -266,12 +267,12 @@ impl Tables {
         self.remove_family_if_unused(name);
     }
 
-    /// Makes room for a metric of the application: drops each external metric that has its name, or
-    /// one of the names of its series, and differs from it.
-    pub(crate) fn make_room(&mut self, definition: &Definition) {
-        // A family of the application has all its names already.
+    /// Evicts the external metrics that conflict with the application's metric `definition`: those
+    /// that use its name or the name of one of its series, and have a different definition.
+    pub(crate) fn evict_conflicting(&mut self, definition: &Definition) {
+        // An existing family of the application has already claimed all of its names.
         if !self.had_external
-            || self.families.get(&definition.name).is_some_and(|it| !it.is_external)
+            || self.families.get(&definition.name).is_some_and(|family| !family.is_external)
         {
             return;
         }
@@ -285,12 +286,12 @@ impl Tables {
         }
     }
 
-    /// Drops the series of these interned labels, if it is external or standalone.
+    /// Removes the series with the interned `labels`, if it is external or standalone.
     pub(crate) fn evict(&mut self, name: &str, labels: &Labels) {
         // The series that takes its place may be external too.
         while self.had_external
             && let Some(series) =
-                self.families.get(name).and_then(|it| it.series.get(&Key::of(labels)))
+                self.families.get(name).and_then(|family| family.series.get(&Key::of(labels)))
             && (series.is_external() || series.registration.borrowed().is_some())
         {
             self.remove(&series.registration.clone(), labels);

@@ -47,15 +47,15 @@ pub(super) struct Allocation {
 
 impl Allocation {
     /// Allocates the slots of `series` series. Float metrics are registered one series at a time.
-    pub(super) fn new(slots: &mut Slots, of: &Definition, series: usize) -> Result<Self, Full> {
-        let len = if of.kind == Kind::StateSet { 1 } else { series * width_of(of) };
-        let range = if is_float(of.kind) {
+    pub(super) fn new(slots: &mut Slots, definition: &Definition, series: usize) -> Result<Self, Full> {
+        let len = if definition.kind == Kind::StateSet { 1 } else { series * width_of(definition) };
+let range = if is_float(definition.kind) {
             slots.allot_float(len)
         } else {
-            slots.allot(class_of(of), len)
+            slots.allot(class_of(definition), len)
         }?;
         let detail =
-            if of.kind == Kind::FloatHistogram { allot_detail(slots, of) } else { NO_DETAIL };
+            if definition.kind == Kind::FloatHistogram { allot_detail(slots, definition) } else { NO_DETAIL };
         if detail != NO_DETAIL {
             slots.prepare_for(range);
         }
@@ -65,9 +65,9 @@ impl Allocation {
 
 /// Allocates the detail of a float histogram. Without it, the histogram still counts exactly at its
 /// bounds.
-pub(crate) fn allot_detail(slots: &mut Slots, of: &Definition) -> u32 {
-    let range = slots.allot_unprepared(Class::Histogram(of.precision.figures()), 1);
-    range.map_or(NO_DETAIL, |range| narrow(range.slot))
+pub(crate) fn allot_detail(slots: &mut Slots, definition: &Definition) -> u32 {
+    let range = slots.allot_unprepared(Class::Histogram(definition.precision.figures()), 1);
+    range.map_or(NO_DETAIL, |range| slot_to_u32(range.slot))
 }
 
 /// Releases a slot from [`allot_detail`].
@@ -89,7 +89,8 @@ pub(crate) struct Registration {
     id: [u8; 7],
     /// The definition that the slots were allocated for. It determines how they are written.
     pub(super) definition: Arc<Definition>,
-    /// The scope that it was registered through; `None` if it is not a registration of its own.
+    /// The scope that it was registered through; `None` for external, standalone and rejected
+    /// series, and for views of other registrations.
     pub(super) scope: Option<Arc<Scope>>,
     /// A set of [`Flag`]s. Relaxed: they are set and read under the registry's lock.
     flags: AtomicU8,
@@ -113,7 +114,7 @@ pub(super) enum Flag {
     Pinned = 2,
     /// A family with dynamic labels has one of its series as a member.
     Member = 4,
-    /// That family did not create the series.
+    /// The series is a member of a family that did not create it.
     Adopted = 8,
     /// A standalone series has [ended](super::borrowed::Ending) because its map was cleared.
     Cleared = 16,
@@ -142,17 +143,17 @@ enum Other {
     Owners(Box<[HeldSlot]>),
 }
 
-// Only the flags of a registration change, and a handle cannot reach the callback in one.
+// Only the flags of a registration change, and a handle cannot reach a registration's callback.
 impl UnwindSafe for Registration {}
 impl RefUnwindSafe for Registration {}
 
 impl Content {
     fn other(slot: usize, other: Other) -> Content {
-        Content::Other(narrow(slot), Box::new(other))
+        Content::Other(slot_to_u32(slot), Box::new(other))
     }
 }
 
-fn narrow(slot: usize) -> u32 {
+fn slot_to_u32(slot: usize) -> u32 {
     u32::try_from(slot).expect("slots fit 32 bits")
 }
 
@@ -295,11 +296,11 @@ impl Drop for HeldSlot {
     fn drop(&mut self) {
         // Every lookup in a float family creates a handle, so sweeps poll those series instead of
         // being notified.
-        let is_watched = is_float(self.registration.definition.kind);
-        let scope = self.registration.scope.as_ref().filter(|_| !is_watched).cloned();
+        let is_polled = is_float(self.registration.definition.kind);
+        let scope = self.registration.scope.as_ref().filter(|_| !is_polled).cloned();
         // SAFETY: the field is not used again.
         unsafe { ManuallyDrop::drop(&mut self.registration) };
-        // Afterwards, so that the sweep which this causes sees one holder less.
+        // Notify the scope after the drop, so that the resulting sweep sees one holder fewer.
         scope.inspect(|scope| scope.note_release());
     }
 }
@@ -321,10 +322,10 @@ impl HeldSlot {
         labels: &[Labels],
     ) -> HeldSlot {
         let content = match labels {
-            [one] if definition.kind == Kind::FloatHistogram => {
-                Content::other(range.slot, Other::Buckets(one.clone(), detail))
+            [single] if definition.kind == Kind::FloatHistogram => {
+                Content::other(range.slot, Other::Buckets(single.clone(), detail))
             }
-            [one] => Content::Series(narrow(range.slot), one.clone()),
+            [single] => Content::Series(slot_to_u32(range.slot), single.clone()),
             _ => Content::other(range.slot, Other::Several(labels.into())),
         };
         let registration =
@@ -358,10 +359,10 @@ impl HeldSlot {
         }
     }
 
-    /// The registration and the labels of the series in the first slot, which is not that of a
-    /// rejected metric.
+    /// The registration and the labels of the series in the first slot. The slot must not belong to
+    /// a rejected metric.
     pub(super) fn series(&self) -> (&Arc<Registration>, &Labels) {
-        let owner = self.owners().next().expect("there is at least one");
+        let owner = self.owners().next().expect("a held slot has an owner");
         let index = (self.slot() - owner.slot()) / width_of(&owner.definition);
         (owner, owner.labels().nth(index).expect("each slot has a series"))
     }
@@ -401,7 +402,7 @@ impl HeldSlot {
         &self.registration.definition
     }
 
-    /// The slots that were allocated for this; `None` for a sink and for slots of other
+    /// Returns the slots that this registration owns; `None` for a sink and for slots of other
     /// registrations.
     pub(crate) fn range(&self) -> Option<Range> {
         self.registration.range()
@@ -422,7 +423,7 @@ impl HeldSlot {
         }
     }
 
-    /// How a handle records in the slot.
+    /// Returns the route through which a handle records in the slot.
     pub(crate) fn route(&self) -> Route {
         let route = Route::new(self.slot(), DurationScale::of(self.definition()).0);
         if self.slot() == SINK { route.into_sink() } else { route }

@@ -49,14 +49,14 @@ pub trait Sweep: Send + Sync + fmt::Debug {
 
 /// How long a series has been idle.
 #[derive(Debug, Default)]
-// Each member of a family has one, next to some flags that can use its padding.
+// Packed, because each member of a family stores this next to flags that can use the padding.
 #[repr(Rust, packed)]
 pub struct Idle {
     /// The series' count at the last snapshot.
     value: u64,
-    /// When it was last in use; zero before its first generation.
+    /// When the series was last in use; zero before its first snapshot.
     active_ns: u64,
-    leaving: bool,
+    is_expiring: bool,
 }
 
 /// What to do with a series after a snapshot.
@@ -87,7 +87,7 @@ impl Idle {
 
     /// Cancels a pending expiry, because the series was looked up.
     pub fn keep(&mut self) {
-        self.leaving = false;
+        self.is_expiring = false;
     }
 
     /// Restarts the idle time at the next snapshot.
@@ -97,10 +97,10 @@ impl Idle {
 
     /// Returns `true` if the series has started to expire and has not been used since.
     pub fn is_leaving(&self) -> bool {
-        self.leaving
+        self.is_expiring
     }
 
-    /// Advances the expiry state after a snapshot. `used` says whether the series was used since
+    /// Advances the expiry state after a snapshot. `used` is whether the series was used since
     /// the previous snapshot. `is_due` receives the idle time and returns whether the series should
     /// expire.
     pub fn step(
@@ -115,12 +115,12 @@ impl Idle {
         self.active_ns = self.active_ns.min(now);
         if used || self.active_ns == 0 {
             self.active_ns = now;
-            return if std::mem::take(&mut self.leaving) { Step::Returns } else { Step::Stays };
+            return if std::mem::take(&mut self.is_expiring) { Step::Returns } else { Step::Stays };
         }
-        if self.leaving {
+        if self.is_expiring {
             return if generation.settled { Step::Goes } else { Step::Stays };
         }
-        self.leaving = is_due(Duration::from_nanos(now - self.active_ns));
-        if self.leaving { Step::Leaves } else { Step::Stays }
+        self.is_expiring = is_due(Duration::from_nanos(now - self.active_ns));
+        if self.is_expiring { Step::Leaves } else { Step::Stays }
     }
 }

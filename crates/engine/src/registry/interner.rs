@@ -6,10 +6,10 @@ use std::collections::hash_map::Entry;
 use std::hash::BuildHasher;
 use tachometer_model::layout::Labels;
 
-/// The most sets in a [`Bucket`]: the capacity of a hash table with 512 entries.
-const MOST_SETS: usize = 448;
+/// The maximum number of sets in a [`Bucket`]: the capacity of a hash table with 512 entries.
+const MAX_SETS: usize = 448;
 /// A bucket is not pruned on insertion before it has this many sets.
-const LEAST_SETS: usize = 14;
+const MIN_SETS: usize = 14;
 
 /// The address of an interned label set, as the key of a map whose value holds the set. Equal sets
 /// have the same address.
@@ -54,12 +54,12 @@ impl Interner {
             return self.sets.intern(own_hash, is_own, copy);
         }
         let hash = own_hash.wrapping_add(self.hash(scope.iter().map(borrowed)));
-        let is_all = |set: &Labels| {
+        let is_union = |set: &Labels| {
             set.len() == scope.len() + own.len()
                 && has_own(set)
                 && scope.iter().all(|label| set.contains(label))
         };
-        self.sets.intern(hash, is_all, || scope.union(&self.parts.intern(own_hash, is_own, copy)))
+        self.sets.intern(hash, is_union, || scope.union(&self.parts.intern(own_hash, is_own, copy)))
     }
 
     /// The sum of the hashes of the labels, so that the hash of a union follows from those of its
@@ -69,7 +69,7 @@ impl Interner {
     }
 
     /// Checks a few hundred sets, and drops those that nothing else refers to. Returns `true` if
-    /// that was at least an eighth of them.
+    /// more than an eighth of them were dropped.
     pub(super) fn prune(&mut self) -> bool {
         self.sets.prune_next() | self.parts.prune_next()
     }
@@ -89,10 +89,10 @@ pub(super) fn borrowed((name, value): &(String, String)) -> (&str, &str) {
 struct Sets {
     /// In ascending order of their hashes.
     buckets: Vec<Bucket>,
-    /// The lowest hash of each bucket after the first. They are apart from the buckets, so that a
-    /// search touches little memory.
+    /// The lowest hash of each bucket after the first. They are stored separately from the buckets,
+    /// so that a search touches little memory.
     starts: Vec<u64>,
-    /// The sets whose hash was taken by another.
+    /// The sets whose hash collides with that of another set.
     collisions: Vec<Labels>,
     /// The bucket that was pruned last after a snapshot.
     cursor: usize,
@@ -120,7 +120,7 @@ impl Bucket {
         let mut all: Vec<_> = self.by_hash.drain().collect();
         self.kept = all.len() / 2;
         let start = all.select_nth_unstable_by_key(self.kept, |(hash, _)| *hash).1.0;
-        let mut by_hash = HashMap::with_capacity_and_hasher(MOST_SETS, RandomState::default());
+        let mut by_hash = HashMap::with_capacity_and_hasher(MAX_SETS, RandomState::default());
         by_hash.extend(all.drain(self.kept..));
         self.by_hash.extend(all);
         (start, Bucket { kept: by_hash.len(), by_hash })
@@ -128,20 +128,20 @@ impl Bucket {
 }
 
 impl Sets {
-    /// Returns the set with this `hash` for which `is_it` returns `true`. If no set matches, adds
+    /// Returns the set with this `hash` for which `is_match` returns `true`. If no set matches, adds
     /// the one that `make` returns.
     fn intern(
         &mut self,
         hash: u64,
-        is_it: impl Fn(&Labels) -> bool,
+        is_match: impl Fn(&Labels) -> bool,
         make: impl FnOnce() -> Labels,
     ) -> Labels {
-        if let Some(shared) = self.collisions.iter().find(|set| is_it(set)) {
+        if let Some(shared) = self.collisions.iter().find(|set| is_match(set)) {
             return shared.clone();
         }
-        let at = self.bucket_of(hash);
-        let added = match self.buckets[at].by_hash.entry(hash) {
-            Entry::Occupied(shared) if is_it(shared.get()) => return shared.get().clone(),
+        let index = self.bucket_of(hash);
+        let added = match self.buckets[index].by_hash.entry(hash) {
+            Entry::Occupied(shared) if is_match(shared.get()) => return shared.get().clone(),
             Entry::Occupied(_) => {
                 let added = make();
                 self.collisions.push(added.clone());
@@ -149,13 +149,13 @@ impl Sets {
             }
             Entry::Vacant(free) => free.insert(make()).clone(),
         };
-        let bucket = &mut self.buckets[at];
-        if bucket.by_hash.len() >= (2 * bucket.kept).clamp(LEAST_SETS, MOST_SETS) {
+        let bucket = &mut self.buckets[index];
+        if bucket.by_hash.len() >= (2 * bucket.kept).clamp(MIN_SETS, MAX_SETS) {
             bucket.prune();
-            if bucket.kept > MOST_SETS * 3 / 4 {
+            if bucket.kept > MAX_SETS * 3 / 4 {
                 let (start, upper) = bucket.split();
-                self.starts.insert(at, start);
-                self.buckets.insert(at + 1, upper);
+                self.starts.insert(index, start);
+                self.buckets.insert(index + 1, upper);
             }
         }
         added
@@ -194,13 +194,13 @@ mod tests {
     }
 
     #[test]
-    fn sets_stay_shared_while_buckets_split_and_go() {
-        let (mut interner, none) = (Interner::default(), Labels::default());
+    fn sets_stay_shared_while_buckets_are_split_and_removed() {
+        let (mut interner, no_scope) = (Interner::default(), Labels::default());
         let intern = |interner: &mut Interner, id: usize| {
-            interner.intern_in(&none, &[("id", &id.to_string())])
+            interner.intern_in(&no_scope, &[("id", &id.to_string())])
         };
-        let mut all: Vec<_> = (0..10 * MOST_SETS).map(|id| intern(&mut interner, id)).collect();
-        assert!(interner.sets.buckets.iter().all(|it| it.by_hash.len() <= MOST_SETS));
+        let mut all: Vec<_> = (0..10 * MAX_SETS).map(|id| intern(&mut interner, id)).collect();
+        assert!(interner.sets.buckets.iter().all(|bucket| bucket.by_hash.len() <= MAX_SETS));
         for kept in [all.len(), 3] {
             all.truncate(kept);
             while interner.prune() {}
@@ -213,12 +213,12 @@ mod tests {
     }
 
     #[test]
-    fn sets_with_the_same_hash_stay_apart() {
+    fn sets_with_the_same_hash_stay_distinct() {
         let labels = |id: &str| Labels::from([("id".to_owned(), id.to_owned())]);
         let mut interner = Interner::default();
         let hash = interner.hash([("id", "b")].into_iter());
-        let at = interner.sets.bucket_of(hash);
-        interner.sets.buckets[at].by_hash.insert(hash, labels("a"));
+        let index = interner.sets.bucket_of(hash);
+        interner.sets.buckets[index].by_hash.insert(hash, labels("a"));
         let kept = interner.intern(labels("b"));
         assert_eq!((&kept, interner.prune()), (&labels("b"), true));
         assert_eq!(kept.address(), interner.intern(labels("b")).address());

@@ -34,8 +34,8 @@ pub(super) fn check_and_sort<S: AsRef<str> + Ord>(
         check_label_value(name.as_ref(), value.as_ref())?;
     }
     labels.sort_unstable();
-    for (at, (name, _)) in labels.iter().enumerate() {
-        let is_repeated = labels.get(at + 1).is_some_and(|next| next.0 == *name);
+    for (index, (name, _)) in labels.iter().enumerate() {
+        let is_repeated = labels.get(index + 1).is_some_and(|next| next.0 == *name);
         if is_repeated || scope.iter().any(|other| other.0 == name.as_ref()) {
             let reason = "the label occurs twice, counting constant labels".to_owned();
             return Err(Error::InvalidName { name: name.as_ref().to_owned(), reason });

@@ -1,6 +1,6 @@
 //! The series (*members*) of a family with dynamic labels, and how they are looked up.
 //!
-//! Updates find a [`Member`] in a lock-free table. Everything else about it is in a
+//! Updates find a [`Member`] in a lock-free table. The rest of a member's state is in a
 //! [`MemberState`], under a mutex. [`register`] creates a family, [`join`] adds members,
 //! [`sweep`] removes the idle ones, [`remove`] those that the application names, and [`overflow`]
 //! handles updates that exceed its limit.
@@ -58,12 +58,12 @@ pub(crate) struct Members {
     pub(crate) scale: DurationScale,
     limit: usize,
     expire_after: Option<Duration>,
-    /// The scope that it was registered through.
-    home: Arc<Scope>,
+    /// The scope that the family was registered through.
+    home_scope: Arc<Scope>,
     /// Whether a member may be due for removal even though the family has no expiry: [`NONE`] or
     /// [`SOME`]. Any other value means that all such members are held, so a sweep is needed only
     /// once [`Scope::releases`] differs from it.
-    departures: AtomicU64,
+    pending_removals: AtomicU64,
     removals: Removals,
     /// No member can join, and the overflow series is exported. Released after the last member was
     /// inserted.
@@ -72,8 +72,8 @@ pub(crate) struct Members {
     /// `is_full` was set.
     lacks_slots: AtomicBool,
     is_overflow_exported: AtomicBool,
-    /// Records went to the overflow series before it was exported.
-    unsettled: AtomicBool,
+    /// Updates went to the overflow series before it was exported.
+    is_export_pending: AtomicBool,
     /// A registration with other options was logged.
     warned: AtomicBool,
     entries: Mutex<MemberList>,
@@ -114,7 +114,8 @@ impl Hashed for Member {
 }
 
 impl Member {
-    /// Notes an update. The cut that waits for the update publishes this.
+    /// Marks the member as updated. The cut that waits for the update makes the flag visible to the
+    /// sweep.
     #[inline(always)]
     pub(crate) fn touch(&self) {
         if !self.is_touched.load(Ordering::Relaxed) {
@@ -146,10 +147,10 @@ struct MemberState {
     is_adopted: bool,
     /// The series joined after the family had overflowed, so the overflow series may have some of
     /// its updates.
-    is_late: bool,
+    joined_after_overflow: bool,
 }
 
-/// The special values of [`Members::departures`].
+/// The special values of [`Members::pending_removals`].
 const NONE: u64 = u64::MAX;
 const SOME: u64 = 0;
 
@@ -232,7 +233,7 @@ impl Members {
     /// Removes the members whose label `key` is `value`, once they have no handles and are no
     /// longer updated.
     pub(crate) fn forget(&self, key: &str, value: &str) {
-        let Some(nth) = self.keys.iter().position(|own| own == key) else { return };
+        let Some(nth) = self.keys.iter().position(|name| name == key) else { return };
         let Some(value) = self.encoding(nth).parse(value) else { return };
         let _setup = locks::setup();
         let mut entries = self.lock();
@@ -249,9 +250,9 @@ impl Members {
     /// Makes the next sweep look at every member.
     fn request_full_sweep(&self, entries: &mut MemberList) {
         entries.sweep_requests += 1;
-        // Relaxed: a sweep that misses it leaves it for the next one.
-        self.departures.store(SOME, Ordering::Relaxed);
-        self.home.request_sweep();
+        // Relaxed: if a sweep misses this store, the next sweep sees it.
+        self.pending_removals.store(SOME, Ordering::Relaxed);
+        self.home_scope.request_sweep();
     }
 }
 

@@ -1,9 +1,9 @@
 //! Registries, which map the names and labels of series to their slots.
 //!
 //! A registry is a namespace. All registries of a process share its shards, slots and cuts; tests
-//! and tenants get one of their own, and a program that does not care uses [`Registry::global`],
-//! where `static` handles register on first use. [`Registry::scope`] gives a view whose series all
-//! carry further constant labels.
+//! and tenants can create separate registries, and most programs use [`Registry::global`], where
+//! `static` handles register on first use. [`Registry::scope`] gives a view whose series all carry
+//! further constant labels.
 //!
 //! The modules form three layers, and none imports from a later layer:
 //!
@@ -138,7 +138,7 @@ impl Registry {
     ) -> Result<Registry, Error> {
         let mut all = self.scope.to_vec();
         all.extend(labels.into_iter().map(|(k, v)| (k.as_ref().to_owned(), v.as_ref().to_owned())));
-        // A scope may hold histograms too, so `le` is refused already here.
+        // A scope may hold histograms too, so the label `le` is rejected here.
         Ok(Registry { inner: self.inner.clone(), scope: checked_labels(all, Kind::Histogram)? })
     }
 
@@ -216,8 +216,8 @@ pub fn registry_id(registry: &Registry) -> u64 {
     })
 }
 
-/// Adds `bundle` to [`Registry::bundles`], unless it is there already or is one of tachometer's
-/// own.
+/// Adds `bundle` to [`Registry::bundles`], unless it is already listed or is one of tachometer's
+/// self-monitoring bundles.
 pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
     if bundle.prefix().starts_with("tachometer_")
         || registry.has_bundle(bundle.name(), bundle.prefix())

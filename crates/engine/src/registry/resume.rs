@@ -16,7 +16,7 @@
 use super::edits::Edit;
 use super::held::{Flag, next_registration_id};
 use super::interner::Key;
-use super::resumption::{has_fallen, is_below, labels_of};
+use super::resumption::{was_reset, is_below, labels_of};
 use super::scan::CHUNK;
 use super::{Inner, Kind, Registration, Tables};
 use crate::standalone::BorrowedSlots;
@@ -68,15 +68,15 @@ impl Inner {
         }
         drop(tables);
         if must_compare {
-            let counters = last.layout.families.iter().filter(|it| is_counter(it.definition.kind));
+            let counters = last.layout.families.iter().filter(|family| is_counter(family.definition.kind));
             for family in counters {
                 self.compare_counters(family, cutter, last);
             }
         }
         for start in (0..due).step_by(CHUNK) {
             let mut tables = self.lock();
-            for at in start..due.min(start + CHUNK) {
-                let ended = tables.ended[at].clone();
+            for index in start..due.min(start + CHUNK) {
+                let ended = tables.ended[index].clone();
                 tables.supersede(&ended, cutter);
             }
         }
@@ -88,21 +88,21 @@ impl Inner {
     fn compare_counters(&self, family: &FamilyLayout, cutter: &Cutter, last: &Columns) {
         let (name, kind) = (&family.definition.name, family.definition.kind);
         let is_widened =
-            self.lock().families.get(name).is_some_and(|it| it.definition.kind != kind);
-        let fell = |series: &SeriesLayout| {
-            let then = last.scalars[series.value];
+            self.lock().families.get(name).is_some_and(|family| family.definition.kind != kind);
+        let has_decreased = |series: &SeriesLayout| {
+            let previous = last.scalars[series.value];
             match (series.source.storage(), kind) {
-                (ValueSource::Cells(slot), Kind::Counter) => cutter.scalar(*slot) < then,
+                (ValueSource::Cells(slot), Kind::Counter) => cutter.scalar(*slot) < previous,
                 (ValueSource::Cells(slot), _) => {
-                    has_fallen(f64::from_bits(cutter.scalar(*slot)), f64::from_bits(then))
+                    was_reset(f64::from_bits(cutter.scalar(*slot)), f64::from_bits(previous))
                 }
                 (ValueSource::Integer { slot, .. }, _) => {
-                    has_fallen(cutter.scalar(*slot) as f64, f64::from_bits(then))
+                    was_reset(cutter.scalar(*slot) as f64, f64::from_bits(previous))
                 }
                 _ => false,
             }
         };
-        let changed = family.series.iter().filter(|series| is_widened || fell(series));
+        let changed = family.series.iter().filter(|series| is_widened || has_decreased(series));
         let changed: BTreeMap<_, _> =
             changed.map(|series| (series.registration_id, series)).collect();
         if changed.is_empty() {
@@ -111,10 +111,10 @@ impl Inner {
         let mut tables = self.lock();
         let all = tables.families.get(name).into_iter().flat_map(|family| family.series.values());
         let found = all
-            .filter_map(|it| Some((*changed.get(&it.registration.id())?, it.registration.clone())));
+            .filter_map(|series| Some((*changed.get(&series.registration.id())?, series.registration.clone())));
         let found: Vec<_> = found.collect();
         for (series, registration) in found {
-            if fell(series) {
+            if has_decreased(series) {
                 tables.restart(&registration);
             } else if let Some(borrowed) = registration.borrowed() {
                 borrowed.continue_from(final_state(kind, series, last));
@@ -125,19 +125,19 @@ impl Inner {
     /// Saves the final value, from `columns`, of each of the first `due` ended series that can be
     /// registered again. The caller holds the cutter's lock.
     pub(crate) fn keep_final_values(&self, due: usize, columns: &Columns) {
-        let (mut absent, mut names) = (BTreeMap::new(), BTreeSet::new());
+        let (mut resumable, mut names) = (BTreeMap::new(), BTreeSet::new());
         for start in (0..due).step_by(CHUNK) {
             let tables = self.lock();
             let ended = tables.ended.range(start..due.min(start + CHUNK));
-            for registration in ended.filter(|it| it.can_return()) {
+            for registration in ended.filter(|registration| registration.is_resumable()) {
                 names.insert(registration.definition.name.clone());
-                absent.insert(registration.id(), registration.clone());
+                resumable.insert(registration.id(), registration.clone());
             }
         }
         let families = columns.layout.families.iter();
-        for family in families.filter(|it| names.contains(&it.definition.name)) {
+        for family in families.filter(|family| names.contains(&family.definition.name)) {
             for series in &family.series {
-                let Some(ended) = absent.get(&series.registration_id) else { continue };
+                let Some(ended) = resumable.get(&series.registration_id) else { continue };
                 let last = final_state(family.definition.kind, series, columns);
                 self.lock().keep_final_value(ended, last);
             }
@@ -148,7 +148,7 @@ impl Inner {
 impl Registration {
     /// Whether this is an unregistered standalone counter or histogram that the application still
     /// holds, and so could register again.
-    pub(super) fn can_return(&self) -> bool {
+    pub(super) fn is_resumable(&self) -> bool {
         self.is(Flag::Excluded)
             && is_cumulative(self.definition.kind)
             && self.borrowed().is_some_and(BorrowedSlots::is_shared)
@@ -161,7 +161,7 @@ impl Tables {
         self.resumption.remember(ended, borrowed, last);
         // It may have been registered again already.
         let family = self.families.get(&ended.definition.name);
-        let waiting = family.into_iter().flat_map(|it| it.queue(labels_of(ended)).skip(1));
+        let waiting = family.into_iter().flat_map(|series| series.queue(labels_of(ended)).skip(1));
         for series in waiting {
             self.resumption.resume(&series.registration);
         }
@@ -183,7 +183,7 @@ impl Tables {
         let Some(family) = self.families.get(&registration.definition.name) else { return };
         let labels = labels_of(registration);
         let exported = family.series.get(&Key::of(labels));
-        let exported = exported.filter(|it| Arc::ptr_eq(&it.registration, registration));
+        let exported = exported.filter(|series| Arc::ptr_eq(&series.registration, registration));
         if let Some(series) = exported {
             self.edits.push(|| Edit::remove(labels, series));
         }
@@ -200,8 +200,8 @@ impl Tables {
         let Some(family) = self.families.get(&ended.definition.name) else { return };
         let labels = labels_of(ended);
         let next =
-            family.queue(labels).skip_while(|it| !Arc::ptr_eq(&it.registration, ended)).nth(1);
-        let Some(new) = next.and_then(|it| it.registration.borrowed()) else { return };
+            family.queue(labels).skip_while(|series| !Arc::ptr_eq(&series.registration, ended)).nth(1);
+        let Some(new) = next.and_then(|series| series.registration.borrowed()) else { return };
         if Arc::ptr_eq(old.series(), new.series())
             || ended.is(Flag::Cleared) && new.series().refills(old.series(), cutter)
         {

@@ -37,15 +37,15 @@ fn absent_key(registration: &Registration, borrowed: &BorrowedSlots) -> AbsentKe
 pub(super) fn is_below(series: &Series, bits: u64, predecessor: &Predecessor) -> bool {
     match predecessor.baseline {
         Some(Baseline::Integer(count)) => bits < count,
-        Some(Baseline::Count(count)) => has_fallen(series.of().number(bits), count),
+        Some(Baseline::Count(count)) => was_reset(series.of().number(bits), count),
         _ => false,
     }
 }
 
 /// Whether a float counter was reset. A change from NaN to a number counts, because only a reset
 /// can cause it.
-pub(super) fn has_fallen(now: f64, then: f64) -> bool {
-    now < then || then.is_nan() && !now.is_nan()
+pub(super) fn was_reset(current: f64, previous: f64) -> bool {
+    current < previous || previous.is_nan() && !current.is_nan()
 }
 
 impl Resumption {

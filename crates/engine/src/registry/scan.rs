@@ -1,7 +1,7 @@
 //! Reads a registry's tables in chunks, so that a registration waits for at most one chunk.
 //!
-//! The caller holds [`locks::cutter`](tachometer_kernel::locks::cutter), which keeps `fork` out
-//! while the registry is locked.
+//! The caller holds [`locks::cutter`](tachometer_kernel::locks::cutter), which blocks `fork` while
+//! the registry is locked.
 
 use super::interner::Key;
 use super::list::List;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
-/// The most entries that are processed in one hold of the registry's lock.
+/// The maximum number of entries that are processed each time the registry is locked.
 pub(super) const CHUNK: usize = 256;
 
 /// Returns the entries of `map` whose names come after `name`, or all of them.
@@ -38,7 +38,7 @@ pub(super) enum Progress {
 }
 
 impl Cursor {
-    /// A cursor before the first series of the family that has this very `definition`.
+    /// A cursor before the first series of the family whose definition is this same `Arc`.
     pub(super) fn new(definition: Arc<Definition>) -> Cursor {
         Cursor { definition, last: None }
     }

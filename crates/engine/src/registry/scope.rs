@@ -13,7 +13,7 @@ pub(super) struct Scope {
     /// own them.
     pub(super) owner: Weak<dyn Any + Send + Sync>,
     pub(super) labels: Labels,
-    /// Rises whenever a handle of the scope is dropped. Never zero.
+    /// Incremented whenever a handle of the scope is dropped. Never zero.
     releases: AtomicU64,
     /// Whether its families must be swept after the next cut.
     is_due: AtomicBool,
@@ -45,9 +45,9 @@ impl Scope {
         self.releases.load(Ordering::Acquire)
     }
 
-    /// Has the families of the scope swept after the next cut.
+    /// Requests a sweep of the scope's families after the next cut.
     pub(super) fn request_sweep(&self) {
-        // A swap, so that the sweep acquires the reasons of all threads that asked for it.
+        // Use a swap, so that the sweep synchronizes with every thread that requested it.
         self.is_due.swap(true, Ordering::Release);
     }
 

@@ -29,7 +29,7 @@ impl Series {
         matches!(self.source(), ValueSource::External(..))
     }
 
-    /// The source in a layout, where a histogram that `has_durations` shows its pair of slots.
+    /// The source in a layout, where a histogram that `has_durations` exports its pair of slots.
     pub(super) fn layout_source(&self, has_durations: bool) -> ValueSource {
         match self.source() {
             ValueSource::Head(slot) if has_durations => ValueSource::Pair(slot),

@@ -97,23 +97,23 @@ impl RegistrySettings {
             check_pattern(pattern)?;
             tachometer_model::definition::check_buckets(*buckets, pattern)?;
         }
-        let most = MAX_FAMILY_LIMIT;
-        if (1..=most).contains(&self.family_limit) {
+        let max = MAX_FAMILY_LIMIT;
+        if (1..=max).contains(&self.family_limit) {
             return Ok(());
         }
-        let reason = format!("{} is not between 1 and {most}", self.family_limit);
+        let reason = format!("{} is not between 1 and {max}", self.family_limit);
         Err(Error::InvalidSetting { setting: "family_limit", reason })
     }
 
-    pub(super) fn of(&self, name: &str, given: Option<Precision>) -> Precision {
-        narrowest(&self.by_name, name).or(given).unwrap_or(self.precision)
+    pub(super) fn precision_for(&self, name: &str, explicit: Option<Precision>) -> Precision {
+        narrowest(&self.by_name, name).or(explicit).unwrap_or(self.precision)
     }
 }
 
 /// The value of the narrowest pattern that matches `name`.
 pub(super) fn narrowest<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Option<T> {
     let rank = |(pattern, value): &(String, T)| match pattern.strip_suffix('*') {
-        Some(beginning) if name.starts_with(beginning) => Some((beginning.len(), *value)),
+        Some(prefix) if name.starts_with(prefix) => Some((prefix.len(), *value)),
         None if pattern == name => Some((usize::MAX, *value)),
         _ => None,
     };
@@ -127,8 +127,8 @@ pub fn check_settings(settings: &RegistrySettings) -> Result<(), Error> {
 
 /// Checks a pattern of [`RegistrySettings::precision_of`].
 pub fn check_pattern(pattern: &str) -> Result<(), Error> {
-    let beginning = pattern.strip_suffix('*');
-    if beginning == Some("") || check_metric_name(beginning.unwrap_or(pattern)).is_ok() {
+    let prefix = pattern.strip_suffix('*');
+    if prefix == Some("") || check_metric_name(prefix.unwrap_or(pattern)).is_ok() {
         return Ok(());
     }
     let reason = format!(
@@ -140,18 +140,18 @@ pub fn check_pattern(pattern: &str) -> Result<(), Error> {
 /// The settings of a registry, and the metric that has made them final.
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
-    pub(super) made: RegistrySettings,
-    pub(super) asked_by: Option<String>,
+    pub(super) configured: RegistrySettings,
+    pub(super) finalized_by: Option<String>,
 }
 
 impl Settings {
     pub(crate) fn family_limit(&mut self, name: &str) -> usize {
-        self.settle(name);
-        self.made.family_limit
+        self.finalize(name);
+        self.configured.family_limit
     }
 
-    pub(super) fn settle(&mut self, name: &str) {
-        self.asked_by.get_or_insert_with(|| name.to_owned());
+    pub(super) fn finalize(&mut self, name: &str) {
+        self.finalized_by.get_or_insert_with(|| name.to_owned());
     }
 }
 
@@ -160,18 +160,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_narrowest_pattern_holds_and_the_program_goes_before_the_default() {
+    fn the_narrowest_pattern_overrides_the_metric_which_overrides_the_default() {
         let settings = RegistrySettings::new()
             .precision(Precision::Three)
             .precision_of("raft_*", Precision::One)
             .precision_of("raft_log_*", Precision::Two)
             .precision_of("raft_log_entries", Precision::Three)
             .precision_of("raft_*", Precision::One);
-        assert_eq!(settings.of("raft_commit", Some(Precision::Three)), Precision::One);
-        assert_eq!(settings.of("raft_log_bytes", None), Precision::Two);
-        assert_eq!(settings.of("raft_log_entries", None), Precision::Three);
-        assert_eq!(settings.of("draft_log", Some(Precision::One)), Precision::One);
-        assert_eq!(settings.of("other", None), Precision::Three);
+        assert_eq!(settings.precision_for("raft_commit", Some(Precision::Three)), Precision::One);
+        assert_eq!(settings.precision_for("raft_log_bytes", None), Precision::Two);
+        assert_eq!(settings.precision_for("raft_log_entries", None), Precision::Three);
+        assert_eq!(settings.precision_for("draft_log", Some(Precision::One)), Precision::One);
+        assert_eq!(settings.precision_for("other", None), Precision::Three);
     }
 
     #[test]

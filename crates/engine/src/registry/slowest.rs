@@ -55,14 +55,14 @@ pub(crate) struct SlowestTables(Vec<Arc<Slowest>>);
 
 impl SlowestTables {
     /// Returns the table of the histogram `name`, and creates it if necessary.
-    pub(super) fn of(&mut self, name: &str, stages: &[&str]) -> Result<Arc<Slowest>, Error> {
-        if let Some(known) = self.0.iter().find(|known| known.metric.name == name) {
-            if known.metric.stages == stages {
-                return Ok(known.clone());
+    pub(super) fn get_or_create(&mut self, name: &str, stages: &[&str]) -> Result<Arc<Slowest>, Error> {
+        if let Some(existing) = self.0.iter().find(|existing| existing.metric.name == name) {
+            if existing.metric.stages == stages {
+                return Ok(existing.clone());
             }
             let reason = format!(
                 "{name} already has the stages {:?}; use the same stages for all series of a metric",
-                known.metric.stages
+                existing.metric.stages
             );
             return Err(Error::InvalidSetting { setting: "stages", reason });
         }
@@ -86,7 +86,8 @@ impl SlowestTables {
     }
 }
 
-/// The operations that were taken out of the tables. They have no labels yet.
+/// The operations that were drained from the tables, and the time of the drain if there are any.
+/// They have no labels yet.
 #[derive(Debug)]
 pub(crate) struct DrainedOperations(Vec<(Arc<StagedMetric>, Vec<Record>)>, Option<Stamp>);
 
@@ -120,10 +121,10 @@ impl DrainedOperations {
         let mut found = Vec::new();
         for (metric, records) in taken {
             let families = &layout.families;
-            let at = families.binary_search_by(|family| family.definition.name.cmp(&metric.name));
-            for series in at.iter().flat_map(|at| &families[*at].series) {
+            let index = families.binary_search_by(|family| family.definition.name.cmp(&metric.name));
+            for series in index.iter().flat_map(|index| &families[*index].series) {
                 let slot = series.source.slot().map(|slot| slot as u64);
-                for [_, id, start, nanos @ ..] in records.iter().filter(|it| Some(it[0]) == slot) {
+                for [_, id, start, nanos @ ..] in records.iter().filter(|record| Some(record[0]) == slot) {
                     let age = Duration::from_nanos(now.ns_since(Stamp::from_bits(*start)));
                     let parts = SlowOperationParts {
                         metric: metric.clone(),

@@ -6,21 +6,21 @@
 
 use std::ops::Index;
 
-/// The most entries in a list.
-const MOST_ENTRIES: usize = if cfg!(test) { 4 } else { 64 };
+/// The maximum number of entries in a list.
+const MAX_ENTRIES: usize = if cfg!(test) { 4 } else { 64 };
 /// A list grows by at most this many entries at a time.
-const STEP: usize = MOST_ENTRIES.div_ceil(8);
+const STEP: usize = MAX_ENTRIES.div_ceil(8);
 
 #[derive(Debug)]
 pub(crate) struct SortedMap<K, V> {
-    /// In ascending order. None is empty.
+    /// In ascending order. No list is empty.
     lists: Vec<List<K, V>>,
     len: usize,
 }
 
 #[derive(Debug)]
 struct List<K, V> {
-    /// Separates it from the list before it: lower keys belong there. Unused in the first list.
+    /// The lowest key that belongs to this list. Unused in the first list.
     start: K,
     entries: Vec<(K, V)>,
 }
@@ -46,7 +46,7 @@ impl<K: Copy + Ord, V> SortedMap<K, V> {
         let list = if last.start <= *key {
             others.len()
         } else {
-            others.get(1..).map_or(0, |it| it.partition_point(|list| list.start <= *key))
+            others.get(1..).map_or(0, |lists| lists.partition_point(|list| list.start <= *key))
         };
         let entries = &self.lists[list].entries;
         match entries.last() {
@@ -56,13 +56,13 @@ impl<K: Copy + Ord, V> SortedMap<K, V> {
     }
 
     pub(super) fn get(&self, key: &K) -> Option<&V> {
-        let (list, at) = self.search(key);
-        at.ok().map(|at| &self.lists[list].entries[at].1)
+        let (list, position) = self.search(key);
+        position.ok().map(|position| &self.lists[list].entries[position].1)
     }
 
     pub(super) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        let (list, at) = self.search(key);
-        at.ok().map(|at| &mut self.lists[list].entries[at].1)
+        let (list, position) = self.search(key);
+        position.ok().map(|position| &mut self.lists[list].entries[position].1)
     }
 
     /// Adds an entry, or replaces its value.
@@ -70,31 +70,31 @@ impl<K: Copy + Ord, V> SortedMap<K, V> {
         if self.lists.is_empty() {
             self.lists = vec![List { start: key, entries: Vec::new() }];
         }
-        let (list, at) = self.search(&key);
+        let (list, position) = self.search(&key);
         let entries = &mut self.lists[list].entries;
-        let at = match at {
-            Ok(at) => return entries[at].1 = value,
-            Err(at) => at,
+        let position = match position {
+            Ok(position) => return entries[position].1 = value,
+            Err(position) => position,
         };
-        if entries.len() == MOST_ENTRIES {
+        if entries.len() == MAX_ENTRIES {
             // A key at the end is probably followed by higher ones, so the list can stay almost
             // full.
-            let upper = entries.split_off(at.clamp(MOST_ENTRIES / 2, MOST_ENTRIES - 1));
+            let upper = entries.split_off(position.clamp(MAX_ENTRIES / 2, MAX_ENTRIES - 1));
             entries.shrink_to_fit();
             self.lists.insert(list + 1, List { start: upper[0].0, entries: upper });
             return self.insert(key, value);
         }
         if entries.len() == entries.capacity() {
-            entries.reserve_exact(entries.len().clamp(1, STEP).min(MOST_ENTRIES - entries.len()));
+            entries.reserve_exact(entries.len().clamp(1, STEP).min(MAX_ENTRIES - entries.len()));
         }
-        entries.insert(at, (key, value));
+        entries.insert(position, (key, value));
         self.len += 1;
     }
 
     pub(super) fn remove(&mut self, key: &K) -> Option<V> {
-        let (list, Ok(at)) = self.search(key) else { return None };
+        let (list, Ok(position)) = self.search(key) else { return None };
         let entries = &mut self.lists[list].entries;
-        let (_, value) = entries.remove(at);
+        let (_, value) = entries.remove(position);
         if entries.is_empty() {
             self.lists.remove(list);
         } else if entries.capacity() - entries.len() > STEP {
@@ -114,9 +114,9 @@ impl<K: Copy + Ord, V> SortedMap<K, V> {
 
     /// The entries whose keys are above `key`, or all of them, in ascending order.
     pub(super) fn after_mut(&mut self, key: Option<K>) -> impl Iterator<Item = (K, &mut V)> {
-        let (list, at) = key.map_or((0, Err(0)), |key| self.search(&key));
+        let (list, position) = key.map_or((0, Err(0)), |key| self.search(&key));
         let entries = self.lists[list..].iter_mut().flat_map(|list| &mut list.entries);
-        entries.skip(at.map_or_else(|free| free, |at| at + 1)).map(|(key, value)| (*key, value))
+        entries.skip(position.map_or_else(|free| free, |position| position + 1)).map(|(key, value)| (*key, value))
     }
 }
 
@@ -136,7 +136,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_behaves_like_a_btree_map(
+        fn sorted_map_behaves_like_a_btree_map(
             steps in prop::collection::vec((any::<bool>(), 0..40_u8, 0..40_u8), 0..200),
         ) {
             let (mut map, mut model) = (SortedMap::default(), BTreeMap::new());
@@ -151,7 +151,7 @@ mod tests {
                 prop_assert!(map.values().eq(model.values()));
                 let later = model.range_mut(other + 1..).map(|(key, value)| (*key, value));
                 prop_assert!(map.after_mut(Some(other)).eq(later));
-                prop_assert!(map.lists.iter().all(|list| list.entries.len() <= MOST_ENTRIES));
+                prop_assert!(map.lists.iter().all(|list| list.entries.len() <= MAX_ENTRIES));
             }
         }
     }

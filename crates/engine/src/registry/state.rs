@@ -114,8 +114,7 @@ pub(crate) struct Family {
     /// The series that snapshots include. An ended series stays until its final value has been
     /// published.
     pub(crate) series: SortedMap<Key, Series>,
-    /// The series that were registered, oldest first, while one of the same labels had ended and
-    /// was still exported.
+    /// The series that wait for an ended series with the same labels to be removed, oldest first.
     pub(super) waiting: BTreeMap<Key, Vec<Series>>,
     /// Its families with dynamic labels, by scope.
     pub(super) dynamic: SortedMap<Key, Arc<Members>>,
@@ -124,7 +123,7 @@ pub(crate) struct Family {
 }
 
 impl Family {
-    /// All series, including those that wait.
+    /// All series, including the waiting series.
     pub(super) fn all(&self) -> impl Iterator<Item = &Series> {
         self.series.values().chain(self.waiting.values().flatten())
     }
@@ -161,7 +160,7 @@ impl HeldSlot {
 
 impl Inner {
     pub(crate) fn lock(&self) -> Held<'_, Tables> {
-        let _turn = lock(&self.turnstile);
+        let _turnstile = lock(&self.turnstile);
         lock(&self.state)
     }
 
@@ -169,7 +168,7 @@ impl Inner {
     /// necessary.
     pub(crate) fn slowest_of(&self, name: &str, stages: &[&str]) -> Result<Arc<Slowest>, Error> {
         let _setup = locks::setup();
-        self.lock().slowest.of(name, stages)
+        self.lock().slowest.get_or_create(name, stages)
     }
 
     /// Marks the registry as served by an engine of fork generation `generation`. Returns the
@@ -209,7 +208,7 @@ impl Inner {
 
 impl Tables {
     pub(super) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
-        self.bundles.iter().any(|known| (known.name(), known.prefix()) == (name, prefix))
+        self.bundles.iter().any(|bundle| (bundle.name(), bundle.prefix()) == (name, prefix))
     }
 
     /// Checks that `definition` does not conflict with a registered family.
@@ -255,8 +254,8 @@ impl Tables {
         family
     }
 
-    /// Frees the name of a family without series, unless some may still join, so that short-lived
-    /// names do not accumulate.
+    /// Frees the name of a family without series, unless a dynamic family may still add series, so
+    /// that short-lived names do not accumulate.
     pub(super) fn remove_family_if_unused(&mut self, name: &str) {
         let is_unused = |family: &Family| family.series.is_empty() && family.dynamic.is_empty();
         if !self.families.get(name).is_some_and(is_unused) {
@@ -270,29 +269,30 @@ impl Tables {
         }
     }
 
-    /// The series of the interned `labels`, if they are registered, in neighbouring slots.
+    /// Returns the series of the interned `labels` if they are registered. It is an error if they
+    /// are not all in consecutive slots.
     pub(super) fn find(
         &self,
         definition: &Definition,
         labels: &[Labels],
     ) -> Result<Option<HeldSlot>, Error> {
         let Some(family) = self.families.get(&definition.name) else { return Ok(None) };
-        let found: Vec<_> = labels.iter().filter_map(|l| family.live(l)).collect();
+        let found: Vec<_> = labels.iter().filter_map(|labels| family.live(labels)).collect();
         if found.is_empty() {
             return Ok(None);
         }
-        let slots: Vec<_> = found.iter().filter_map(|s| s.source().slot()).collect();
+        let slots: Vec<_> = found.iter().filter_map(|series| series.source().slot()).collect();
         let width = DurationScale::of(definition).width();
         let expected = |index| ValueSource::nth(definition.kind, slots[0], index * width);
         let mut sources = found.iter().map(|series| series.source()).enumerate();
-        let mut whole = slots.len() == labels.len()
+        let mut is_complete = slots.len() == labels.len()
             && (definition.kind == Kind::FloatHistogram
                 || sources.all(|(index, source)| source.is_same(&expected(index))));
         if definition.kind == Kind::StateSet {
             // A subset of another set's states is a conflict.
-            whole &= found[0].registration.labels().count() == labels.len();
+            is_complete &= found[0].registration.labels().count() == labels.len();
         }
-        if !whole {
+        if !is_complete {
             let existing = format!(
                 "{definition}, with some series registered individually, with a callback, or with other states"
             );
@@ -341,7 +341,7 @@ impl Tables {
     }
 
     /// Removes the series that `registration` has under the interned `labels`, if it still has one.
-    /// A series that waits takes its place.
+    /// The oldest waiting series takes its place.
     pub(super) fn remove(&mut self, registration: &Arc<Registration>, labels: &Labels) {
         let name = &registration.definition.name;
         let Some(family) = self.families.get_mut(name) else { return };

@@ -19,7 +19,8 @@ pub(crate) struct BorrowedSlots {
     pub(crate) is_deferred: AtomicBool,
     /// Whether the series is an integer counter in a family of float counters.
     is_widened: AtomicBool,
-    /// The number of inclusions beyond the first. It is registered once, and ends with the last.
+    /// The number of inclusions beyond the first. The series is registered once, and ends with the
+    /// last inclusion.
     pub(crate) further_inclusions: AtomicU32,
     /// Allocated on first use, because most series never need it.
     lineage: OnceBox<Mutex<Lineage>>,
@@ -57,7 +58,7 @@ impl BorrowedSlots {
             }
             _ => ValueSource::Cells(slot),
         };
-        match self.lineage.get().and_then(|it| lock(it).predecessor.clone()) {
+        match self.lineage.get().and_then(|lineage| lock(lineage).predecessor.clone()) {
             Some(predecessor) => ValueSource::Resumed(Arc::new((storage, predecessor))),
             None => storage,
         }

@@ -6,7 +6,7 @@
 //! series are *sparse*: they are updated in the shared banks until they become hot.
 
 use super::metric::{Common, Type};
-use super::totals::next_birth;
+use super::totals::next_creation_number;
 use crate::Precision;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_SCALARS};
 use crate::logging::{Level, log_message};
@@ -53,15 +53,15 @@ pub struct Series {
     /// The slot of a histogram's detail, allocated when the series is first included in a registry.
     /// It is stored with release ordering once the slot is open.
     pub(super) detail: AtomicU32,
-    /// See [`next_birth`].
-    pub(super) birth: u64,
+    /// See [`next_creation_number`].
+    pub(super) creation_number: u64,
     hash: u64,
     pub(super) key: Box<[Field]>,
     pub(super) common: Arc<Common>,
     /// The values of a series for which no slots were available.
     locked: Option<Box<Mutex<Vec<u64>>>>,
-    /// Whether it was removed from its map. Relaxed: a stale `false` shows a refused series in one
-    /// more snapshot.
+    /// Whether it was removed from its map. Relaxed: a stale `false` exports a refused series in
+    /// one more snapshot.
     pub(super) is_removed: AtomicBool,
 }
 
@@ -72,7 +72,7 @@ pub struct HistogramValue {
     pub cumulative: Vec<u64>,
     /// The number of all values.
     pub count: u64,
-    /// Their sum.
+    /// The sum of all values.
     pub sum: f64,
 }
 
@@ -107,14 +107,14 @@ impl std::panic::RefUnwindSafe for Series {}
 impl Series {
     /// Creates a series. This cannot fail: if the process is short of slots, its words are kept behind a mutex.
     pub(super) fn new(common: &Arc<Common>, values: &[Packed<'_>]) -> Series {
-        let (of, words) = (&common.of, common.of.words());
+        let (value_type, words) = (&common.value_type, common.value_type.words());
         let mut slots = locks::setup();
         let fits = words <= usize::from(u16::MAX);
-        let range = fits.then(|| slots.allot_sums(words, of.has_float_cell())).flatten();
+        let range = fits.then(|| slots.allot_sums(words, value_type.has_float_cell())).flatten();
         // A gauge is one shared word in any case.
-        let dense = range.filter(|range| range.slot < DENSE_SLOTS || of.is_gauge());
+        let dense = range.filter(|range| range.slot < DENSE_SLOTS || value_type.is_gauge());
         if let Some(range) = range {
-            if of.is_gauge() {
+            if value_type.is_gauge() {
                 keep_across_forks(range.slot);
             } else if dense.is_some() {
                 slots.prepare_for(range);
@@ -124,7 +124,7 @@ impl Series {
         }
         drop(slots);
         if range.is_none() {
-            warn_of_locks();
+            warn_storage_full();
         }
         let slot = range.map_or(NO_SLOT, |range| range.slot as u32);
         Series {
@@ -132,7 +132,7 @@ impl Series {
             slot,
             heat: AtomicU32::new(0),
             detail: AtomicU32::new(NO_DETAIL),
-            birth: next_birth(),
+            creation_number: next_creation_number(),
             hash: hash_of(values),
             key: key_of(values),
             common: common.clone(),
@@ -164,7 +164,7 @@ impl Series {
 
     /// Returns the type of its metric.
     pub fn of(&self) -> &Type {
-        &self.common.of
+        &self.common.value_type
     }
 
     #[inline(always)]
@@ -174,7 +174,7 @@ impl Series {
 
     /// Returns its slots. The range is empty if its values are behind a mutex.
     pub(super) fn slots(&self) -> Range<usize> {
-        let len = if self.locked.is_some() { 0 } else { self.common.of.words() };
+        let len = if self.locked.is_some() { 0 } else { self.common.value_type.words() };
         self.slot as usize..self.slot as usize + len
     }
 
@@ -203,17 +203,19 @@ impl Series {
         self.route.store(self.slot, Ordering::Relaxed);
     }
 
-    /// Returns the bits of a gauge, of a counter, or of the sum of a histogram, with every update that happens before the call.
-    #[inline]
+    /// Returns the bits of a gauge, of a counter, or of the sum of a histogram, including every
+    /// update that happens before the call.
+#[inline]
     pub fn bits(&self) -> u64 {
         match self.locked() {
             Some(words) => words[0],
-            None if self.common.of.is_gauge() => gauge::bits(self.slot),
+            None if self.common.value_type.is_gauge() => gauge::bits(self.slot),
             None => self.latest(self.slot as usize..self.slot as usize + 1),
         }
     }
 
-    /// Returns the number of values of a histogram, with every update that happens before the call.
+    /// Returns the number of values of a histogram, including every update that happens before the
+    /// call.
     pub fn count(&self) -> u64 {
         match self.locked() {
             Some(words) => words[1..].iter().fold(0, |count, n| count.wrapping_add(*n)),
@@ -254,7 +256,7 @@ impl Series {
             return;
         }
         let mut cutter = locks::cutter();
-        if self.common.of.has_float_cell() {
+        if self.common.value_type.has_float_cell() {
             self.drain(&mut cutter);
         }
         cutter.clear(self.slot as usize);
@@ -272,16 +274,16 @@ impl Series {
                 }
                 // The sum can fall.
                 Type::Histogram(_) => {
-                    pairs.skip(1).all(|(new, old)| new >= old) && self.has_detail_of(old, cutter)
+                    pairs.skip(1).all(|(new, old)| new >= old) && self.detail_covers(old, cutter)
                 }
                 _ => pairs.all(|(new, old)| new >= old),
             }
     }
 
-    /// Whether none of its HDR buckets has fewer values than that of `old`.
-    fn has_detail_of(&self, old: &Series, cutter: &Cutter) -> bool {
-        let detail = |of: &Series| {
-            let slot = Some(of.detail.load(Ordering::Acquire)).filter(|slot| *slot != NO_DETAIL);
+    /// Whether each HDR bucket has at least as many values as the same bucket of `old`.
+    fn detail_covers(&self, old: &Series, cutter: &Cutter) -> bool {
+        let detail = |series: &Series| {
+let slot = Some(series.detail.load(Ordering::Acquire)).filter(|slot| *slot != NO_DETAIL);
             slot.and_then(|slot| cutter.counts(slot as usize)).map(|counts| counts.to_counts())
         };
         detail(old).is_none_or(|old| detail(self).is_some_and(|new| new.since(&old).is_some()))
@@ -299,7 +301,7 @@ impl Drop for Series {
 }
 
 #[cold]
-fn warn_of_locks() {
+fn warn_storage_full() {
     static WARNED: AtomicBool = AtomicBool::new(false);
     // Relaxed: the flag publishes nothing.
     if !WARNED.swap(true, Ordering::Relaxed) {

@@ -25,8 +25,9 @@ const SAMPLE_EVERY: u32 = 16;
 /// A shared reference to a series. Callers must use only the methods that fit its type.
 pub struct Handle {
     series: Arc<Series>,
-    /// A copy of the series' route, which may still be sparse when that is dense. Release and
-    /// acquire, so that the change of the series' route happens before each update of a shard.
+    /// A copy of the series' route, which may still be sparse after the original has become dense.
+    /// Release and acquire, so that the change of the series' route happens before each update of a
+    /// shard.
     route: AtomicU32,
     /// A copy of the slot of the series' detail, or [`NO_DETAIL`] if it is not known yet. Release
     /// and acquire, like the original.
@@ -249,7 +250,7 @@ impl HistogramHandle {
         detail: &LocalDetail,
     ) {
         let cells = self.cells(self.handle.first_slot());
-        let slots = cells.slot + 1..cells.slot + self.common().of.words() as u32;
+        let slots = cells.slot + 1..cells.slot + self.common().value_type.words() as u32;
         let used = slots.zip(counts).filter(|(_, n)| *n != 0);
         let sum = Update::AddFloat { slot: cells.slot, value: sum };
         let buckets = used.map(|(slot, n)| Update::Add { slot, n });

@@ -52,7 +52,7 @@ impl Inclusion {
         let help = &help[..(0..=MAX_HELP_BYTES.min(help.len()))
             .rfind(|end| help.is_char_boundary(*end))
             .unwrap_or(0)];
-        let definition = match &metric.common().of {
+        let definition = match &metric.common().value_type {
             Type::Counter => Definition::new(name, help, Kind::Counter, Unit::None),
             Type::FloatCounter => Definition::new(name, help, Kind::FloatCounter, Unit::None),
             Type::Histogram(bounds) => Definition {
@@ -74,11 +74,11 @@ impl Inclusion {
             refused: Mutex::default(),
             has_refused: AtomicBool::new(false),
         });
-        let (publisher, refusing) = (Publisher::new(registry), view.clone());
+        let (publisher, collector_view) = (Publisher::new(registry), view.clone());
         let fallback = add_named_collector(registry, &view.definition.name, move || {
             // Relaxed: a refusal that this misses is published for the next snapshot.
-            if refusing.has_refused.load(Ordering::Relaxed) {
-                publisher.publish(&[refusing.read_refused()]);
+            if collector_view.has_refused.load(Ordering::Relaxed) {
+                publisher.publish(&[collector_view.read_refused()]);
             }
         });
         metric.common().is_included.store(true, Ordering::Relaxed);
@@ -104,7 +104,7 @@ impl Drop for Inclusion {
     }
 }
 
-/// One inclusion, as the metric sees it.
+/// The metric's record of one inclusion.
 #[derive(Debug)]
 pub(super) struct View {
     pub(super) registry: WeakRegistry,
@@ -127,7 +127,7 @@ impl View {
 
     /// The registry, if it still exists and this view includes `series`.
     fn registry_of(&self, series: &Arc<Series>) -> Option<Registry> {
-        let is_included = self.only.as_ref().is_none_or(|it| it.as_ptr() == Arc::as_ptr(series));
+        let is_included = self.only.as_ref().is_none_or(|only| only.as_ptr() == Arc::as_ptr(series));
         self.registry.upgrade().filter(|_| is_included)
     }
 
@@ -136,7 +136,7 @@ impl View {
         let lend = |slots: &mut Slots| {
             let is_histogram = matches!(series.of(), Type::Histogram(_));
             if is_histogram && series.detail.load(Ordering::Relaxed) == NO_DETAIL {
-                // Release: pairs with the acquire by which an update learns of the slot.
+                // Release: pairs with the acquire load through which an update reads the slot.
                 series.detail.store(allot_detail(slots, &self.definition), Ordering::Release);
             }
             BorrowedSlots::new(series.clone(), Arc::downgrade(self))
@@ -192,7 +192,7 @@ fn collect(series: &Series) -> CollectedValue {
             let buckets = bounds.iter().copied().zip(value.cumulative).collect();
             CollectedValue::Histogram { buckets, sum: value.sum, count: value.count }
         }
-        of if of.is_gauge() => CollectedValue::Gauge(of.number(series.bits())),
-        of => CollectedValue::Counter(of.number(series.bits())),
+        gauge if gauge.is_gauge() => CollectedValue::Gauge(gauge.number(series.bits())),
+counter => CollectedValue::Counter(counter.number(series.bits())),
     }
 }

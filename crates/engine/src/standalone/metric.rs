@@ -64,26 +64,27 @@ impl Type {
 
 /// The state that all series of one metric share.
 pub(super) struct Common {
-    pub(super) of: Type,
+    pub(super) value_type: Type,
     pub(super) bounds: Bounds,
     /// The number of a histogram's HDR units in one exported unit.
     pub(super) scale: f64,
-    /// Whether a registry has ever included one of the series, which may then have a detail.
-    /// Relaxed: it only tells a handle to look at its series again.
+    /// Whether a registry has ever included one of the series, which may then have HDR buckets.
+    /// Relaxed: it is only a hint for handles to reload their series' detail slot.
     pub(super) is_included: AtomicBool,
     pub(super) attachment: Box<dyn Any + Send + Sync>,
-    /// The registries that include the metric. The lock also orders all changes to its set of series.
+    /// One view for each registry that includes the metric. The lock also orders all changes to its
+    /// set of series.
     views: Mutex<Vec<Arc<View>>>,
 }
 
-crate::debug! { Common { of } }
+crate::debug! { Common { value_type } }
 
 impl Common {
-    fn new(of: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<Common> {
-        let bounds = if let Type::Histogram(bounds) = &of { &bounds[..] } else { &[] };
+    fn new(value_type: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<Common> {
+        let bounds = if let Type::Histogram(bounds) = &value_type { &bounds[..] } else { &[] };
         let (scale, bounds) = (detail_unit("", bounds).divisor() as f64, Bounds::new(bounds));
         let (is_included, views) = Default::default();
-        Arc::new(Common { of, bounds, scale, is_included, attachment, views })
+        Arc::new(Common { value_type, bounds, scale, is_included, attachment, views })
     }
 
     pub(super) fn views(&self) -> Views<'_> {
@@ -114,12 +115,12 @@ pub enum Metric {
 impl Metric {
     /// Creates a series with the label values `values`. It keeps `attachment`, whose destructor must not use tachometer.
     pub fn series_of(
-        of: Type,
+        value_type: Type,
         attachment: impl Any + Send + Sync,
         values: &[impl AsRef<str>],
     ) -> Arc<Series> {
         locks::reclaim_if_due();
-        let common = Common::new(of, Box::new(attachment));
+        let common = Common::new(value_type, Box::new(attachment));
         with_packed(values, |values| Arc::new(Series::new(&common, values)))
     }
 
@@ -152,8 +153,8 @@ impl std::panic::RefUnwindSafe for SeriesMap {}
 
 impl SeriesMap {
     /// Creates an empty map. See [`Metric::series_of`] for `attachment`.
-    pub fn new(of: Type, attachment: impl Any + Send + Sync) -> SeriesMap {
-        SeriesMap { table: Table::new(), common: Common::new(of, Box::new(attachment)) }
+    pub fn new(value_type: Type, attachment: impl Any + Send + Sync) -> SeriesMap {
+        SeriesMap { table: Table::new(), common: Common::new(value_type, Box::new(attachment)) }
     }
 
     /// Returns the series of `values`, if it exists. This takes no lock.
@@ -207,7 +208,7 @@ impl SeriesMap {
         let views = self.common.views();
         self.find_locked(values).unwrap_or_else(|| {
             let series = Arc::new(with_packed(values, |values| Series::new(&self.common, values)));
-            // Register it first, so that a snapshot that has an update of the series also has the
+            // Register the series first, so that no snapshot contains an update of an unregistered
             // series.
             for view in views.list.iter() {
                 view.add(&series);

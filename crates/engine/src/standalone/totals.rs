@@ -9,15 +9,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Up to this many counters are read one by one, which does not interrupt other threads as a cut
 /// does.
-const MOST_LIVE_COUNTERS: usize = 256;
+const MAX_LIVE_COUNTERS: usize = 256;
 
 /// The number of series created so far. Relaxed: a series is counted before its first update, and
 /// therefore before any cut that contains one.
-static BIRTHS: AtomicU64 = AtomicU64::new(0);
+static CREATED_SERIES: AtomicU64 = AtomicU64::new(0);
 
 /// Returns the creation number for a series whose slots were just allocated.
-pub(super) fn next_birth() -> u64 {
-    BIRTHS.fetch_add(1, Ordering::Relaxed)
+pub(super) fn next_creation_number() -> u64 {
+    CREATED_SERIES.fetch_add(1, Ordering::Relaxed)
 }
 
 /// A copy of the totals of one cut.
@@ -31,7 +31,7 @@ pub struct Totals {
     words: Vec<u64>,
     /// The number of series that were created before the copy. A later series may reuse slots that
     /// are in the copy.
-    births: u64,
+    created_series: u64,
     /// Whether each series is read directly instead of from the copy.
     is_live: bool,
 }
@@ -42,7 +42,7 @@ impl Totals {
         Totals::of_slots(0..usize::MAX)
     }
 
-    /// Prepares to read `series`, which are of one metric, and need not be consistent with each
+    /// Prepares to read `series`, which belong to one metric, and need not be consistent with each
     /// other.
     ///
     /// This makes a cut only for histograms, whose sum must match their buckets, and where that is
@@ -50,13 +50,13 @@ impl Totals {
     pub fn of(series: &[Arc<Series>]) -> Totals {
         let needs_cut = series.first().is_some_and(|first| match first.of() {
             Type::Histogram(_) => true,
-            of => !of.is_gauge() && series.len() > MOST_LIVE_COUNTERS,
+            other => !other.is_gauge() && series.len() > MAX_LIVE_COUNTERS,
         });
         if !needs_cut {
-            return Totals { first: 0, words: Vec::new(), births: 0, is_live: true };
+            return Totals { first: 0, words: Vec::new(), created_series: 0, is_live: true };
         }
-        let slots = || series.iter().map(|series| series.slots()).filter(|it| !it.is_empty());
-        let (first, end) = (slots().map(|it| it.start).min(), slots().map(|it| it.end).max());
+        let slots = || series.iter().map(|series| series.slots()).filter(|range| !range.is_empty());
+        let (first, end) = (slots().map(|range| range.start).min(), slots().map(|range| range.end).max());
         Totals::of_slots(first.unwrap_or(0)..end.unwrap_or(0))
     }
 
@@ -64,7 +64,7 @@ impl Totals {
         with_cut(|cutter, cut| Totals {
             first: slots.start,
             words: cutter.scalars(slots).to_vec(),
-            births: BIRTHS.load(Ordering::Relaxed),
+            created_series: CREATED_SERIES.load(Ordering::Relaxed),
             // An incomplete cut lacks the float additions of a stuck thread, and is not consistent
             // in any case.
             is_live: !cut.is_complete(),
@@ -80,12 +80,12 @@ impl Totals {
             };
         }
         let word = self.words.get(slot.wrapping_sub(self.first));
-        word.copied().filter(|_| series.birth < self.births).unwrap_or(0)
+        word.copied().filter(|_| series.creation_number < self.created_series).unwrap_or(0)
     }
 
     /// Returns the value of a counter or a gauge.
     pub fn number(&self, series: &Series) -> f64 {
-        let bits = series.slots().next().map_or_else(|| series.bits(), |it| self.word(series, it));
+        let bits = series.slots().next().map_or_else(|| series.bits(), |slot| self.word(series, slot));
         series.of().number(bits)
     }
 

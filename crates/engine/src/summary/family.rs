@@ -36,15 +36,15 @@ pub struct Summaries {
     expire_after: Option<Duration>,
     scope: LabelPairs,
     time: Arc<SnapshotTime>,
-    hooked: Once,
+    hooks_added: Once,
     /// Locked only under [`locks::external`], which `fork` waits for.
     state: Mutex<State>,
     conflict: Condition,
 }
 
 /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
-// Apart from the family, which a sweep must not be the last to hold: dropping it waits for the
-// snapshot.
+// This is separate from the family because a sweep must not be the family's last owner: dropping
+// the family waits for the snapshot.
 #[derive(Debug)]
 struct SnapshotTime(AtomicU64);
 
@@ -54,13 +54,13 @@ const NEVER: u64 = u64::MAX;
 struct State {
     series: BTreeMap<LabelPairs, Series>,
     collected: Collected,
-    /// Whether `collected` lacks a change.
+    /// Whether `series` has changed since `collected` was updated.
     is_stale: bool,
 }
 
 #[derive(Debug)]
 struct Series {
-    recorded: Arc<Recorded>,
+    recorded: Arc<SharedState>,
     window: Window,
     /// The totals since it was created or last expired.
     sum: f64,
@@ -72,7 +72,7 @@ struct Series {
 
 /// The state that handles write to.
 #[derive(Debug)]
-pub(super) struct Recorded {
+pub(super) struct SharedState {
     sketch: Sketch,
     /// The bits of the sum of the values that no snapshot has taken yet.
     sum: AtomicU64,
@@ -82,7 +82,7 @@ pub(super) struct Recorded {
     pub(super) is_expired: AtomicBool,
 }
 
-impl Recorded {
+impl SharedState {
     pub(super) fn record(&self, value: f64, n: u64) {
         let add = |sum| Some((f64::from_bits(sum) + value * n as f64).to_bits());
         let _ = self.sum.fetch_update(SeqCst, SeqCst, add);
@@ -123,7 +123,7 @@ impl Summaries {
             expire_after,
             scope: registry.constant_labels().to_vec(),
             time: Arc::new(SnapshotTime(AtomicU64::new(NEVER))),
-            hooked: Once::new(),
+            hooks_added: Once::new(),
             state: Mutex::new(State {
                 series: BTreeMap::new(),
                 collected: collected(),
@@ -135,13 +135,13 @@ impl Summaries {
                 format!("{name} is exported again"),
             ),
         });
-        let known = (&family.settings, family.like_exporter, family.expire_after);
-        if known != (&settings, like_exporter, expire_after) {
+        let current = (&family.settings, family.like_exporter, family.expire_after);
+        if current != (&settings, like_exporter, expire_after) {
             let describe = |settings| format!("summary {name:?} with {settings:?}");
             let (existing, refused) = (describe(&family.settings), describe(&settings));
             return Err(Error::Conflict { existing, refused });
         }
-        family.hooked.call_once(|| {
+        family.hooks_added.call_once(|| {
             add_collector_of(registry, &family, Summaries::collect);
             let sweep: Arc<dyn Sweep> = family.time.clone();
             add_sweeper(registry, Arc::downgrade(&sweep));
@@ -174,8 +174,8 @@ impl Summaries {
         labels: LabelPairs,
         limit: usize,
     ) -> Result<Option<(Summary, bool)>, Error> {
-        if let Some(known) = state.series.get(&labels) {
-            return Ok(Some((Summary(known.recorded.clone()), false)));
+        if let Some(current) = state.series.get(&labels) {
+            return Ok(Some((Summary(current.recorded.clone()), false)));
         }
         if state.series.len() >= limit {
             return Ok(None);
@@ -183,7 +183,7 @@ impl Summaries {
         let quantile = ("quantile".to_owned(), "1".to_owned());
         let all = inherited(&self.scope, &labels).chain(&labels).cloned().chain([quantile]);
         checked_labels(all.collect(), Kind::Summary)?;
-        let recorded = Arc::new(Recorded {
+        let recorded = Arc::new(SharedState {
             sketch: Sketch::new(self.precision),
             sum: AtomicU64::new(0),
             is_dirty: AtomicBool::new(true),
@@ -216,7 +216,8 @@ impl Summaries {
         let error = self.change(|state| {
             let State { series, is_stale, .. } = state;
             series.retain(|_, series| {
-                // Before the dirty flag is read: without handles, nothing can set it afterwards.
+                // Check for handles before reading the dirty flag: without handles, nothing can set
+                // the flag afterwards.
                 let has_handles = Arc::get_mut(&mut series.recorded).is_none();
                 *is_stale |= self.update(series, now);
                 has_handles || series.value.is_some()
@@ -266,7 +267,7 @@ impl Summaries {
         CollectedValue::Summary { quantiles, sum: series.sum, count: series.count }
     }
 
-    /// Returns the first error, if a series was left out. It is tried again before the next
+    /// Returns the first error, if a series was refused. Publishing is then retried before the next
     /// snapshot.
     fn publish(&self, state: &mut State) -> Option<Error> {
         let error = state.collected.update(&[self.read(&state.series)]).into_iter().next();

@@ -6,7 +6,7 @@ mod sketch;
 pub(crate) use sketch::FinalQuantile;
 
 use crate::{Error, Registry};
-use family::{Recorded, Summaries};
+use family::{SharedState, Summaries};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -35,7 +35,7 @@ use std::time::Duration;
 /// are exact, and the others have the registry's
 /// [precision](crate::RegistrySettings::precision_of). They are NaN while the window is empty.
 #[derive(Clone)]
-pub struct Summary(Arc<Recorded>);
+pub struct Summary(Arc<SharedState>);
 
 crate::debug! { Summary {} }
 
@@ -60,7 +60,7 @@ impl Summary {
     }
 }
 
-/// Returns `true` if the last snapshot left the series out because it was idle.
+/// Returns `true` if the last snapshot omitted the series because it was idle.
 pub fn has_expired(summary: &Summary) -> bool {
     // Relaxed: only a hint.
     summary.0.is_expired.load(Ordering::Relaxed)
@@ -100,7 +100,7 @@ impl SummarySettings {
     pub(crate) fn check(&self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         let all = &self.quantiles;
-        let is_valid = |(at, q): (usize, &f64)| (0.0..=1.0).contains(q) && !all[..at].contains(q);
+        let is_valid = |(index, q): (usize, &f64)| (0.0..=1.0).contains(q) && !all[..index].contains(q);
         if all.is_empty() || !all.iter().enumerate().all(is_valid) {
             let reason = format!("{all:?} is not a list of distinct numbers from 0 to 1");
             return invalid("quantiles", reason);

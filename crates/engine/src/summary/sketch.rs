@@ -26,7 +26,7 @@ pub(super) struct Sketch {
     max: AtomicU64,
     /// The number of values for which there was no bucket. They are counted, but not part of the
     /// quantiles.
-    unplaced: AtomicU64,
+    unbucketed: AtomicU64,
 }
 
 /// Maps floats to integers of the same order.
@@ -43,8 +43,8 @@ fn level<T>() -> Level<T> {
     (0..FAN_OUT).map(|_| OnceLock::new()).collect()
 }
 
-fn used<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)> {
-    level.iter().enumerate().filter_map(|(at, entry)| Some((at, entry.get()?)))
+fn initialized<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)> {
+    level.iter().enumerate().filter_map(|(index, entry)| Some((index, entry.get()?)))
 }
 
 impl Sketch {
@@ -55,7 +55,7 @@ impl Sketch {
             octaves: level(),
             min: AtomicU64::new(u64::MAX),
             max: AtomicU64::new(0),
-            unplaced: AtomicU64::new(0),
+            unbucketed: AtomicU64::new(0),
         }
     }
 
@@ -65,7 +65,7 @@ impl Sketch {
         let rank = rank(value + 0.0);
         let octave = (rank >> MANTISSA_BITS) as usize;
         let Some(cells) = self.cells(octave) else {
-            self.unplaced.fetch_add(n, SeqCst);
+            self.unbucketed.fetch_add(n, SeqCst);
             return;
         };
         if rank < self.min.load(SeqCst) {
@@ -91,13 +91,13 @@ impl Sketch {
 
     /// Moves all values to `slice`, and returns their number.
     fn drain(&self, slice: &mut Slice) -> u64 {
-        let mut count = self.unplaced.swap(0, SeqCst);
-        for (group, octaves) in used(&self.octaves) {
-            for (octave, cells) in used(octaves) {
+        let mut count = self.unbucketed.swap(0, SeqCst);
+        for (group, octaves) in initialized(&self.octaves) {
+            for (octave, cells) in initialized(octaves) {
                 let first = (group * FAN_OUT + octave) << self.bits;
-                for (at, cell) in cells.iter().enumerate().filter(|cell| cell.1.load(SeqCst) > 0) {
+                for (index, cell) in cells.iter().enumerate().filter(|cell| cell.1.load(SeqCst) > 0) {
                     let n = cell.swap(0, SeqCst);
-                    let bucket = slice.buckets.entry((first + at) as u32).or_default();
+                    let bucket = slice.buckets.entry((first + index) as u32).or_default();
                     (*bucket, count) = (bucket.saturating_add(n), count.wrapping_add(n));
                 }
             }
@@ -112,7 +112,7 @@ impl Sketch {
 #[derive(Clone, Debug)]
 struct Slice {
     /// `None` before the first snapshot, when the engine's time is not known yet.
-    began: Option<Duration>,
+    started_at: Option<Duration>,
     buckets: BTreeMap<u32, u64>,
     min: u64,
     max: u64,
@@ -120,7 +120,7 @@ struct Slice {
 
 impl Slice {
     fn age(&self, now: Duration) -> Duration {
-        now.saturating_sub(self.began.unwrap_or(now))
+        now.saturating_sub(self.started_at.unwrap_or(now))
     }
 }
 
@@ -138,10 +138,10 @@ impl Window {
         now: Option<Duration>,
         slice_length: Duration,
     ) -> u64 {
-        let is_over = |last: &Slice| now.is_some_and(|now| last.age(now) >= slice_length);
-        if self.slices.back().is_none_or(is_over) {
+        let has_ended = |last: &Slice| now.is_some_and(|now| last.age(now) >= slice_length);
+        if self.slices.back().is_none_or(has_ended) {
             let buckets = BTreeMap::new();
-            self.slices.push_back(Slice { began: now, buckets, min: u64::MAX, max: 0 });
+            self.slices.push_back(Slice { started_at: now, buckets, min: u64::MAX, max: 0 });
         }
         self.slices.back_mut().map_or(0, |slice| sketch.drain(slice))
     }
@@ -150,7 +150,7 @@ impl Window {
     pub(super) fn expire(&mut self, now: Duration, length: Duration) -> bool {
         let before = self.slices.len();
         for slice in &mut self.slices {
-            slice.began = slice.began.or(Some(now));
+            slice.started_at = slice.started_at.or(Some(now));
         }
         self.slices.retain(|slice| slice.age(now) < length);
         self.slices.len() < before
@@ -160,7 +160,7 @@ impl Window {
     /// the exact extremes. `bits` are those of the sketch.
     pub(super) fn quantiles(&self, bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
         let mut buckets: Vec<(u32, u64)> =
-            self.slices.iter().flat_map(|slice| &slice.buckets).map(|(at, n)| (*at, *n)).collect();
+            self.slices.iter().flat_map(|slice| &slice.buckets).map(|(index, n)| (*index, *n)).collect();
         buckets.sort_unstable();
         let mut count = 0_u64;
         for bucket in &mut buckets {
@@ -205,15 +205,15 @@ impl FinalQuantile {
         let window = Arc::make_mut(&mut self.window);
         // The precision depends only on the name, so both have the same buckets.
         for slice in &later.window.slices {
-            let Some(all) = window.slices.back_mut() else {
+            let Some(merged) = window.slices.back_mut() else {
                 window.slices.push_back(slice.clone());
                 continue;
             };
-            for (bucket, more) in &slice.buckets {
-                let count = all.buckets.entry(*bucket).or_default();
-                *count = count.saturating_add(*more);
+            for (bucket, added) in &slice.buckets {
+                let count = merged.buckets.entry(*bucket).or_default();
+                *count = count.saturating_add(*added);
             }
-            (all.min, all.max) = (all.min.min(slice.min), all.max.max(slice.max));
+            (merged.min, merged.max) = (merged.min.min(slice.min), merged.max.max(slice.max));
         }
         window.quantiles(self.bits, &[self.quantile])?.pop()
     }

@@ -28,7 +28,7 @@ pub(super) struct Reading {
     pub(super) exemplars: Option<Arc<[Exemplar]>>,
 }
 
-/// One exported series of a group that is selected, or was until recently.
+/// One exported series of a group that is selected, or was selected until recently.
 #[derive(Debug)]
 pub(super) struct Share {
     pub(super) counted: Amount,
@@ -36,7 +36,7 @@ pub(super) struct Share {
     /// The reading at the last export, if the group was selected and the series existed.
     pub(super) last: Option<Reading>,
     /// The time of the first export without a reading.
-    left: Option<Duration>,
+    left_at: Option<Duration>,
 }
 
 /// The final values of the shares that have been removed.
@@ -110,30 +110,30 @@ impl Account {
         if total.is_nan() {
             return;
         }
-        let Account { definition: of, shares, removed, departed, .. } = self;
-        let is_over = |since: Duration| now.elapsed.saturating_sub(since) >= handover;
+        let Account { definition, shares, removed, departed, .. } = self;
+        let has_elapsed = |since: Duration| now.elapsed.saturating_sub(since) >= handover;
         // The sum falls if an external series is reset. The remainder's increase is then unknown.
         let mut unassigned = total.since(&self.total);
         let mut has_departures = false;
-        removed.retain(|_, since| !is_over(*since));
+        removed.retain(|_, since| !has_elapsed(*since));
         shares.retain(|labels, share| {
             let reading = readings.remove(labels);
             if let (Some(reading), Some(last)) = (&reading, &share.last)
                 && reading.sources == last.sources
-                && is_over(share.entered.elapsed)
+                && has_elapsed(share.entered.elapsed)
             {
                 let increase = reading.amount.since(&last.amount);
                 let increase = increase.as_ref().unwrap_or(&reading.amount);
-                share.counted.add(increase, of);
+                share.counted.add(increase, definition);
                 unassigned = unassigned.take().and_then(|rest| rest.since(increase));
             }
-            let departs = reading.is_none() && share.left.is_some_and(is_over);
+            let departs = reading.is_none() && share.left_at.is_some_and(has_elapsed);
             if departs && !share.counted.is_zero() {
-                departed.amount.add(&share.counted, of);
+                departed.amount.add(&share.counted, definition);
                 removed.insert(labels.clone(), now.elapsed);
                 has_departures = true;
             }
-            share.left = reading.is_none().then(|| share.left.unwrap_or(now.elapsed));
+            share.left_at = reading.is_none().then(|| share.left_at.unwrap_or(now.elapsed));
             share.last = reading;
             !departs
         });
@@ -141,13 +141,13 @@ impl Account {
             (departed.changed, departed.stamp) =
                 (now.unix, now.unix.as_secs().max(departed.stamp + 1));
         }
-        for (labels, reading) in readings.into_iter().filter(|it| !removed.contains_key(&it.0)) {
-            let counted = Amount::zero(of);
-            shares.insert(labels, Share { counted, entered: now, last: Some(reading), left: None });
+        for (labels, reading) in readings.into_iter().filter(|(labels, _)| !removed.contains_key(labels)) {
+            let counted = Amount::zero(definition);
+            shares.insert(labels, Share { counted, entered: now, last: Some(reading), left_at: None });
         }
         if let Some(mut increase) = unassigned {
-            increase.drop_rounding_error(&total, of);
-            self.remainder.add(&increase, of);
+            increase.drop_rounding_error(&total, definition);
+            self.remainder.add(&increase, definition);
         }
         self.total = total;
     }

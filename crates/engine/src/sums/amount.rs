@@ -9,11 +9,11 @@ use tachometer_model::snapshot::histogram::HistogramExt as _;
 /// A difference of two float sums is a rounding error if it is below this fraction of their size.
 const ROUNDING: f64 = 1e-12;
 
-/// Whether values of the metric `own` can be added to those of `other`.
-pub(super) fn can_add(own: &Definition, other: &Definition) -> bool {
-    (own.kind, own.precision) == (other.kind, other.precision)
-        && (own.kind == Kind::Histogram || own.unit == other.unit)
-        && (own.kind != Kind::FloatHistogram || own.buckets == other.buckets)
+/// Whether values of the metric `first` can be added to those of `second`.
+pub(super) fn can_add(first: &Definition, second: &Definition) -> bool {
+    (first.kind, first.precision) == (second.kind, second.precision)
+        && (first.kind == Kind::Histogram || first.unit == second.unit)
+        && (first.kind != Kind::FloatHistogram || first.buckets == second.buckets)
 }
 
 /// Adds `part` to `sum`, in the unit of `definition`. A histogram changes its unit when it records
@@ -40,20 +40,20 @@ pub(super) enum Amount {
 }
 
 impl Amount {
-    pub(super) fn zero(of: &Definition) -> Amount {
-        match of.kind {
+    pub(super) fn zero(definition: &Definition) -> Amount {
+        match definition.kind {
             Kind::Counter => Amount::Integer(0),
             Kind::FloatCounter => Amount::Float(0.0),
-            _ => Amount::Histogram(Arc::new(HistogramSnapshot::empty_of(of))),
+            _ => Amount::Histogram(Arc::new(HistogramSnapshot::empty_of(definition))),
         }
     }
 
-    /// Returns the value at index `at` of `columns`.
-    pub(super) fn read(of: &Definition, columns: &Columns, at: usize) -> Amount {
-        match of.kind {
-            Kind::Counter => Amount::Integer(columns.scalars[at]),
-            Kind::FloatCounter => Amount::Float(f64::from_bits(columns.scalars[at])),
-            _ => Amount::Histogram(columns.histograms[at].clone()),
+    /// Returns the value at index `index` of `columns`.
+    pub(super) fn read(definition: &Definition, columns: &Columns, index: usize) -> Amount {
+        match definition.kind {
+            Kind::Counter => Amount::Integer(columns.scalars[index]),
+            Kind::FloatCounter => Amount::Float(f64::from_bits(columns.scalars[index])),
+            _ => Amount::Histogram(columns.histograms[index].clone()),
         }
     }
 
@@ -82,12 +82,12 @@ impl Amount {
         matches!(self, Amount::Float(total) if total.is_nan())
     }
 
-    pub(super) fn add(&mut self, more: &Amount, of: &Definition) {
-        match (self, more) {
-            (Amount::Integer(count), Amount::Integer(more)) => *count = count.wrapping_add(*more),
-            (Amount::Float(total), Amount::Float(more)) => *total += more,
-            (Amount::Histogram(sum), Amount::Histogram(more)) if !more.is_empty() => {
-                merge(Arc::make_mut(sum), more, of);
+    pub(super) fn add(&mut self, addend: &Amount, definition: &Definition) {
+        match (self, addend) {
+            (Amount::Integer(count), Amount::Integer(addend)) => *count = count.wrapping_add(*addend),
+            (Amount::Float(total), Amount::Float(addend)) => *total += addend,
+            (Amount::Histogram(sum), Amount::Histogram(addend)) if !addend.is_empty() => {
+                merge(Arc::make_mut(sum), addend, definition);
             }
             _ => {}
         }
@@ -96,15 +96,15 @@ impl Amount {
     /// Returns the difference to `earlier`, or `None` if the value has fallen.
     pub(super) fn since(&self, earlier: &Amount) -> Option<Amount> {
         match (self, earlier) {
-            (Amount::Integer(now), Amount::Integer(then)) => {
-                now.checked_sub(*then).map(Amount::Integer)
+            (Amount::Integer(current), Amount::Integer(previous)) => {
+                current.checked_sub(*previous).map(Amount::Integer)
             }
-            (Amount::Float(now), Amount::Float(then)) => {
-                Some(now - then).filter(|increase| *increase >= 0.0).map(Amount::Float)
+            (Amount::Float(current), Amount::Float(previous)) => {
+                Some(current - previous).filter(|increase| *increase >= 0.0).map(Amount::Float)
             }
-            (Amount::Histogram(now), Amount::Histogram(then)) => {
-                let added = now.count().checked_sub(then.count())?;
-                let increase = now.since(then).ok().filter(|it| it.count() == added)?;
+            (Amount::Histogram(current), Amount::Histogram(previous)) => {
+                let added = current.count().checked_sub(previous.count())?;
+                let increase = current.since(previous).ok().filter(|increase| increase.count() == added)?;
                 Some(Amount::Histogram(Arc::new(increase)))
             }
             _ => None,
@@ -113,13 +113,13 @@ impl Amount {
 
     /// Sets the sum of a float histogram to zero if it is negative only because it was computed by
     /// subtraction from `total`. A scraper would take that for a reset.
-    pub(super) fn drop_rounding_error(&mut self, total: &Amount, of: &Definition) {
+    pub(super) fn drop_rounding_error(&mut self, total: &Amount, definition: &Definition) {
         if let (Amount::Histogram(own), Amount::Histogram(total)) = (self, total)
             && let Some(explicit) = own.explicit()
             && (-ROUNDING * total.sum_exported().abs()..0.0).contains(&explicit.sum())
         {
             let (counts, count) = (explicit.cumulative().into(), explicit.count());
-            *own = Arc::new(own.detail().with_explicit(of, counts, count, 0.0));
+            *own = Arc::new(own.detail().with_explicit(definition, counts, count, 0.0));
         }
     }
 

@@ -50,7 +50,7 @@ impl Ended {
             (Amount::Integer(count), Some(bits)) => *count = count.saturating_sub(bits),
             (Amount::Float(total), Some(bits)) => *total = (*total - f64::from_bits(bits)).max(0.0),
             (Amount::Histogram(total), _) => {
-                if let Some(Ok(rest)) = series.baseline_histogram().map(|it| total.since(it)) {
+                if let Some(Ok(rest)) = series.baseline_histogram().map(|baseline| total.since(baseline)) {
                     *total = Arc::new(rest);
                 }
             }
@@ -107,17 +107,17 @@ impl Subscriber for SumTracker {
 }
 
 impl SumTracker {
-    /// Starts at the snapshot `latest`, with the sums `over` and the engine's
+    /// Starts at the snapshot `latest`, with the sums `sum_over` and the engine's
     /// [`Worst`](super::Worst) setting. Problems are attributed to `part`. Returns `None` if
     /// nothing is to be combined.
     pub fn new(
         engine: &EngineHandle,
         latest: Arc<Snapshot>,
-        over: &SumOver,
+        sum_over: &SumOver,
         part: Part,
     ) -> Option<Arc<SumTracker>> {
         Some(Arc::new(SumTracker {
-            rules: Rules::new(over, engine.worst())?,
+            rules: Rules::new(sum_over, engine.worst())?,
             engine: engine.clone(),
             state: Mutex::new(SumState { latest, ended: Arc::default(), limit: MAX_ENDED_SUMS }),
             limit_reached: engine.condition(part, "all sums of ended series are kept again"),
@@ -146,7 +146,7 @@ impl SumTracker {
     }
 
     fn keep_ended(&self, state: &mut SumState, before: &Columns) {
-        for old in before.layout.families.iter().filter(|it| is_cumulative(it.definition.kind)) {
+        for old in before.layout.families.iter().filter(|family| is_cumulative(family.definition.kind)) {
             let (definition, rule) = (&old.definition, self.rules.of_family(&before.layout, old));
             if !state.ended.contains_key(&definition.name) && !rule.affects(old) {
                 continue;
@@ -158,9 +158,9 @@ impl SumTracker {
                 continue;
             }
             let all = Arc::make_mut(&mut state.ended);
-            let known =
-                all.remove(&definition.name).filter(|known| can_add(&known.definition, definition));
-            let sums = known.map(|known| known.sums).unwrap_or_default();
+            let existing =
+                all.remove(&definition.name).filter(|existing| can_add(&existing.definition, definition));
+            let sums = existing.map(|existing| existing.sums).unwrap_or_default();
             let mut ended =
                 Ended { definition: definition.clone(), bounds: old.bounds.clone(), sums };
             for series in removed {
@@ -191,7 +191,7 @@ impl SumTracker {
     /// Bounds memory use when the labels that are not summed over also churn.
     fn limit_ended(&self, state: &mut SumState) {
         let count =
-            |all: &BTreeMap<_, Ended>| all.values().map(|one| one.sums.len()).sum::<usize>();
+            |all: &BTreeMap<_, Ended>| all.values().map(|ended| ended.sums.len()).sum::<usize>();
         let before = count(&state.ended);
         if before <= state.limit {
             return;
@@ -207,11 +207,11 @@ impl SumTracker {
         let after = count(&state.ended);
         state.limit = after + MAX_ENDED_SUMS;
         if after < before {
-            let what = format!(
+            let description = format!(
                 "more than {MAX_ENDED_SUMS} sums contain ended series, so those without a live \
                  series are no longer exported; also sum over the labels whose values change"
             );
-            self.limit_reached.occurred(Level::Warn, what);
+            self.limit_reached.occurred(Level::Warn, description);
         }
     }
 }

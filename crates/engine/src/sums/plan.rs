@@ -14,7 +14,7 @@ use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 
-/// Where each series of a layout goes in the summed layout.
+/// Maps each series of a layout to its position in the summed layout.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     /// The ID of the layout that this was made for.
@@ -44,7 +44,7 @@ impl Plan {
         for family in families {
             let (definition, rule) = (&family.definition, rules.of_family(all, family));
             let mut series = Vec::new();
-            let mut place = |mut sum: SeriesLayout, parts: &[usize]| {
+            let mut add_sum = |mut sum: SeriesLayout, parts: &[usize]| {
                 if is_histogram(definition.kind) {
                     sum.value = plan.histograms.len();
                     plan.histograms.push(parts.to_vec());
@@ -59,25 +59,25 @@ impl Plan {
             };
             let ended = state.ended_of(definition);
             if ended.is_none() && !rule.affects(family) {
-                for one in &family.series {
-                    place(one.clone(), &[one.value]);
+                for recorded in &family.series {
+                    add_sum(recorded.clone(), &[recorded.value]);
                 }
             } else {
                 let mut sums = BTreeMap::new();
                 for (labels, sum) in ended.into_iter().flat_map(|ended| &ended.sums) {
                     sums.insert(labels.iter().collect(), (&sum.series, Vec::new()));
                 }
-                for one in &family.series {
+                for recorded in &family.series {
                     let (oldest, parts) =
-                        sums.entry(rule.sum_labels(&one.labels)).or_insert((one, vec![]));
-                    if one.created_ns < oldest.created_ns {
-                        *oldest = one;
+                        sums.entry(rule.sum_labels(&recorded.labels)).or_insert((recorded, vec![]));
+                    if recorded.created_ns < oldest.created_ns {
+                        *oldest = recorded;
                     }
-                    parts.push(one.value);
+                    parts.push(recorded.value);
                 }
                 for (labels, (oldest, parts)) in sums {
                     let labels = labels.into_iter().cloned().collect();
-                    place(SeriesLayout { labels, ..oldest.clone() }, &parts);
+                    add_sum(SeriesLayout { labels, ..oldest.clone() }, &parts);
                 }
             }
             let (definition, bounds) = (definition.clone(), family.bounds.clone());
@@ -94,9 +94,9 @@ impl Plan {
         let mut columns = Columns::with_capacity_for(self.layout.clone());
         columns.scalars = vec![0; self.layout.scalars];
         // A scalar that is not summed is added to zero, which copies its bits.
-        for (of, series) in all.layout.series().filter(|(of, _)| !is_histogram(of.kind)) {
+        for (definition, series) in all.layout.series().filter(|(definition, _)| !is_histogram(definition.kind)) {
             let sum = &mut columns.scalars[self.scalars[series.value]];
-            *sum = add_scalars(of.kind, *sum, all.scalars[series.value]);
+            *sum = add_scalars(definition.kind, *sum, all.scalars[series.value]);
         }
         for family in &self.layout.families {
             let ended = state.ended_of(&family.definition);
@@ -131,7 +131,7 @@ fn sum_of(
     for part in live.chain(ended.and_then(Amount::histogram)).filter(|part| !part.is_empty()) {
         merge(&mut sum, part, &family.definition);
     }
-    let latest = |all: &&Arc<[Exemplar]>| all.iter().map(|one| one.unix_time).max();
+    let latest = |exemplars: &&Arc<[Exemplar]>| exemplars.iter().map(|exemplar| exemplar.unix_time).max();
     let exemplars =
         parts.iter().filter_map(|part| all.exemplars[*part].as_ref()).max_by_key(latest);
     HistogramRow {

@@ -5,8 +5,8 @@
 //! `MARGIN`). Within the hold time, each replacement therefore has a clearly worse rank than the
 //! last.
 //!
-//! The exception is a group with a firing alert, which is compared with the alerts that the holders
-//! have now. Otherwise resolved alerts would hide the one group that has not recovered.
+//! The exception is a group with a firing alert, which is compared with the current alerts of the
+//! selected groups. Otherwise resolved alerts would hide the one group that has not recovered.
 
 use super::amount::Amount;
 use super::family;
@@ -121,8 +121,8 @@ impl Ranking {
         if worst.alerts_first {
             for source in engine.active_alerts() {
                 source.visit(&worst.label, &mut |group, urgency| {
-                    let known = alerts.entry(group.to_owned()).or_insert(urgency);
-                    *known = urgency.max(*known);
+                    let highest = alerts.entry(group.to_owned()).or_insert(urgency);
+                    *highest = urgency.max(*highest);
                 });
             }
         }
@@ -133,10 +133,10 @@ impl Ranking {
         let label = &worst.label;
         let labelled = |name: &str| {
             family(&snapshot.columns().layout, name)
-                .filter(|it| it.series.iter().any(|series| series.labels.get(label).is_some()))
+                .filter(|family| family.series.iter().any(|series| series.labels.get(label).is_some()))
         };
         let by = worst.ranked_by(bundles, |name| labelled(name).is_some());
-        let doubt = match self.groups.1.len() {
+        let warning = match self.groups.1.len() {
             0 if snapshot.elapsed() >= STARTUP => Some(
                 "are not selected, because no series has that label; check `label` and `metrics`",
             ),
@@ -145,9 +145,9 @@ impl Ranking {
             }
             _ => None,
         };
-        if let Some(doubt) = doubt.filter(|_| !self.has_warned) {
+        if let Some(warning) = warning.filter(|_| !self.has_warned) {
             self.has_warned = true;
-            log_message(Level::Warn, format!("the worst values of {label:?} {doubt}"));
+            log_message(Level::Warn, format!("the worst values of {label:?} {warning}"));
         }
         match by.and_then(|(name, lowest)| Some((labelled(name)?, lowest))) {
             Some((family, lowest)) => {
@@ -157,11 +157,11 @@ impl Ranking {
             None if self.groups.1.len() > worst.count => {
                 self.scores = Scores::default();
                 if let Some((name, _)) = by {
-                    let what = format!(
+                    let description = format!(
                         "the worst values of {label:?} cannot be ranked by {name}, which has no \
                          series with that label; correct the setting `by`"
                     );
-                    self.unranked.raise(Level::Warn, what);
+                    self.unranked.raise(Level::Warn, description);
                 }
             }
             None => self.unranked.clear(),
@@ -173,8 +173,8 @@ impl Ranking {
             alert: alerts.get(group).copied(),
             score: self.scores.current.get(group).copied(),
         };
-        for (group, held) in &mut self.selected {
-            held.advance(now, worst.hold, [rank(group)]);
+        for (group, recent_rank) in &mut self.selected {
+            recent_rank.advance(now, worst.hold, [rank(group)]);
         }
         let others = self.groups.1.iter().filter(|group| !self.selected.contains_key(*group));
         let mut others: Vec<_> = others.map(|group| (rank(group), group)).collect();
@@ -182,12 +182,12 @@ impl Ranking {
         for (rank, group) in others {
             if self.selected.len() >= worst.count {
                 let is_firing = rank.alert >= Some(Urgency::Firing);
-                let held = self.selected.iter().filter_map(|(name, held)| {
-                    let held = held.get()?;
-                    let alert = if is_firing { alerts.get(name).copied() } else { held.alert };
-                    Some((Rank { alert, ..held }, name))
+                let recent_rank = self.selected.iter().filter_map(|(name, recent_rank)| {
+                    let recent_rank = recent_rank.get()?;
+                    let alert = if is_firing { alerts.get(name).copied() } else { recent_rank.alert };
+                    Some((Rank { alert, ..recent_rank }, name))
                 });
-                let best = held.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
+                let best = recent_rank.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
                 let best = best.filter(|best| rank.is_clearly_worse_than(best.0));
                 let Some(replaced) = best.map(|best| best.1.clone()) else { break };
                 self.selected.remove(&replaced);
@@ -219,18 +219,18 @@ struct Scores {
 impl Scores {
     /// Scores each group by its series of `family`, multiplied by `sign`.
     fn update(&mut self, family: &FamilyLayout, label: &str, sign: f64, snapshot: &Snapshot) {
-        let of = &*family.definition;
+        let definition = &*family.definition;
         let series = family.series.iter().filter_map(|one| Some((one.labels.get(label)?, one)));
-        if !is_cumulative(of.kind) {
+        if !is_cumulative(definition.kind) {
             self.current.clear();
             for (group, one) in series {
-                let score = match snapshot.value(of, one) {
+                let score = match snapshot.value(definition, one) {
                     Value::Gauge(value) if !value.is_nan() => sign * value,
                     Value::UpDownCounter(value) => sign * value as f64,
                     _ => continue,
                 };
-                let known = self.current.entry(group.to_owned()).or_insert(score);
-                *known = score.max(*known);
+                let highest = self.current.entry(group.to_owned()).or_insert(score);
+                *highest = score.max(*highest);
             }
             return;
         }
@@ -241,12 +241,12 @@ impl Scores {
         }
         let mut totals: HashMap<String, Amount> = HashMap::new();
         for (group, one) in series {
-            let amount = Amount::read(of, snapshot.columns(), one.value);
-            totals.entry(group.to_owned()).and_modify(|it| it.add(&amount, of)).or_insert(amount);
+            let amount = Amount::read(definition, snapshot.columns(), one.value);
+            totals.entry(group.to_owned()).and_modify(|total| total.add(&amount, definition)).or_insert(amount);
         }
         // The first window starts with the engine, and may be shorter than the others.
         let seconds = window.max(SHORTEST_WINDOW).as_secs_f64();
-        let divisor = of.unit.divisor() as f64;
+        let divisor = definition.unit.divisor() as f64;
         let score = |(group, total): (&String, &Amount)| {
             let increase = match self.totals.get(group) {
                 Some(earlier) => total.since(earlier)?,

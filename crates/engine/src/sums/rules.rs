@@ -42,20 +42,20 @@ pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
 /// The settings that combine series for one kind of export.
 #[derive(Debug)]
 pub(super) struct Rules {
-    over: SumOver,
+    sum_over: SumOver,
     /// The setting, and the labels that mark its remainder.
     worst: Option<(Arc<Worst>, [Pair; 2])>,
 }
 
 impl Rules {
     /// Returns `None` if no series would be combined.
-    pub(super) fn new(over: &SumOver, worst: Option<Arc<Worst>>) -> Option<Rules> {
+    pub(super) fn new(sum_over: &SumOver, worst: Option<Arc<Worst>>) -> Option<Rules> {
         let worst = worst.map(|worst| {
             let marks = [(worst.label.as_str(), OTHER), (REMAINDER, "true")];
             let marks = marks.map(|(name, value)| (name.to_owned(), value.to_owned()));
             (worst, marks)
         });
-        (!over.0.is_empty() || worst.is_some()).then(|| Rules { over: over.clone(), worst })
+        (!sum_over.0.is_empty() || worst.is_some()).then(|| Rules { sum_over: sum_over.clone(), worst })
     }
 
     pub(super) fn worst(&self) -> Option<&Arc<Worst>> {
@@ -64,12 +64,12 @@ impl Rules {
 
     /// Returns the rule for a metric that is not part of a summary.
     pub(super) fn of(&self, Definition { name, kind, .. }: &Definition) -> Rule<'_> {
-        let over = self.over.0.iter();
-        let over =
-            over.filter(|(_, pattern)| is_cumulative(*kind) && matches_pattern(pattern, name));
-        let summed: Vec<&str> = over.map(|(label, _)| label.as_str()).collect();
+        let sum_over = self.sum_over.0.iter();
+        let sum_over =
+            sum_over.filter(|(_, pattern)| is_cumulative(*kind) && matches_pattern(pattern, name));
+        let summed: Vec<&str> = sum_over.map(|(label, _)| label.as_str()).collect();
         let worst = self.worst.as_ref();
-        let worst = worst.filter(|(it, _)| it.covers(name) && !summed.contains(&&*it.label));
+        let worst = worst.filter(|(worst, _)| worst.covers(name) && !summed.contains(&&*worst.label));
         Rule { marks: worst.map(|(_, marks)| marks), summed }
     }
 
@@ -144,10 +144,10 @@ fn is_part(layout: &Layout, counter: &FamilyLayout) -> bool {
     let Some(stem) = name.strip_suffix("_count").or(name.strip_suffix("_bucket")) else {
         return false;
     };
-    let sibling = |suffix| family(layout, &format!("{stem}{suffix}")).filter(|it| is_external(it));
-    let has_buckets = sibling("_bucket").is_some_and(|it| has_any(it, &["le"]));
-    let is_summary = sibling("").is_some_and(|it| it.definition.kind == Kind::Summary)
-        || sibling("_sum").is_some_and(|it| it.series.iter().any(SeriesLayout::is_summary_sum));
+    let sibling = |suffix| family(layout, &format!("{stem}{suffix}")).filter(|family| is_external(family));
+    let has_buckets = sibling("_bucket").is_some_and(|family| has_any(family, &["le"]));
+    let is_summary = sibling("").is_some_and(|family| family.definition.kind == Kind::Summary)
+        || sibling("_sum").is_some_and(|family| family.series.iter().any(SeriesLayout::is_summary_sum));
     is_counter(counter.definition.kind)
         && is_external(counter)
         && (has_buckets || is_summary && name.ends_with("_count"))

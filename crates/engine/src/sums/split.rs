@@ -122,11 +122,11 @@ impl Split {
         plan: &Plan,
         columns: &mut Columns,
     ) -> Vec<SeriesLayout> {
-        let (of, values) = (metric.definition, &metric.snapshot.columns().scalars);
-        let stem = of.name.strip_suffix("_min").or(of.name.strip_suffix("_max"));
+        let (definition, values) = (metric.definition, &metric.snapshot.columns().scalars);
+        let stem = definition.name.strip_suffix("_min").or(definition.name.strip_suffix("_max"));
         let stem = stem.and_then(|name| family(&metric.snapshot.columns().layout, name));
-        let stem = stem.map(|it| &*it.definition).filter(|it| it.kind == Kind::Gauge);
-        let how = self.worst.combination(of, stem, &self.bundles);
+        let stem = stem.map(|family| &*family.definition).filter(|definition| definition.kind == Kind::Gauge);
+        let how = self.worst.combination(definition, stem, &self.bundles);
         let (mut series, mut combined) = (Vec::new(), BTreeMap::new());
         for (group, one) in metric.grouped() {
             let bits = values[one.value];
@@ -134,16 +134,16 @@ impl Split {
                 series.push(SeriesLayout { value: columns.scalars.len(), ..one.clone() });
                 columns.scalars.push(bits);
             } else if how != Combine::Omit {
-                let known = combined.entry(plan.scalars[one.value]);
-                known
-                    .and_modify(|known| *known = combine(how, of.kind, *known, bits))
+                let current = combined.entry(plan.scalars[one.value]);
+                current
+                    .and_modify(|current| *current = combine(how, definition.kind, *current, bits))
                     .or_insert(bits);
             }
         }
         for sum in &metric.sums {
             if let Some(&bits) = combined.get(&sum.value) {
                 columns.scalars[sum.value] = bits;
-                let one = derived(of, sum.labels.clone(), sum.created());
+                let one = derived_series(definition, sum.labels.clone(), sum.created());
                 series.push(SeriesLayout { value: sum.value, ..one });
             }
         }
@@ -157,30 +157,30 @@ impl Split {
         accounts: &mut HashMap<(String, Labels), Account>,
         columns: &mut Columns,
     ) -> Vec<SeriesLayout> {
-        let (of, now) = (metric.definition, metric.snapshot.moment());
+        let (definition, now) = (metric.definition, metric.snapshot.moment());
         let (mut series, mut readings) = (Vec::new(), self.readings(metric));
         for sum in &metric.sums {
-            let key = (of.name.clone(), sum.labels.clone());
-            let account = accounts.remove(&key).and_then(|account| account.converted(of));
-            let mut account = account.unwrap_or_else(|| Account::new(of, sum.created()));
+            let key = (definition.name.clone(), sum.labels.clone());
+            let account = accounts.remove(&key).and_then(|account| account.converted(definition));
+            let mut account = account.unwrap_or_else(|| Account::new(definition, sum.created()));
             let readings = readings.remove(&sum.labels).unwrap_or_default();
             account.update(
-                Amount::read(of, columns, sum.value),
+                Amount::read(definition, columns, sum.value),
                 readings,
                 now,
                 self.worst.handover,
             );
 
-            let one = derived(of, sum.labels.clone(), account.created);
-            let exemplars = exemplars_of(of, columns, sum);
+            let one = derived_series(definition, sum.labels.clone(), account.created);
+            let exemplars = exemplars_of(definition, columns, sum);
             series.push(append(columns, one, &account.remainder, exemplars));
             for (labels, share) in &account.shares {
-                let one = derived(of, labels.clone(), share.entered.unix);
+                let one = derived_series(definition, labels.clone(), share.entered.unix);
                 let exemplars = share.last.as_ref().and_then(|last| last.exemplars.clone());
                 series.push(append(columns, one, &share.counted, exemplars));
             }
             if !account.departed.amount.is_zero() {
-                let one = departed(of, &sum.labels, &account);
+                let one = departed(definition, &sum.labels, &account);
                 series.push(append(columns, one, &account.departed.amount, None));
             }
             self.accounts.insert(key, account);
@@ -191,18 +191,18 @@ impl Split {
     /// Reads the series of the selected groups, keyed by the labels of their sum, then by their own
     /// labels.
     fn readings(&self, metric: &Metric<'_>) -> HashMap<Labels, BTreeMap<Labels, Reading>> {
-        let (of, all) = (metric.definition, metric.snapshot.columns());
+        let (definition, all) = (metric.definition, metric.snapshot.columns());
         let mut readings: HashMap<Labels, BTreeMap<Labels, Reading>> = HashMap::new();
         for (_, one) in metric.grouped().filter(|(group, _)| self.ranking.is_selected(group)) {
             let sum = metric.rule.sum_labels(&one.labels).into_iter().cloned().collect();
             let own = metric.rule.own_labels(&one.labels).into_iter().cloned().collect();
             let reading = readings.entry(sum).or_default().entry(own).or_insert_with(|| Reading {
                 sources: Vec::new(),
-                amount: Amount::zero(of),
-                exemplars: exemplars_of(of, all, one),
+                amount: Amount::zero(definition),
+                exemplars: exemplars_of(definition, all, one),
             });
             reading.sources.push(one.identity());
-            reading.amount.add(&Amount::read(of, all, one.value), of);
+            reading.amount.add(&Amount::read(definition, all, one.value), definition);
         }
         readings
     }
@@ -227,27 +227,27 @@ fn combine(how: Combine, kind: Kind, left: u64, right: u64) -> u64 {
     value.to_bits()
 }
 
-fn exemplars_of(of: &Definition, all: &Columns, one: &SeriesLayout) -> Option<Arc<[Exemplar]>> {
-    is_histogram(of.kind).then(|| all.exemplars[one.value].clone()).flatten()
+fn exemplars_of(definition: &Definition, all: &Columns, one: &SeriesLayout) -> Option<Arc<[Exemplar]>> {
+    is_histogram(definition.kind).then(|| all.exemplars[one.value].clone()).flatten()
 }
 
 /// Returns a series that exists only in exports. Its identity, which delta exporters use to
 /// track it, is derived from its name, labels and start time.
-fn derived(of: &Definition, labels: Labels, created: Duration) -> SeriesLayout {
+fn derived_series(definition: &Definition, labels: Labels, created: Duration) -> SeriesLayout {
     let mut hasher = DefaultHasher::new();
-    (&of.name, &labels, created).hash(&mut hasher);
+    (&definition.name, &labels, created).hash(&mut hasher);
     // Registration IDs count up from one, so they never have the highest bit.
     SeriesLayout::new(labels, ValueSource::One, hasher.finish() | (1 << 63), created)
 }
 
 /// Returns the series for the final values of departed groups. Its baseline equals its value, so
 /// that delta exporters do not count that value again.
-fn departed(of: &Definition, sum: &Labels, Account { departed, .. }: &Account) -> SeriesLayout {
+fn departed_series(definition: &Definition, sum: &Labels, Account { departed, .. }: &Account) -> SeriesLayout {
     let mut labels = sum.to_vec();
     for (_, value) in labels.iter_mut().filter(|label| label.0 == REMAINDER) {
         *value = format!("until {}", departed.stamp);
     }
-    let series = derived(of, labels.into(), departed.changed);
+    let series = derived_series(definition, labels.into(), departed.changed);
     let mut predecessor = series.to_predecessor();
     predecessor.baseline = Some(departed.amount.to_baseline());
     let source = ValueSource::Resumed(Arc::new((ValueSource::One, predecessor)));

@@ -1,4 +1,4 @@
-//! Families whose label values are strings known at run time only.
+//! Families whose label values are strings that are known only at run time.
 
 use super::Metric;
 use super::declared::Declared;

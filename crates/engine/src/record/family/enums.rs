@@ -47,8 +47,8 @@ fn pair<L: LabelEnum>(index: usize) -> (String, String) {
     (L::NAME.to_owned(), L::VALUES[index].to_owned())
 }
 
-/// The position of a combination that ends in `inner`; out of range if either part is, so that it
-/// cannot be another combination's.
+/// Returns the index of the combination of `outer` and `inner`. If either is out of range, so is
+/// the result, which therefore never aliases another combination.
 #[inline(always)]
 fn combined_index<O: EnumLabels, I: LabelEnum>(outer: O, inner: I) -> usize {
     let (outer, inner) = (EnumLabels::index(outer), LabelEnum::index(inner));
@@ -132,7 +132,7 @@ impl<A: LabelEnum, B: LabelEnum, C: LabelEnum> EnumLabels for (A, B, C) {
 /// REQUESTS.at(Outcome::Ok).inc();
 /// ```
 ///
-/// With `impl` in place of `enum`, it makes a label of an enum that exists already. That must be
+/// With `impl` in place of `enum`, the macro turns an existing enum into a label. The enum must be
 /// `Copy`, and every variant must be listed.
 ///
 /// ```
@@ -257,7 +257,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         self.place.resolve(M::KIND, &self.buckets, combinations::<L>)
     }
 
-    /// The slots from one series to the next.
+    /// Returns the distance between consecutive series, in slots.
     #[inline(always)]
     fn stride(route: Route) -> usize {
         match M::KIND {

@@ -32,11 +32,11 @@ impl<'a, const N: usize> LabelSet<'a, N> {
         for (packed, value) in packed.iter_mut().zip(&values) {
             *packed = Packed::text(value);
         }
-        Self::of(packed)
+        Self::from_packed(packed)
     }
 
     #[inline(always)]
-    pub(super) fn of(values: [Packed<'a>; N]) -> Self {
+    pub(super) fn from_packed(values: [Packed<'a>; N]) -> Self {
         LabelSet { hash: hash_of(&values), values }
     }
 }

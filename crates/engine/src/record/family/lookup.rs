@@ -74,7 +74,7 @@ fn apply_slowly(
     update: &dyn Fn(u32) -> Update,
 ) {
     let access = Access::enter();
-    if reserved.is_made()
+    if reserved.is_reserved()
         && members.get(&access, hash, values).is_none()
         && !members.may_create(reserved, hash)
     {

@@ -44,7 +44,7 @@ pub trait Metric: sealed::Sealed + fmt::Debug + Sized + 'static {
 pub struct SeriesAt<'a> {
     /// The route to the family's first series.
     route: Route,
-    /// The distance from that one, in slots.
+    /// The distance from the first series, in slots.
     offset: u32,
     family: PhantomData<&'a ()>,
 }

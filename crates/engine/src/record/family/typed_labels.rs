@@ -106,7 +106,7 @@ macro_rules! typed_labels {
             const ENCODINGS: &'static [Encoding] = &[$($type::ENCODING),+];
             #[inline(always)]
             fn lookup<'a, M: Metric>(target: Target<'a>, $pattern: Self::Values<'a>) -> Self::Lookup<'a, M> {
-                Lookup::new(target.0, LabelSet::of([$($type::pack($value)),+]))
+                Lookup::new(target.0, LabelSet::from_packed([$($type::pack($value)),+]))
             }
             fn with_packed<T>($pattern: Self::Values<'_>, then: impl FnOnce(&[Packed<'_>]) -> T) -> T {
                 then(&[$($type::pack($value)),+])

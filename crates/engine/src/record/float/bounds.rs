@@ -71,14 +71,14 @@ impl Bounds {
         Bounds { bounds: bounds.into(), entries: entries.collect(), first_key, shift }
     }
 
-    /// Returns the bucket lookup for a float metric's bounds. One is stored for each distinct list,
-    /// and never freed.
-    pub(crate) fn of(definition: &Definition) -> &'static Bounds {
+    /// Returns the bucket lookup for a float metric's bounds. A table is stored for each distinct
+    /// list of bounds, and never freed.
+    pub(crate) fn for_definition(definition: &Definition) -> &'static Bounds {
         static TABLES: Mutex<BTreeMap<(usize, usize), &'static Bounds>> =
             Mutex::new(BTreeMap::new());
         let bounds =
             if definition.kind == Kind::FloatHistogram { definition.bounds() } else { &[] };
-        // `fork` holds this lock, so a child never inherits the other one locked.
+        // `fork` holds this lock, so a child never inherits `TABLES` locked.
         let _setup = locks::setup();
         let key = (bounds.as_ptr().addr(), bounds.len());
         lock(&TABLES).entry(key).or_insert_with(|| Box::leak(Box::new(Bounds::new(bounds))))

@@ -1,7 +1,8 @@
 //! The cells of a float histogram, and how a value is added to them.
 //!
-//! A series has neighbouring scalars: a float cell for the sum, and a counter for each bucket. Its *detail* is an HDR histogram that
-//! gets the same values in the same update, so a complete cut has each value in both or in neither.
+//! A series occupies consecutive scalars: a float cell for the sum, and a counter for each bucket.
+//! Its *detail* is an HDR histogram that gets the same values in the same update, so a complete cut
+//! has each value in both or in neither.
 
 use super::bounds::Bounds;
 use crate::registry::held::NO_DETAIL;
@@ -26,7 +27,7 @@ impl BucketCells {
         // The cast is lossless, because a histogram with more buckets gets no slots.
         let offset = (bounds.bucket(value) + 1) as u16;
         match self.in_detail(value) {
-            Some(whole) => try_observe_in_detail(self.slot, offset, value, self.detail, whole),
+            Some(rounded) => try_observe_in_detail(self.slot, offset, value, self.detail, rounded),
             None => try_observe(self.slot, offset, value),
         }
     }
@@ -46,24 +47,27 @@ impl BucketCells {
         [sum, bucket].into_iter().chain(detail)
     }
 
-    /// `value` in the unit of the detail, unless there is no detail or it cannot hold the value.
+    /// Converts `value` to the unit of the detail. Returns `None` if there is no detail or it
+    /// cannot hold the value.
     ///
-    /// Rounding may move a value by 0.2 %. With buckets that are 0.8 % wide, quantiles are then within 1 %.
+    /// Rounding may move a value by 0.2 %. With buckets that are 0.8 % wide, quantiles are then
+    /// accurate to 1 %.
     #[inline(always)]
     pub(crate) fn in_detail(self, value: f64) -> Option<u64> {
         if self.detail == NO_DETAIL {
             return None;
         }
         let exact = value * self.scale;
-        let whole = (exact + 0.5) as i64;
+        let rounded = (exact + 0.5) as i64;
         // From 256 on, rounding to a whole number is always accurate enough.
-        let is_accurate = exact >= 256.0 || (whole as f64 - exact).abs() <= exact / 512.0;
+        let is_accurate = exact >= 256.0 || (rounded as f64 - exact).abs() <= exact / 512.0;
         let fits = is_accurate && exact < i64::MAX as f64;
-        fits.then_some(whole as u64)
+        fits.then_some(rounded as u64)
     }
 }
 
-/// Turns the count of each bucket, the last of which is that of `+Inf`, into cumulative counts. Returns the number of values.
+/// Converts bucket counts, which end with the `+Inf` bucket, to cumulative counts. Returns the
+/// number of values.
 pub(crate) fn accumulate(buckets: &mut [u64]) -> u64 {
     let mut count = 0_u64;
     for bucket in buckets {

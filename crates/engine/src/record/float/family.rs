@@ -21,7 +21,7 @@ impl FloatMetric for FloatHistogram {}
 pub trait Sealed: Clone + Send + Sync + 'static {
     const SERIES_KIND: Kind;
     /// Other crates cannot call this, because they cannot construct the argument.
-    fn of_series(series: Series) -> Self;
+    fn from_series(series: Series) -> Self;
 }
 
 /// One series of a family, with the family's kind and bounds.
@@ -32,7 +32,7 @@ impl Sealed for FloatCounter {
     const SERIES_KIND: Kind = Kind::FloatCounter;
 
     #[inline]
-    fn of_series(Series(held, _): Series) -> Self {
+    fn from_series(Series(held, _): Series) -> Self {
         FloatCounter::new(held)
     }
 }
@@ -41,7 +41,7 @@ impl Sealed for FloatHistogram {
     const SERIES_KIND: Kind = Kind::FloatHistogram;
 
     #[inline]
-    fn of_series(Series(held, bounds): Series) -> Self {
+    fn from_series(Series(held, bounds): Series) -> Self {
         FloatHistogram::new(held, bounds)
     }
 }
@@ -81,7 +81,7 @@ impl<M: FloatMetric> fmt::Debug for FloatFamily<M> {
 impl<M: FloatMetric> FloatFamily<M> {
     /// `members` must have the same kind as `M`.
     pub(super) fn new(members: Arc<Members>) -> Self {
-        FloatFamily { bounds: Bounds::of(members.definition()), members, metric: PhantomData }
+        FloatFamily { bounds: Bounds::for_definition(members.definition()), members, metric: PhantomData }
     }
 
     /// Returns a handle to the series with the label values `values`, and creates it if necessary.
@@ -90,7 +90,7 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// not expire while a handle exists.
     #[inline]
     pub fn at(&self, values: &[impl AsRef<str>]) -> M {
-        M::of_series(Series(with_packed(values, |values| self.members.hold(values)), self.bounds))
+        M::from_series(Series(with_packed(values, |values| self.members.hold(values)), self.bounds))
     }
 
     /// Removes a series, and returns whether it existed; see

@@ -27,7 +27,7 @@ impl MetricBuilder<'_> {
     /// finite and ascending.
     pub fn float_histogram(self, bounds: &[f64]) -> Result<FloatHistogram, Error> {
         let held = register_slot(self.checked(bounds)?.with_bounds(bounds), Kind::FloatHistogram)?;
-        let bounds = Bounds::of(held.definition());
+        let bounds = Bounds::for_definition(held.definition());
         Ok(FloatHistogram::new(held, bounds))
     }
 
@@ -70,7 +70,7 @@ impl MetricBuilder<'_> {
             ("buckets", options.buckets == Buckets::Auto, "takes its bounds as an argument"),
             ("limit", options.limit != Some(0), "needs a limit of at least one series"),
         ];
-        if let Some((setting, _, rule)) = rules.into_iter().find(|(_, holds, _)| !holds) {
+        if let Some((setting, _, rule)) = rules.into_iter().find(|(_, is_met, _)| !is_met) {
             let reason = format!("the float metric {:?} {rule}", self.name);
             return Err(Error::InvalidSetting { setting, reason });
         }

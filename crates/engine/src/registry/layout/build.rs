@@ -3,11 +3,11 @@
 //! Usually a layout is [derived](super::update) from the one before. Each build from scratch starts
 //! a new epoch and leaves out the series that are registered in it. One registration inserts all
 //! its series under one hold of the lock, so a layout has all of an enum family or state set, or
-//! none of it. Exchanges and expiry cannot overlap a build, because they hold
+//! none of it. Updates of external tables and expiry cannot overlap a build, because they hold
 //! [`locks::cutter`](tachometer_kernel::locks::cutter) too.
 
 use super::Constants;
-use super::update::updated;
+use super::update::apply_edits;
 use super::{Labels, Layout, SeriesLayout, SeriesList};
 use crate::registry::scan::{Cursor, Progress, after};
 use crate::registry::{Definition, Inner};
@@ -18,14 +18,14 @@ use std::time::Duration;
 /// Returns the current layout of `registry`, which is `last` if nothing has changed. The caller
 /// holds the cutter's lock.
 ///
-/// `constant` labels are added to every series that has no label of that name. `known` is the
+/// `constant` labels are added to every series that has no label of that name. `previous` is the
 /// latest layout of this engine or its predecessor. Series that it lacks started after `since`, the
 /// time of the last snapshot.
 pub(crate) fn layout_of(
     registry: &Inner,
     last: Option<&Arc<Layout>>,
     constant: &Labels,
-    known: &Layout,
+    previous: &Layout,
     since: Duration,
 ) -> Arc<Layout> {
     if let Some(last) = last {
@@ -35,27 +35,27 @@ pub(crate) fn layout_of(
         }
         let log = tables.edits.restart(next.id, last.len()).filter(|(id, _)| *id == last.id);
         drop(tables);
-        if let Some(next) = log.and_then(|(_, edits)| updated(last, next, &edits, constant, since))
+        if let Some(next) = log.and_then(|(_, edits)| apply_edits(last, next, &edits, constant, since))
         {
             return Arc::new(next);
         }
     }
     let mut reader = Reader::new(registry, since);
     while reader.step() {}
-    Arc::new(reader.finish(constant, known))
+    Arc::new(reader.finish(constant, previous))
 }
 
 /// Copies the series that a registry had when the reader was created.
 struct Reader<'a> {
     registry: &'a Inner,
-    /// Empty, but for its ID.
+    /// Empty except for its ID.
     layout: Layout,
     epoch: u32,
     since: Duration,
     /// The families so far. Some may be empty.
     families: Vec<(Arc<Definition>, Vec<SeriesLayout>)>,
-    /// The position in the last family, and whether that shows durations; `None` once it is
-    /// complete.
+    /// The position in the last family, and whether that family exports durations; `None` once the
+    /// family is complete.
     current: Option<(Cursor, bool)>,
 }
 
@@ -111,24 +111,24 @@ impl<'a> Reader<'a> {
         true
     }
 
-    fn finish(self, constant: &Labels, known: &Layout) -> Layout {
+    fn finish(self, constant: &Labels, previous: &Layout) -> Layout {
         let (mut layout, mut constants) = (self.layout, Constants::new(constant));
-        for (definition, mut series) in self.families.into_iter().filter(|it| !it.1.is_empty()) {
-            if constants.can_collide(series.iter().map(|one| &one.labels)) {
+        for (definition, mut series) in self.families.into_iter().filter(|family| !family.1.is_empty()) {
+            if constants.can_collide(series.iter().map(|entry| &entry.labels)) {
                 // The order decides which of two series gets the constant labels.
                 series = sorted(series);
             }
-            let labels = constants.add(series.iter().map(|one| &one.labels));
-            for (one, labels) in series.iter_mut().zip(labels) {
-                one.labels = labels;
+            let labels = constants.add(series.iter().map(|entry| &entry.labels));
+            for (entry, labels) in series.iter_mut().zip(labels) {
+                entry.labels = labels;
             }
             let mut series = sorted(series);
-            let known = &known.families;
-            if let Ok(at) = known.binary_search_by(|f| f.definition.name.cmp(&definition.name)) {
-                keep_creation_times(&mut series, &known[at].series);
+            let previous = &previous.families;
+            if let Ok(at) = previous.binary_search_by(|f| f.definition.name.cmp(&definition.name)) {
+                keep_creation_times(&mut series, &previous[at].series);
             }
-            for one in series.iter_mut() {
-                one.value = layout.take_index(definition.kind);
+            for entry in series.iter_mut() {
+                entry.value = layout.take_index(definition.kind);
             }
             layout.push_family(definition, series.into());
         }
@@ -139,9 +139,9 @@ impl<'a> Reader<'a> {
 /// Sorts series by their labels.
 fn sorted(series: Vec<SeriesLayout>) -> Vec<SeriesLayout> {
     let (mut bytes, mut keys) = (Vec::new(), Vec::with_capacity(series.len()));
-    for (index, one) in series.iter().enumerate() {
+    for (index, entry) in series.iter().enumerate() {
         let start = bytes.len();
-        push_sort_key(&one.labels, &mut bytes);
+        push_sort_key(&entry.labels, &mut bytes);
         keys.push((start..bytes.len(), index));
     }
     // Series are often registered in long sorted runs, of which the stable sort takes advantage.
@@ -154,32 +154,32 @@ fn sorted(series: Vec<SeriesLayout>) -> Vec<SeriesLayout> {
 /// name and value.
 fn push_sort_key(labels: &Labels, key: &mut Vec<u8>) {
     for text in labels.iter().flat_map(|(name, value)| [name, value]) {
-        // UTF-8 has no byte 0xFF, so this frees zero to end a text.
+        // UTF-8 has no byte 0xFF, so adding one to each byte frees zero for use as a terminator.
         key.extend(text.bytes().map(|byte| byte + 1));
         key.push(0);
     }
 }
 
-/// Gives the series that are also in `known` their earlier creation time. Both lists are sorted by
+/// Gives the series that are also in `previous` their earlier creation time. Both lists are sorted by
 /// labels.
-fn keep_creation_times(series: &mut [SeriesLayout], known: &SeriesList) {
-    let (mut known, mut unmatched) = (known.iter().peekable(), HashMap::new());
-    for one in series.iter_mut() {
-        let identity = one.identity();
-        while let Some(old) = known.next_if(|k| k.identity() == identity || k.labels <= one.labels)
+fn keep_creation_times(series: &mut [SeriesLayout], previous: &SeriesList) {
+    let (mut previous, mut unmatched) = (previous.iter().peekable(), HashMap::new());
+    for entry in series.iter_mut() {
+        let identity = entry.identity();
+        while let Some(old) = previous.next_if(|k| k.identity() == identity || k.labels <= entry.labels)
         {
             if old.identity() == identity {
-                one.created_ns = one.created_ns.min(old.created_ns);
+                entry.created_ns = entry.created_ns.min(old.created_ns);
                 break;
             }
             unmatched.insert(old.identity(), old.created_ns);
         }
     }
     // These were removed, or had other constant labels.
-    unmatched.extend(known.map(|old| (old.identity(), old.created_ns)));
-    for one in series {
-        if let Some(&created) = unmatched.get(&one.identity()) {
-            one.created_ns = one.created_ns.min(created);
+    unmatched.extend(previous.map(|old| (old.identity(), old.created_ns)));
+    for entry in series {
+        if let Some(&created) = unmatched.get(&entry.identity()) {
+            entry.created_ns = entry.created_ns.min(created);
         }
     }
 }

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 /// A layout is built from scratch, which closes the gaps in the columns, if it has more unused
 /// indices than this plus a quarter of its series.
-const LEAST_UNUSED: usize = 1 << 10;
+const MIN_UNUSED: usize = 1 << 10;
 
-/// One family of the earlier layout, if it has it, and its net edits.
+/// The net edits of one family, and that family in the earlier layout if it existed.
 #[derive(Default)]
 struct FamilyEdits<'a> {
     old: Option<(usize, &'a FamilyLayout)>,
@@ -22,7 +22,7 @@ struct FamilyEdits<'a> {
     added: BTreeMap<(u64, usize), &'a Edit>,
     removed: Vec<&'a Edit>,
     /// The indices of the removed series in `old`, in ascending order.
-    removed_at: Vec<usize>,
+    removed_indices: Vec<usize>,
 }
 
 struct Updater<'a> {
@@ -35,7 +35,7 @@ struct Updater<'a> {
 
 /// Fills the empty layout `next` by applying `edits` to `last`. Returns `None` if a full rebuild is
 /// required.
-pub(super) fn updated(
+pub(super) fn apply_edits(
     last: &Layout,
     next: Layout,
     edits: &[Edit],
@@ -72,7 +72,7 @@ pub(super) fn updated(
     by_name.values().try_for_each(|family| updater.add(family))?;
     let Updater { layout, changes, .. } = updater;
     let unused: usize = layout.unused.iter().map(Vec::len).sum();
-    let is_dense = unused <= LEAST_UNUSED + layout.len() / 4;
+    let is_dense = unused <= MIN_UNUSED + layout.len() / 4;
     is_dense.then_some(Layout { changes: Some(changes), ..layout })
 }
 
@@ -86,12 +86,12 @@ impl Updater<'_> {
             let labels = self.constants.extend(&edit.labels);
             let found = series.binary_search_by(|one| one.labels.cmp(&labels)).ok();
             edits
-                .removed_at
+                .removed_indices
                 .extend(found.filter(|&at| series[at].registration_id == edit.registration_id));
         }
-        edits.removed_at.sort_unstable();
-        edits.removed_at.dedup();
-        for &at in &edits.removed_at {
+        edits.removed_indices.sort_unstable();
+        edits.removed_indices.dedup();
+        for &at in &edits.removed_indices {
             self.changes.removed.push(Position { family, at });
             self.layout.free_index(definition.kind, series[at].value);
         }
@@ -100,18 +100,18 @@ impl Updater<'_> {
     /// Appends a family with its new series.
     fn add(
         &mut self,
-        FamilyEdits { old, added: edits, removed_at, .. }: &FamilyEdits<'_>,
+        FamilyEdits { old, added: edits, removed_indices, .. }: &FamilyEdits<'_>,
     ) -> Option<()> {
-        let none = SeriesList::default();
-        let series = old.map_or(&none, |(_, old)| &old.series);
+        let empty = SeriesList::default();
+        let series = old.map_or(&empty, |(_, old)| &old.series);
         let mut definition =
-            old.filter(|_| removed_at.len() < series.len()).map(|it| &it.1.definition);
+            old.filter(|_| removed_indices.len() < series.len()).map(|(_, old)| &old.definition);
         let mut added = Vec::with_capacity(edits.len());
         for edit in edits.values() {
             let labels = self.constants.extend(&edit.labels);
             let at = match series.binary_search_by(|one| one.labels.cmp(&labels)) {
                 Ok(at) if series[at].registration_id == edit.registration_id => continue,
-                Ok(at) => removed_at.binary_search(&at).ok().map(|_| at)?,
+                Ok(at) => removed_indices.binary_search(&at).ok().map(|_| at)?,
                 Err(at) => at,
             };
             if !Arc::ptr_eq(definition.get_or_insert(&edit.definition), &edit.definition) {
@@ -119,7 +119,7 @@ impl Updater<'_> {
             }
             let source = edit.source.clone()?;
             let mut new = SeriesLayout::new(labels, source, edit.registration_id, self.created);
-            if removed_at.binary_search(&at).is_ok() && series[at].identity() == new.identity() {
+            if removed_indices.binary_search(&at).is_ok() && series[at].identity() == new.identity() {
                 new.created_ns = series[at].created_ns;
             }
             added.push((at, new));
@@ -133,10 +133,10 @@ impl Updater<'_> {
         let family = self.layout.families.len();
         for (earlier, (at, one)) in added.iter_mut().enumerate() {
             one.value = self.layout.take_index(definition.kind);
-            let at = *at + earlier - removed_at.partition_point(|removed_at| removed_at < at);
+            let at = *at + earlier - removed_indices.partition_point(|removed_indices| removed_indices < at);
             self.changes.added.push(Position { family, at });
         }
-        self.layout.push_family(definition.clone(), series.edited(removed_at, added));
+        self.layout.push_family(definition.clone(), series.edited(removed_indices, added));
         Some(())
     }
 }

@@ -68,7 +68,7 @@ impl Encoding {
             Encoding::Text => return Some(Packed::text(text)),
             Encoding::Unsigned => text.parse().ok()?,
             Encoding::Signed => text.parse::<i64>().ok()?.cast_unsigned(),
-            Encoding::OneOf(texts) => texts.iter().position(|known| *known == text)? as u64,
+            Encoding::OneOf(texts) => texts.iter().position(|variant| *variant == text)? as u64,
         };
         Some(Packed::number(number)).filter(|value| self.format(*value) == text)
     }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug)]
 pub(super) struct Filter([AtomicU64; Filter::WORDS]);
 
-// Relaxed: the cut that has an update also has the insertion before it.
+// Relaxed: a cut that includes an update also sees the insertion that preceded it.
 impl Filter {
     const WORDS: usize = 128;
 

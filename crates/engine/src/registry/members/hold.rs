@@ -79,20 +79,20 @@ impl Members {
         if self.keep_existing(&Access::enter(), hash, values).is_some() {
             return true;
         }
-        // Relaxed: if the family has room after all, the later update creates the series.
-        let has_room = !self.is_full.load(Ordering::Relaxed) && self.may_join(values);
-        has_room && Busy::begin().is_some_and(|_busy| self.join(values, None).is_some())
+        // Relaxed: if the family has capacity after all, the later update creates the series.
+        let has_capacity = !self.is_full.load(Ordering::Relaxed) && self.may_join(values);
+        has_capacity && Busy::begin().is_some_and(|_busy| self.join(values, None).is_some())
     }
 
     /// Whether the later update may create its series. It must not if the application has removed
-    /// that since the reservation.
+    /// the series since the reservation.
     pub(crate) fn may_create(&self, Reservation(removals): Reservation, hash: u64) -> bool {
         removals.is_none_or(|since| !self.removals.may_include(hash, since))
     }
 }
 
 /// A family's number of removals when one of its series was [reserved](Members::reserve). `None` if
-/// it had no room.
+/// the family was full.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reservation(Option<u32>);
 
@@ -101,7 +101,7 @@ impl Reservation {
     pub(crate) const NONE: Reservation = Reservation(None);
 
     /// Whether the series existed after the reservation.
-    pub(crate) fn is_made(self) -> bool {
+    pub(crate) fn is_reserved(self) -> bool {
         self.0.is_some()
     }
 }

@@ -16,21 +16,21 @@ impl Members {
     /// Returns the slot of `values` for one update, creating the series if the family has capacity.
     /// Returns `None` if the family has ended.
     pub(crate) fn resolve(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.keep(values, None)
+        self.join_or_overflow(values, None)
     }
 
     /// Returns a slot that keeps the series of `values` from expiring, or that of the overflow
     /// series if the family is full.
     pub(crate) fn handle(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.keep(values, Some(false))
+        self.join_or_overflow(values, Some(false))
     }
 
     /// Like [`Members::handle`], but the series is removed when the last such slot is dropped.
     pub(crate) fn own(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.keep(values, Some(true))
+        self.join_or_overflow(values, Some(true))
     }
 
-    fn keep(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
+    fn join_or_overflow(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
         let joined = self.may_join(values).then(|| self.join(values, handle)).flatten();
         if joined.is_some() || self.has_ended() {
             return joined;
@@ -42,7 +42,7 @@ impl Members {
 
     fn allot(&self, slots: &mut Slots, labels: Labels) -> Option<HeldSlot> {
         let allocation = Allocation::new(slots, &self.definition, 1).ok()?;
-        Some(HeldSlot::owning(self.definition.clone(), allocation, &self.home, &[labels]))
+        Some(HeldSlot::owning(self.definition.clone(), allocation, &self.home_scope, &[labels]))
     }
 
     /// Returns the member for `values`. Creates it if the family has capacity, and cancels its
@@ -50,7 +50,7 @@ impl Members {
     /// `Some(true)` if that handle owns the member.
     pub(super) fn join(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
         let (had_handle, owned) = (handle.is_some(), handle == Some(true));
-        let registry = self.home.registry()?;
+        let registry = self.home_scope.registry()?;
         let mut slots = locks::setup();
         let mut state = registry.lock();
         if self.has_ended() {
@@ -89,7 +89,7 @@ impl Members {
             self.export_overflow_in(&mut state);
             self.is_full.store(true, Ordering::Release);
             self.lacks_slots.store(entries.all.len() < self.limit, Ordering::Release);
-            self.home.request_sweep();
+            self.home_scope.request_sweep();
             return None;
         };
         // The family may have been full only for lack of slots, which have since been freed.
@@ -124,7 +124,7 @@ impl Members {
             owned,
             forgotten,
             is_adopted,
-            is_late: self.is_overflow_exported.load(Ordering::Relaxed),
+            joined_after_overflow: self.is_overflow_exported.load(Ordering::Relaxed),
         });
         Some(bound)
     }

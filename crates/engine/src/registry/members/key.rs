@@ -49,7 +49,7 @@ impl<'a> Packed<'a> {
             let word = |bytes| u64::from(u32::from_le_bytes(bytes));
             (word(first) | word(last) << (8 * (len - 4)), 0)
         } else if len > 0 {
-            let byte = |at: usize| u64::from(bytes[at]) << (8 * at);
+            let byte = |index: usize| u64::from(bytes[index]) << (8 * index);
             (byte(0) | byte(len / 2) | byte(len - 1), 0)
         } else {
             (0, 0)
@@ -62,12 +62,12 @@ impl<'a> Packed<'a> {
         Packed { words: [NUMBER as u64, number], text: "" }
     }
 
-    /// The text of a value that was packed as one.
+    /// Returns the text of a value that was packed from a string.
     pub(super) fn as_text(self) -> &'a str {
         self.text
     }
 
-    /// The number of a value that was packed as one.
+    /// Returns the number of a value that was packed from a number.
     pub(super) fn as_number(self) -> u64 {
         self.words[1]
     }
@@ -174,7 +174,7 @@ pub(crate) fn bytes_of(key: &[Field]) -> impl Iterator<Item = &[u8]> {
 
 /// The values in a key that was made of texts.
 pub(crate) fn values_of(key: &[Field]) -> impl Iterator<Item = &str> {
-    bytes_of(key).map(|text| str::from_utf8(text).expect("it was a text"))
+    bytes_of(key).map(|text| str::from_utf8(text).expect("the key was made of strings"))
 }
 
 /// Whether the value at position `nth` of `key` is `value`.
@@ -183,9 +183,9 @@ pub(super) fn has_value(key: &[Field], nth: usize, value: Packed<'_>) -> bool {
 }
 
 /// [`RecentKeys`] is cleared when it reaches this many keys.
-const MOST_RECENT: usize = 448;
+const MAX_RECENT_KEYS: usize = 448;
 /// The maximum number of fields in a key that [`RecentKeys`] caches.
-const MOST_RECENT_FIELDS: usize = 12;
+const MAX_RECENT_FIELDS: usize = 12;
 
 /// A cache of the keys of recently created members, by hash. The same label values tend to occur in
 /// many families and scopes, which can then share one allocation.
@@ -195,12 +195,12 @@ pub(in crate::registry) struct RecentKeys(HashMap<u64, Arc<[Field]>, RandomState
 impl RecentKeys {
     /// The key of `values`, whose hash is `hash`.
     pub(super) fn share(&mut self, hash: u64, values: &[Packed<'_>]) -> Arc<[Field]> {
-        if let Some(known) = self.0.get(&hash).filter(|known| is_key(known, values)) {
-            return known.clone();
+        if let Some(cached) = self.0.get(&hash).filter(|cached| is_key(cached, values)) {
+            return cached.clone();
         }
         let key: Arc<[Field]> = key_of(values).into();
-        if key.len() <= MOST_RECENT_FIELDS {
-            if self.0.len() == MOST_RECENT {
+        if key.len() <= MAX_RECENT_FIELDS {
+            if self.0.len() == MAX_RECENT_KEYS {
                 self.0.clear();
             }
             self.0.insert(hash, key.clone());
@@ -222,7 +222,7 @@ mod tests {
     fn keys_distinguish_values_that_collide_when_joined_or_padded() {
         let lists: [&[&str]; 7] =
             [&["ab", "c"], &["a", "bc"], &["a", ""], &["a"], &["a\0"], &[""], &[]];
-        for (stored, requested) in lists.iter().flat_map(|one| lists.map(|other| (*one, other))) {
+        for (stored, requested) in lists.iter().flat_map(|first| lists.map(|other| (*first, other))) {
             assert_eq!(is_key(&key_of(&packed(stored)), &packed(requested)), stored == requested);
         }
         assert!(!is_key(&key_of(&[Packed::number(0)]), &packed(&[""])));
@@ -237,12 +237,12 @@ mod tests {
             assert!(is_key(&key, &values) && values_of(&key).eq(texts), "{len}");
             assert!((0..3).all(|nth| has_value(&key, nth, values[nth])), "{len}");
             assert!(!has_value(&key, 0, values[1]) && !has_value(&key, 3, values[0]));
-            for at in 0..len {
+            for index in 0..len {
                 let mut other = texts[0].to_owned();
-                other.replace_range(at..=at, "!");
+                other.replace_range(index..=index, "!");
                 let other = packed(&[&other, texts[1], texts[2]]);
-                assert!(!is_key(&key, &other), "byte {at} of {len}");
-                assert_ne!(hash_of(&other), hash_of(&values), "byte {at} of {len}");
+                assert!(!is_key(&key, &other), "byte {index} of {len}");
+                assert_ne!(hash_of(&other), hash_of(&values), "byte {index} of {len}");
             }
         }
     }
@@ -278,9 +278,9 @@ mod tests {
         let (mut recent, [a, b]) = (RecentKeys::default(), ["a", "b"].map(Packed::text));
         assert!(Arc::ptr_eq(&recent.share(7, &[a]), &recent.share(7, &[a])));
         assert!(is_key(&recent.share(7, &[b]), &[b]));
-        for hash in 0..3 * MOST_RECENT as u64 {
+        for hash in 0..3 * MAX_RECENT_KEYS as u64 {
             recent.share(hash, &[a]);
-            assert!(recent.0.len() <= MOST_RECENT);
+            assert!(recent.0.len() <= MAX_RECENT_KEYS);
         }
     }
 }

@@ -13,17 +13,18 @@ use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
 
 impl Members {
-    /// The overflow series, for a record that must not wait for a lock; [`Members::settle`] exports
-    /// it.
+    /// The overflow series, for an update that must not wait for a lock; [`Members::settle`]
+    /// exports it.
     pub(crate) fn overflow(&self) -> &HeldSlot {
-        // Relaxed: the same thread settles it.
-        self.unsettled.store(true, Ordering::Relaxed);
+        // Relaxed: the same thread later calls `settle`.
+        self.is_export_pending.store(true, Ordering::Relaxed);
         &self.overflow
     }
 
-    pub(crate) fn settle(&self) {
+    /// Exports the overflow series if [`Members::overflow`] has handed it out.
+pub(crate) fn settle(&self) {
         // Relaxed: as above.
-        if self.unsettled.load(Ordering::Relaxed) && self.unsettled.swap(false, Ordering::Relaxed) {
+        if self.is_export_pending.load(Ordering::Relaxed) && self.is_export_pending.swap(false, Ordering::Relaxed) {
             self.export_overflow();
         }
     }
@@ -33,7 +34,7 @@ impl Members {
         if self.refused || self.is_overflow_exported.load(Ordering::Acquire) {
             return;
         }
-        let Some(registry) = self.home.registry() else { return };
+        let Some(registry) = self.home_scope.registry() else { return };
         let _setup = locks::setup();
         self.export_overflow_in(&mut registry.lock());
     }
@@ -58,8 +59,8 @@ impl Members {
         self.is_overflow_exported.store(true, Ordering::Release);
     }
 
-    /// Brings members that were once counted in the overflow series back from below zero, at the
-    /// expense of that series.
+    /// Transfers counts from the overflow series to members that are negative because their
+    /// increments were counted there.
     fn balance(&self, cutter: &mut Cutter) {
         let overflow = self.overflow.slot();
         let level = |cutter: &Cutter, slot| cutter.scalar(slot) as i64;
@@ -67,11 +68,11 @@ impl Members {
             return;
         };
         let entries = self.lock();
-        for entry in entries.all.iter().filter(|it| it.is_late && filter.contains(it.member.hash)) {
+        for entry in entries.all.iter().filter(|entry| entry.joined_after_overflow && filter.contains(entry.member.hash)) {
             let slot = entry.bound.slot();
-            let owed = level(cutter, slot).saturating_neg().min(level(cutter, overflow));
-            if owed > 0 {
-                cutter.transfer(overflow, slot, owed as u64);
+            let deficit = level(cutter, slot).saturating_neg().min(level(cutter, overflow));
+            if deficit > 0 {
+                cutter.transfer(overflow, slot, deficit as u64);
             }
         }
     }

@@ -64,49 +64,50 @@ impl Options {
 }
 
 impl Members {
-    /// Registers a family whose series carry the `constant` labels and those of `home`, or finds it
-    /// registered alike.
+    /// Registers a family whose series carry the `constant` labels and those of `home_scope`, or
+    /// reuses an identical registration.
     pub(crate) fn register(
-        home: &Registry,
+        home_scope: &Registry,
         constant: Vec<(String, String)>,
         definition: &Definition,
         keys: &[&str],
         options: Options,
     ) -> Result<Arc<Members>, Error> {
-        let labelled = if constant.is_empty() { home.clone() } else { home.scope(constant)? };
-        match Self::try_register(home, &labelled, definition, keys, options) {
+        let labelled = if constant.is_empty() { home_scope.clone() } else { home_scope.scope(constant)? };
+        match Self::try_register(home_scope, &labelled, definition, keys, options) {
             Err(Error::TooMany { .. }) if reclaim(DEFAULT_CUT_TIMEOUT) => {
-                Self::try_register(home, &labelled, definition, keys, options)
+                Self::try_register(home_scope, &labelled, definition, keys, options)
             }
             result => result,
         }
     }
 
     fn try_register(
-        home: &Registry,
+        home_scope: &Registry,
         registry: &Registry,
         definition: &Definition,
         keys: &[&str],
         mut options: Options,
     ) -> Result<Arc<Members>, Error> {
         definition.check()?;
-        // The names and their number, once for all members; "overflow" is the family's own.
+        // Validate the label names and their number once for all members, including the family's
+        // own "overflow" label.
         registry.own_labels(keys.iter().chain([&"overflow"]).map(|key| (*key, "")), definition)?;
         keys.iter().zip(options.encodings).try_for_each(|(key, encoding)| encoding.check(key))?;
         let mut slots = locks::setup();
         let mut state = registry.inner.lock();
         let scope = state.labels.intern(registry.scope.clone());
-        state.make_room(definition);
+        state.evict_conflicting(definition);
         state.check(definition)?;
         let family = state.families.get(&definition.name);
         if let Some(found) = family.and_then(|family| family.dynamic.get(&Key::of(&scope))) {
             let is_same = |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
             if *found.keys == *keys && (0..keys.len()).all(is_same) {
-                found.warn_of_other_options(options);
+                found.warn_if_options_differ(options);
                 return Ok(found.clone());
             }
             let existing = describe(definition, &found.keys, found.encodings);
-            let refused = describe(definition, &owned(keys), options.encodings);
+            let refused = describe(definition, &to_owned_keys(keys), options.encodings);
             return Err(Error::Conflict { existing, refused });
         }
         let allocation = Allocation::new(&mut slots, definition, 1)?;
@@ -115,11 +116,11 @@ impl Members {
         let registered = state.checked_family(definition).definition.clone();
         let Tables { families, scopes, .. } = &mut *state;
         let family = families.get_mut(&definition.name).expect("made above");
-        let contents = home.contents(scopes);
+        let contents = home_scope.contents(scopes);
         let sibling = family.dynamic.values().next().filter(|other| *other.keys == *keys);
-        let keys = sibling.map_or_else(|| owned(keys), |other| other.keys.clone());
+        let keys = sibling.map_or_else(|| to_owned_keys(keys), |other| other.keys.clone());
         let overflow = HeldSlot::owning(registered, allocation, &contents.scope, &[labels]);
-        // It ends only with its family.
+        // The overflow series ends only with its family.
         overflow.registration().set(Flag::Pinned);
         contents.scope.request_sweep();
         let members =
@@ -129,9 +130,9 @@ impl Members {
         Ok(members)
     }
 
-    /// Logs a warning, once, if a later registration of the family asks for another limit or
+    /// Logs a warning, once, if a later registration of the family requests a different limit or
     /// expiry.
-    fn warn_of_other_options(&self, requested: Options) {
+    fn warn_if_options_differ(&self, requested: Options) {
         let differs = requested.limit.is_some_and(|limit| limit != self.limit)
             || requested.expire_after.is_some_and(|idle| Some(idle) != self.expire_after);
         // Relaxed: under the registry's lock.
@@ -161,14 +162,14 @@ impl Members {
         // The family was rejected. Its updates go to one sink, which is exported with the reason.
         let bound = registry.reject(definition, 1, error);
         let mut members =
-            Members::new(registry.new_scope(), registry.scope.clone(), owned(keys), options, bound);
+            Members::new(registry.new_scope(), registry.scope.clone(), to_owned_keys(keys), options, bound);
         members.refused = true;
         Arc::new(members)
     }
 
     /// A family of the metric that `overflow` was allocated for.
     fn new(
-        home: Arc<Scope>,
+        home_scope: Arc<Scope>,
         scope: Labels,
         keys: Arc<[String]>,
         options: Options,
@@ -184,13 +185,13 @@ impl Members {
             scale: DurationScale::of(&definition),
             limit: options.limit.unwrap_or(DEFAULT_FAMILY_LIMIT),
             expire_after: options.expire_after,
-            home,
+            home_scope,
             removals: Default::default(),
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
             is_overflow_exported: AtomicBool::new(false),
-            departures: AtomicU64::new(NONE),
-            unsettled: AtomicBool::new(false),
+            pending_removals: AtomicU64::new(NONE),
+            is_export_pending: AtomicBool::new(false),
             warned: AtomicBool::new(false),
             entries: Mutex::default(),
             overflow,
@@ -209,6 +210,6 @@ fn describe(definition: &Definition, keys: &[String], encodings: &[Encoding]) ->
     }
 }
 
-fn owned(keys: &[&str]) -> Arc<[String]> {
+fn to_owned_keys(keys: &[&str]) -> Arc<[String]> {
     keys.iter().map(|key| key.to_string()).collect()
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering, fence};
 
 /// The number of removals that a family remembers. If more occur while a timer runs, the timer
 /// treats an expired series as removed.
-const REMEMBERED: u32 = 1 << 10;
+const RING_LEN: u32 = 1 << 10;
 /// The entry for a removal of all members.
 pub(super) const ALL: u64 = 0;
 
@@ -32,10 +32,10 @@ impl Removals {
     pub(super) fn push(&self, hash: u64, keeps_hash: bool) {
         let count = self.count();
         if keeps_hash {
-            let ring = || Box::new((0..REMEMBERED).map(|_| AtomicU64::new(ALL)).collect());
+            let ring = || Box::new((0..RING_LEN).map(|_| AtomicU64::new(ALL)).collect());
             // Release: a reader that sees an overwritten entry also sees a count that shows the
             // ring has wrapped.
-            self.hashes.get_or_init(ring)[(count % REMEMBERED) as usize]
+            self.hashes.get_or_init(ring)[(count % RING_LEN) as usize]
                 .store(hash, Ordering::Release);
         }
         self.count.store(count.wrapping_add(1), Ordering::Release);
@@ -48,12 +48,12 @@ impl Removals {
     pub(super) fn may_include(&self, hash: u64, since: u32) -> bool {
         let added = || self.count.load(Ordering::Acquire).wrapping_sub(since);
         let matches = |offset: u32| {
-            let at = (since.wrapping_add(offset) % REMEMBERED) as usize;
+            let index = (since.wrapping_add(offset) % RING_LEN) as usize;
             self.hashes
                 .get()
-                .is_none_or(|ring| [hash, ALL].contains(&ring[at].load(Ordering::Acquire)))
+                .is_none_or(|ring| [hash, ALL].contains(&ring[index].load(Ordering::Acquire)))
         };
-        (0..added().min(REMEMBERED)).any(matches) || added() >= REMEMBERED
+        (0..added().min(RING_LEN)).any(matches) || added() >= RING_LEN
     }
 }
 
@@ -66,9 +66,9 @@ mod tests {
         let removals = Removals { count: AtomicU32::new(u32::MAX - 3), ..Removals::default() };
         let since = removals.count();
         removals.push(1, true);
-        for count in 1..2 * REMEMBERED {
+        for count in 1..2 * RING_LEN {
             assert!(removals.may_include(1, since));
-            assert_eq!(removals.may_include(2, since), count >= REMEMBERED);
+            assert_eq!(removals.may_include(2, since), count >= RING_LEN);
             removals.push(3, true);
         }
         let since = removals.count();

@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering;
 impl Members {
     /// Removes the member of `values`. Returns `false` if there is none.
     pub(crate) fn remove(&self, values: &[Packed<'_>]) -> bool {
-        let Some(registry) = self.home.registry() else { return false };
+        let Some(registry) = self.home_scope.registry() else { return false };
         registry.unregister(|tables, removed| {
             self.take(values).map(|entry| entry.end(tables, removed)).is_some()
         })
@@ -26,7 +26,7 @@ impl Members {
 
     /// Removes all members.
     pub(crate) fn clear(&self) {
-        let Some(registry) = self.home.registry() else { return };
+        let Some(registry) = self.home_scope.registry() else { return };
         registry.unregister(|tables, removed| {
             for entry in self.take_all().iter() {
                 entry.end(tables, removed);
@@ -34,22 +34,23 @@ impl Members {
         });
     }
 
-    /// Keeps the family from being unregistered. Returns `false` if that has just happened.
+    /// Keeps the family from being unregistered. Returns `false` if it was unregistered in the
+    /// meantime.
     pub(super) fn pin(&self) -> bool {
-        let Some(registry) = self.home.registry() else { return true };
+        let Some(registry) = self.home_scope.registry() else { return true };
         let _setup = tachometer_kernel::locks::setup();
         let _tables = registry.lock();
         self.is_pinned.store(true, Ordering::Relaxed);
         !self.has_ended()
     }
 
-    /// Unregisters the family. One that a `static` refers to only loses its members.
+    /// Unregisters the family. A family that a `static` refers to is only cleared.
     pub(crate) fn unregister(&self) {
-        let Some(registry) = self.home.registry() else { return };
+        let Some(registry) = self.home_scope.registry() else { return };
         registry.unregister(|tables, removed| {
             self.end(tables, removed);
-            let leave = |contents: &mut Contents| contents.families.retain(|it| !it.has_ended());
-            removed.scopes.extend(tables.scopes.leave(&self.home.labels, leave));
+            let leave = |contents: &mut Contents| contents.families.retain(|family| !family.has_ended());
+            removed.scopes.extend(tables.scopes.leave(&self.home_scope.labels, leave));
         });
     }
 
@@ -58,13 +59,13 @@ impl Members {
         if self.refused || self.has_ended() {
             return;
         }
-        let stays = self.is_pinned.load(Ordering::Relaxed);
-        self.has_ended.store(!stays, Ordering::Release);
+        let pinned = self.is_pinned.load(Ordering::Relaxed);
+        self.has_ended.store(!pinned, Ordering::Release);
         let entries = self.take_all();
         for entry in entries.iter().filter(|entry| !entry.is_adopted) {
             entry.end(tables, removed);
         }
-        if stays {
+        if pinned {
             return;
         }
         if self.is_overflow_exported.load(Ordering::Relaxed) {
@@ -77,9 +78,9 @@ impl Members {
     }
 
     /// Drops the members whose series belong to `registration`, which is about to end.
-    pub(in crate::registry) fn dismiss(&self, registration: &Arc<Registration>) {
+    pub(in crate::registry) fn remove_members_of(&self, registration: &Arc<Registration>) {
         for labels in
-            registration.labels().filter(|all| self.scope.iter().all(|it| all.contains(it)))
+            registration.labels().filter(|all| self.scope.iter().all(|label| all.contains(label)))
         {
             let value = |key: &String| labels.get(key).unwrap_or_default();
             let texts: Vec<&str> = self.keys.iter().map(value).collect();
@@ -125,7 +126,7 @@ impl MemberState {
             (registration, _) if registration.is(Flag::Adopted) => {
                 tables.end(registration, removed)
             }
-            (registration, _) => tables.end_alone(registration, removed),
+            (registration, _) => tables.end_non_member(registration, removed),
         };
     }
 }

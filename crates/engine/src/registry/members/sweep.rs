@@ -5,7 +5,8 @@
 //! forgotten ([`Members::forget`]).
 //!
 //! A gauge's value stays valid however long ago it was set. A gauge is therefore idle only after it
-//! has had handles and they were dropped; one that never had any stays until it is forgotten.
+//! has had handles and they were dropped; a gauge that never had a handle stays until it is
+//! forgotten.
 
 use super::{Member, MemberList, MemberState, Members, NONE, SOME};
 use crate::registry::held::is_float;
@@ -18,11 +19,11 @@ use std::sync::atomic::Ordering;
 use tachometer_kernel::locks;
 
 impl Members {
-    /// Called after a cut if the family's scope has asked for it.
+    /// Called after a cut if the family's scope has requested a sweep.
     pub(in crate::registry) fn sweep(&self, generation: &Generation<'_>) {
         self.sweep_members(generation);
-        if self.expire_after.is_some() || self.departures.load(Ordering::Relaxed) == SOME {
-            self.home.request_sweep();
+        if self.expire_after.is_some() || self.pending_removals.load(Ordering::Relaxed) == SOME {
+            self.home_scope.request_sweep();
         }
     }
 
@@ -35,14 +36,14 @@ impl Members {
             self.is_full.store(false, Ordering::Relaxed);
         }
         // Relaxed: a store that this load misses is handled after the next snapshot.
-        let (departures, releases) =
-            (self.departures.load(Ordering::Relaxed), self.home.releases());
-        if self.expire_after.is_none() && [NONE, releases].contains(&departures) {
+        let (pending_removals, releases) =
+            (self.pending_removals.load(Ordering::Relaxed), self.home_scope.releases());
+        if self.expire_after.is_none() && [NONE, releases].contains(&pending_removals) {
             return;
         }
-        let Some(registry) = self.home.registry() else { return };
-        // The members were not looked at for a while, so a higher count does not mean recent use.
-        let was_quiet = self.expire_after.is_none() && departures != SOME;
+        let Some(registry) = self.home_scope.registry() else { return };
+        // Earlier sweeps skipped the members, so a higher count does not mean recent use.
+        let was_skipped = self.expire_after.is_none() && pending_removals != SOME;
         let (mut end, mut sweep_requests, mut all_held) = (usize::MAX, None, true);
         while end > 0 {
             let mut entries = self.lock();
@@ -57,20 +58,20 @@ impl Members {
                 if entry.is_adopted && self.definition.kind == Kind::Gauge {
                     continue;
                 }
-                let held = entry.bound.has_other_holders();
+                let is_held = entry.bound.has_other_holders();
                 // The handles of an adopted series notify its own scope when they are dropped, and
                 // float handles notify none.
                 let will_notify = !entry.is_adopted && !is_float(self.definition.kind);
-                all_held &= held && will_notify || !(entry.owned || entry.forgotten);
-                match self.step(entry, generation, (held, was_quiet)) {
+                all_held &= is_held && will_notify || !(entry.owned || entry.forgotten);
+                match self.step(entry, generation, (is_held, was_skipped)) {
                     Step::Stays => {}
                     Step::Leaves => entry.member.lease.revoke(),
                     Step::Returns => entry.cancel_removal(),
                     Step::Goes => due.push(entry.member.clone()),
                 }
             }
-            if end == 0 && departures != NONE && entries.sweep_requests == sweep_requests {
-                self.departures.store(if all_held { releases } else { SOME }, Ordering::Relaxed);
+            if end == 0 && pending_removals != NONE && entries.sweep_requests == sweep_requests {
+                self.pending_removals.store(if all_held { releases } else { SOME }, Ordering::Relaxed);
             }
             drop(entries);
             if !due.is_empty() {
@@ -84,38 +85,38 @@ impl Members {
         &self,
         entry: &mut MemberState,
         generation: &Generation<'_>,
-        (held, was_quiet): (bool, bool),
+        (is_held, was_skipped): (bool, bool),
     ) -> Step {
         let (kind, value) = (self.definition.kind, generation.count_of(&entry.bound));
         let take_touch = || entry.member.is_touched.swap(false, Ordering::Relaxed);
-        let is_new = match kind {
+        let is_updated = match kind {
             Kind::Gauge => take_touch(),
             _ if is_float(kind) => take_touch() | entry.idle.count(value),
             _ => entry.idle.count(value),
         };
-        if kind == Kind::Gauge && is_new {
-            // It was set after it was forgotten, so that value is still valid.
+        if kind == Kind::Gauge && is_updated {
+            // The gauge was set after it was forgotten, so its value is still valid.
             entry.forgotten = false;
         }
-        let is_open = match kind {
-            // If it began again from zero, subtracting what was added would make it negative.
+        let is_in_use = match kind {
+            // If the series restarted from zero, the outstanding decrements would make it negative.
             Kind::UpDownCounter => value != 0,
             Kind::Gauge => !entry.had_handle,
             _ => false,
         };
-        let after = self.expire_after.filter(|_| !is_open);
-        let at_once = entry.owned || entry.forgotten;
-        let is_due = |idle| at_once || after.is_some_and(|limit| idle >= limit);
-        entry.idle.step(generation, is_new && !was_quiet || held, is_due)
+        let after = self.expire_after.filter(|_| !is_in_use);
+        let is_immediate = entry.owned || entry.forgotten;
+        let is_due = |idle| is_immediate || after.is_some_and(|limit| idle >= limit);
+        entry.idle.step(generation, is_updated && !was_skipped || is_held, is_due)
     }
 
-    /// Removes the members that are `due`, unless they were asked for or removed since they were
+    /// Removes the members that are `due`, unless they were looked up or removed since they were
     /// found idle.
     fn remove_idle(&self, state: &mut Tables, entries: &mut MemberList, due: &[Arc<Member>]) {
         for member in due {
             let position = member.position.load(Ordering::Relaxed) as usize;
             let entry = entries.all.get_mut(position);
-            let Some(entry) = entry.filter(|it| Arc::ptr_eq(&it.member, member)) else {
+            let Some(entry) = entry.filter(|entry| Arc::ptr_eq(&entry.member, member)) else {
                 continue;
             };
             let (_, labels) = entry.bound.series();

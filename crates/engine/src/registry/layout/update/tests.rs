@@ -8,11 +8,11 @@ crate::labels! { enum Role("role") { Leader = "leader", Follower = "follower" } 
 
 /// Registers or unregisters something in one of a few scopes, some of which have the name of the
 /// constant label.
-fn change(registry: &Registry, what: u8, group: u8, host: u8) {
+fn change(registry: &Registry, operation: u8, group: u8, host: u8) {
     let host = ["", "", "", "a", "z"][usize::from(host)];
     let scope = registry.scope([("group", &*group.to_string()), ("host", host)]).unwrap();
     let sent = || scope.metric("sent_total", "Sent.").family::<Counter, 1>(["peer"]).unwrap();
-    match what {
+    match operation {
         0 => scope.counter("a_total", "Counted.").unwrap().add(1 + u64::from(group)),
         1 => scope.histogram("size", "Sizes.").unwrap().record(group.into()),
         2 => scope.state_set("role", "Role.").unwrap().set(Role::Follower),
@@ -26,17 +26,17 @@ fn change(registry: &Registry, what: u8, group: u8, host: u8) {
 type Row = (String, Labels, Identity);
 
 fn row(layout: &Layout, Position { family, at }: Position) -> (Row, usize) {
-    let (family, one) = (&layout.families[family], &layout.families[family].series[at]);
-    ((family.definition.name.clone(), one.labels.clone(), one.identity()), one.value)
+    let (family, entry) = (&layout.families[family], &layout.families[family].series[at]);
+    ((family.definition.name.clone(), entry.labels.clone(), entry.identity()), entry.value)
 }
 
 fn positions(layout: &Layout) -> impl Iterator<Item = Position> {
     let families = layout.families.iter().enumerate();
-    families.flat_map(|(family, it)| (0..it.series.len()).map(move |at| Position { family, at }))
+    families.flat_map(|(family, entry)| (0..entry.series.len()).map(move |at| Position { family, at }))
 }
 
 fn rows(layout: &Layout) -> Vec<Row> {
-    let rows = layout.series().map(|(of, it)| (of.name.clone(), it.labels.clone(), it.identity()));
+    let rows = layout.series().map(|(of, series)| (of.name.clone(), series.labels.clone(), series.identity()));
     rows.collect()
 }
 
@@ -53,8 +53,8 @@ fn check_changes(old: &Layout, new: &Layout, changes: &Changes) {
 /// Checks that each index of the columns belongs to one series or is unused.
 fn check_indices(layout: &Layout) {
     let mut columns = layout.unused.clone();
-    for (of, one) in layout.series() {
-        columns[usize::from(of.kind == Kind::Histogram)].push(one.value);
+    for (of, entry) in layout.series() {
+        columns[usize::from(of.kind == Kind::Histogram)].push(entry.value);
     }
     for (mut column, len) in columns.into_iter().zip([layout.scalars, layout.histograms]) {
         column.sort_unstable();
@@ -65,7 +65,7 @@ fn check_indices(layout: &Layout) {
 /// The series of a snapshot with their values.
 fn values(snapshot: &Snapshot) -> Vec<String> {
     let all = snapshot.series();
-    all.map(|one| format!("{} {:?} {:?}", one.definition.name, one.labels, one.value)).collect()
+    all.map(|entry| format!("{} {:?} {:?}", entry.definition.name, entry.labels, entry.value)).collect()
 }
 
 proptest! {
@@ -83,7 +83,7 @@ proptest! {
         let layout = |last| crate::registry::layout::layout_of(inner, last, &constant, &none, Duration::ZERO);
         let mut last = layout(None);
         for round in rounds {
-            round.into_iter().for_each(|(what, group, host)| change(&registry, what, group, host));
+            round.into_iter().for_each(|(operation, group, host)| change(&registry, operation, group, host));
             let derived = crate::registry::layout::layout_of(inner, Some(&last), &constant, &none, Duration::ZERO);
             if derived.id != last.id {
                 prop_assert!(has_constant || derived.changes.is_some());
@@ -107,9 +107,9 @@ proptest! {
         let start = || Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
         let (derived, from_scratch, mut held) = (start(), start(), Vec::new());
         for (round, is_held) in rounds {
-            for (what, group, host) in round {
-                change(derived.registry(), what, group, host);
-                change(from_scratch.registry(), what, group, host);
+            for (operation, group, host) in round {
+                change(derived.registry(), operation, group, host);
+                change(from_scratch.registry(), operation, group, host);
             }
             from_scratch.registry().inner.lock().edits.stop();
             let now = derived.refresh();
@@ -125,14 +125,14 @@ fn columns_shrink_once_many_indices_are_unused() {
     let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO));
     let engine = engine.start().unwrap();
     let counter = |id: usize| registry.metric("a_total", "Counted.").label("id", id.to_string());
-    let mut all: Vec<_> = (0..3 * LEAST_UNUSED).map(|id| counter(id).counter().unwrap()).collect();
+    let mut all: Vec<_> = (0..3 * MIN_UNUSED).map(|id| counter(id).counter().unwrap()).collect();
     all.iter().for_each(Counter::inc);
     engine.refresh();
     for (kept, columns) in [(2, 3), (1, 1)] {
-        all.drain(kept * LEAST_UNUSED..).for_each(|counter| counter.unregister());
+        all.drain(kept * MIN_UNUSED..).for_each(|counter| counter.unregister());
         engine.refresh();
         let now = engine.refresh();
-        assert_eq!(now.columns().scalars.len(), columns * LEAST_UNUSED);
+        assert_eq!(now.columns().scalars.len(), columns * MIN_UNUSED);
         assert_eq!((now.len(), now.counter("a_total").unwrap()), (all.len(), all.len() as u64));
     }
 }
