@@ -156,7 +156,8 @@ impl Gains {
         self.entries.resize(at, GainEntry { since: 0, end: begin, sum: 0 });
         // Readers detect unchanged and new histograms without a stored gain.
         let should_compute = !std::ptr::eq(now, &**before) && !before.is_empty();
-        let sum = if should_compute { append_increases(now, before, &mut self.buckets) } else { None };
+        let sum =
+            if should_compute { append_increases(now, before, &mut self.buckets) } else { None };
         if sum.is_some() {
             for &(ordinal, count) in &self.buckets {
                 debug_assert!(ordinal <= 0xFFFF, "no precision has more buckets");

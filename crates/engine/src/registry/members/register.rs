@@ -67,54 +67,56 @@ impl Config {
     fn new(keys: &[&str], options: Options) -> Config {
         let Options { encodings, limit, expire_after, .. } = options;
         let limit = limit.unwrap_or(DEFAULT_FAMILY_LIMIT);
-        Config { keys: owned(keys), encodings, limit, expire_after }
+        Config { keys: to_owned_keys(keys), encodings, limit, expire_after }
     }
 }
 
 impl Members {
-    /// Registers a family whose series carry the `constant` labels and those of `home`, or finds it
-    /// registered alike.
+    /// Registers a family whose series carry the `constant` labels and those of `home_scope`, or
+    /// reuses an identical registration.
     pub(crate) fn register(
-        home: &Registry,
+        home_scope: &Registry,
         constant: Vec<(String, String)>,
         definition: &Definition,
         keys: &[&str],
         options: Options,
     ) -> Result<Arc<Members>, Error> {
-        let labelled = if constant.is_empty() { home.clone() } else { home.scope(constant)? };
-        match Self::try_register(home, &labelled, definition, keys, options) {
+        let labelled =
+            if constant.is_empty() { home_scope.clone() } else { home_scope.scope(constant)? };
+        match Self::try_register(home_scope, &labelled, definition, keys, options) {
             Err(Error::TooMany { .. }) if reclaim(DEFAULT_CUT_TIMEOUT) => {
-                Self::try_register(home, &labelled, definition, keys, options)
+                Self::try_register(home_scope, &labelled, definition, keys, options)
             }
             result => result,
         }
     }
 
     fn try_register(
-        home: &Registry,
+        home_scope: &Registry,
         registry: &Registry,
         definition: &Definition,
         keys: &[&str],
         mut options: Options,
     ) -> Result<Arc<Members>, Error> {
         definition.check()?;
-        // The names and their number, once for all members; "overflow" is the family's own.
+        // Validate the label names and their number once for all members, including the family's
+        // own "overflow" label.
         registry.own_labels(keys.iter().chain([&"overflow"]).map(|key| (*key, "")), definition)?;
         keys.iter().zip(options.encodings).try_for_each(|(key, encoding)| encoding.check(key))?;
         let mut slots = locks::setup();
         let mut state = registry.inner.lock();
         let scope = state.labels.intern(registry.scope.clone());
-        state.make_room(definition);
+        state.evict_conflicting(definition);
         state.check(definition)?;
         let family = state.families.get(&definition.name);
         if let Some(found) = family.and_then(|family| family.dynamic.get(&Key::of(&scope))) {
             let is_same = |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
             if *found.config.keys == *keys && (0..keys.len()).all(is_same) {
-                found.warn_of_other_options(options);
+                found.warn_if_options_differ(options);
                 return Ok(found.clone());
             }
             let existing = describe(definition, &found.config.keys, found.config.encodings);
-            let refused = describe(definition, &owned(keys), options.encodings);
+            let refused = describe(definition, &to_owned_keys(keys), options.encodings);
             return Err(Error::Conflict { existing, refused });
         }
         let allocation = Allocation::new(&mut slots, definition, 1)?;
@@ -123,12 +125,12 @@ impl Members {
         let registered = state.checked_family(definition).definition.clone();
         let Tables { families, scopes, .. } = &mut *state;
         let family = families.get_mut(&definition.name).expect("made above");
-        let contents = home.contents(scopes);
+        let contents = home_scope.contents(scopes);
         let config = Config::new(keys, options);
         let sibling = family.dynamic.values().next().filter(|other| *other.config == config);
         let config = sibling.map_or_else(|| Arc::new(config), |other| other.config.clone());
         let overflow = HeldSlot::owning(registered, allocation, &contents.scope, &[labels]);
-        // It ends only with its family.
+        // The overflow series ends only with its family.
         overflow.registration().set(Flag::Pinned);
         contents.scope.request_sweep();
         let members =
@@ -138,9 +140,9 @@ impl Members {
         Ok(members)
     }
 
-    /// Logs a warning, once, if a later registration of the family asks for another limit or
+    /// Logs a warning, once, if a later registration of the family requests a different limit or
     /// expiry.
-    fn warn_of_other_options(&self, requested: Options) {
+    fn warn_if_options_differ(&self, requested: Options) {
         let differs = requested.limit.is_some_and(|limit| limit != self.config.limit)
             || requested.expire_after.is_some_and(|idle| Some(idle) != self.config.expire_after);
         // Relaxed: under the registry's lock.
@@ -176,7 +178,12 @@ impl Members {
     }
 
     /// A family of the metric that `overflow` was allocated for.
-    fn new(home: Arc<Scope>, scope: Labels, config: Arc<Config>, overflow: HeldSlot) -> Members {
+    fn new(
+        home_scope: Arc<Scope>,
+        scope: Labels,
+        config: Arc<Config>,
+        overflow: HeldSlot,
+    ) -> Members {
         let definition = overflow.definition().clone();
         Members {
             table: Table::new(),
@@ -184,13 +191,13 @@ impl Members {
             config,
             scope,
             scale: DurationScale::of(&definition),
-            home,
+            home_scope,
             removals: Default::default(),
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
             is_overflow_exported: AtomicBool::new(false),
-            departures: AtomicU64::new(NONE),
-            unsettled: AtomicBool::new(false),
+            pending_removals: AtomicU64::new(NONE),
+            is_export_pending: AtomicBool::new(false),
             warned: AtomicBool::new(false),
             entries: Mutex::default(),
             overflow,
@@ -209,6 +216,6 @@ fn describe(definition: &Definition, keys: &[String], encodings: &[Encoding]) ->
     }
 }
 
-fn owned(keys: &[&str]) -> Box<[String]> {
+fn to_owned_keys(keys: &[&str]) -> Box<[String]> {
     keys.iter().map(|key| key.to_string()).collect()
 }
