@@ -104,7 +104,7 @@ struct Entry {
     /// Whether an active problem stays listed after its condition is dropped.
     persists: bool,
     /// Whether the condition was dropped while its problem persists.
-is_orphan: bool,
+    is_orphan: bool,
 }
 
 #[derive(Debug)]
@@ -137,7 +137,8 @@ impl Entry {
 
     /// Ends the problem if it has been absent for long enough.
     fn expire(&mut self, now: Duration, lines: &mut Lines) {
-        if let Some(active) = self.active.take_if(|active| active.until.is_some_and(|end| end <= now))
+        if let Some(active) =
+            self.active.take_if(|active| active.until.is_some_and(|end| end <= now))
         {
             self.ended = active.until;
             lines.push((Level::Info, self.recovery.clone()));

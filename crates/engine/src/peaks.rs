@@ -85,7 +85,11 @@ pub fn check_peaks(peaks: &Peaks) -> Result<(), Error> {
         let reason = "the value must not be zero; use at least the scrape interval".to_owned();
         return Err(Error::InvalidSetting { setting: "window", reason });
     }
-    peaks.histograms.iter().try_for_each(|pattern| check_pattern(pattern)).map_err(in_setting("histograms"))
+    peaks
+        .histograms
+        .iter()
+        .try_for_each(|pattern| check_pattern(pattern))
+        .map_err(in_setting("histograms"))
 }
 
 /// The window and the histograms from [`configure_peaks`].

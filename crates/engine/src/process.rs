@@ -77,8 +77,7 @@ impl ProcessSettings {
             return invalid("process", reason.to_owned());
         }
         const MIN: usize = ProcessSettings::MIN_ARENA_BYTES;
-        if let Some(bytes) = self.arena_bytes.filter(|bytes| !(MIN..=ARENA_BYTES).contains(bytes))
-        {
+        if let Some(bytes) = self.arena_bytes.filter(|bytes| !(MIN..=ARENA_BYTES).contains(bytes)) {
             return invalid(
                 "arena_bytes",
                 format!("{bytes} is not between {MIN} and {ARENA_BYTES}"),

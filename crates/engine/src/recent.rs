@@ -64,7 +64,9 @@ mod tests {
             let value = (random.below(4) > 0).then(|| 10_000 - round + random.magnitude(6));
             all.extend(value.map(|value| (now, value)));
             recent.advance(Duration::from_millis(now), Duration::from_millis(window), value);
-            let within = |span| all.iter().filter(|sample| sample.0 + span >= now).map(|sample| sample.1).max();
+            let within = |span| {
+                all.iter().filter(|sample| sample.0 + span >= now).map(|sample| sample.1).max()
+            };
             assert!((within(window)..=within(window + 100)).contains(&recent.get()), "{round}");
             assert!(recent.0.len() <= STEPS as usize + 1);
         }

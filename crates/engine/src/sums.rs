@@ -39,7 +39,8 @@ use tachometer_model::snapshot::{Snapshot, SnapshotExt as _};
 
 /// Returns the family `name` of `layout`.
 pub(crate) fn family<'a>(layout: &'a Layout, name: &str) -> Option<&'a FamilyLayout> {
-    let index = layout.families.binary_search_by(|family| family.definition.name.as_str().cmp(name));
+    let index =
+        layout.families.binary_search_by(|family| family.definition.name.as_str().cmp(name));
     Some(&layout.families[index.ok()?])
 }
 

@@ -45,11 +45,11 @@ impl Run {
     }
 }
 
-/// The runs of one column. There is almost always just one.
+/// The runs of one column. Almost every column has a single run.
 #[derive(Clone, Debug)]
 pub(crate) struct Runs {
     pub(crate) first: Run,
-    more: Option<Box<ExtraRuns>>,
+    extra: Option<Box<ExtraRuns>>,
 }
 
 /// The runs after the first.
@@ -62,16 +62,16 @@ struct ExtraRuns {
 }
 
 impl Runs {
-    const NONE: Runs = Runs { first: Run { start: 0, len: 0, origin: Origin::New }, more: None };
+    const NONE: Runs = Runs { first: Run { start: 0, len: 0, origin: Origin::New }, extra: None };
 
     /// A single run that covers a block of `rows` rows and continues from the previous block.
     pub(crate) fn whole(rows: usize) -> Runs {
         let first = Run { start: 0, len: rows as u16, origin: Origin::Continues };
-        Runs { first, more: None }
+        Runs { first, extra: None }
     }
 
     fn last(&mut self) -> &mut Run {
-        self.more.as_mut().and_then(|more| more.runs.last_mut()).unwrap_or(&mut self.first)
+        self.extra.as_mut().and_then(|extra| extra.runs.last_mut()).unwrap_or(&mut self.first)
     }
 
     fn push(&mut self, row: u16, origin: Origin) {
@@ -83,18 +83,18 @@ impl Runs {
         } else {
             // A series that reappears after a gap has been reset.
             let origin = if origin == Origin::Continues { Origin::New } else { origin };
-            self.more.get_or_insert_default().runs.push(Run { start: row, len: 1, origin });
+            self.extra.get_or_insert_default().runs.push(Run { start: row, len: 1, origin });
         }
     }
 
     /// Sets the value of a histogram in `row`, in which a run other than the first starts.
     fn push_base(&mut self, row: u16, base: Base) {
-        self.more.get_or_insert_default().bases.push((row, base.packed()));
+        self.extra.get_or_insert_default().bases.push((row, base.packed()));
     }
 
     /// The value that [`Runs::push_base`] has set for `row`.
     fn base(&self, row: usize) -> Option<&Base> {
-        let mut bases = self.more.as_ref()?.bases.iter();
+        let mut bases = self.extra.as_ref()?.bases.iter();
         bases.find(|(start, _)| usize::from(*start) == row).map(|(_, base)| base)
     }
 
@@ -106,7 +106,7 @@ impl Runs {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Run> + '_ {
         let first = (self.first.len > 0).then_some(self.first);
-        first.into_iter().chain(self.more.iter().flat_map(|more| more.runs.iter().copied()))
+        first.into_iter().chain(self.extra.iter().flat_map(|extra| extra.runs.iter().copied()))
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -114,7 +114,7 @@ impl Runs {
     }
 
     pub(crate) fn heap(&self) -> usize {
-        let Some(ExtraRuns { runs, bases }) = self.more.as_deref() else { return 0 };
+        let Some(ExtraRuns { runs, bases }) = self.extra.as_deref() else { return 0 };
         let lists =
             runs.capacity() * size_of::<Run>() + bases.capacity() * size_of::<(u16, Base)>();
         let packed: usize = bases.iter().map(|(_, base)| base.heap()).sum();
@@ -123,15 +123,15 @@ impl Runs {
 
     /// Frees spare capacity. Call it after the last run has been added.
     pub(crate) fn compact(&mut self) {
-        if let Some(more) = &mut self.more {
-            more.runs.shrink_to_fit();
-            more.bases.shrink_to_fit();
+        if let Some(extra) = &mut self.extra {
+            extra.runs.shrink_to_fit();
+            extra.bases.shrink_to_fit();
         }
     }
 
     /// Whether the series continues from the previous block and is present in all `rows` rows.
     pub(crate) fn is_whole(&self, rows: usize) -> bool {
-        self.more.is_none() && self.first == Runs::whole(rows).first
+        self.extra.is_none() && self.first == Runs::whole(rows).first
     }
 }
 
@@ -182,6 +182,7 @@ impl Base {
 
 /// The size of a histogram in bytes, counted as if the history were its only owner.
 pub(crate) fn histogram_bytes(histogram: &HistogramSnapshot) -> usize {
-    let explicit = histogram.explicit().map_or(0, |it| size_of_val(it.cumulative()) + SHARED);
+    let explicit =
+        histogram.explicit().map_or(0, |buckets| size_of_val(buckets.cumulative()) + SHARED);
     explicit + histogram.counts().heap() + size_of::<HistogramSnapshot>() + SHARED + 3 * ALLOCATION
 }

@@ -31,17 +31,17 @@ struct LastReport {
 #[derive(Debug, Default)]
 struct Displacement {
     count: u64,
-    /// When the count last rose.
-    at: Option<i64>,
+    /// When the count last increased.
+    last_increase: Option<i64>,
 }
 
 impl Displacement {
-    /// Whether the count has risen within the last `quiet` milliseconds.
-    fn is_recent(&mut self, count: u64, now: i64, quiet: i64) -> bool {
+    /// Whether the count has risen within the last `quiet_period` milliseconds.
+    fn is_recent(&mut self, count: u64, now: i64, quiet_period: i64) -> bool {
         if std::mem::replace(&mut self.count, count) < count {
-            self.at = Some(now);
+            self.last_increase = Some(now);
         }
-        self.at.is_some_and(|at| now - at < quiet)
+        self.last_increase.is_some_and(|last_increase| now - last_increase < quiet_period)
     }
 }
 
@@ -53,19 +53,20 @@ pub(crate) struct Status {
     refuses_rule_inputs: bool,
     displaced: u64,
     max_bytes: usize,
-    /// Whether the tiers and the memory limit are the defaults, which ask for as much retention as
-    /// fits.
+    /// Whether the tiers and the memory limit are the defaults, which mean "retain as much as
+    /// fits".
     is_default: bool,
     /// The age of the oldest row, in milliseconds.
     retention: i64,
     now: i64,
-    /// A full history drops data about once per block of its coarsest tier.
-    quiet: i64,
+    /// How long a loss of data is reported, in milliseconds. A full history drops data about once
+    /// per block of its coarsest tier.
+    quiet_period: i64,
 }
 
 impl Status {
     pub(crate) fn of(store: &Store) -> Status {
-        let quiet = store
+        let quiet_period = store
             .tiers
             .last()
             .map(|tier| tier.step.saturating_mul(2 * HISTORY_BLOCK_ROWS as i64).min(tier.span));
@@ -79,7 +80,7 @@ impl Status {
             displaced: store.counts.displaced,
             max_bytes: store.max_bytes,
             now: store.axis.last().unwrap_or_default(),
-            quiet: quiet.unwrap_or_default(),
+            quiet_period: quiet_period.unwrap_or_default(),
         }
     }
 }
@@ -101,7 +102,7 @@ impl Conditions {
     }
 
     pub(crate) fn report(&self, status: Status, log: Option<&log::Counts>) {
-        let Status { refused, max_bytes, now, quiet, .. } = status;
+        let Status { refused, max_bytes, now, quiet_period, .. } = status;
         let mut last = self.last.lock();
         let advice = "raise the history's max_bytes or the memory budget";
         set(&self.refused, refused > 0, || {
@@ -114,7 +115,7 @@ impl Conditions {
                 "the history cannot fit {refused} series into its {max_bytes} bytes: {effect}; {advice}"
             )
         });
-        let is_full = last.memory.is_recent(status.displaced, now, quiet);
+        let is_full = last.memory.is_recent(status.displaced, now, quiet_period);
         let is_expected = status.is_default && status.retention >= SHORTEST_RETENTION;
         if is_full && is_expected && !std::mem::replace(&mut last.has_logged_limit, true) {
             let seconds = status.retention / 1_000;
@@ -131,7 +132,7 @@ impl Conditions {
             )
         });
         let Some(log) = log else { return };
-        set(&self.disk, last.disk.is_recent(log.displaced_segments, now, quiet), || {
+        set(&self.disk, last.disk.is_recent(log.displaced_segments, now, quiet_period), || {
             "the history's directory has reached its size limit, so its retention on disk is shorter than configured; \
              raise disk_bytes, or shorten its tiers"
                 .to_owned()
@@ -145,15 +146,15 @@ impl Conditions {
     }
 
     /// Reports that the directory could not be opened at startup.
-    pub(crate) fn unopened(&self, reason: &str) {
+    pub(crate) fn report_open_failure(&self, reason: &str) {
         let effect =
             "the history continues in memory, and is written to disk again as soon as possible";
         self.unwritten.raise(Level::Warn, format_args!("{reason}: {effect}"));
     }
 }
 
-fn set(condition: &Condition, holds: bool, describe: impl FnOnce() -> String) {
-    if holds { condition.raise(Level::Warn, describe()) } else { condition.clear() }
+fn set(condition: &Condition, is_active: bool, describe: impl FnOnce() -> String) {
+    if is_active { condition.raise(Level::Warn, describe()) } else { condition.clear() }
 }
 
 #[cfg(test)]

@@ -10,8 +10,9 @@ use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;
 use tachometer_engine::{Definition, ExplicitBuckets, HistogramSnapshot, Kind, Precision};
 
 /// The number of ordinals that precede the HDR buckets, or `None` if this is not a float histogram.
-pub(crate) fn buckets(of: &Definition) -> Option<usize> {
-    (of.kind == Kind::FloatHistogram).then(|| of.buckets.bounds(of.unit).len() + 1)
+pub(crate) fn buckets(definition: &Definition) -> Option<usize> {
+    (definition.kind == Kind::FloatHistogram)
+        .then(|| definition.buckets.bounds(definition.unit).len() + 1)
 }
 
 /// The largest number of ordinals that a histogram of any kind has.
@@ -19,15 +20,15 @@ pub(crate) fn ordinal_limit(precision: Precision) -> usize {
     MAX_ADAPTER_BUCKETS + 1 + most_ordinals(precision)
 }
 
-/// The number of values in a gain of the histogram `of`.
+/// Returns the number of values in a gain of the histogram `definition`.
 #[cfg(feature = "promql")]
-pub(crate) fn count(gain: &Gain, of: &Definition) -> u64 {
-    let end = buckets(of).unwrap_or(usize::MAX);
+pub(crate) fn count(gain: &Gain, definition: &Definition) -> u64 {
+    let end = buckets(definition).unwrap_or(usize::MAX);
     let counted = gain.buckets.iter().take_while(|bucket| (bucket.0 as usize) < end);
     counted.fold(0, |count, (_, more)| count.wrapping_add(*more))
 }
 
-/// The float whose bits the gains have added up to.
+/// Converts the accumulated `sum` of the gains back to the float whose bits it holds.
 pub(crate) fn float(sum: u128) -> f64 {
     f64::from_bits(sum as u64)
 }
@@ -37,7 +38,7 @@ pub(crate) fn bits(sum: f64) -> u128 {
     sum.to_bits().into()
 }
 
-/// All values of a histogram of either kind.
+/// Returns the cumulative value of a histogram of either kind as a single gain.
 pub(crate) fn whole(histogram: &HistogramSnapshot) -> Gain {
     let mut gain = Gain::whole(histogram);
     if let Some(now) = histogram.explicit() {
@@ -59,18 +60,18 @@ pub(crate) fn complete(gain: &mut Gain, now: &ExplicitBuckets, before: &Explicit
     true
 }
 
-fn per_bucket(of: &ExplicitBuckets) -> impl Iterator<Item = u64> {
+fn per_bucket(explicit: &ExplicitBuckets) -> impl Iterator<Item = u64> {
     let mut below = 0;
-    of.cumulative().iter().copied().chain([of.count()]).map(move |upto| {
-        let count = upto.saturating_sub(below);
+    explicit.cumulative().iter().copied().chain([explicit.count()]).map(move |cumulative| {
+        let count = cumulative.saturating_sub(below);
         below += count;
         count
     })
 }
 
 /// Puts the `counts` of the explicit buckets before the HDR buckets of `gain`.
-fn prepend(gain: &mut Gain, of: &ExplicitBuckets, counts: impl Iterator<Item = u64>) {
-    let (detail, offset) = (gain.buckets.len(), of.bounds().len() as u32 + 1);
+fn prepend(gain: &mut Gain, explicit: &ExplicitBuckets, counts: impl Iterator<Item = u64>) {
+    let (detail, offset) = (gain.buckets.len(), explicit.bounds().len() as u32 + 1);
     for bucket in &mut gain.buckets {
         bucket.0 += offset;
     }
@@ -100,8 +101,8 @@ impl Split {
         split
     }
 
-    /// Returns the histogram of `of` with these counts and this `sum`.
-    pub(crate) fn histogram(&self, of: &Definition, sum: f64) -> HistogramSnapshot {
+    /// Returns a histogram of the metric `definition` with these counts and this `sum`.
+    pub(crate) fn histogram(&self, definition: &Definition, sum: f64) -> HistogramSnapshot {
         let mut count = 0_u64;
         let running = self.counts.iter().map(|more| {
             count = count.saturating_add(*more);
@@ -109,8 +110,8 @@ impl Split {
         });
         let mut cumulative: Vec<u64> = running.collect();
         cumulative.pop();
-        let (precision, unit, buckets) = (of.precision, of.unit, &self.detail);
+        let (precision, unit, buckets) = (definition.precision, definition.unit, &self.detail);
         let detail = Parts { precision, unit, buckets, sums: Sums::Middles, extremes: None };
-        detail.assemble().with_explicit(of, cumulative.into(), count, sum)
+        detail.assemble().with_explicit(definition, cumulative.into(), count, sum)
     }
 }

@@ -32,12 +32,16 @@ pub fn pack(
     dense: bool,
 ) -> Option<Vec<u8>> {
     let gain = |part: &Part| Gain { buckets: part.0.clone(), sum: part.1 };
-    let (base, mut open, mut last) = (base.map(gain), Vec::new(), 0);
+    let (base, mut plain_rows, mut last) = (base.map(gain), Vec::new(), 0);
     for (row, part) in rows {
-        plain::push(&mut open, row - last, &gain(part));
+        plain::push(&mut plain_rows, row - last, &gain(part));
         last = *row;
     }
-    if dense { dense::pack(precision(figures), base.as_ref(), &open) } else { Some(open) }
+    if dense {
+        dense::pack(precision(figures), base.as_ref(), &plain_rows)
+    } else {
+        Some(plain_rows)
+    }
 }
 
 /// Reads what [`pack`] wrote.

@@ -77,7 +77,7 @@ pub struct History {
 struct SharedStore {
     owner: Arc<StoreOwner>,
     metrics: OwnMetrics,
-    /// `None` if no engine adds to it.
+    /// `None` if the history is not attached to an engine.
     conditions: Option<Conditions>,
     log: OnceLock<LogThread>,
     /// Whether the engine has a manual clock, and can therefore take snapshots faster than they are
@@ -101,12 +101,12 @@ impl Subscriber for SharedStore {
         if let Some(log) = self.log.get().filter(|_| self.is_manual) {
             log.queue.wait_for_capacity(HISTORY_PATIENCE);
         }
-        let (began, _working) = (Instant::now(), self.pace.begin());
+        let (start, _working) = (Instant::now(), self.pace.begin());
         let (mut store, dropped) = self.owner.lock_for_append();
         store.max_bytes = self.claim.limit();
         let before = (store.counts, store.axis.steps_back);
-        let first = store.first;
-        store.append(snapshot, first);
+        let origin = store.first_origin;
+        store.append(snapshot, origin);
         let log = self.log.get().map(|log| {
             log.queue
                 .count_dropped(dropped, (store.log.is_none() && store.backlog.is_none()).into());
@@ -117,7 +117,7 @@ impl Subscriber for SharedStore {
             &store,
             before,
             (log.clone(), self.owner.load_report.get()),
-            began.elapsed(),
+            start.elapsed(),
         );
         let status = Status::of(&store);
         drop(store);
@@ -127,10 +127,10 @@ impl Subscriber for SharedStore {
     }
 
     fn finish(&self, limit: Duration) {
-        let began = Instant::now();
+        let start = Instant::now();
         if let Some(log) = self.log.get() {
             drop(self.owner.lock_loaded(limit));
-            log.queue.wait(true, limit.saturating_sub(began.elapsed()));
+            log.queue.wait(true, limit.saturating_sub(start.elapsed()));
         }
     }
 }
@@ -228,10 +228,10 @@ impl History {
         let found: Vec<_> = named().filter(has_wanted_labels).filter_map(read).collect();
         // An upgrade may have changed the metric's definition. Use the most recent one.
         if let Some((last, _)) =
-            found.iter().max_by_key(|(one, _)| (one.live, one.in_layout, one.last_seen))
+            found.iter().max_by_key(|(series, _)| (series.live, series.in_layout, series.last_seen))
         {
             let last = last.key.definition.clone();
-            return Ok(Window::new(last, rows, found.into_iter().map(|(_, one)| one).collect()));
+            return Ok(Window::new(last, rows, found.into_iter().map(|(_, data)| data).collect()));
         }
         let label_pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
         let advice = match (named().next(), named().find(has_wanted_labels)) {
@@ -283,9 +283,9 @@ impl History {
 
     fn wait(&self, sync: bool, limit: Duration) -> Result<(), Error> {
         let Some(log) = self.shared.log.get() else { return Ok(()) };
-        let began = Instant::now();
+        let start = Instant::now();
         self.loaded(limit)?;
-        if !log.queue.wait(sync, limit.saturating_sub(began.elapsed())) {
+        if !log.queue.wait(sync, limit.saturating_sub(start.elapsed())) {
             return Err(Error::TimedOut(limit));
         }
         log.queue.counts().failing.map_or(Ok(()), |reason| {

@@ -89,26 +89,27 @@ impl OwnMetrics {
         Ok(OwnMetrics(metrics?))
     }
 
-    /// Updates the metrics after a snapshot. `before` has the store's counts from before it.
+    /// Updates the metrics after a snapshot. `before` has the store's counts and number of backward
+    /// clock steps before that snapshot.
     pub(super) fn appended(
         &self,
         store: &Store,
         before: (Counts, u64),
         (counts, load_report): (Option<log::Counts>, Option<&log::LoadReport>),
-        took: Duration,
+        elapsed: Duration,
     ) {
         let Some((metrics, log)) = &self.0 else { return };
-        let (now, (then, steps)) = (store.counts, before);
+        let (now, (previous, steps)) = (store.counts, before);
         metrics.bytes.set(store.bytes() as f64);
         metrics.series.set(store.by_key.len() as f64);
         metrics.chunks.set(store.chunks as f64);
-        metrics.dropped.at(Deleted::Age).add(now.expired - then.expired);
-        metrics.dropped.at(Deleted::Bytes).add(now.displaced - then.displaced);
-        metrics.dropped.at(Deleted::Bytes).add(now.ended_evicted - then.ended_evicted);
-        metrics.refused.add(now.refused - then.refused);
-        metrics.early.add(now.early_rows - then.early_rows);
+        metrics.dropped.at(Deleted::Age).add(now.expired - previous.expired);
+        metrics.dropped.at(Deleted::Bytes).add(now.displaced - previous.displaced);
+        metrics.dropped.at(Deleted::Bytes).add(now.ended_evicted - previous.ended_evicted);
+        metrics.refused.add(now.refused - previous.refused);
+        metrics.early.add(now.early_rows - previous.early_rows);
         metrics.steps_back.add(store.axis.steps_back - steps);
-        metrics.append.record_duration(took);
+        metrics.append.record_duration(elapsed);
         if let (Some((metrics, last)), Some(counts)) = (log, counts) {
             let mut last = last.lock();
             metrics.update(&counts, &last);

@@ -6,7 +6,7 @@
 
 use crate::column::Origin;
 use crate::log::{LoadReport, Log};
-use crate::store::{Store, Zero};
+use crate::store::{StartTime, Store};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::columns::SnapshotExt as _;
@@ -42,8 +42,8 @@ pub(crate) struct StartState {
     pub(crate) latest: Option<Arc<Snapshot>>,
     /// Whether everything in the first snapshot was recorded while this engine ran.
     pub(crate) fresh: bool,
-    /// When the series were zero, if `fresh` is set.
-    pub(crate) zero: Zero,
+    /// The time from which the series count, if `fresh` is set.
+    pub(crate) start_time: StartTime,
     /// Whether the rows on disk come from the same registry.
     pub(crate) same_run: bool,
 }
@@ -67,7 +67,7 @@ pub(crate) enum BacklogItem {
 
 impl Backlog {
     fn generations(&self) -> usize {
-        self.items.iter().filter(|one| matches!(one, BacklogItem::Generation(_))).count()
+        self.items.iter().filter(|item| matches!(item, BacklogItem::Generation(_))).count()
     }
 }
 
@@ -117,8 +117,8 @@ impl StoreOwner {
         let (before, mut keep) = (backlog.generations(), false);
         if is_full(backlog) {
             // Snapshots are cumulative, so dropping every other one only lowers the resolution.
-            backlog.items.retain(|one| {
-                keep ^= matches!(one, BacklogItem::Generation(_));
+            backlog.items.retain(|item| {
+                keep ^= matches!(item, BacklogItem::Generation(_));
                 keep
             });
         }
@@ -138,16 +138,18 @@ impl StoreOwner {
         #[cfg(feature = "promql")]
         (loaded.admission.interests = self.lock().admission.interests.for_another_store());
         loaded.begin(&start);
-        loaded.fit();
+        loaded.enforce_memory_limit();
         loop {
             let mut store = self.lock();
             let backlog = store.backlog.as_mut();
-            let items = backlog.map_or(Vec::new(), |all| std::mem::take(&mut all.items));
+            let items = backlog.map_or(Vec::new(), |backlog| std::mem::take(&mut backlog.items));
             // Block the application for at most one snapshot and its recording rule output.
             let last = (items.len() <= 2).then_some(store);
-            for one in items {
-                match one {
-                    BacklogItem::Generation(generation) => loaded.append(&generation, loaded.first),
+            for item in items {
+                match item {
+                    BacklogItem::Generation(generation) => {
+                        loaded.append(&generation, loaded.first_origin)
+                    }
                     #[cfg(feature = "promql")]
                     BacklogItem::Recorded(samples) => loaded.record_all(&samples),
                 }
@@ -167,7 +169,8 @@ impl StoreOwner {
 
     /// Whether the backlog is empty.
     pub(crate) fn is_idle(&self) -> bool {
-        let is_empty = |all: &Backlog| all.items.is_empty() && all.start.latest.is_none();
+        let is_empty =
+            |backlog: &Backlog| backlog.items.is_empty() && backlog.start.latest.is_none();
         self.lock().backlog.as_ref().is_none_or(is_empty)
     }
 }
@@ -175,7 +178,7 @@ impl StoreOwner {
 impl Store {
     /// Attaches the store to an engine, whose snapshots are appended next.
     pub(crate) fn begin(&mut self, start: &StartState) {
-        let StartState { now, latest, fresh, zero, same_run } = start;
+        let StartState { now, latest, fresh, start_time, same_run } = start;
         if let Some(last) = self.replayed {
             self.axis.resume(*now, last);
             for pair in self.tiers.windows(2) {
@@ -191,11 +194,12 @@ impl Store {
         // The series of an earlier process end before those of this process start.
         self.resumed_origin = if *same_run { Origin::Unknown } else { Origin::New };
         let first = if follows_other_process { Origin::New } else { Origin::Unknown };
-        self.zero = Some(*zero).filter(|_| *fresh && latest.is_none() && self.replayed.is_none());
+        self.start_time =
+            Some(*start_time).filter(|_| *fresh && latest.is_none() && self.replayed.is_none());
         match latest {
             Some(latest) => self.append(latest, first),
             // The time of updates made under an earlier engine is unknown.
-            None => self.first = if *fresh { Origin::New } else { first },
+            None => self.first_origin = if *fresh { Origin::New } else { first },
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::column::Origin;
 use crate::column::chunk::Chunk;
 use crate::store::series::{Key, Series};
 use crate::store::tier::Part;
-use crate::store::{Store, Zero};
+use crate::store::{StartTime, Store};
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
 #[cfg(feature = "promql")]
@@ -63,8 +63,8 @@ impl Store {
         for part in parts.iter_mut().filter(|_| self.axis.is_shifted()) {
             part.times = part.times.iter().map(|&time| self.axis.to_reader_time(time)).collect();
         }
-        let start = match (self.zero, parts.first()) {
-            (Some(Zero::At(start)), Some(Part { block: 0, .. })) => Some(start),
+        let start = match (self.start_time, parts.first()) {
+            (Some(StartTime::At(start)), Some(Part { block: 0, .. })) => Some(start),
             _ => None,
         };
         Rows { parts: parts.into(), after, start }
@@ -75,14 +75,14 @@ impl Store {
     #[cfg(feature = "promql")]
     pub(crate) fn even_rows(&self, reader_after: i64, to: i64) -> Rows {
         let (after, to) = (self.axis.to_axis_time(reader_after), self.axis.to_axis_time(to));
-        let oldest = |at: &usize| self.tiers[*at].oldest();
+        let oldest = |tier: &usize| self.tiers[*tier].oldest();
         let tiers = || 0..self.tiers.len();
         let start = self.axis.to_axis_time(reader_after.saturating_sub(skipped_ms()));
-        let reaching = tiers().find(|at| oldest(at).is_some_and(|oldest| oldest <= start));
-        let furthest = || tiers().min_by_key(|at| oldest(at).unwrap_or(i64::MAX));
+        let reaching = tiers().find(|tier| oldest(tier).is_some_and(|oldest| oldest <= start));
+        let furthest = || tiers().min_by_key(|tier| oldest(tier).unwrap_or(i64::MAX));
         let mut parts = Vec::new();
-        if let Some(at) = reaching.or_else(furthest) {
-            self.tiers[at].parts(at, after, to, true, &mut parts);
+        if let Some(tier) = reaching.or_else(furthest) {
+            self.tiers[tier].parts(tier, after, to, true, &mut parts);
         }
         parts.reverse();
         self.reader_rows(parts, reader_after)
@@ -145,8 +145,9 @@ impl SeriesData {
         resumed.filter_map(|stretch| Some((stretch.before?, stretch.first)))
     }
 
-    /// How much a cumulative `value` rose in the rows after `after` up to `to`.
-    fn rise(&self, after: i64, to: i64, value: impl Fn(Cell<&Chunk>) -> f64) -> f64 {
+    /// Returns the increase of a cumulative `value` over the rows later than `after`, up to and
+    /// including `to`.
+    fn cumulative_increase(&self, after: i64, to: i64, value: impl Fn(Cell<&Chunk>) -> f64) -> f64 {
         self.stretches(after, to).iter().fold(0.0, |increase, stretch| {
             let baseline = match (stretch.origin, stretch.before) {
                 (Origin::New, _) => 0.0,

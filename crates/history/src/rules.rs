@@ -35,7 +35,7 @@ pub fn prioritize(history: &History, interest: Interest) -> Priority {
 
 /// Stores what rules recorded after the latest snapshot.
 ///
-/// Histograms are left out, and so are series whose names or labels an engine would refuse.
+/// Histograms are skipped, and so are series whose names or labels an engine would refuse.
 pub fn record(history: &History, samples: &[Record]) {
     if samples.is_empty() {
         return;

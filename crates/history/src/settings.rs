@@ -5,7 +5,7 @@ use crate::log::{Directory, LogSettings, LogThread, Queue, load_read_only};
 use crate::metrics::OwnMetrics;
 use crate::owner::{Backlog, StartState, StoreOwner};
 use crate::store::axis::millis;
-use crate::store::{Store, Zero};
+use crate::store::{StartTime, Store};
 use crate::{History, SharedStore, panic_hook};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
@@ -107,13 +107,13 @@ impl HistoryBuilder {
         let same_run = found.is_some_and(|found| found.run() == Some(run));
         let conditions = Conditions::new(&handle);
         if let Some(Err(reason)) = &directory {
-            conditions.unopened(reason);
+            conditions.report_open_failure(reason);
         }
         // A manual clock cannot measure how long the registry existed before the engine.
-        let zero = if handle.is_manual() {
-            Zero::EngineStart
+        let start_time = if handle.is_manual() {
+            StartTime::EngineStart
         } else {
-            Zero::At(millis(handle.now().unix.saturating_sub(registry_age(engine.registry()))))
+            StartTime::At(millis(handle.now().unix.saturating_sub(registry_age(engine.registry()))))
         };
         let shared = Arc::new(SharedStore {
             conditions: Some(conditions),
@@ -132,7 +132,7 @@ impl HistoryBuilder {
         let subscriber: Weak<dyn Subscriber> = weak;
         handle.subscribe(subscriber, |latest, fresh| {
             let latest = latest.map(|_| handle.latest());
-            let start = StartState { now: handle.now(), latest, fresh, zero, same_run };
+            let start = StartState { now: handle.now(), latest, fresh, start_time, same_run };
             let mut store = shared.owner.lock();
             store.begin(&start);
             let (engine, items) = (handle.clone(), Vec::new());
@@ -203,8 +203,8 @@ impl HistoryBuilder {
 
     /// Validates the settings, and returns the step and span of each tier in milliseconds.
     fn checked(&self) -> Result<Vec<(i64, i64)>, Error> {
-        let check = |holds: bool, setting, reason: String| {
-            if holds { Ok(()) } else { Err(Error::InvalidSetting { setting, reason }) }
+        let check = |is_valid: bool, setting, reason: String| {
+            if is_valid { Ok(()) } else { Err(Error::InvalidSetting { setting, reason }) }
         };
         let (memory, disk) = (self.max_bytes, self.disk_bytes);
         let reason =

@@ -42,8 +42,8 @@ use tachometer_engine::columns::{Gain, Gains, Layout};
 /// The number of series whose memory is loaded together, so that their cache misses overlap.
 pub(crate) const BATCH: usize = 16;
 
-/// While there are rules, series are evicted rather than retained for less than this many
-/// milliseconds.
+/// While there are rules, the history evicts series rather than shorten its retention below this
+/// many milliseconds.
 pub(crate) const SHORTEST_RETENTION: i64 = 60_000;
 
 /// The ID of a series that was refused.
@@ -59,16 +59,16 @@ pub(crate) struct Counts {
     pub(crate) expired: u64,
     /// Chunks dropped because of the memory limit.
     pub(crate) displaced: u64,
-    /// Ended series that no rule read, removed early to make room. This does not degrade
+    /// Ended series that no rule read, removed early to free memory. This does not degrade
     /// monitoring.
     pub(crate) ended_evicted: u64,
     /// Series refused because of the memory limit.
     pub(crate) refused: u64,
 }
 
-/// When the series of the first snapshot were zero.
+/// The time from which the first snapshot's series count.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Zero {
+pub(crate) enum StartTime {
     /// At the engine's start, whose time is taken from the first snapshot.
     EngineStart,
     /// At this time, in milliseconds.
@@ -87,10 +87,10 @@ pub(crate) struct Store {
     /// The time of the last snapshot.
     last_unix: Duration,
     pub(crate) admission: Admission,
-    /// When all series of the first snapshot were zero, if that is known.
-    pub(crate) zero: Option<Zero>,
-    /// The time of the first row that the finest tier has of all series, if some have lost earlier
-    /// rows.
+    /// The time from which the first snapshot's series count, if it is known.
+    pub(crate) start_time: Option<StartTime>,
+    /// The earliest time from which the finest tier is complete for every series, if some series
+    /// have lost earlier rows.
     pub(crate) trimmed: Option<i64>,
     /// The current value of each series, by ID. For a histogram, it is the address of
     /// [`Series::histogram`].
@@ -99,16 +99,17 @@ pub(crate) struct Store {
     pub(crate) classes: Vec<Class>,
     /// Series that are absent from the last snapshot, and whose final value some tier has yet to
     /// store.
-    pub(crate) leaving: Vec<u32>,
+    pub(crate) ending: Vec<u32>,
     /// Series that rules record, which no layout has.
     #[cfg(feature = "promql")]
     pub(crate) recorded: RecordedSeries,
-    /// Whether it has ever had a series of scrape times.
+    /// Whether the store has ever had a [`SCRAPE_TIME`](tachometer_engine::external::SCRAPE_TIME)
+    /// series, which holds a source's timestamps.
     #[cfg(feature = "promql")]
     pub(crate) has_scrapes: bool,
     pub(crate) axis: Axis,
     /// The origin of the series in the first snapshot. Series that appear later are new.
-    pub(crate) first: Origin,
+    pub(crate) first_origin: Origin,
     /// The origin of loaded series that reappear in the next snapshot: new if another process wrote
     /// the log, and unknown otherwise.
     pub(crate) resumed_origin: Origin,
@@ -123,11 +124,11 @@ pub(crate) struct Store {
     pub(crate) log: Option<Log>,
     pub(crate) max_bytes: usize,
     /// The fixed memory cost of all stored series, in bytes.
-    pub(crate) fixed: usize,
+    pub(crate) fixed_bytes: usize,
     /// Bytes of the definitions of series that the engine does not have.
-    pub(crate) definitions: usize,
+    pub(crate) definition_bytes: usize,
     /// The memory used by columns, in bytes.
-    pub(crate) columns: usize,
+    pub(crate) column_bytes: usize,
     pub(crate) chunks: usize,
     /// Closed blocks whose columns are not all packed.
     pub(crate) packing: VecDeque<Packing>,
@@ -139,8 +140,8 @@ pub(crate) struct Store {
 impl Store {
     /// A store with tiers of these steps and spans, in milliseconds, finest first.
     pub(crate) fn new(tiers: &[(i64, i64)], max_bytes: usize) -> Self {
-        let dense = |at: usize| at > 0 || tiers.len() == 1;
-        let new = |(at, &(step, span))| Tier::new(step, span, dense(at));
+        let dense = |index: usize| index > 0 || tiers.len() == 1;
+        let new = |(index, &(step, span))| Tier::new(step, span, dense(index));
         let axis = Axis::new(tiers.last().map_or(0, |tier| tier.0));
         let tiers = tiers.iter().enumerate().map(new).collect();
         Store { tiers, axis, max_bytes, ..Store::default() }
@@ -152,48 +153,50 @@ impl Store {
         let time = self.axis.assign(snapshot.moment());
         #[cfg(feature = "promql")]
         self.end_stale_recorded(last, time);
-        if let Some(Zero::EngineStart) = self.zero {
+        if let Some(StartTime::EngineStart) = self.start_time {
             let first = columns.layout.series().next();
-            self.zero = first.map(|(_, series)| Zero::At(millis(series.created())));
+            self.start_time = first.map(|(_, series)| StartTime::At(millis(series.created())));
         }
         let readmits = self.should_readmit();
         let is_new = readmits || columns.layout.id != self.layout.id;
-        let relayout = is_new.then(|| self.find(&columns.layout, readmits));
+        let relayout = is_new.then(|| self.plan_relayout(&columns.layout, readmits));
         let ids = relayout.as_ref().map_or(&self.ids, |relayout| &relayout.ids);
         let mut changed = self.changed_scalars(ids, snapshot);
-        let is_reset =
-            |&at: &u32| self.is_reset(ids.scalars[at as usize], columns.scalars[at as usize]);
-        let has_reset = relayout.as_ref().is_some_and(|one| self.has_restart(one))
+        let is_reset = |&index: &u32| {
+            self.is_reset(ids.scalars[index as usize], columns.scalars[index as usize])
+        };
+        let has_reset = relayout.as_ref().is_some_and(|relayout| self.has_restart(relayout))
             || changed.iter().any(is_reset);
         let is_base = std::mem::replace(&mut self.is_base, origin == Origin::Unknown);
         let mut skips_packing = false;
         for tier in 1..self.tiers.len() {
             let Some(last) = last else { break };
-            let over = self.tiers[tier].step_of(last) != self.tiers[tier].step_of(time);
+            let step_ended = self.tiers[tier].step_of(last) != self.tiers[tier].step_of(time);
             if self.tiers[tier].stored_generation < self.counts.generations
-                && (over || has_reset || is_base)
+                && (step_ended || has_reset || is_base)
             {
-                self.counts.early_rows += u64::from(!over && has_reset);
+                self.counts.early_rows += u64::from(!step_ended && has_reset);
                 skips_packing |= !self.push_row(tier, last, &Gains::default())
                     && self.tiers[tier].pace >= MIN_HOLD_INTERVAL;
             }
         }
         self.counts.generations += 1;
-        self.first = Origin::New;
+        self.first_origin = Origin::New;
         if let Some(relayout) = relayout {
             // Adopting the layout can give these an ID, or reset their values.
             changed.extend(relayout.added_scalars());
             self.adopt(&columns.layout, relayout, origin);
         }
         (self.resumed_origin, self.last_unix) = (Origin::New, snapshot.unix_time());
-        self.take(snapshot, &changed);
+        self.set_current_values(snapshot, &changed);
         self.offer_slowest(snapshot.slowest());
         self.push_row(0, time, &columns.gains);
         self.release_ended();
         for tier in 1..self.tiers.len() {
-            let (least, most) = HISTORY_HELD_GENERATIONS;
-            let over = (self.tiers[tier].pace.saturating_sub(1) as usize).clamp(least, most);
-            self.add_held(tier, self.ids.histograms.len().div_ceil(over));
+            let (min_snapshots, max_snapshots) = HISTORY_HELD_GENERATIONS;
+            let spread_over = (self.tiers[tier].pace.saturating_sub(1) as usize)
+                .clamp(min_snapshots, max_snapshots);
+            self.add_held(tier, self.ids.histograms.len().div_ceil(spread_over));
         }
         // Skip compression if this snapshot already compared all histograms with a coarser tier's
         // last row.
@@ -202,16 +205,17 @@ impl Store {
         }
         self.limit_ended();
         self.expire(time);
-        self.fit();
+        self.enforce_memory_limit();
         self.axis.forget(self.kept().map_or(time, |kept| kept.0));
     }
 
-    /// The indices of the stored numbers of a snapshot that differ from their current values.
+    /// Returns the indices of the stored scalars of a snapshot that differ from their current
+    /// values.
     fn changed_scalars(&self, ids: &Ids, snapshot: &Snapshot) -> Vec<u32> {
         let differs =
             |(id, now): (&u32, &u64)| self.values.get(*id as usize).is_some_and(|last| last != now);
         let all = ids.scalars.iter().zip(&snapshot.columns().scalars).zip(0..);
-        all.filter(|(pair, _)| differs(*pair)).map(|(_, at)| at).collect()
+        all.filter(|(pair, _)| differs(*pair)).map(|(_, index)| index).collect()
     }
 
     /// Whether a series is a counter that falls to `value`, which is a reset.
@@ -226,11 +230,11 @@ impl Store {
     }
 
     /// Makes the values of a snapshot the current ones. `changed` has at least the indices of the
-    /// numbers that differ.
-    fn take(&mut self, snapshot: &Snapshot, changed: &[u32]) {
+    /// scalars that differ.
+    fn set_current_values(&mut self, snapshot: &Snapshot, changed: &[u32]) {
         let columns = snapshot.columns();
-        for &at in changed {
-            let (id, value) = (self.ids.scalars[at as usize], columns.scalars[at as usize]);
+        for &index in changed {
+            let (id, value) = (self.ids.scalars[index as usize], columns.scalars[index as usize]);
             if id == REFUSED {
                 continue;
             }
@@ -239,12 +243,12 @@ impl Store {
             }
             self.set_value(id, value);
         }
-        for (at, now) in columns.histograms.iter().enumerate() {
-            let (id, address) = (self.ids.histograms[at], Arc::as_ptr(now).addr() as u64);
+        for (index, now) in columns.histograms.iter().enumerate() {
+            let (id, address) = (self.ids.histograms[index], Arc::as_ptr(now).addr() as u64);
             if self.values.get(id as usize).is_some_and(|last| *last != address)
                 && let Some(series) = &mut self.series[id as usize]
             {
-                (series.histogram, series.source) = (Some(now.clone()), at as u32);
+                (series.histogram, series.source) = (Some(now.clone()), index as u32);
                 self.set_value(id, address);
             }
         }
@@ -254,8 +258,8 @@ impl Store {
     pub(crate) fn release_ended(&mut self) {
         let stored_generation =
             self.tiers.iter().map(|tier| tier.stored_generation).min().unwrap_or_default();
-        let mut leaving = std::mem::take(&mut self.leaving);
-        leaving.retain(|&id| {
+        let mut ending = std::mem::take(&mut self.ending);
+        ending.retain(|&id| {
             let Some(series) = self.get(id).filter(|series| !series.live) else { return false };
             if series.last_seen > stored_generation {
                 return true;
@@ -267,10 +271,10 @@ impl Store {
                 self.end_in(tier, id);
             }
             let bytes = self.series[id as usize].as_mut().map_or(0, Series::release);
-            self.columns = self.columns.saturating_add_signed(bytes);
+            self.column_bytes = self.column_bytes.saturating_add_signed(bytes);
             false
         });
-        self.leaving = leaving;
+        self.ending = ending;
     }
 
     /// Returns the rows from `after` (exclusive) to `to` (inclusive) and the preceding row, in time
@@ -278,23 +282,23 @@ impl Store {
     /// before that.
     pub(crate) fn parts(&self, after: i64, to: i64) -> Vec<Part> {
         let (mut newest_first, mut to) = (Vec::new(), to);
-        for (at, tier) in self.tiers.iter().enumerate() {
+        for (index, tier) in self.tiers.iter().enumerate() {
             let Some(oldest) = tier.oldest() else { continue };
-            let coarser = self.tiers.get(at + 1);
+            let coarser = self.tiers.get(index + 1);
             if oldest <= after
                 || coarser
                     .is_none_or(|coarser| coarser.oldest().is_none_or(|first| first >= oldest))
             {
-                tier.parts(at, after, to, true, &mut newest_first);
+                tier.parts(index, after, to, true, &mut newest_first);
                 break;
             }
             // Switch tiers at a row that both have, so that nothing is counted twice. This tier may
             // lack rows if the log was damaged.
-            let seam = coarser.and_then(|coarser| tier.first_in_common(coarser, oldest));
-            if seam.is_none_or(|seam| seam < to) {
-                let from = seam.unwrap_or(oldest - 1).max(after);
-                tier.parts(at, from, to, false, &mut newest_first);
-                to = seam.unwrap_or(oldest - 1);
+            let boundary = coarser.and_then(|coarser| tier.first_in_common(coarser, oldest));
+            if boundary.is_none_or(|boundary| boundary < to) {
+                let from = boundary.unwrap_or(oldest - 1).max(after);
+                tier.parts(index, from, to, false, &mut newest_first);
+                to = boundary.unwrap_or(oldest - 1);
             }
         }
         newest_first.reverse();

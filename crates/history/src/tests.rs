@@ -28,9 +28,9 @@ impl Fixture {
         Fixture { registry, clock, engine }
     }
 
-    /// A metric with a label `at`.
-    fn metric(&self, name: &str, at: usize) -> MetricBuilder<'_> {
-        self.registry.metric(name, "Of a test.").label("at", at.to_string())
+    /// A metric with a label `index`.
+    fn metric(&self, name: &str, index: usize) -> MetricBuilder<'_> {
+        self.registry.metric(name, "Of a test.").label("at", index.to_string())
     }
 
     /// A metric whose series expire `seconds` after their last update.
@@ -48,24 +48,24 @@ impl Fixture {
     }
 }
 
-/// Fills a store with short-lived series, and with `many` permanent gauges that keep changing.
-fn run(max_bytes: usize, count: u64, many: usize) -> Store {
+/// Fills a store with short-lived series, and with `gauge_count` permanent gauges that keep changing.
+fn run(max_bytes: usize, count: u64, gauge_count: usize) -> Store {
     let fixture = Fixture::new();
     let counters: Family<Counter, 1> = fixture.expiring("work_total", 7).family(["key"]).unwrap();
     let sizes: Family<Histogram, 1> = fixture.expiring("size", 7).family(["key"]).unwrap();
     fixture.metric("still", 0).gauge().unwrap().set(1.0);
-    let gauge = |at: usize| fixture.metric("level", at).gauge().unwrap();
-    let moving: Vec<Gauge> = (0..many).map(gauge).collect();
+    let gauge = |index: usize| fixture.metric("level", index).gauge().unwrap();
+    let moving: Vec<Gauge> = (0..gauge_count).map(gauge).collect();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], max_bytes);
     let (mut dropped, mut last) = (0, 0);
-    for at in 0..count {
-        let key = format!("{}", at * 7 / 100 % 9);
-        counters.at([&key]).add(at * at % 1_009);
-        for more in 0..at % 4 {
-            sizes.at([&key]).record(at * 1_003 + more);
+    for index in 0..count {
+        let key = format!("{}", index * 7 / 100 % 9);
+        counters.at([&key]).add(index * index % 1_009);
+        for more in 0..index % 4 {
+            sizes.at([&key]).record(index * 1_003 + more);
         }
-        for (one, by) in moving.iter().zip(1..) {
-            one.set((at * at * by % 1_013) as f64 / 4.0);
+        for (handle, by) in moving.iter().zip(1..) {
+            handle.set((index * index * by % 1_013) as f64 / 4.0);
         }
         fixture.append(&mut store);
         assert!(store.bytes() <= max_bytes, "{} of {max_bytes} bytes", store.bytes());
@@ -100,21 +100,22 @@ fn byte_accounting_matches_a_recount_while_rows_are_staged() {
 #[test]
 fn staged_scalars_are_read_like_flushed_ones() {
     let fixture = Fixture::new();
-    let gauge = |at: usize| fixture.metric(["level", "noise"][at % 2], at).gauge().unwrap();
+    let gauge =
+        |index: usize| fixture.metric(["level", "noise"][index % 2], index).gauge().unwrap();
     let gauges: Vec<Gauge> = (0..100).map(gauge).collect();
     let late: Family<Counter, 1> = fixture.expiring("late_total", 3).family(["key"]).unwrap();
     let mut store = Store::new(&[(1_000, 600_000), (15_000, 3_600_000)], 64 << 20);
     // The expected time and values of each snapshot.
     let mut snapshots: Vec<(i64, Vec<f64>)> = Vec::new();
-    let (mut waited, mut unclosed) = (0, 0);
+    let (mut staged_snapshots, mut unclosed) = (0, 0);
     for step in 0..1_000u64 {
-        let number = |at: u64| match at % 5 {
-            4 => at as f64,
-            _ => (step * step * (at + 3) % 997) as f64 / 100.0,
+        let number = |index: u64| match index % 5 {
+            4 => index as f64,
+            _ => (step * step * (index + 3) % 997) as f64 / 100.0,
         };
         let numbers: Vec<f64> = (0..100).map(number).collect();
-        for (one, number) in gauges.iter().zip(&numbers) {
-            one.set(*number);
+        for (gauge, number) in gauges.iter().zip(&numbers) {
+            gauge.set(*number);
         }
         // Add a series that expires while rows are staged.
         if step % 100 == 57 || step % 240 == 236 {
@@ -124,7 +125,7 @@ fn staged_scalars_are_read_like_flushed_ones() {
         snapshots.push((store.axis.last().unwrap(), numbers));
         let mut tracks = store.series.iter().flatten().map(|series| &series.tracks[0]);
         let is_behind = tracks.any(|track| !track.has_row(store.tiers[0].rows));
-        waited += u64::from(is_behind && store.tiers[0].staged.slots() > 0);
+        staged_snapshots += u64::from(is_behind && store.tiers[0].staged.slots() > 0);
         let open = store.tiers[0].open_block();
         let mut heads = store.series.iter().flatten().map(|series| &series.tracks[0].head);
         unclosed += u64::from(heads.any(|head| !head.is_empty() && head.block < open));
@@ -135,35 +136,35 @@ fn staged_scalars_are_read_like_flushed_ones() {
         let last = &snapshots[snapshots.len().saturating_sub(300)..];
         let rows = store.rows(last[0].0 - 1, i64::MAX);
         for series in store.series.iter().flatten() {
-            let Some(at) = series.key.label("at") else { continue };
-            let at: usize = at.parse().unwrap();
+            let Some(index) = series.key.label("at") else { continue };
+            let index: usize = index.parse().unwrap();
             let mut found = Vec::new();
             store.read(series, &rows).expect("the series is stored").scalars(|time, value| {
                 found.push((time, series.key.number(value.expect("in each row"))));
             });
             found.retain(|(time, _)| *time >= last[0].0);
-            let expected: Vec<_> = last.iter().map(|(time, row)| (*time, row[at])).collect();
-            assert_eq!(found, expected, "series {at} in step {step}");
+            let expected: Vec<_> = last.iter().map(|(time, row)| (*time, row[index])).collect();
+            assert_eq!(found, expected, "series {index} in step {step}");
         }
     }
-    assert!(waited > 500, "{waited} snapshots left staged rows");
+    assert!(staged_snapshots > 500, "{staged_snapshots} snapshots left staged rows");
     assert!(unclosed > 5, "{unclosed} snapshots left an open column in a closed block");
 }
 
 #[test]
 fn held_histograms_are_read_like_flushed_ones() {
     let fixture = Fixture::new();
-    let size = |at: usize| fixture.metric("size", at).histogram().unwrap();
+    let size = |index: usize| fixture.metric("size", index).histogram().unwrap();
     let sizes: Vec<Histogram> = (0..10).map(size).collect();
     let late: Family<Counter, 1> = fixture.expiring("late_total", 3).family(["key"]).unwrap();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 7_200_000)], 64 << 20);
-    let (mut snapshots, mut waited) = (Vec::new(), 0);
+    let (mut snapshots, mut staged_snapshots) = (Vec::new(), 0);
     for step in 0..4_000u64 {
-        for (one, at) in sizes.iter().zip(0..) {
+        for (histogram, index) in sizes.iter().zip(0..) {
             // Some histograms start late and then stay constant.
-            let many = if at % 5 == 4 { u64::from(step == 40 * at) } else { step % 4 };
-            for more in 0..many {
-                one.record((step * 7_919 + more * 104_729 * at) % 60_000);
+            let count = if index % 5 == 4 { u64::from(step == 40 * index) } else { step % 4 };
+            for more in 0..count {
+                histogram.record((step * 7_919 + more * 104_729 * index) % 60_000);
             }
         }
         // Add a series that expires while histograms are held, at every offset within a step.
@@ -171,10 +172,11 @@ fn held_histograms_are_read_like_flushed_ones() {
             late.at(["a"]).inc();
         }
         let snapshot = fixture.append(&mut store);
-        let sizes = |at: usize| snapshot.histogram_with("size", &[("at", &at.to_string())]).ok();
+        let sizes =
+            |index: usize| snapshot.histogram_with("size", &[("at", &index.to_string())]).ok();
         snapshots.push((store.axis.last().unwrap(), (0..10).map(sizes).collect::<Vec<_>>()));
         let holds = store.by_key.values().any(|&id| store.tiers[1].staged.held(id).is_some());
-        waited += u64::from(holds);
+        staged_snapshots += u64::from(holds);
         if !holds && step % 29 != 0 {
             continue;
         }
@@ -186,34 +188,34 @@ fn held_histograms_are_read_like_flushed_ones() {
         let (_, last) =
             snapshots.iter().find(|(time, _)| *time == newest).expect("the row matches a snapshot");
         for series in store.series.iter().flatten().filter(|series| series.key.is_histogram()) {
-            let at: usize = series.key.label("at").unwrap().parse().unwrap();
+            let index: usize = series.key.label("at").unwrap().parse().unwrap();
             let read = store.read(series, &rows).expect("the series is stored").gained(0, i64::MAX);
             let read = read.histogram(&series.key.definition);
-            let last = last[at].as_ref().expect("the snapshot has the histogram");
-            assert!(read.buckets().eq(last.buckets()), "series {at} in step {step}");
-            assert_eq!(read.sum(), last.sum(), "series {at} in step {step}");
+            let last = last[index].as_ref().expect("the snapshot has the histogram");
+            assert!(read.buckets().eq(last.buckets()), "series {index} in step {step}");
+            assert_eq!(read.sum(), last.sum(), "series {index} in step {step}");
         }
     }
-    assert!(waited > 800, "{waited} snapshots left held histograms");
+    assert!(staged_snapshots > 800, "{staged_snapshots} snapshots left held histograms");
 }
 
 #[test]
 fn a_partly_compressed_column_is_readable_and_accounted_for() {
     let fixture = Fixture::new();
-    let size = |at: usize| fixture.metric("size", at).histogram().unwrap();
+    let size = |index: usize| fixture.metric("size", index).histogram().unwrap();
     let sizes: Vec<Histogram> = (0..3).map(size).collect();
     let mut store = Store::new(&[(1_000, 86_400_000)], 64 << 20);
-    let mut partly = 0;
+    let mut partial_snapshots = 0;
     for step in 0..700u64 {
-        for (at, one) in sizes.iter().enumerate() {
+        for (index, histogram) in sizes.iter().enumerate() {
             for more in 0..60 {
-                one.record(1_000 + (step * 7_919 + more * 104_729) % (50_000 + at as u64));
+                histogram.record(1_000 + (step * 7_919 + more * 104_729) % (50_000 + index as u64));
             }
         }
         fixture.append(&mut store);
         let part = store.packing.iter().any(|packing| packing.is_in_progress());
-        partly += u64::from(part);
-        if part && partly % 5 == 0 || step == 699 {
+        partial_snapshots += u64::from(part);
+        if part && partial_snapshots % 5 == 0 || step == 699 {
             let rows = store.rows(0, i64::MAX);
             for series in store.series.iter().flatten().filter(|series| series.key.is_histogram()) {
                 let reading = store.read(series, &rows).expect("the series is stored");
@@ -223,7 +225,7 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
             }
         }
     }
-    assert!(partly > 8, "{partly} snapshots left a partly compressed column");
+    assert!(partial_snapshots > 8, "{partial_snapshots} snapshots left a partly compressed column");
     assert_eq!(store.packing.len(), 0, "all columns are compressed");
 }
 
@@ -231,7 +233,7 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
 fn a_row_visits_only_the_series_that_changed() {
     let fixture = Fixture::new();
     let gauges: Vec<Gauge> =
-        (0..100).map(|at| fixture.metric("level", at).gauge().unwrap()).collect();
+        (0..100).map(|index| fixture.metric("level", index).gauge().unwrap()).collect();
     let _size = fixture.metric("size", 0).histogram().unwrap();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], 64 << 20);
     // The series whose columns have grown since their first row.
@@ -253,27 +255,29 @@ fn a_row_visits_only_the_series_that_changed() {
 }
 
 #[test]
-fn numbers_are_right_after_the_block_of_their_staged_rows_was_dropped() {
+fn scalars_are_correct_after_the_block_of_their_staged_rows_is_dropped() {
     let fixture = Fixture::new();
     let gauges: Vec<Gauge> =
-        (0..300).map(|at| fixture.metric("level", at).gauge().unwrap()).collect();
+        (0..300).map(|index| fixture.metric("level", index).gauge().unwrap()).collect();
     let mut store = Store::new(&[(1_000, 86_400_000)], 64 << 20);
     for step in 0..240 {
-        for one in &gauges {
-            one.set(step.into());
+        for gauge in &gauges {
+            gauge.set(step.into());
         }
         fixture.append(&mut store);
     }
     // The limit falls just as the block has closed.
     store.max_bytes = store.bytes() - 1;
-    store.fit();
+    store.enforce_memory_limit();
     assert_eq!(store.kept(), None);
     store.max_bytes = 64 << 20;
     for _ in 0..70 {
         fixture.append(&mut store);
     }
     let rows = store.rows(0, i64::MAX);
-    for series in store.series.iter().flatten().filter(|one| one.key.definition.name == "level") {
+    for series in
+        store.series.iter().flatten().filter(|series| series.key.definition.name == "level")
+    {
         let mut found = Vec::new();
         store.read(series, &rows).unwrap().scalars(|_, value| found.push(value));
         assert_eq!(found, [Some(239f64.to_bits()); 70]);
@@ -288,16 +292,16 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
         let fixture = Fixture::new();
         fixture.clock.advance(Duration::from_secs(start));
         let work = fixture.metric("work_total", 0).counter().unwrap();
-        let held = Arc::new(StoreOwner::new(Store::new(&[(1_000, 300_000)], 64 << 20)));
+        let owner = Arc::new(StoreOwner::new(Store::new(&[(1_000, 300_000)], 64 << 20)));
         let step = || {
             work.add(increment);
-            fixture.append(&mut held.lock());
+            fixture.append(&mut owner.lock());
         };
         step();
         let (directory, queue) = (Directory::open(&path).unwrap(), Arc::new(Queue::new(1)));
-        let place = LogSettings { path: path.clone(), disk_bytes: 64 << 20, run: start, queue };
-        let _log = LogThread::start(held.clone(), place, directory).unwrap();
-        wait_until("the store has a log", || held.lock().log.is_some());
+        let settings = LogSettings { path: path.clone(), disk_bytes: 64 << 20, run: start, queue };
+        let _log = LogThread::start(owner.clone(), settings, directory).unwrap();
+        wait_until("the store has a log", || owner.lock().log.is_some());
         for _ in 0..3 {
             step();
         }

@@ -12,17 +12,18 @@ use tachometer_query::{Bucket, Distribution, explicit_distribution};
 pub(crate) fn distribution(
     counted: impl Iterator<Item = (usize, u64)>,
     sum: u128,
-    of: &Definition,
+    definition: &Definition,
 ) -> Distribution {
-    let (divisor, mut count) = (of.unit.divisor() as f64, 0_u64);
+    let (divisor, mut count) = (definition.unit.divisor() as f64, 0_u64);
     let bucket = |(ordinal, bucket_count): (usize, u64)| {
         count = count.wrapping_add(bucket_count);
-        let [lower, upper] = exported_bounds(of, ordinal);
+        let [lower, upper] = exported_bounds(definition, ordinal);
         Bucket { lower, upper, count: bucket_count as f64 }
     };
-    if let Some(buckets) = explicit::buckets(of) {
+    if let Some(buckets) = explicit::buckets(definition) {
         let Split { counts, detail } = Split::new(counted, buckets);
-        let (bounds, detail) = (of.buckets.bounds(of.unit), detail.into_iter().map(bucket));
+        let (bounds, detail) =
+            (definition.buckets.bounds(definition.unit), detail.into_iter().map(bucket));
         return explicit_distribution(bounds, &counts, explicit::float(sum), detail.collect());
     }
     let buckets: Vec<Bucket> = counted.map(bucket).collect();
@@ -33,9 +34,9 @@ pub(crate) fn distribution(
 /// Returns the lower and upper bound of an HDR bucket, in the exported unit.
 #[cfg(feature = "promql")]
 #[inline]
-pub(crate) fn exported_bounds(of: &Definition, ordinal: usize) -> [f64; 2] {
-    let (low, high) = ends(of.precision, ordinal);
-    [low, high].map(|end| end as f64 / of.unit.divisor() as f64)
+pub(crate) fn exported_bounds(definition: &Definition, ordinal: usize) -> [f64; 2] {
+    let (low, high) = ends(definition.precision, ordinal);
+    [low, high].map(|end| end as f64 / definition.unit.divisor() as f64)
 }
 
 /// The sum of several increases of a histogram.
@@ -59,15 +60,15 @@ impl Total {
         self.sum = self.sum.wrapping_sub(gain.sum);
     }
 
-    fn combine(&mut self, gain: &Gain, with: impl Fn(u64, u64) -> u64) {
-        let most = explicit::ordinal_limit(Precision::Three);
-        let needed = gain.buckets.last().map_or(0, |bucket| (bucket.0 as usize + 1).min(most));
+    fn combine(&mut self, gain: &Gain, operation: impl Fn(u64, u64) -> u64) {
+        let limit = explicit::ordinal_limit(Precision::Three);
+        let needed = gain.buckets.last().map_or(0, |bucket| (bucket.0 as usize + 1).min(limit));
         if self.counts.len() < needed {
             self.counts.resize(needed, 0);
         }
         for &(ordinal, count) in &gain.buckets {
             let cell = &mut self.counts[ordinal as usize];
-            *cell = with(*cell, count);
+            *cell = operation(*cell, count);
         }
     }
 
@@ -76,8 +77,10 @@ impl Total {
         const GROUP_SIZE: usize = 16;
         // Nearly all buckets are empty, so they are skipped in groups.
         let groups = self.counts.chunks(GROUP_SIZE).enumerate();
-        let groups = groups.filter(|(_, counts)| counts.iter().fold(0, |all, one| all | one) > 0);
-        let all = groups.flat_map(|(at, counts)| (at * GROUP_SIZE..).zip(counts.iter().copied()));
+        let groups =
+            groups.filter(|(_, counts)| counts.iter().fold(0, |bits, count| bits | count) > 0);
+        let all =
+            groups.flat_map(|(index, counts)| (index * GROUP_SIZE..).zip(counts.iter().copied()));
         all.filter(|(_, count)| *count > 0)
     }
 
@@ -92,8 +95,8 @@ impl Total {
 
     /// See [`distribution`].
     #[cfg(feature = "promql")]
-    pub(crate) fn distribution(&self, of: &Definition) -> Distribution {
-        distribution(self.counted(), self.sum, of)
+    pub(crate) fn distribution(&self, definition: &Definition) -> Distribution {
+        distribution(self.counted(), self.sum, definition)
     }
 
     /// Converts the total from the definition `from` to a histogram of the definition `to`. Values
@@ -102,22 +105,25 @@ impl Total {
     /// If `from` is a float histogram, `to` must be one too, and its bounds must be a subset of
     /// those of `from`.
     pub(crate) fn converted(&self, from: &Definition, to: &Definition) -> HistogramSnapshot {
-        let [had, has] = [from, to].map(|one| one.unit.divisor());
+        let [from_divisor, to_divisor] = [from, to].map(|definition| definition.unit.divisor());
         let Some(buckets) = explicit::buckets(to) else {
-            let (whole, rest) = (self.sum / u128::from(had), self.sum % u128::from(had));
-            let rest = rest * u128::from(has) / u128::from(had);
-            let sums = Sums::Total(whole.saturating_mul(has.into()).saturating_add(rest));
+            let (whole, rest) =
+                (self.sum / u128::from(from_divisor), self.sum % u128::from(from_divisor));
+            let rest = rest * u128::from(to_divisor) / u128::from(from_divisor);
+            let sums = Sums::Total(whole.saturating_mul(to_divisor.into()).saturating_add(rest));
             let buckets = &convert_buckets(self.counted().collect(), from, to);
             let (precision, unit) = (to.precision, to.unit);
             return Parts { precision, unit, buckets, sums, extremes: None }.assemble();
         };
         let mut counts = vec![0_u64; buckets];
-        let mut add = |at: usize, count: u64| counts[at] = counts[at].saturating_add(count);
+        let mut add =
+            |index: usize, count: u64| counts[index] = counts[index].saturating_add(count);
         let (detail, sum) = match explicit::buckets(from) {
             Some(buckets) => {
-                let [own, bounds] = [from, to].map(|one| one.buckets.bounds(one.unit));
+                let [from_bounds, bounds] =
+                    [from, to].map(|definition| definition.buckets.bounds(definition.unit));
                 let split = Split::new(self.counted(), buckets);
-                for (upper, count) in own.iter().chain([&f64::INFINITY]).zip(split.counts) {
+                for (upper, count) in from_bounds.iter().chain([&f64::INFINITY]).zip(split.counts) {
                     add(bounds.partition_point(|bound| bound < upper), count);
                 }
                 (split.detail, explicit::float(self.sum))
@@ -130,7 +136,7 @@ impl Total {
                     let (low, _) = ends(from.precision, ordinal);
                     add(bounds.partition_point(|bound| *bound < low).max(negative), count);
                 }
-                (self.counted().collect(), self.sum as f64 / had as f64)
+                (self.counted().collect(), self.sum as f64 / from_divisor as f64)
             }
         };
         // A range without values has a sum of 0, even if the cumulative sum has become NaN.
@@ -139,12 +145,12 @@ impl Total {
     }
 
     /// Converts the total to a histogram, whose minimum and maximum are derived from its buckets.
-    pub(crate) fn histogram(&self, of: &Definition) -> HistogramSnapshot {
-        match explicit::buckets(of) {
+    pub(crate) fn histogram(&self, definition: &Definition) -> HistogramSnapshot {
+        match explicit::buckets(definition) {
             Some(buckets) => {
-                Split::new(self.counted(), buckets).histogram(of, explicit::float(self.sum))
+                Split::new(self.counted(), buckets).histogram(definition, explicit::float(self.sum))
             }
-            None => self.converted(of, of),
+            None => self.converted(definition, definition),
         }
     }
 }
@@ -155,23 +161,23 @@ fn convert_buckets(
     from: &Definition,
     to: &Definition,
 ) -> Vec<(usize, u64)> {
-    let [had, has] = [from, to].map(|one| one.unit.divisor());
-    if (from.precision, had) == (to.precision, has) {
+    let [from_divisor, to_divisor] = [from, to].map(|definition| definition.unit.divisor());
+    if (from.precision, from_divisor) == (to.precision, to_divisor) {
         return buckets;
     }
     let mut converted_buckets: Vec<(usize, u64)> = Vec::new();
     for (ordinal, count) in buckets {
         let (low, high) = ends(from.precision, ordinal);
-        let value = (low as f64 + high as f64) / 2.0 * (has as f64 / had as f64);
-        let (mut at, mut after) = (0, most_ordinals(to.precision) - 1);
-        while at < after {
-            let middle = (at + after) / 2;
+        let value = (low as f64 + high as f64) / 2.0 * (to_divisor as f64 / from_divisor as f64);
+        let (mut index, mut after) = (0, most_ordinals(to.precision) - 1);
+        while index < after {
+            let middle = (index + after) / 2;
             let is_before = (ends(to.precision, middle).1 as f64) < value.floor();
-            if is_before { at = middle + 1 } else { after = middle }
+            if is_before { index = middle + 1 } else { after = middle }
         }
-        match converted_buckets.last_mut().filter(|last| last.0 == at) {
+        match converted_buckets.last_mut().filter(|last| last.0 == index) {
             Some(last) => last.1 = last.1.wrapping_add(count),
-            None => converted_buckets.push((at, count)),
+            None => converted_buckets.push((index, count)),
         }
     }
     converted_buckets

@@ -18,7 +18,7 @@ use tachometer_engine::{Buckets, Definition, Error, HistogramSnapshot, Kind};
 #[derive(Clone, Debug)]
 pub struct Window {
     /// The metric's current definition. An upgrade may have changed its precision and unit.
-    of: Arc<Definition>,
+    definition: Arc<Definition>,
     rows: Rows,
     series: Vec<SeriesData>,
 }
@@ -31,7 +31,7 @@ pub struct WindowSeries<'a>(&'a SeriesData);
 /// `last`.
 fn continues(earlier: Kind, last: Kind) -> bool {
     match (earlier, last) {
-        // Format 1 has these as gauges.
+        // Format 1 stored these kinds as gauges.
         (Kind::Gauge, Kind::Summary | Kind::FloatCounter) => true,
         _ if is_counter(last) => is_counter(earlier),
         _ if is_histogram(last) => is_histogram(earlier),
@@ -40,28 +40,35 @@ fn continues(earlier: Kind, last: Kind) -> bool {
 }
 
 impl Window {
-    /// A window of those `series` that continue in a metric whose last definition is `of`.
-    pub(crate) fn new(mut of: Arc<Definition>, rows: Rows, mut series: Vec<SeriesData>) -> Window {
-        series.retain(|one| continues(one.key.definition.kind, of.kind));
-        let all = || series.iter().map(|one| &*one.key.definition);
-        // A histogram is in whole units until its first duration, and in format 1 a counter was
-        // until its first fraction.
-        let finer = all().find(|other| other.unit.divisor() > of.unit.divisor());
-        if let Some(finer) = finer.filter(|_| of.kind == Kind::Counter || is_histogram(of.kind)) {
-            Arc::make_mut(&mut of).unit = finer.unit;
+    /// A window of those `series` that continue in a metric whose last definition is `definition`.
+    pub(crate) fn new(
+        mut definition: Arc<Definition>,
+        rows: Rows,
+        mut series: Vec<SeriesData>,
+    ) -> Window {
+        series.retain(|data| continues(data.key.definition.kind, definition.kind));
+        let all = || series.iter().map(|data| &*data.key.definition);
+        // A histogram is in whole units until its first duration, and in format 1 a counter was in
+        // whole units until its first fraction.
+        let finer = all().find(|other| other.unit.divisor() > definition.unit.divisor());
+        if let Some(finer) =
+            finer.filter(|_| definition.kind == Kind::Counter || is_histogram(definition.kind))
+        {
+            Arc::make_mut(&mut definition).unit = finer.unit;
         }
         // Only the counts at the bounds that all float histograms share are known.
-        let floats = all().filter(|one| one.kind == Kind::FloatHistogram);
-        let mut lists = floats.map(|one| one.buckets.bounds(one.unit));
+        let floats = all().filter(|stored| stored.kind == Kind::FloatHistogram);
+        let mut lists = floats.map(|stored| stored.buckets.bounds(stored.unit));
         if let Some(first) = lists.next() {
             let mut shared = first.to_vec();
             for list in lists.filter(|list| *list != first) {
                 shared.retain(|bound| list.contains(bound));
             }
-            let of = Arc::make_mut(&mut of);
-            (of.kind, of.buckets) = (Kind::FloatHistogram, Buckets::computed(&shared));
+            let definition = Arc::make_mut(&mut definition);
+            (definition.kind, definition.buckets) =
+                (Kind::FloatHistogram, Buckets::computed(&shared));
         }
-        Window { of, rows, series }
+        Window { definition, rows, series }
     }
 
     /// Returns the times of the snapshot that the window starts after and of its last snapshot, as
@@ -109,9 +116,9 @@ impl Window {
     ///
     /// Returns an error if the metric is not a histogram.
     pub fn histogram(&self) -> Result<HistogramSnapshot, Error> {
-        let mut all = HistogramSnapshot::empty(self.of.precision, self.of.unit);
+        let mut all = HistogramSnapshot::empty(self.definition.precision, self.definition.unit);
         for series in self.series() {
-            all.merge(&series.histogram_of(&self.of)?)?;
+            all.merge(&series.histogram_of(&self.definition)?)?;
         }
         Ok(all)
     }
@@ -168,7 +175,7 @@ impl Window {
     /// Returns an error if the metric is not a counter.
     pub fn increase(&self) -> Result<u64, Error> {
         if self.has_floats() {
-            return Ok((self.float_increase()? * self.of.unit.divisor() as f64) as u64);
+            return Ok((self.float_increase()? * self.definition.unit.divisor() as f64) as u64);
         }
         self.increase_after(self.rows.after)
     }
@@ -189,46 +196,48 @@ impl Window {
 
     fn float_increase_after(&self, after: i64) -> Result<f64, Error> {
         if !self.has_floats() {
-            return Ok(self.increase_after(after)? as f64 / self.of.unit.divisor() as f64);
+            return Ok(self.increase_after(after)? as f64 / self.definition.unit.divisor() as f64);
         }
-        let one = |series: &SeriesData| {
-            series.float_increase(after) + self.move_in_format_1(series, after)
+        let increase = |series: &SeriesData| {
+            series.float_increase(after) + self.increase_across_unit_change(series, after)
         };
-        Ok(self.series.iter().map(one).sum())
+        Ok(self.series.iter().map(increase).sum())
     }
 
     fn increase_after(&self, after: i64) -> Result<u64, Error> {
         self.series().try_fold(0u64, |sum, series| {
             series.check("counter", is_counter)?;
-            let divisor = self.of.unit.divisor();
+            let divisor = self.definition.unit.divisor();
             let factor = divisor / series.definition().unit.divisor();
             let own = series.0.increase(after).saturating_mul(factor);
-            let moved = (self.move_in_format_1(series.0, after) * divisor as f64).round() as u64;
+            let moved =
+                (self.increase_across_unit_change(series.0, after) * divisor as f64).round() as u64;
             Ok(sum.wrapping_add(own).wrapping_add(moved))
         })
     }
 
     /// In format 1, a counter's first fraction moved it from `whole` to a series of billionths.
-    /// Returns what it gained in that row, in the exported unit. Neither series has that on its
-    /// own.
-    fn move_in_format_1(&self, whole: &SeriesData, after: i64) -> f64 {
-        let divisor = |one: &SeriesData| {
-            (one.key.definition.kind == Kind::Counter).then(|| one.key.definition.unit.divisor())
+    /// Returns the counter's increase in that row, in the exported unit. Neither series contains
+    /// that increase.
+    fn increase_across_unit_change(&self, whole: &SeriesData, after: i64) -> f64 {
+        let divisor = |data: &SeriesData| {
+            (data.key.definition.kind == Kind::Counter).then(|| data.key.definition.unit.divisor())
         };
         let is_finer =
             |other: &&SeriesData| divisor(other) > Some(1) && other.key.labels == whole.key.labels;
         let can_move = divisor(whole) == Some(1)
-            && (self.of.unit.divisor() > 1 || self.of.kind == Kind::FloatCounter);
+            && (self.definition.unit.divisor() > 1 || self.definition.kind == Kind::FloatCounter);
         let finer = can_move.then(|| self.series.iter().find(is_finer)).flatten();
         let Some(finer) = finer else { return 0.0 };
         let factor = finer.key.definition.unit.divisor();
-        let mut had = Vec::new();
-        whole.scalars(|_, value| had.push(value));
+        let mut whole_values = Vec::new();
+        whole.scalars(|_, value| whole_values.push(value));
         let (mut row, mut gained) = (0usize, 0u64);
         finer.scalars(|time, value| {
             // A coarser tier can have both series in one row.
-            let before = had[row].or(had[row.saturating_sub(1)]).filter(|_| time > after);
-            let starts = |one: &Stretch<_>| one.origin == Origin::Unknown;
+            let before =
+                whole_values[row].or(whole_values[row.saturating_sub(1)]).filter(|_| time > after);
+            let starts = |stretch: &Stretch<_>| stretch.origin == Origin::Unknown;
             if let Some((before, value)) = before.zip(value)
                 && finer.stretches(time - 1, time).first().is_some_and(starts)
             {
@@ -251,7 +260,7 @@ impl Window {
     pub fn rate(&self) -> Result<f64, Error> {
         let (from, seconds) = (self.times().next().unwrap_or_default(), self.span().as_secs_f64());
         let increase = if self.has_floats() {
-            self.float_increase_after(from)? * self.of.unit.divisor() as f64
+            self.float_increase_after(from)? * self.definition.unit.divisor() as f64
         } else {
             self.increase_after(from)? as f64
         };
@@ -272,10 +281,10 @@ impl Window {
     }
 }
 
-fn wrong_type(name: &str, is: &str, wanted: &str) -> Error {
+fn wrong_type(name: &str, actual: &str, wanted: &str) -> Error {
     Error::NoSuchSeries {
         asked: format!("{name} of type {wanted}"),
-        advice: format!("{name} is a {is}"),
+        advice: format!("{name} is a {actual}"),
     }
 }
 
@@ -295,9 +304,9 @@ impl<'a> WindowSeries<'a> {
         self.0.key.label(name)
     }
 
-    fn check(&self, wanted: &str, is: impl Fn(Kind) -> bool) -> Result<(), Error> {
+    fn check(&self, wanted: &str, accepts: impl Fn(Kind) -> bool) -> Result<(), Error> {
         let Definition { name, kind, .. } = self.definition();
-        if is(*kind) { Ok(()) } else { Err(wrong_type(name, kind.name(), wanted)) }
+        if accepts(*kind) { Ok(()) } else { Err(wrong_type(name, kind.name(), wanted)) }
     }
 
     /// Like [`Window::histogram`], but for this series only.
@@ -309,14 +318,14 @@ impl<'a> WindowSeries<'a> {
         self.histogram_of(self.definition())
     }
 
-    fn histogram_of(&self, of: &Definition) -> Result<HistogramSnapshot, Error> {
+    fn histogram_of(&self, definition: &Definition) -> Result<HistogramSnapshot, Error> {
         self.check("histogram", is_histogram)?;
-        let (is, gained) = (self.definition(), self.0.gained(self.0.rows.after, i64::MAX));
-        let mut histogram = gained.converted(is, of);
-        for more in self.0.gained_in_gaps(self.0.rows.after, of) {
+        let (stored, gained) = (self.definition(), self.0.gained(self.0.rows.after, i64::MAX));
+        let mut histogram = gained.converted(stored, definition);
+        for more in self.0.gained_in_gaps(self.0.rows.after, definition) {
             histogram.merge(&more)?;
         }
-        histogram.set_time_unit(&of.name);
+        histogram.set_time_unit(&definition.name);
         Ok(histogram)
     }
 

@@ -116,7 +116,10 @@ pub(super) struct Callbacks {
 }
 
 impl Callbacks {
-    pub(super) fn new(heartbeat: Option<Arc<Heartbeat>>, conditions: &Arc<Conditions>) -> Callbacks {
+    pub(super) fn new(
+        heartbeat: Option<Arc<Heartbeat>>,
+        conditions: &Arc<Conditions>,
+    ) -> Callbacks {
         let condition =
             conditions.add(Part::Engine, "metric callbacks are no longer blocked".into());
         Callbacks { heartbeat, helper: None, blocked: Vec::new(), late: Vec::new(), condition }
@@ -182,8 +185,11 @@ impl Callbacks {
             let late = self.late.iter().find(|(earlier, _)| earlier.address() == slow.address());
             results.values.push(late.map_or(f64::NAN, |(_, value)| *value));
             self.blocked.push((slow.clone(), helper));
-            waits =
-                if self.blocked.len() - blocked_before < MANY_TIMEOUTS { WAITS_AFTER_TIMEOUT } else { 1 };
+            waits = if self.blocked.len() - blocked_before < MANY_TIMEOUTS {
+                WAITS_AFTER_TIMEOUT
+            } else {
+                1
+            };
         }
         results
     }
@@ -253,7 +259,8 @@ impl Helper {
     /// Runs `batch` on the helper thread, and returns the results up to the first call that lasts
     /// for more than `waits` waits.
     fn run(&self, batch: Batch, waits: u32, heartbeat: &Heartbeat) -> Results {
-        const WAIT: Duration = CALLBACK_TIMEOUT.checked_div(WAITS_PER_TIMEOUT).expect("the divisor is not zero");
+        const WAIT: Duration =
+            CALLBACK_TIMEOUT.checked_div(WAITS_PER_TIMEOUT).expect("the divisor is not zero");
         let (mailbox, count) = (self.0.mailbox(), batch.count);
         let mut state = mailbox.lock();
         state.batch = Some(batch);

@@ -4,7 +4,7 @@
 //! `generation`), and publish it. Refresh requests are coalesced: a request builds a snapshot on
 //! the calling thread, unless another thread's cut began after the request.
 
-use super::alarm::{WakeState, Sleeper};
+use super::alarm::{Sleeper, WakeState};
 use super::callbacks::Callbacks;
 use super::generation::{Generation, Generations};
 use super::losses::Losses;

@@ -165,7 +165,8 @@ impl Generations {
             let definition = &layout.families[*family as usize].definition;
             columns.scalars[*index] = match source {
                 ValueSource::Process(which) => statistic(*which),
-                ValueSource::State(slot, state) => { f64::from(cutter.scalar(*slot) == u64::from(*state)).to_bits()
+                ValueSource::State(slot, state) => {
+                    f64::from(cutter.scalar(*slot) == u64::from(*state)).to_bits()
                 }
                 ValueSource::Cells(slot) => cutter.scalar(*slot),
                 ValueSource::Integer { slot, is_signed } => {
@@ -174,11 +175,14 @@ impl Generations {
                 }
                 ValueSource::One => 1f64.to_bits(),
                 ValueSource::Callback(read) => {
-                    callbacks.push((*index, Callback::Gauge(definition.clone(), Arc::clone(&**read))));
+                    callbacks
+                        .push((*index, Callback::Gauge(definition.clone(), Arc::clone(&**read))));
                     0
                 }
                 ValueSource::External(external) => match external.place {
-                    Place::Scalar(index) => definition.bits_of(pages.values(external).scalars[index]),
+                    Place::Scalar(index) => {
+                        definition.bits_of(pages.values(external).scalars[index])
+                    }
                     Place::Histogram(_) => continue,
                 },
                 ValueSource::Head(_)
@@ -218,7 +222,8 @@ impl Generations {
 
     fn rejected(&self, cutter: &Cutter) -> (Vec<(String, u64)>, Vec<Error>) {
         let state = self.registry.inner.lock();
-        let describe = |r: &Rejected| ((r.name.clone(), rejected_updates(cutter, r)), r.error.clone());
+        let describe =
+            |r: &Rejected| ((r.name.clone(), rejected_updates(cutter, r)), r.error.clone());
         state.rejected.iter().map(describe).unzip()
     }
 }

@@ -94,7 +94,8 @@ pub(super) fn read(
     let mut changed = Vec::new();
     for (index, source) in sources.histograms.iter().enumerate() {
         let Some(Source { family, source }) = source else { continue };
-        let (family, last_version) = (&sources.layout.families[*family as usize], columns.versions[index]);
+        let (family, last_version) =
+            (&sources.layout.families[*family as usize], columns.versions[index]);
         match source {
             ValueSource::Head(slot) if cutter.version(*slot) != last_version => {
                 changed.push(Changed { index, slot: *slot, first_cell: None, family });
@@ -104,7 +105,9 @@ pub(super) fn read(
                     prefetch::shared(ahead);
                 }
                 let cells = cells(cutter, family, *slot);
-                if last_version == UNREAD || explicit::has_changed(cells, &columns.histograms[index]) {
+                if last_version == UNREAD
+                    || explicit::has_changed(cells, &columns.histograms[index])
+                {
                     changed.push(Changed {
                         index,
                         slot: *detail as usize,
@@ -118,7 +121,12 @@ pub(super) fn read(
             }
             ValueSource::External(external) => {
                 if let Place::Histogram(place) = external.place {
-                    read_external(family, &pages.values(external).histograms[place], index, columns);
+                    read_external(
+                        family,
+                        &pages.values(external).histograms[place],
+                        index,
+                        columns,
+                    );
                 }
             }
             _ => {}
@@ -177,7 +185,9 @@ fn read_changed(
                 let next = explicit::histogram(definition, cells, counts, spare_rows);
                 // The extremes of the HDR buckets are valid only if those buckets hold all new
                 // values.
-                let omitted = |histogram: &HistogramSnapshot| histogram.count().wrapping_sub(histogram.counts().count());
+                let omitted = |histogram: &HistogramSnapshot| {
+                    histogram.count().wrapping_sub(histogram.counts().count())
+                };
                 if omitted(&next) != omitted(last) {
                     extremes = Extremes::default();
                 }

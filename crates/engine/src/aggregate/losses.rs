@@ -164,7 +164,8 @@ impl FullFamilies {
             self.pending_searches = 2;
         }
         let now = snapshot.elapsed();
-        let is_recent = self.last_search.is_some_and(|last| now.saturating_sub(last) < SEARCH_PERIOD);
+        let is_recent =
+            self.last_search.is_some_and(|last| now.saturating_sub(last) < SEARCH_PERIOD);
         if self.pending_searches == 0
             || self.overflows.1 == 0
             || is_recent && snapshot.len() > SMALL_SNAPSHOT
@@ -174,7 +175,8 @@ impl FullFamilies {
         (self.pending_searches, self.last_search) = (self.pending_searches - 1, Some(now));
         let before = std::mem::take(&mut self.counts);
         let all = snapshot.columns().layout.series();
-        for (definition, series) in all.filter(|(_, series)| series.labels.get("overflow") == Some("true"))
+        for (definition, series) in
+            all.filter(|(_, series)| series.labels.get("overflow") == Some("true"))
         {
             let count = match snapshot.value(definition, series) {
                 Value::Counter(count) => count,

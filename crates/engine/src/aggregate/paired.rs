@@ -47,10 +47,13 @@ pub(super) fn row(
 
     let mut exemplars = cutter.exemplars(second, now);
     if let Some(unscaled) = cutter.exemplars(slot, now) {
-        let scaled = unscaled.iter().map(|exemplar| Exemplar { value: scale(exemplar.value), ..*exemplar });
+        let scaled =
+            unscaled.iter().map(|exemplar| Exemplar { value: scale(exemplar.value), ..*exemplar });
         let mut all: Vec<_> = scaled.chain(exemplars.iter().flat_map(|all| all.to_vec())).collect();
         // Keep the latest exemplar in each power-of-two range.
-        all.sort_by_key(|exemplar| (magnitude(exemplar.value), std::cmp::Reverse(exemplar.unix_time)));
+        all.sort_by_key(|exemplar| {
+            (magnitude(exemplar.value), std::cmp::Reverse(exemplar.unix_time))
+        });
         all.dedup_by_key(|exemplar| magnitude(exemplar.value));
         exemplars = Some(all.into());
     }

@@ -73,7 +73,11 @@ pub(crate) struct PanicGuard<'a>(&'a Heartbeat);
 
 impl Heartbeat {
     pub(crate) fn new() -> Self {
-        Heartbeat { started: Instant::now(), beat_ns: AtomicU64::new(0), died: AtomicBool::new(false) }
+        Heartbeat {
+            started: Instant::now(),
+            beat_ns: AtomicU64::new(0),
+            died: AtomicBool::new(false),
+        }
     }
 
     pub(crate) fn panic_guard(&self) -> PanicGuard<'_> {
@@ -123,7 +127,11 @@ mod tests {
         assert!(matches!(heartbeat.status(short), EngineStatus::Late(by) if by >= 4 * short));
         assert_eq!(heartbeat.status(Duration::MAX), EngineStatus::Running);
         std::thread::scope(|scope| scope.spawn(|| drop(heartbeat.panic_guard())).join()).unwrap();
-        assert_eq!(heartbeat.status(interval), EngineStatus::Running, "a normal exit is not a panic");
+        assert_eq!(
+            heartbeat.status(interval),
+            EngineStatus::Running,
+            "a normal exit is not a panic"
+        );
         let died = std::thread::scope(|scope| {
             let thread = scope.spawn(|| {
                 let _guard = heartbeat.panic_guard();

@@ -60,7 +60,8 @@ impl Sources {
             all.extend(changes.added.iter().map(|position| column(layout, *position)));
             all
         });
-        let definitions = |layout: &Layout| -> Vec<_> { layout.families.iter().map(|family| Arc::as_ptr(&family.definition)).collect()
+        let definitions = |layout: &Layout| -> Vec<_> {
+            layout.families.iter().map(|family| Arc::as_ptr(&family.definition)).collect()
         };
         match changes.filter(|_| definitions(&last) == definitions(layout)) {
             Some(changes) => self.update(&last, changes),
@@ -70,7 +71,8 @@ impl Sources {
 
     fn rebuild(&mut self) {
         let layout = self.layout.clone();
-        (self.slot_by_scalar, self.histograms) = (vec![NONE; layout.scalars], vec![None; layout.histograms]);
+        (self.slot_by_scalar, self.histograms) =
+            (vec![NONE; layout.scalars], vec![None; layout.histograms]);
         (self.scalar_by_slot, self.others) = Default::default();
         for (index, family) in layout.families.iter().enumerate() {
             for series in &family.series {
@@ -84,11 +86,15 @@ impl Sources {
     /// Applies `changes`, which leave the list of families as it is.
     fn update(&mut self, last: &Layout, changes: &Changes) {
         let mut removed_others = Vec::new();
-        for &position in &changes.removed { match column(last, position) {
+        for &position in &changes.removed {
+            match column(last, position) {
                 Column::Histogram(index) => self.histograms[index as usize] = None,
                 Column::Scalar(index) => match self.slot_by_scalar[index as usize] {
                     NONE => removed_others.push(index as usize),
-                    slot => (self.slot_by_scalar[index as usize], self.scalar_by_slot[slot as usize]) = (NONE, NONE),
+                    slot => {
+                        (self.slot_by_scalar[index as usize], self.scalar_by_slot[slot as usize]) =
+                            (NONE, NONE)
+                    }
                 },
             }
         }
@@ -109,9 +115,12 @@ impl Sources {
         let source = || Source { family: family as u32, source: series.source.storage().clone() };
         match *series.source.storage() {
             // A standalone series can be included twice, under different names.
-            ValueSource::Cells(slot) if self.scalar_by_slot.get(slot).is_none_or(|index| *index == NONE) => {
+            ValueSource::Cells(slot)
+                if self.scalar_by_slot.get(slot).is_none_or(|index| *index == NONE) =>
+            {
                 grow(&mut self.scalar_by_slot, slot + 1, || NONE);
-                (self.slot_by_scalar[series.value], self.scalar_by_slot[slot]) = (slot as u32, series.value as u32);
+                (self.slot_by_scalar[series.value], self.scalar_by_slot[slot]) =
+                    (slot as u32, series.value as u32);
             }
             _ if is_histogram(kind) => self.histograms[series.value] = Some(source()),
             _ => self.others.push((series.value, source())),
@@ -125,12 +134,14 @@ impl Sources {
         let Some((changed, reassigned)) = changed.zip(self.reassigned.as_ref()) else {
             values.clear();
             values.reserve_exact(self.slot_by_scalar.len());
-            return values.extend(self.slot_by_scalar.iter().map(|&slot| cutter.scalar(slot as usize)));
+            return values
+                .extend(self.slot_by_scalar.iter().map(|&slot| cutter.scalar(slot as usize)));
         };
         grow(values, self.slot_by_scalar.len(), || 0);
         for &column in reassigned {
             if let Column::Scalar(index) = column {
-                values[index as usize] = cutter.scalar(self.slot_by_scalar[index as usize] as usize);
+                values[index as usize] =
+                    cutter.scalar(self.slot_by_scalar[index as usize] as usize);
             }
         }
         for slot in changed {

@@ -49,8 +49,9 @@ impl Subscribers {
 
     /// Passes `snapshot` to every subscriber. Returns the number that panicked.
     pub(super) fn notify(&self, snapshot: &Snapshot) -> u64 {
-        let notify =
-            |subscriber: &Arc<dyn Subscriber>| catch_unwind(AssertUnwindSafe(|| subscriber.published(snapshot)));
+        let notify = |subscriber: &Arc<dyn Subscriber>| {
+            catch_unwind(AssertUnwindSafe(|| subscriber.published(snapshot)))
+        };
         self.alive().iter().map(|subscriber| u64::from(notify(subscriber).is_err())).sum()
     }
 

@@ -247,13 +247,15 @@ impl Memory {
         let ledger = ledger();
         let usage = |part| {
             let shares = || ledger.shares.iter().filter(|share| share.part == part);
-            let sum = |field: fn(&Share) -> &AtomicUsize| { shares().map(|share| field(share).load(Ordering::Relaxed)).sum::<usize>()
+            let sum = |field: fn(&Share) -> &AtomicUsize| {
+                shares().map(|share| field(share).load(Ordering::Relaxed)).sum::<usize>()
             };
             (part, sum(|share| &share.used), sum(|share| &share.limit))
         };
         let steps = reserved_steps(REQUESTS.load(Ordering::Relaxed), process_tag());
         let requests = (steps as usize * STEP, REQUESTS_LIMIT.load(Ordering::Relaxed));
-        let parts = [usage(Kept::History), usage(Kept::Queues), (Kept::Requests, requests.0, requests.1)];
+        let parts =
+            [usage(Kept::History), usage(Kept::Queues), (Kept::Requests, requests.0, requests.1)];
         let limit = ledger.total.unwrap_or_else(|| parts.iter().map(|part| part.2).sum());
         Memory { limit, parts }
     }

@@ -239,7 +239,8 @@ impl Planner {
 
     /// Folds the counters into the moving averages, and recomputes the plan.
     fn update(&mut self, now: Instant) {
-        let since = self.last_plan.map(|last| now.saturating_duration_since(last)); if since.is_some_and(|since| since < PERIOD) {
+        let since = self.last_plan.map(|last| now.saturating_duration_since(last));
+        if since.is_some_and(|since| since < PERIOD) {
             return;
         }
         self.last_plan = Some(now);

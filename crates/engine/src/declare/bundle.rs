@@ -29,7 +29,8 @@ impl Bundle {
         names.extend(series.iter().map(Series::name));
         let rename = Rename::new(declared, prefix, &names);
         let mut section = String::new();
-        for series in &mut series { series.apply_prefix(prefix, &rename, &mut section);
+        for series in &mut series {
+            series.apply_prefix(prefix, &rename, &mut section);
         }
         let title = match title {
             "" => stem.to_owned(),
@@ -51,7 +52,8 @@ impl Bundle {
     /// Returns an identifier for files, rule groups and URLs: the title in lowercase, with every
     /// character other than an ASCII letter or digit replaced by `_`.
     pub fn id(&self) -> String {
-        let sanitize = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '_' };
+        let sanitize =
+            |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '_' };
         self.title.chars().map(sanitize).collect()
     }
 

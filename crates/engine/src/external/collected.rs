@@ -135,9 +135,8 @@ impl CollectedFamily {
                     let value = HistogramSnapshot::from_explicit(definition, counts, count, sum);
                     let value = Arc::new(value);
                     let value = ExternalValue::Histogram(&value);
-                    update.set(key, definition.kind, value, || {
-                        (definition.clone(), labels.clone())
-                    });
+                    update
+                        .set(key, definition.kind, value, || (definition.clone(), labels.clone()));
                 }
             }
         }
@@ -158,7 +157,10 @@ impl CollectedFamily {
             }
             _ => false,
         };
-        self.series.iter().all(is_compatible).then(|| explicit_definition(&self.name, self.help(), &bounds))
+        self.series
+            .iter()
+            .all(is_compatible)
+            .then(|| explicit_definition(&self.name, self.help(), &bounds))
     }
 
     fn definition(&self, suffix: &str, kind: Kind) -> Definition {

@@ -72,7 +72,8 @@ fn to_hdr(
     }
     let converted = assemble(&buckets, histogram.sum());
     let last = last.filter(|last| last.explicit().is_none() && last.precision() == precision);
-    let Some((last, added)) = last.and_then(|last| Some((last, converted.counts().since(last.counts())?)))
+    let Some((last, added)) =
+        last.and_then(|last| Some((last, converted.counts().since(last.counts())?)))
     else {
         return converted;
     };

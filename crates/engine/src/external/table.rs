@@ -74,7 +74,9 @@ impl Entry {
     pub(super) fn interrupted(&self, values: &Values) -> Option<Interrupted> {
         let baseline = match self.place {
             Place::Scalar(index) => Baseline::Count(self.total.map(|_| values.scalars[index])?),
-            Place::Histogram(index) => Baseline::Histogram(values.histograms[index].histogram.clone()),
+            Place::Histogram(index) => {
+                Baseline::Histogram(values.histograms[index].histogram.clone())
+            }
         };
         Some(Interrupted { kind: self.kind, total: self.total, baseline })
     }

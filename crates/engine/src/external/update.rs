@@ -4,7 +4,7 @@
 use super::LabelPairs;
 use super::reshape::reshape;
 use super::table::{Entry, Interrupted, Origin, Table};
-use crate::registry::external::{Cause, NewSeries, ExternalHandle, Refusal};
+use crate::registry::external::{Cause, ExternalHandle, NewSeries, Refusal};
 use crate::{Definition, Error, ExplicitBuckets, HistogramSnapshot, Kind, Unit};
 use std::sync::Arc;
 use tachometer_model::definition::DefinitionExt as _;
@@ -97,7 +97,9 @@ impl ExternalValue<'_> {
     fn resumes(self, kind: Kind, last: &Interrupted) -> bool {
         match (self, &last.baseline) {
             _ if kind != last.kind => false,
-            (ExternalValue::Histogram(current), Baseline::Histogram(previous)) => has_grown(current, previous),
+            (ExternalValue::Histogram(current), Baseline::Histogram(previous)) => {
+                has_grown(current, previous)
+            }
             (_, Baseline::Count(previous)) => {
                 previous.is_finite() && continues(self.total(kind), last.total)
             }
@@ -240,7 +242,8 @@ impl<'a> Update<'a> {
                 entry.update_number = *update_number;
                 return;
             }
-            let was_exported = |placed: &ExternalHandle| placed.is_evicted() && placed.value().was_read();
+            let was_exported =
+                |placed: &ExternalHandle| placed.is_evicted() && placed.value().was_read();
             if entry.placed.as_ref().is_some_and(was_exported) {
                 let last = entry.interrupted(&self.values);
                 interrupted.extend(last.map(|last| (self.key[..].into(), last)));
@@ -258,7 +261,7 @@ impl<'a> Update<'a> {
         external.starts_at_zero = is_counted_here && accumulates && last.is_none();
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
-        let histogram = is_histogram(kind).previous(|| key.name.to_owned());
+        let histogram = is_histogram(kind).then(|| key.name.to_owned());
         let resumed = match &external.baseline {
             Some(Baseline::Histogram(last)) => Some(last.clone()),
             _ => None,
@@ -295,9 +298,14 @@ impl<'a> Update<'a> {
     pub(super) fn finish(self) -> Vec<Refusal> {
         let Update { table, values, added, mut removed, mut refusals, .. } = self;
         let update_number = table.update_number;
-        removed.extend(table.series.extract_if(|_, entry| entry.update_number != update_number).map(|(_, entry)| entry));
+        removed.extend(
+            table
+                .series
+                .extract_if(|_, entry| entry.update_number != update_number)
+                .map(|(_, entry)| entry),
+        );
         let has_changed = !(removed.is_empty() && added.is_empty());
-        let Some(registry) = has_changed.previous(|| table.registry()).flatten() else {
+        let Some(registry) = has_changed.then(|| table.registry()).flatten() else {
             table.page.set(values);
             for entry in &removed {
                 table.free(entry.place);
@@ -395,12 +403,16 @@ fn continues(current: Option<f64>, previous: Option<f64>) -> bool {
 
 /// Whether `current` can be the result of adding values to `previous`.
 fn has_grown(current: &HistogramSnapshot, previous: &HistogramSnapshot) -> bool {
-    let has_same_shape = (current.precision(), current.unit()) == (previous.precision(), previous.unit());
+    let has_same_shape =
+        (current.precision(), current.unit()) == (previous.precision(), previous.unit());
     has_same_shape
         && match (current.explicit(), previous.explicit()) {
-            (Some(current), Some(previous)) => current.bounds() == previous.bounds() && no_bucket_decreased(current, previous),
+            (Some(current), Some(previous)) => {
+                current.bounds() == previous.bounds() && no_bucket_decreased(current, previous)
+            }
             (None, None) => {
-                current.count() >= previous.count() && current.exported_bounds() == previous.exported_bounds()
+                current.count() >= previous.count()
+                    && current.exported_bounds() == previous.exported_bounds()
             }
             _ => false,
         }

@@ -116,11 +116,17 @@ impl Sweep for Tracker {
     fn sweep(&self, generation: &Generation<'_>) {
         let Window { last, negated_min, max } = &mut *self.window.lock();
         let value = f64::from_bits(self.value.load(Relaxed));
-        let extremes = Some((generation.take_extremes)(self.slot)).filter(|range| !range.is_empty());
-        let recorded = extremes.into_iter().flat_map(|range| [!range.not_min, range.max]).map(from_ordered);
+        let extremes =
+            Some((generation.take_extremes)(self.slot)).filter(|range| !range.is_empty());
+        let recorded =
+            extremes.into_iter().flat_map(|range| [!range.not_min, range.max]).map(from_ordered);
         let values =
             recorded.chain([std::mem::replace(last, value), value]).filter(|value| !value.is_nan());
-        negated_min.advance(generation.now, generation.peak_window, values.clone().map(|value| -value));
+        negated_min.advance(
+            generation.now,
+            generation.peak_window,
+            values.clone().map(|value| -value),
+        );
         max.advance(generation.now, generation.peak_window, values);
         let (min, max) =
             (negated_min.get().map_or(f64::NAN, |value| -value), max.get().unwrap_or(f64::NAN));
@@ -138,7 +144,8 @@ impl MetricBuilder<'_> {
     /// already registered. To share the gauge, clone it.
     pub fn peak_gauge(self) -> Result<PeakGauge, Error> {
         let private_registry = Registry::new();
-        let values = private_registry.metric("values", "The values of a gauge.").precision(Precision::One);
+        let values =
+            private_registry.metric("values", "The values of a gauge.").precision(Precision::One);
         let values = register_slot(values, Kind::Histogram)?;
         let tracker = Arc::new(Tracker {
             value: AtomicU64::new(0),
@@ -168,8 +175,10 @@ impl MetricBuilder<'_> {
         let mut registered: Vec<String> = Vec::new();
         for (index, metric) in std::iter::once(self).chain(extremes).enumerate() {
             let name = metric.name.clone();
-            if let Err(error) = metric.gauge_from(read(index, if index == 0 { 1 } else { divisor })) {
-                let labels: Vec<_> = labels.iter().map(|(name, value)| (&**name, &**value)).collect();
+            if let Err(error) = metric.gauge_from(read(index, if index == 0 { 1 } else { divisor }))
+            {
+                let labels: Vec<_> =
+                    labels.iter().map(|(name, value)| (&**name, &**value)).collect();
                 for name in &registered {
                     registry.unregister_series(name, &labels);
                 }

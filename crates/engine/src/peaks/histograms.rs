@@ -137,7 +137,9 @@ impl HistogramPeaks {
             (tracked.histogram, tracked.gauge) = (None, None);
         }
         let mut conflicting_name = None;
-        for histograms in layout.families.iter().filter(|family| is_histogram(family.definition.kind)) {
+        for histograms in
+            layout.families.iter().filter(|family| is_histogram(family.definition.kind))
+        {
             let name = &histograms.definition.name;
             if !self.settings.histograms.iter().any(|pattern| matches_pattern(pattern, name)) {
                 continue;
@@ -171,7 +173,9 @@ impl HistogramPeaks {
                     tracked.gauge = Some(series.value);
                 }
             }
-            by_labels.retain(|_, tracked| tracked.histogram.is_some() || tracked.gauge.is_some() || tracked.is_published);
+            by_labels.retain(|_, tracked| {
+                tracked.histogram.is_some() || tracked.gauge.is_some() || tracked.is_published
+            });
             !by_labels.is_empty()
         });
     }
@@ -181,8 +185,8 @@ impl HistogramPeaks {
         let families = self.tracked.iter().map(|(histogram, by_labels)| {
             let (name, help) = name_and_help(histogram);
             let live = by_labels.iter().filter(|(_, tracked)| tracked.is_published);
-            let series =
-                live.map(|(labels, tracked)| (labels.to_vec(), CollectedValue::Gauge(tracked.value())));
+            let series = live
+                .map(|(labels, tracked)| (labels.to_vec(), CollectedValue::Gauge(tracked.value())));
             CollectedFamily { name, help, series: series.collect() }
         });
         if let Some((publisher, _)) = &self.publisher {

@@ -237,8 +237,10 @@ impl MetricBuilder<'_> {
     /// valid label name.
     pub fn state_set<S: LabelEnum>(mut self) -> Result<StateSet<S>, Error> {
         let definition = self.take_definition(Kind::StateSet);
-        let with_constant_labels = |state: Vec<(String, String)>| [&self.labels[..], &state[..]].concat();
-        let states: Vec<_> = states::<S>(&definition.name).into_iter().map(with_constant_labels).collect();
+        let with_constant_labels =
+            |state: Vec<(String, String)>| [&self.labels[..], &state[..]].concat();
+        let states: Vec<_> =
+            states::<S>(&definition.name).into_iter().map(with_constant_labels).collect();
         Ok(StateSet::from_bound(self.registry.bind(&definition, &states)?))
     }
 

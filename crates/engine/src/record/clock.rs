@@ -207,7 +207,8 @@ impl Calibration {
             return current_rate;
         }
         let recent = rate(self.last, now);
-        let is_consistent = |rate: u64| current_rate == 0 || rate.abs_diff(current_rate) <= current_rate / 1_000;
+        let is_consistent =
+            |rate: u64| current_rate == 0 || rate.abs_diff(current_rate) <= current_rate / 1_000;
         if !recent.is_some_and(|rate| self.restarted || is_consistent(rate)) {
             *self = Calibration { restarted: true, ..Calibration::from(now) };
             return current_rate;
@@ -219,7 +220,8 @@ impl Calibration {
 
 /// Returns the rate between two readings, or `None` if the counter did not advance.
 fn rate(from: Reading, to: Reading) -> Option<u64> {
-    let (ticks, span) = (to.tick.wrapping_sub(from.tick), to.instant.saturating_duration_since(from.instant));
+    let (ticks, span) =
+        (to.tick.wrapping_sub(from.tick), to.instant.saturating_duration_since(from.instant));
     let is_forward = ticks > 0 && ticks < 1 << 62;
     let rate = is_forward.then(|| ((span.as_nanos() << 32) / u128::from(ticks)) as u64)?;
     // Avoid the sentinel values, zero and `SYSTEM`.
@@ -342,7 +344,10 @@ mod tests {
         // preempted.
         let (least, measured, most) = (inner.elapsed(), elapsed_ns(start), outer.elapsed());
         let allowed = least.mul_f64(0.95)..most.mul_f64(1.05);
-        assert!(allowed.contains(&Duration::from_nanos(measured)), "{measured} ns is not in {allowed:?}");
+        assert!(
+            allowed.contains(&Duration::from_nanos(measured)),
+            "{measured} ns is not in {allowed:?}"
+        );
     }
 
     /// Simulates a 3 GHz counter that is read once per second. Returns whether each rate was

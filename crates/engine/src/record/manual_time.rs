@@ -87,7 +87,8 @@ impl TimerClock {
 impl Drop for TimerClock {
     fn drop(&mut self) {
         // The list is already gone if this guard is in a thread-local that is destroyed later.
-        let _ = CLOCKS.try_with(|clocks| clocks.borrow_mut().retain(|clock| !Rc::ptr_eq(clock, &self.0)));
+        let _ = CLOCKS
+            .try_with(|clocks| clocks.borrow_mut().retain(|clock| !Rc::ptr_eq(clock, &self.0)));
     }
 }
 

@@ -94,8 +94,9 @@ impl Operations {
         help: &str,
         capacity: u16,
     ) -> Result<Operations, Error> {
-        let gauge =
-            |suffix, detail| registry.metric(format!("{name}_{suffix}"), format!("{help} {detail}"));
+        let gauge = |suffix, detail| {
+            registry.metric(format!("{name}_{suffix}"), format!("{help} {detail}"))
+        };
         let count = gauge("in_progress", "Number in progress.").gauge()?;
         let oldest_age =
             gauge("oldest_age_seconds", "Age of the oldest in progress; 0 if there is none.");
@@ -103,7 +104,8 @@ impl Operations {
         let exported = attached(registry, name, || {
             let operations = Operations::with_capacity(capacity);
             let (name, warning) = (name.to_owned(), Once::new());
-            let exported = Arc::new(ExportedTracker { name, operations, count, oldest_age, warning });
+            let exported =
+                Arc::new(ExportedTracker { name, operations, count, oldest_age, warning });
             add_collector_of(registry, &exported, ExportedTracker::update_gauges);
             exported
         });

@@ -33,7 +33,10 @@ pub struct LookupTimer<'a, const N: usize> {
 
 /// A series that a timer has created or found.
 #[derive(Debug)]
-struct ReservedSeries<'a, const N: usize> { lookup: Lookup<'a, Histogram, N>, reservation: Reservation }
+struct ReservedSeries<'a, const N: usize> {
+    lookup: Lookup<'a, Histogram, N>,
+    reservation: Reservation,
+}
 
 impl<const N: usize> ReservedSeries<'_, N> {
     #[inline]
@@ -158,7 +161,10 @@ impl<'a, const N: usize> Lookup<'a, Histogram, N> {
     #[inline]
     pub fn start(self) -> LookupTimer<'a, N> {
         let reservation = self.reserve();
-        LookupTimer { histogram: Some(ReservedSeries { lookup: self, reservation }), start: Stamp::now() }
+        LookupTimer {
+            histogram: Some(ReservedSeries { lookup: self, reservation }),
+            start: Stamp::now(),
+        }
     }
 
     /// Runs `f` and records its [duration](Histogram::record_duration).

@@ -210,7 +210,8 @@ impl Registry {
         };
         // Handles that share a sink are exported together, under the name of the first.
         let shares_sink = |entry: &Rejected| {
-            entry.bound.range().is_none() && (entry.kind == Kind::Histogram) == (class != Class::Scalar)
+            entry.bound.range().is_none()
+                && (entry.kind == Kind::Histogram) == (class != Class::Scalar)
         };
         let is_new = range.is_some() || !state.rejected.iter().any(shares_sink);
         if is_new {

@@ -53,7 +53,9 @@ impl Registry {
         if let Some(live) = family.live(&labels) {
             let same = live.registration.borrowed().filter(|_| live.source().slot() == Some(slot));
             // Relaxed: it is used only under the registry's lock.
-            return same.map(|slots| slots.further_inclusions.fetch_add(1, Ordering::Relaxed)).is_some();
+            return same
+                .map(|slots| slots.further_inclusions.fetch_add(1, Ordering::Relaxed))
+                .is_some();
         }
         let borrowed = lend(&mut slots);
         if is_widened {
@@ -105,8 +107,11 @@ impl Registry {
         let Ok(own) = self.own_labels(labels, definition) else { return };
         self.inner.unregister(|tables, _| {
             let labels = tables.labels.intern_in(&self.scope, &own);
-            let series = tables.families.get(&definition.name).and_then(|family| family.live(&labels));
-            let Some(series) = series.filter(|series| series.source().slot() == Some(slot)) else { return };
+            let series =
+                tables.families.get(&definition.name).and_then(|family| family.live(&labels));
+            let Some(series) = series.filter(|series| series.source().slot() == Some(slot)) else {
+                return;
+            };
             let registration = series.registration.clone();
             let further = registration.borrowed().map(|slots| &slots.further_inclusions);
             if let Some(further) = further.filter(|count| count.load(Ordering::Relaxed) > 0) {

@@ -87,8 +87,10 @@ impl Scopes {
 
     /// Removes an expired series from its scope. The scope is kept even if it becomes empty.
     pub(super) fn forget(&mut self, registration: &Registration) {
-        if let Some(contents) =
-            registration.scope.as_ref().and_then(|scope| self.by_labels.get_mut(&key_of(&scope.labels)))
+        if let Some(contents) = registration
+            .scope
+            .as_ref()
+            .and_then(|scope| self.by_labels.get_mut(&key_of(&scope.labels)))
         {
             contents.registrations.remove(&registration.id());
         }

@@ -170,7 +170,9 @@ impl Inner {
             let mut tables = self.lock();
             for registration in tables.ended.range(start..due.min(start + CHUNK)) {
                 let family = tables.families.get(&registration.definition.name);
-                let Some(family) = family.filter(|family| !family.waiting.is_empty()) else { continue };
+                let Some(family) = family.filter(|family| !family.waiting.is_empty()) else {
+                    continue;
+                };
                 if registration.is(Flag::Superseded) {
                     continue;
                 }
@@ -182,7 +184,8 @@ impl Inner {
                         .filter(|series| !Arc::ptr_eq(&series.registration, registration));
                     let Some(exported) = exported else { continue };
                     if registration.needs_own_snapshot(&exported.registration) {
-                        if let Some(slots) = registration.borrowed() { slots.is_deferred.store(true, Relaxed);
+                        if let Some(slots) = registration.borrowed() {
+                            slots.is_deferred.store(true, Relaxed);
                         }
                     } else if registration.definition.kind == Kind::Summary
                         && labels.get("quantile").is_some()

@@ -107,8 +107,9 @@ impl Registry {
         for placed in removed {
             self.inner.lock().remove_external(&placed);
         }
-        let insert_external =
-            |(definition, labels, external)| self.inner.lock().insert_external(definition, labels, external);
+        let insert_external = |(definition, labels, external)| {
+            self.inner.lock().insert_external(definition, labels, external)
+        };
         checked.into_iter().map(|checked| checked.and_then(insert_external)).collect()
     }
 
@@ -194,16 +195,19 @@ impl Tables {
             let current = other.definition.clone();
             let is_float_histogram = |metric: &Definition| metric.kind == Kind::FloatHistogram;
             let is_part_of = |part: &Definition, histogram: &Definition| {
-                is_float_histogram(histogram) && part.name.strip_suffix("_bucket") == Some(&histogram.name)
+                is_float_histogram(histogram)
+                    && part.name.strip_suffix("_bucket") == Some(&histogram.name)
             };
             // If a histogram is evicted by its `_bucket` series, its table then publishes it as
             // separate series too.
-            if other.is_external && (!other.has_live_series() || is_part_of(&definition, &current)) {
+            if other.is_external && (!other.has_live_series() || is_part_of(&definition, &current))
+            {
                 self.evict_family(&current.name);
                 continue;
             }
             let can_split = other.is_external
-                && (is_float_histogram(&current) && is_float_histogram(&definition) || is_part_of(&current, &definition));
+                && (is_float_histogram(&current) && is_float_histogram(&definition)
+                    || is_part_of(&current, &definition));
             let cause = if can_split {
                 Cause::Bounds
             } else if current.name == definition.name && can_reshape(&definition, &current) {
@@ -230,7 +234,8 @@ impl Tables {
         let extended_buckets = (family.is_external && current.kind == Kind::Histogram).then(|| {
             tachometer_model::bounds::extended(current.buckets, definition.buckets, current.unit)
         });
-        let extended = extended_buckets.flatten().map(|buckets| Definition { buckets, ..(**current).clone() });
+        let extended =
+            extended_buckets.flatten().map(|buckets| Definition { buckets, ..(**current).clone() });
         let has_changed = extended.is_some();
         if let Some(extended) = extended {
             family.definition = Arc::new(extended);
@@ -249,7 +254,9 @@ impl Tables {
     fn conflicting_family(&self, definition: &Definition) -> Option<&Family> {
         match self.families.get(&definition.name) {
             Some(family) => (!family.admits(definition)).then_some(family),
-            None => self.families.get(definition.claims().find_map(|claim| self.claims.get(&claim))?),
+            None => {
+                self.families.get(definition.claims().find_map(|claim| self.claims.get(&claim))?)
+            }
         }
     }
 

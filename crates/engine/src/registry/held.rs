@@ -47,15 +47,22 @@ pub(super) struct Allocation {
 
 impl Allocation {
     /// Allocates the slots of `series` series. Float metrics are registered one series at a time.
-    pub(super) fn new(slots: &mut Slots, definition: &Definition, series: usize) -> Result<Self, Full> {
+    pub(super) fn new(
+        slots: &mut Slots,
+        definition: &Definition,
+        series: usize,
+    ) -> Result<Self, Full> {
         let len = if definition.kind == Kind::StateSet { 1 } else { series * width_of(definition) };
-let range = if is_float(definition.kind) {
+        let range = if is_float(definition.kind) {
             slots.allot_float(len)
         } else {
             slots.allot(class_of(definition), len)
         }?;
-        let detail =
-            if definition.kind == Kind::FloatHistogram { allot_detail(slots, definition) } else { NO_DETAIL };
+        let detail = if definition.kind == Kind::FloatHistogram {
+            allot_detail(slots, definition)
+        } else {
+            NO_DETAIL
+        };
         if detail != NO_DETAIL {
             slots.prepare_for(range);
         }

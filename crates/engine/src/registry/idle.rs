@@ -25,9 +25,9 @@ pub struct Generation<'a> {
 impl Generation<'_> {
     /// Returns a number that changes when a counter or histogram is updated.
     pub fn count_of(&self, held: &HeldSlot) -> u64 {
-        let (of, first) = (held.definition(), held.slot());
-        (first..first + width_of(of))
-            .map(|slot| (self.value)(slot, of.kind))
+        let (definition, first) = (held.definition(), held.slot());
+        (first..first + width_of(definition))
+            .map(|slot| (self.value)(slot, definition.kind))
             .fold(0, u64::wrapping_add)
     }
 }

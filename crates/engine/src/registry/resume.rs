@@ -16,7 +16,7 @@
 use super::edits::Edit;
 use super::held::{Flag, next_registration_id};
 use super::interner::Key;
-use super::resumption::{was_reset, is_below, labels_of};
+use super::resumption::{is_below, labels_of, was_reset};
 use super::scan::CHUNK;
 use super::{Inner, Kind, Registration, Tables};
 use crate::standalone::BorrowedSlots;
@@ -68,7 +68,8 @@ impl Inner {
         }
         drop(tables);
         if must_compare {
-            let counters = last.layout.families.iter().filter(|family| is_counter(family.definition.kind));
+            let counters =
+                last.layout.families.iter().filter(|family| is_counter(family.definition.kind));
             for family in counters {
                 self.compare_counters(family, cutter, last);
             }
@@ -110,8 +111,9 @@ impl Inner {
         }
         let mut tables = self.lock();
         let all = tables.families.get(name).into_iter().flat_map(|family| family.series.values());
-        let found = all
-            .filter_map(|series| Some((*changed.get(&series.registration.id())?, series.registration.clone())));
+        let found = all.filter_map(|series| {
+            Some((*changed.get(&series.registration.id())?, series.registration.clone()))
+        });
         let found: Vec<_> = found.collect();
         for (series, registration) in found {
             if has_decreased(series) {
@@ -161,7 +163,7 @@ impl Tables {
         self.resumption.remember(ended, borrowed, last);
         // It may have been registered again already.
         let family = self.families.get(&ended.definition.name);
-        let waiting = family.into_iter().flat_map(|series| series.queue(labels_of(ended)).skip(1));
+        let waiting = family.into_iter().flat_map(|family| family.queue(labels_of(ended)).skip(1));
         for series in waiting {
             self.resumption.resume(&series.registration);
         }
@@ -199,8 +201,10 @@ impl Tables {
         let Some(old) = ended.borrowed() else { return };
         let Some(family) = self.families.get(&ended.definition.name) else { return };
         let labels = labels_of(ended);
-        let next =
-            family.queue(labels).skip_while(|series| !Arc::ptr_eq(&series.registration, ended)).nth(1);
+        let next = family
+            .queue(labels)
+            .skip_while(|series| !Arc::ptr_eq(&series.registration, ended))
+            .nth(1);
         let Some(new) = next.and_then(|series| series.registration.borrowed()) else { return };
         if Arc::ptr_eq(old.series(), new.series())
             || ended.is(Flag::Cleared) && new.series().refills(old.series(), cutter)

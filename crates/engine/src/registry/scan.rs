@@ -51,7 +51,8 @@ impl Cursor {
     ) -> Progress {
         let mut tables = registry.lock();
         let family = tables.families.get_mut(&self.definition.name);
-        let Some(family) = family.filter(|now| Arc::ptr_eq(&now.definition, &self.definition))
+        let Some(family) =
+            family.filter(|family| Arc::ptr_eq(&family.definition, &self.definition))
         else {
             return Progress::Removed;
         };

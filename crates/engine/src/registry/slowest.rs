@@ -55,7 +55,11 @@ pub(crate) struct SlowestTables(Vec<Arc<Slowest>>);
 
 impl SlowestTables {
     /// Returns the table of the histogram `name`, and creates it if necessary.
-    pub(super) fn get_or_create(&mut self, name: &str, stages: &[&str]) -> Result<Arc<Slowest>, Error> {
+    pub(super) fn get_or_create(
+        &mut self,
+        name: &str,
+        stages: &[&str],
+    ) -> Result<Arc<Slowest>, Error> {
         if let Some(existing) = self.0.iter().find(|existing| existing.metric.name == name) {
             if existing.metric.stages == stages {
                 return Ok(existing.clone());
@@ -121,10 +125,13 @@ impl DrainedOperations {
         let mut found = Vec::new();
         for (metric, records) in taken {
             let families = &layout.families;
-            let index = families.binary_search_by(|family| family.definition.name.cmp(&metric.name));
+            let index =
+                families.binary_search_by(|family| family.definition.name.cmp(&metric.name));
             for series in index.iter().flat_map(|index| &families[*index].series) {
                 let slot = series.source.slot().map(|slot| slot as u64);
-                for [_, id, start, nanos @ ..] in records.iter().filter(|record| Some(record[0]) == slot) {
+                for [_, id, start, nanos @ ..] in
+                    records.iter().filter(|record| Some(record[0]) == slot)
+                {
                     let age = Duration::from_nanos(now.ns_since(Stamp::from_bits(*start)));
                     let parts = SlowOperationParts {
                         metric: metric.clone(),

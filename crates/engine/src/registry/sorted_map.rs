@@ -116,7 +116,9 @@ impl<K: Copy + Ord, V> SortedMap<K, V> {
     pub(super) fn after_mut(&mut self, key: Option<K>) -> impl Iterator<Item = (K, &mut V)> {
         let (list, position) = key.map_or((0, Err(0)), |key| self.search(&key));
         let entries = self.lists[list..].iter_mut().flat_map(|list| &mut list.entries);
-        entries.skip(position.map_or_else(|free| free, |position| position + 1)).map(|(key, value)| (*key, value))
+        entries
+            .skip(position.map_or_else(|free| free, |position| position + 1))
+            .map(|(key, value)| (*key, value))
     }
 }
 

@@ -205,7 +205,7 @@ impl Series {
 
     /// Returns the bits of a gauge, of a counter, or of the sum of a histogram, including every
     /// update that happens before the call.
-#[inline]
+    #[inline]
     pub fn bits(&self) -> u64 {
         match self.locked() {
             Some(words) => words[0],
@@ -283,7 +283,8 @@ impl Series {
     /// Whether each HDR bucket has at least as many values as the same bucket of `old`.
     fn detail_covers(&self, old: &Series, cutter: &Cutter) -> bool {
         let detail = |series: &Series| {
-let slot = Some(series.detail.load(Ordering::Acquire)).filter(|slot| *slot != NO_DETAIL);
+            let slot =
+                Some(series.detail.load(Ordering::Acquire)).filter(|slot| *slot != NO_DETAIL);
             slot.and_then(|slot| cutter.counts(slot as usize)).map(|counts| counts.to_counts())
         };
         detail(old).is_none_or(|old| detail(self).is_some_and(|new| new.since(&old).is_some()))

@@ -47,7 +47,10 @@ impl LocalDetail {
     /// Returns updates that add the buffered counts to the HDR histogram in `slot`, preserving the
     /// minimum and the maximum.
     pub(super) fn updates(&self, slot: u32) -> impl Iterator<Item = Update> + Clone {
-        let values = self.buckets.values().flat_map(|bucket| [(bucket.min, 1), (bucket.max, bucket.count - 1)]);
+        let values = self
+            .buckets
+            .values()
+            .flat_map(|bucket| [(bucket.min, 1), (bucket.max, bucket.count - 1)]);
         values.filter(|(_, n)| *n > 0).map(move |(value, n)| Update::Record { slot, value, n })
     }
 }

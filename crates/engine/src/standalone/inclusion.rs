@@ -127,7 +127,8 @@ impl View {
 
     /// The registry, if it still exists and this view includes `series`.
     fn registry_of(&self, series: &Arc<Series>) -> Option<Registry> {
-        let is_included = self.only.as_ref().is_none_or(|only| only.as_ptr() == Arc::as_ptr(series));
+        let is_included =
+            self.only.as_ref().is_none_or(|only| only.as_ptr() == Arc::as_ptr(series));
         self.registry.upgrade().filter(|_| is_included)
     }
 
@@ -193,6 +194,6 @@ fn collect(series: &Series) -> CollectedValue {
             CollectedValue::Histogram { buckets, sum: value.sum, count: value.count }
         }
         gauge if gauge.is_gauge() => CollectedValue::Gauge(gauge.number(series.bits())),
-counter => CollectedValue::Counter(counter.number(series.bits())),
+        counter => CollectedValue::Counter(counter.number(series.bits())),
     }
 }

@@ -56,7 +56,8 @@ impl Totals {
             return Totals { first: 0, words: Vec::new(), created_series: 0, is_live: true };
         }
         let slots = || series.iter().map(|series| series.slots()).filter(|range| !range.is_empty());
-        let (first, end) = (slots().map(|range| range.start).min(), slots().map(|range| range.end).max());
+        let (first, end) =
+            (slots().map(|range| range.start).min(), slots().map(|range| range.end).max());
         Totals::of_slots(first.unwrap_or(0)..end.unwrap_or(0))
     }
 
@@ -85,7 +86,8 @@ impl Totals {
 
     /// Returns the value of a counter or a gauge.
     pub fn number(&self, series: &Series) -> f64 {
-        let bits = series.slots().next().map_or_else(|| series.bits(), |slot| self.word(series, slot));
+        let bits =
+            series.slots().next().map_or_else(|| series.bits(), |slot| self.word(series, slot));
         series.of().number(bits)
     }
 

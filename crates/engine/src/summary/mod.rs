@@ -100,7 +100,8 @@ impl SummarySettings {
     pub(crate) fn check(&self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         let all = &self.quantiles;
-        let is_valid = |(index, q): (usize, &f64)| (0.0..=1.0).contains(q) && !all[..index].contains(q);
+        let is_valid =
+            |(index, q): (usize, &f64)| (0.0..=1.0).contains(q) && !all[..index].contains(q);
         if all.is_empty() || !all.iter().enumerate().all(is_valid) {
             let reason = format!("{all:?} is not a list of distinct numbers from 0 to 1");
             return invalid("quantiles", reason);

@@ -95,7 +95,8 @@ impl Sketch {
         for (group, octaves) in initialized(&self.octaves) {
             for (octave, cells) in initialized(octaves) {
                 let first = (group * FAN_OUT + octave) << self.bits;
-                for (index, cell) in cells.iter().enumerate().filter(|cell| cell.1.load(SeqCst) > 0) {
+                for (index, cell) in cells.iter().enumerate().filter(|cell| cell.1.load(SeqCst) > 0)
+                {
                     let n = cell.swap(0, SeqCst);
                     let bucket = slice.buckets.entry((first + index) as u32).or_default();
                     (*bucket, count) = (bucket.saturating_add(n), count.wrapping_add(n));
@@ -159,8 +160,12 @@ impl Window {
     /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are
     /// the exact extremes. `bits` are those of the sketch.
     pub(super) fn quantiles(&self, bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
-        let mut buckets: Vec<(u32, u64)> =
-            self.slices.iter().flat_map(|slice| &slice.buckets).map(|(index, n)| (*index, *n)).collect();
+        let mut buckets: Vec<(u32, u64)> = self
+            .slices
+            .iter()
+            .flat_map(|slice| &slice.buckets)
+            .map(|(index, n)| (*index, *n))
+            .collect();
         buckets.sort_unstable();
         let mut count = 0_u64;
         for bucket in &mut buckets {

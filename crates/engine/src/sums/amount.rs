@@ -84,7 +84,9 @@ impl Amount {
 
     pub(super) fn add(&mut self, addend: &Amount, definition: &Definition) {
         match (self, addend) {
-            (Amount::Integer(count), Amount::Integer(addend)) => *count = count.wrapping_add(*addend),
+            (Amount::Integer(count), Amount::Integer(addend)) => {
+                *count = count.wrapping_add(*addend)
+            }
             (Amount::Float(total), Amount::Float(addend)) => *total += addend,
             (Amount::Histogram(sum), Amount::Histogram(addend)) if !addend.is_empty() => {
                 merge(Arc::make_mut(sum), addend, definition);
@@ -104,7 +106,8 @@ impl Amount {
             }
             (Amount::Histogram(current), Amount::Histogram(previous)) => {
                 let added = current.count().checked_sub(previous.count())?;
-                let increase = current.since(previous).ok().filter(|increase| increase.count() == added)?;
+                let increase =
+                    current.since(previous).ok().filter(|increase| increase.count() == added)?;
                 Some(Amount::Histogram(Arc::new(increase)))
             }
             _ => None,

@@ -50,7 +50,9 @@ impl Ended {
             (Amount::Integer(count), Some(bits)) => *count = count.saturating_sub(bits),
             (Amount::Float(total), Some(bits)) => *total = (*total - f64::from_bits(bits)).max(0.0),
             (Amount::Histogram(total), _) => {
-                if let Some(Ok(rest)) = series.baseline_histogram().map(|baseline| total.since(baseline)) {
+                if let Some(Ok(rest)) =
+                    series.baseline_histogram().map(|baseline| total.since(baseline))
+                {
                     *total = Arc::new(rest);
                 }
             }
@@ -146,7 +148,9 @@ impl SumTracker {
     }
 
     fn keep_ended(&self, state: &mut SumState, before: &Columns) {
-        for old in before.layout.families.iter().filter(|family| is_cumulative(family.definition.kind)) {
+        for old in
+            before.layout.families.iter().filter(|family| is_cumulative(family.definition.kind))
+        {
             let (definition, rule) = (&old.definition, self.rules.of_family(&before.layout, old));
             if !state.ended.contains_key(&definition.name) && !rule.affects(old) {
                 continue;
@@ -158,8 +162,9 @@ impl SumTracker {
                 continue;
             }
             let all = Arc::make_mut(&mut state.ended);
-            let existing =
-                all.remove(&definition.name).filter(|existing| can_add(&existing.definition, definition));
+            let existing = all
+                .remove(&definition.name)
+                .filter(|existing| can_add(&existing.definition, definition));
             let sums = existing.map(|existing| existing.sums).unwrap_or_default();
             let mut ended =
                 Ended { definition: definition.clone(), bounds: old.bounds.clone(), sums };

@@ -94,7 +94,9 @@ impl Plan {
         let mut columns = Columns::with_capacity_for(self.layout.clone());
         columns.scalars = vec![0; self.layout.scalars];
         // A scalar that is not summed is added to zero, which copies its bits.
-        for (definition, series) in all.layout.series().filter(|(definition, _)| !is_histogram(definition.kind)) {
+        for (definition, series) in
+            all.layout.series().filter(|(definition, _)| !is_histogram(definition.kind))
+        {
             let sum = &mut columns.scalars[self.scalars[series.value]];
             *sum = add_scalars(definition.kind, *sum, all.scalars[series.value]);
         }
@@ -131,7 +133,8 @@ fn sum_of(
     for part in live.chain(ended.and_then(Amount::histogram)).filter(|part| !part.is_empty()) {
         merge(&mut sum, part, &family.definition);
     }
-    let latest = |exemplars: &&Arc<[Exemplar]>| exemplars.iter().map(|exemplar| exemplar.unix_time).max();
+    let latest =
+        |exemplars: &&Arc<[Exemplar]>| exemplars.iter().map(|exemplar| exemplar.unix_time).max();
     let exemplars =
         parts.iter().filter_map(|part| all.exemplars[*part].as_ref()).max_by_key(latest);
     HistogramRow {

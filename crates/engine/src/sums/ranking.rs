@@ -132,8 +132,9 @@ impl Ranking {
     fn score(&mut self, worst: &Worst, bundles: &[Arc<Bundle>], snapshot: &Snapshot) {
         let label = &worst.label;
         let labelled = |name: &str| {
-            family(&snapshot.columns().layout, name)
-                .filter(|family| family.series.iter().any(|series| series.labels.get(label).is_some()))
+            family(&snapshot.columns().layout, name).filter(|family| {
+                family.series.iter().any(|series| series.labels.get(label).is_some())
+            })
         };
         let by = worst.ranked_by(bundles, |name| labelled(name).is_some());
         let warning = match self.groups.1.len() {
@@ -182,12 +183,13 @@ impl Ranking {
         for (rank, group) in others {
             if self.selected.len() >= worst.count {
                 let is_firing = rank.alert >= Some(Urgency::Firing);
-                let recent_rank = self.selected.iter().filter_map(|(name, recent_rank)| {
+                let selected_ranks = self.selected.iter().filter_map(|(name, recent_rank)| {
                     let recent_rank = recent_rank.get()?;
-                    let alert = if is_firing { alerts.get(name).copied() } else { recent_rank.alert };
+                    let alert =
+                        if is_firing { alerts.get(name).copied() } else { recent_rank.alert };
                     Some((Rank { alert, ..recent_rank }, name))
                 });
-                let best = recent_rank.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
+                let best = selected_ranks.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
                 let best = best.filter(|best| rank.is_clearly_worse_than(best.0));
                 let Some(replaced) = best.map(|best| best.1.clone()) else { break };
                 self.selected.remove(&replaced);
@@ -220,11 +222,12 @@ impl Scores {
     /// Scores each group by its series of `family`, multiplied by `sign`.
     fn update(&mut self, family: &FamilyLayout, label: &str, sign: f64, snapshot: &Snapshot) {
         let definition = &*family.definition;
-        let series = family.series.iter().filter_map(|one| Some((one.labels.get(label)?, one)));
+        let series =
+            family.series.iter().filter_map(|entry| Some((entry.labels.get(label)?, entry)));
         if !is_cumulative(definition.kind) {
             self.current.clear();
-            for (group, one) in series {
-                let score = match snapshot.value(definition, one) {
+            for (group, entry) in series {
+                let score = match snapshot.value(definition, entry) {
                     Value::Gauge(value) if !value.is_nan() => sign * value,
                     Value::UpDownCounter(value) => sign * value as f64,
                     _ => continue,
@@ -240,9 +243,12 @@ impl Scores {
             return;
         }
         let mut totals: HashMap<String, Amount> = HashMap::new();
-        for (group, one) in series {
-            let amount = Amount::read(definition, snapshot.columns(), one.value);
-            totals.entry(group.to_owned()).and_modify(|total| total.add(&amount, definition)).or_insert(amount);
+        for (group, entry) in series {
+            let amount = Amount::read(definition, snapshot.columns(), entry.value);
+            totals
+                .entry(group.to_owned())
+                .and_modify(|total| total.add(&amount, definition))
+                .or_insert(amount);
         }
         // The first window starts with the engine, and may be shorter than the others.
         let seconds = window.max(SHORTEST_WINDOW).as_secs_f64();

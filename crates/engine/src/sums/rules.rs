@@ -55,7 +55,8 @@ impl Rules {
             let marks = marks.map(|(name, value)| (name.to_owned(), value.to_owned()));
             (worst, marks)
         });
-        (!sum_over.0.is_empty() || worst.is_some()).then(|| Rules { sum_over: sum_over.clone(), worst })
+        (!sum_over.0.is_empty() || worst.is_some())
+            .then(|| Rules { sum_over: sum_over.clone(), worst })
     }
 
     pub(super) fn worst(&self) -> Option<&Arc<Worst>> {
@@ -69,7 +70,8 @@ impl Rules {
             sum_over.filter(|(_, pattern)| is_cumulative(*kind) && matches_pattern(pattern, name));
         let summed: Vec<&str> = sum_over.map(|(label, _)| label.as_str()).collect();
         let worst = self.worst.as_ref();
-        let worst = worst.filter(|(worst, _)| worst.covers(name) && !summed.contains(&&*worst.label));
+        let worst =
+            worst.filter(|(worst, _)| worst.covers(name) && !summed.contains(&&*worst.label));
         Rule { marks: worst.map(|(_, marks)| marks), summed }
     }
 
@@ -144,10 +146,12 @@ fn is_part(layout: &Layout, counter: &FamilyLayout) -> bool {
     let Some(stem) = name.strip_suffix("_count").or(name.strip_suffix("_bucket")) else {
         return false;
     };
-    let sibling = |suffix| family(layout, &format!("{stem}{suffix}")).filter(|family| is_external(family));
+    let sibling =
+        |suffix| family(layout, &format!("{stem}{suffix}")).filter(|family| is_external(family));
     let has_buckets = sibling("_bucket").is_some_and(|family| has_any(family, &["le"]));
     let is_summary = sibling("").is_some_and(|family| family.definition.kind == Kind::Summary)
-        || sibling("_sum").is_some_and(|family| family.series.iter().any(SeriesLayout::is_summary_sum));
+        || sibling("_sum")
+            .is_some_and(|family| family.series.iter().any(SeriesLayout::is_summary_sum));
     is_counter(counter.definition.kind)
         && is_external(counter)
         && (has_buckets || is_summary && name.ends_with("_count"))

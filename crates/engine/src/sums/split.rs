@@ -50,7 +50,7 @@ impl<'a> Metric<'a> {
     /// Returns the recorded series that have a group, with that group.
     fn grouped(&self) -> impl Iterator<Item = (&'a str, &'a SeriesLayout)> {
         let series = self.recorded.into_iter().flat_map(|family| &family.series);
-        series.filter_map(|one| Some((self.rule.group(&one.labels)?, one)))
+        series.filter_map(|entry| Some((self.rule.group(&entry.labels)?, entry)))
     }
 }
 
@@ -86,19 +86,19 @@ impl Split {
             let FamilyLayout { definition, bounds, series } = sums;
             let recorded = family(all, &definition.name);
             let rule = rules.of_family(all, recorded.unwrap_or(sums));
-            if !series.iter().any(|one| rule.is_remainder(&one.labels)) {
+            if !series.iter().any(|entry| rule.is_remainder(&entry.labels)) {
                 families.push(sums.clone());
                 continue;
             }
             let (sums, ungrouped): (Vec<_>, Vec<_>) =
-                series.iter().partition(|one| rule.is_remainder(&one.labels));
+                series.iter().partition(|entry| rule.is_remainder(&entry.labels));
             let metric = Metric { definition, rule, snapshot, recorded, sums };
             let mut series = if is_cumulative(definition.kind) {
                 self.split_totals(&metric, &mut accounts, columns)
             } else {
                 self.split_gauges(&metric, plan, columns)
             };
-            key.1.extend(series.iter().map(|one| (one.identity(), one.value)));
+            key.1.extend(series.iter().map(|entry| (entry.identity(), entry.value)));
             series.extend(ungrouped.into_iter().cloned());
             series.sort_by(|a, b| a.labels.cmp(&b.labels));
             // A recorded series could have the labels of a remainder.
@@ -125,16 +125,18 @@ impl Split {
         let (definition, values) = (metric.definition, &metric.snapshot.columns().scalars);
         let stem = definition.name.strip_suffix("_min").or(definition.name.strip_suffix("_max"));
         let stem = stem.and_then(|name| family(&metric.snapshot.columns().layout, name));
-        let stem = stem.map(|family| &*family.definition).filter(|definition| definition.kind == Kind::Gauge);
+        let stem = stem
+            .map(|family| &*family.definition)
+            .filter(|definition| definition.kind == Kind::Gauge);
         let how = self.worst.combination(definition, stem, &self.bundles);
         let (mut series, mut combined) = (Vec::new(), BTreeMap::new());
-        for (group, one) in metric.grouped() {
-            let bits = values[one.value];
+        for (group, entry) in metric.grouped() {
+            let bits = values[entry.value];
             if self.ranking.is_selected(group) {
-                series.push(SeriesLayout { value: columns.scalars.len(), ..one.clone() });
+                series.push(SeriesLayout { value: columns.scalars.len(), ..entry.clone() });
                 columns.scalars.push(bits);
             } else if how != Combine::Omit {
-                let current = combined.entry(plan.scalars[one.value]);
+                let current = combined.entry(plan.scalars[entry.value]);
                 current
                     .and_modify(|current| *current = combine(how, definition.kind, *current, bits))
                     .or_insert(bits);
@@ -143,8 +145,8 @@ impl Split {
         for sum in &metric.sums {
             if let Some(&bits) = combined.get(&sum.value) {
                 columns.scalars[sum.value] = bits;
-                let one = derived_series(definition, sum.labels.clone(), sum.created());
-                series.push(SeriesLayout { value: sum.value, ..one });
+                let entry = derived_series(definition, sum.labels.clone(), sum.created());
+                series.push(SeriesLayout { value: sum.value, ..entry });
             }
         }
         series
@@ -171,17 +173,17 @@ impl Split {
                 self.worst.handover,
             );
 
-            let one = derived_series(definition, sum.labels.clone(), account.created);
+            let entry = derived_series(definition, sum.labels.clone(), account.created);
             let exemplars = exemplars_of(definition, columns, sum);
-            series.push(append(columns, one, &account.remainder, exemplars));
+            series.push(append(columns, entry, &account.remainder, exemplars));
             for (labels, share) in &account.shares {
-                let one = derived_series(definition, labels.clone(), share.entered.unix);
+                let entry = derived_series(definition, labels.clone(), share.entered.unix);
                 let exemplars = share.last.as_ref().and_then(|last| last.exemplars.clone());
-                series.push(append(columns, one, &share.counted, exemplars));
+                series.push(append(columns, entry, &share.counted, exemplars));
             }
             if !account.departed.amount.is_zero() {
-                let one = departed(definition, &sum.labels, &account);
-                series.push(append(columns, one, &account.departed.amount, None));
+                let entry = departed_series(definition, &sum.labels, &account);
+                series.push(append(columns, entry, &account.departed.amount, None));
             }
             self.accounts.insert(key, account);
         }
@@ -193,16 +195,16 @@ impl Split {
     fn readings(&self, metric: &Metric<'_>) -> HashMap<Labels, BTreeMap<Labels, Reading>> {
         let (definition, all) = (metric.definition, metric.snapshot.columns());
         let mut readings: HashMap<Labels, BTreeMap<Labels, Reading>> = HashMap::new();
-        for (_, one) in metric.grouped().filter(|(group, _)| self.ranking.is_selected(group)) {
-            let sum = metric.rule.sum_labels(&one.labels).into_iter().cloned().collect();
-            let own = metric.rule.own_labels(&one.labels).into_iter().cloned().collect();
+        for (_, entry) in metric.grouped().filter(|(group, _)| self.ranking.is_selected(group)) {
+            let sum = metric.rule.sum_labels(&entry.labels).into_iter().cloned().collect();
+            let own = metric.rule.own_labels(&entry.labels).into_iter().cloned().collect();
             let reading = readings.entry(sum).or_default().entry(own).or_insert_with(|| Reading {
                 sources: Vec::new(),
                 amount: Amount::zero(definition),
-                exemplars: exemplars_of(definition, all, one),
+                exemplars: exemplars_of(definition, all, entry),
             });
-            reading.sources.push(one.identity());
-            reading.amount.add(&Amount::read(definition, all, one.value), definition);
+            reading.sources.push(entry.identity());
+            reading.amount.add(&Amount::read(definition, all, entry.value), definition);
         }
         readings
     }
@@ -227,8 +229,12 @@ fn combine(how: Combine, kind: Kind, left: u64, right: u64) -> u64 {
     value.to_bits()
 }
 
-fn exemplars_of(definition: &Definition, all: &Columns, one: &SeriesLayout) -> Option<Arc<[Exemplar]>> {
-    is_histogram(definition.kind).then(|| all.exemplars[one.value].clone()).flatten()
+fn exemplars_of(
+    definition: &Definition,
+    all: &Columns,
+    entry: &SeriesLayout,
+) -> Option<Arc<[Exemplar]>> {
+    is_histogram(definition.kind).then(|| all.exemplars[entry.value].clone()).flatten()
 }
 
 /// Returns a series that exists only in exports. Its identity, which delta exporters use to
@@ -242,7 +248,11 @@ fn derived_series(definition: &Definition, labels: Labels, created: Duration) ->
 
 /// Returns the series for the final values of departed groups. Its baseline equals its value, so
 /// that delta exporters do not count that value again.
-fn departed_series(definition: &Definition, sum: &Labels, Account { departed, .. }: &Account) -> SeriesLayout {
+fn departed_series(
+    definition: &Definition,
+    sum: &Labels,
+    Account { departed, .. }: &Account,
+) -> SeriesLayout {
     let mut labels = sum.to_vec();
     for (_, value) in labels.iter_mut().filter(|label| label.0 == REMAINDER) {
         *value = format!("until {}", departed.stamp);

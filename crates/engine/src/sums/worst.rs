@@ -167,7 +167,8 @@ impl Worst {
             return Some((name, *lowest));
         }
         let mut declared = declared(bundles).filter(|series| series.is_ranking());
-        let series = declared.find(|series| self.covers(series.full_name()) && exists(series.full_name()))?;
+        let series = declared
+            .find(|series| self.covers(series.full_name()) && exists(series.full_name()))?;
         Some((series.full_name(), series.is_low_worse()))
     }
 
@@ -180,13 +181,17 @@ impl Worst {
     ) -> Combine {
         let name = gauge.name.as_str();
         let configured = self.combined.iter().filter(|(pattern, _)| matches_pattern(pattern, name));
-        let configured = configured.max_by_key(|(pattern, _)| (pattern == name, pattern.len())).map(|setting| setting.1);
+        let configured = configured
+            .max_by_key(|(pattern, _)| (pattern == name, pattern.len()))
+            .map(|setting| setting.1);
         let series = declared(bundles).find(|series| series.full_name() == name);
         match configured.or(series.and_then(Series::combination)) {
             // The formats allow only 0 and 1 for these.
             Some(Combine::Sum) if matches!(gauge.kind, Kind::Info | Kind::StateSet) => Combine::Max,
             Some(how) => how,
-            None if stem.is_some_and(|stem| self.combination(stem, None, bundles) == Combine::Sum) => {
+            None if stem
+                .is_some_and(|stem| self.combination(stem, None, bundles) == Combine::Sum) =>
+            {
                 Combine::Sum
             }
             None if series.is_some_and(Series::is_low_worse) || name.ends_with("_min") => {
@@ -220,9 +225,17 @@ pub fn check_worst(worst: &Worst) -> Result<(), Error> {
         let reason = format!("{REMAINDER:?} marks the combined series; choose another label");
         return Err(Error::InvalidSetting { setting: "label", reason });
     }
-    worst.metrics.iter().try_for_each(|pattern| check_pattern(pattern)).map_err(in_setting("metrics"))?;
+    worst
+        .metrics
+        .iter()
+        .try_for_each(|pattern| check_pattern(pattern))
+        .map_err(in_setting("metrics"))?;
     worst.by.iter().try_for_each(|by| check_metric_name(&by.0)).map_err(in_setting("by"))?;
-    worst.combined.iter().try_for_each(|setting| check_pattern(&setting.0)).map_err(in_setting("combine"))
+    worst
+        .combined
+        .iter()
+        .try_for_each(|setting| check_pattern(&setting.0))
+        .map_err(in_setting("combine"))
 }
 
 static CONFIGURED: Mutex<Option<Worst>> = Mutex::new(None);

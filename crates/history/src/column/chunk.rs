@@ -110,12 +110,14 @@ impl Chunk {
     /// it. Returns `true` in that case.
     pub(crate) fn extend(&mut self, next: &Chunk, rows: usize) -> bool {
         let is_unchanged = match (&self.body, &next.body) {
-            (Body::Same(mine), Body::Same(next)) => mine == next,
+            (Body::Same(current), Body::Same(next)) => current == next,
             _ => {
                 let both = self.plain_gains().zip(next.plain_gains());
                 // A histogram that restarted in the first block no longer has that block's base.
                 usize::from(self.runs.first.len) == self.runs.len()
-                    && both.is_some_and(|(mine, next)| mine.rows.is_empty() && next.rows.is_empty())
+                    && both.is_some_and(|(current, next)| {
+                        current.rows.is_empty() && next.rows.is_empty()
+                    })
             }
         };
         // A whole block continues from the last row of the block before.
@@ -155,8 +157,8 @@ impl Chunk {
         Some(DensePacking { gains: gains.clone(), packer: Box::new(packer) })
     }
 
-    /// Whether `packing` is compressing this chunk.
-    pub(crate) fn is_of(&self, packing: &DensePacking) -> bool {
+    /// Whether this chunk is the input of `packing`.
+    pub(crate) fn is_source_of(&self, packing: &DensePacking) -> bool {
         matches!(&self.body, Body::Gains(gains) if Arc::ptr_eq(gains, &packing.gains))
     }
 
@@ -195,9 +197,9 @@ impl Chunk {
     /// The runs of the series in `block`, which has `rows` rows.
     pub(crate) fn runs(&self, block: u32, rows: usize) -> impl Iterator<Item = Run> + '_ {
         let whole = Runs::whole(rows).first;
-        let own = (block == self.first).then(|| self.runs.iter());
+        let stored = (block == self.first).then(|| self.runs.iter());
         let later = (block != self.first).then_some(whole);
-        own.into_iter().flatten().chain(later)
+        stored.into_iter().flatten().chain(later)
     }
 
     /// Whether the first row of `block` continues the series from the previous block.
@@ -251,8 +253,8 @@ impl Chunk {
         }
     }
 
-    /// Calls `each` for those `rows` of `block` in which a histogram has a gain. If the flag is
-    /// set, several rows may be merged into one call.
+    /// Calls `each` for those `rows` of `block` in which a histogram has a gain. If the flag in
+    /// `rows` is set, several rows may be merged into one call.
     pub(crate) fn gained(
         &self,
         block: u32,
@@ -279,7 +281,7 @@ impl Chunk {
         cursor: &mut plain::Cursor,
         block: u32,
         precision: Precision,
-        (rows, joined): (Range<usize>, bool),
+        (rows, may_merge): (Range<usize>, bool),
         each: impl FnMut(u32, &Gain),
     ) {
         let rows = rows.start as u32..rows.end as u32;
@@ -288,7 +290,7 @@ impl Chunk {
             Body::Gains(gains) | Body::CompactGains(gains) => {
                 plain::rows_from(&gains.rows, cursor, rows, each)
             }
-            Body::DenseGains(bytes) => Dense::open(bytes, precision).rows(rows, joined, each),
+            Body::DenseGains(bytes) => Dense::open(bytes, precision).rows(rows, may_merge, each),
             _ => {}
         }
     }

@@ -64,7 +64,7 @@ impl<'a> Input<'a> {
     }
 
     #[cold]
-    fn wide(&mut self, bits: u32) -> Result<u128, &'static str> {
+    fn long_varint(&mut self, bits: u32) -> Result<u128, &'static str> {
         let mut value = 0u128;
         for shift in (0..bits).step_by(7) {
             let byte = self.byte()?;
@@ -83,16 +83,16 @@ impl<'a> Input<'a> {
     /// Reads a number of up to 63 bits. Returns `None` and reads nothing if it is longer or
     /// incomplete.
     #[inline(always)]
-    fn short(&mut self) -> Option<u64> {
+    fn short_varint(&mut self) -> Option<u64> {
         if let [byte @ 0..0x80, rest @ ..] = self.0 {
             self.0 = rest;
             return Some(u64::from(*byte));
         }
         let mut value = 0;
-        for (at, &byte) in self.0.iter().take(9).enumerate() {
-            value |= u64::from(byte & 0x7f) << (7 * at);
+        for (index, &byte) in self.0.iter().take(9).enumerate() {
+            value |= u64::from(byte & 0x7f) << (7 * index);
             if byte < 0x80 {
-                self.0 = &self.0[at + 1..];
+                self.0 = &self.0[index + 1..];
                 return Some(value);
             }
         }
@@ -101,7 +101,7 @@ impl<'a> Input<'a> {
 
     #[inline(always)]
     pub(super) fn number(&mut self) -> Result<u64, &'static str> {
-        self.short().map_or_else(|| self.wide(64).map(|value| value as u64), Ok)
+        self.short_varint().map_or_else(|| self.long_varint(64).map(|value| value as u64), Ok)
     }
 
     #[inline(always)]
@@ -119,9 +119,9 @@ impl<'a> Input<'a> {
         Ok(count as usize)
     }
 
-    pub(super) fn text(&mut self, most: usize) -> Result<&'a str, &'static str> {
+    pub(super) fn text(&mut self, limit: usize) -> Result<&'a str, &'static str> {
         let length = self.count()?;
-        if length > most {
+        if length > limit {
             return Err("a string is longer than the limit");
         }
         std::str::from_utf8(self.take(length)?).map_err(|_| "a string is not valid UTF-8")
@@ -139,11 +139,11 @@ impl<'a> Input<'a> {
     }
 
     /// Reads what [`put_gain`] wrote. Calls `each` with the buckets, whose ordinals must be below
-    /// `most`, and returns the sum.
+    /// `limit`, and returns the sum.
     #[inline(always)]
     pub(super) fn gain(
         &mut self,
-        most: u32,
+        limit: u32,
         mut each: impl FnMut(u32, u64),
     ) -> Result<u128, &'static str> {
         let length = self.count()?;
@@ -160,13 +160,13 @@ impl<'a> Input<'a> {
                 }
             };
             let ordinal = next.saturating_add(gap);
-            if ordinal >= u64::from(most) || count == 0 {
+            if ordinal >= u64::from(limit) || count == 0 {
                 return Err("a bucket is invalid");
             }
             each(ordinal as u32, count);
             next = ordinal + 1;
         }
         self.0 = rest;
-        self.short().map_or_else(|| self.wide(128), |sum| Ok(sum.into()))
+        self.short_varint().map_or_else(|| self.long_varint(128), |sum| Ok(sum.into()))
     }
 }

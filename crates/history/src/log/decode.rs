@@ -24,7 +24,7 @@ struct SeriesState {
     is_present: bool,
     /// The number of buckets that a histogram can have.
     ordinals: u32,
-    /// Its last number, or the count of a histogram.
+    /// The last value of a scalar, or the count of a histogram.
     bits: u64,
 }
 
@@ -55,20 +55,21 @@ pub(super) enum Content {
 pub(super) struct Added {
     pub(super) number: usize,
     pub(super) origin: Origin,
-    /// The series' start time. `unknown` is set unless it is known to have started from zero.
-    pub(super) began: i64,
-    pub(super) unknown: bool,
+    /// The series' start time. `is_start_unknown` is set unless it is known to have started from zero.
+    pub(super) start_time: i64,
+    pub(super) is_start_unknown: bool,
     pub(super) content: Content,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Row {
     pub(super) time: i64,
-    /// The series that get the segment's next numbers.
+    /// The series that this row names for the first time. They get the segment's next series
+    /// numbers.
     pub(super) named: Vec<Key>,
     pub(super) removed: Vec<usize>,
     pub(super) added: Vec<Added>,
-    /// The numbers that changed, with their new values.
+    /// The scalars that changed, with their new values.
     pub(super) scalars: Vec<(usize, u64)>,
     /// The histograms that changed, with the positions of their gains in the payload.
     pub(super) gains: Vec<(usize, Range<usize>)>,
@@ -86,9 +87,10 @@ pub(super) struct Names {
 
 impl Names {
     fn definition(&mut self, definition: Definition) -> Arc<Definition> {
-        if let Some(known) = self.definitions.get(&definition.name).filter(|it| ***it == definition)
+        if let Some(shared) =
+            self.definitions.get(&definition.name).filter(|existing| ***existing == definition)
         {
-            return known.clone();
+            return shared.clone();
         }
         let definition = Arc::new(definition);
         self.definitions.insert(definition.name.clone(), definition.clone());
@@ -96,8 +98,8 @@ impl Names {
     }
 
     pub(super) fn metric(&mut self, metric: StagedMetric) -> Arc<StagedMetric> {
-        if let Some(known) = self.metrics.get(&metric) {
-            return known.clone();
+        if let Some(shared) = self.metrics.get(&metric) {
+            return shared.clone();
         }
         if self.metrics.len() >= MAX_SHARED_LABEL_SETS {
             self.metrics.clear();
@@ -114,8 +116,8 @@ impl Names {
             input.take(length)?;
         }
         let bytes = &start[..start.len() - input.0.len()];
-        if let Some(known) = self.labels.get(bytes) {
-            return Ok(known.clone());
+        if let Some(shared) = self.labels.get(bytes) {
+            return Ok(shared.clone());
         }
         let labels = labels(&mut Input(bytes))?;
         if self.labels.len() >= MAX_SHARED_LABEL_SETS {
@@ -240,8 +242,14 @@ impl Decoder {
             series.bits = u64::from_le_bytes(*bits);
             Content::Scalar(series.bits)
         };
-        let unknown = flag_bits & flags::BEGAN_UNKNOWN != 0;
-        Ok(Added { number, origin, began: self.time.saturating_sub(age), unknown, content })
+        let is_start_unknown = flag_bits & flags::START_UNKNOWN != 0;
+        Ok(Added {
+            number,
+            origin,
+            start_time: self.time.saturating_sub(age),
+            is_start_unknown,
+            content,
+        })
     }
 
     fn key(
@@ -254,7 +262,7 @@ impl Decoder {
         if number == self.definitions.len() as u64 {
             self.definitions.push(names.definition(definition(input)?));
         }
-        let definition = usize::try_from(number).ok().and_then(|at| self.definitions.get(at));
+        let definition = usize::try_from(number).ok().and_then(|index| self.definitions.get(index));
         let definition = definition.ok_or("a definition is missing")?.clone();
         Ok(Key { definition, labels: names.labels(input)?, is_summary_sum })
     }
@@ -283,8 +291,8 @@ fn definition(input: &mut Input<'_>) -> Result<Definition, &'static str> {
         figures @ 1..=3 => precision_of(figures),
         _ => return Err("a precision is unknown"),
     };
-    // The bounds of an HDR histogram only select what is exported. The program gives them again
-    // when it registers the metric.
+    // The bounds of an HDR histogram only select what is exported. The application supplies them
+    // again when it registers the metric.
     let buckets = if kind == Kind::FloatHistogram { bounds(input)? } else { Buckets::Auto };
     Ok(Definition { name, help, kind, unit, precision, buckets })
 }

@@ -29,9 +29,9 @@ pub(crate) struct Directory {
     pub(super) path: PathBuf,
     pub(super) lock: LockedFile,
     /// Sorted by segment number, which is the order of creation.
-    pub(super) found: Vec<SegmentFile>,
+    pub(super) segment_files: Vec<SegmentFile>,
     /// Unreadable segments, which still count towards the size limit.
-    pub(super) lost: Vec<Segment>,
+    pub(super) unreadable: Vec<Segment>,
     pub(super) next_number: u64,
     pub(super) damage: Vec<Damage>,
 }
@@ -80,8 +80,8 @@ impl Directory {
         let names: Vec<String> =
             names.map_err(|error| io_error(path, "list the directory", &error))?;
         // A copied directory may lack the lock file.
-        let is_own = |name: &String| name == LOCK || format::number_of(name).is_some();
-        if !names.is_empty() && !names.iter().any(is_own) {
+        let is_history_file = |name: &String| name == LOCK || format::number_of(name).is_some();
+        if !names.is_empty() && !names.iter().any(is_history_file) {
             let reason =
                 "the directory contains other files and no history; choose an empty directory";
             return Err(invalid_directory(path, reason));
@@ -99,8 +99,8 @@ impl Directory {
         let mut directory = Directory {
             path: path.to_owned(),
             lock,
-            found: Vec::new(),
-            lost: Vec::new(),
+            segment_files: Vec::new(),
+            unreadable: Vec::new(),
             next_number,
             damage: Vec::new(),
         };
@@ -112,7 +112,7 @@ impl Directory {
 
     /// The ID of the registry that wrote the last segment.
     pub(crate) fn run(&self) -> Option<u64> {
-        self.found.last().map(|last| last.header.run)
+        self.segment_files.last().map(|last| last.header.run)
     }
 
     /// Reads the header of a segment.
@@ -130,14 +130,14 @@ impl Directory {
         let reason = match Header::read(&bytes) {
             Ok(header) if header.number == number => {
                 let segment = Segment { path, bytes: length, last: i64::MIN, span: header.span };
-                self.found.push(SegmentFile { header, bytes, file, segment });
+                self.segment_files.push(SegmentFile { header, bytes, file, segment });
                 return Ok(());
             }
             Ok(_) => "the file name does not match the segment number",
             Err(HeaderError::Version(version)) => {
-                let known = format::VERSION;
+                let supported = format::VERSION;
                 let reason = format!(
-                    "the file has format version {version}, but this program supports up to {known}: \
+                    "the file has format version {version}, but this program supports up to {supported}: \
                      upgrade the program, or choose another directory"
                 );
                 return Err(invalid_directory(&path, &reason));
@@ -150,7 +150,7 @@ impl Directory {
             }
             Err(HeaderError::Damaged) => {
                 let path = path.clone();
-                self.lost.push(Segment { path, bytes: length, last: i64::MAX, span: 0 });
+                self.unreadable.push(Segment { path, bytes: length, last: i64::MAX, span: 0 });
                 "the header is damaged"
             }
         };

@@ -36,7 +36,7 @@ pub(super) mod flags {
     /// Its value before this row is unknown.
     pub(crate) const UNKNOWN: u8 = 4;
     /// Its value before its start time is unknown.
-    pub(crate) const BEGAN_UNKNOWN: u8 = 8;
+    pub(crate) const START_UNKNOWN: u8 = 8;
     /// The newly named series is the sum of a summary.
     pub(crate) const SUMMARY_SUM: u8 = 16;
     pub(crate) const ALL: u8 = 31;
@@ -56,8 +56,8 @@ pub(super) const KINDS: [Kind; 9] = [
 pub(super) const UNITS: [Unit; 6] =
     [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio, Unit::Billionths];
 
-fn code<T: PartialEq>(all: &[T], one: &T) -> u8 {
-    all.iter().position(|other| other == one).unwrap_or(all.len()) as u8
+fn code<T: PartialEq>(all: &[T], value: &T) -> u8 {
+    all.iter().position(|other| other == value).unwrap_or(all.len()) as u8
 }
 
 /// The value of a series in a row.
@@ -79,9 +79,9 @@ struct SeriesInLog {
     is_present: bool,
     /// Its last scalar value.
     last: u64,
-    /// The time of its first row. `unknown` is set unless it is known to have started from zero.
-    began: i64,
-    unknown: bool,
+    /// The time of its first row. `is_start_unknown` is set unless it is known to have started from zero.
+    start_time: i64,
+    is_start_unknown: bool,
 }
 
 impl SeriesInLog {
@@ -90,8 +90,8 @@ impl SeriesInLog {
         number: 0,
         is_present: false,
         last: 0,
-        began: i64::MIN,
-        unknown: true,
+        start_time: i64::MIN,
+        is_start_unknown: true,
     };
 }
 
@@ -131,7 +131,7 @@ pub(crate) struct Encoder {
     time: i64,
     /// The size of the segment, and of its first row.
     bytes: usize,
-    key_bytes: usize,
+    first_row_bytes: usize,
     /// Whether a segment is open, and whether the current row will be written.
     open: bool,
     recording: bool,
@@ -142,16 +142,16 @@ pub(crate) struct Encoder {
 
 impl Encoder {
     /// Whether a row at `time` needs a new segment.
-    pub(super) fn needs_new_segment(&self, time: i64, longest: i64, largest: usize) -> bool {
-        let full = self.bytes >= largest.max(4 * self.key_bytes);
-        !self.open || full || time.saturating_sub(self.first_time) >= longest
+    pub(super) fn needs_new_segment(&self, time: i64, max_duration: i64, max_bytes: usize) -> bool {
+        let full = self.bytes >= max_bytes.max(4 * self.first_row_bytes);
+        !self.open || full || time.saturating_sub(self.first_time) >= max_duration
     }
 
     /// Starts a row, and also a segment if `new_segment` is set.
     pub(super) fn begin(&mut self, time: i64, new_segment: bool) {
         if new_segment {
             self.segment += 1;
-            (self.numbers, self.bytes, self.key_bytes) = (0, 0, 0);
+            (self.numbers, self.bytes, self.first_row_bytes) = (0, 0, 0);
             (self.first_time, self.last_time) = (time, 0);
             self.definitions.clear();
             self.removed.clear();
@@ -197,18 +197,18 @@ impl Encoder {
         self.grow_to(id);
         let state = &mut self.series[id as usize];
         // A series that is older than the log does not continue what an earlier process wrote.
-        if origin != Origin::Continues || state.began == SeriesInLog::NONE.began {
-            (state.began, state.unknown) = (self.time, origin != Origin::New);
+        if origin != Origin::Continues || state.start_time == SeriesInLog::NONE.start_time {
+            (state.start_time, state.is_start_unknown) = (self.time, origin != Origin::New);
         }
         if !self.recording {
             return;
         }
-        let known = state.segment == self.segment;
-        let key = if known { None } else { key() };
-        if !known && key.is_none() {
+        let is_named = state.segment == self.segment;
+        let key = if is_named { None } else { key() };
+        if !is_named && key.is_none() {
             return;
         }
-        let is_present = std::mem::replace(&mut state.is_present, true) && known;
+        let is_present = std::mem::replace(&mut state.is_present, true) && is_named;
         if is_present && before == Some(Origin::Continues) {
             match value {
                 Value::Scalar(value, _) if value == state.last => {}
@@ -232,8 +232,8 @@ impl Encoder {
                 Origin::New => flags::NEW,
                 Origin::Unknown => flags::UNKNOWN,
             };
-            flag_bits |= if state.unknown { flags::BEGAN_UNKNOWN } else { 0 };
-            flag_bits |= if known { 0 } else { flags::NAMED };
+            flag_bits |= if state.is_start_unknown { flags::START_UNKNOWN } else { 0 };
+            flag_bits |= if is_named { 0 } else { flags::NAMED };
             flag_bits |=
                 if key.is_some_and(|key| key.is_summary_sum) { flags::SUMMARY_SUM } else { 0 };
             self.added.count += 1;
@@ -245,7 +245,7 @@ impl Encoder {
             } else {
                 self.added.number(state.number);
             }
-            put(&mut self.added.bytes, self.time.saturating_sub(state.began) as u64);
+            put(&mut self.added.bytes, self.time.saturating_sub(state.start_time) as u64);
             match value {
                 Value::Scalar(value, _) => {
                     self.added.bytes.extend_from_slice(&value.to_le_bytes());
@@ -277,16 +277,16 @@ impl Encoder {
         super::slowest::encode(out, self.time, slowest);
         self.last_time = self.time;
         self.bytes += out.len() - from;
-        let begins = self.key_bytes == 0;
-        if begins {
-            self.key_bytes = self.bytes;
+        let starts_segment = self.first_row_bytes == 0;
+        if starts_segment {
+            self.first_row_bytes = self.bytes;
         }
         self.removed.clear();
-        if begins {
+        if starts_segment {
             // This row named all series, so it is much larger than the next ones.
             self.added = SeriesList::default();
         }
-        begins
+        starts_segment
     }
 
     /// Frees the buffers of the last row.
@@ -304,9 +304,10 @@ impl Encoder {
     }
 
     /// Restores the start time of a series from a loaded log.
-    pub(super) fn remember(&mut self, id: u32, began: i64, unknown: bool) {
+    pub(super) fn remember(&mut self, id: u32, start_time: i64, is_start_unknown: bool) {
         self.grow_to(id);
-        self.series[id as usize] = SeriesInLog { began, unknown, ..SeriesInLog::NONE };
+        self.series[id as usize] =
+            SeriesInLog { start_time, is_start_unknown, ..SeriesInLog::NONE };
     }
 
     /// Extends the table of series up to `id`. It grows in small steps, because all of it counts

@@ -67,8 +67,8 @@ impl Header {
         let (Some(prelude), whole) =
             (bytes.first_chunk::<PRELUDE>(), bytes.first_chunk::<HEADER>())
         else {
-            let begins = MAGIC.starts_with(bytes.get(..8).unwrap_or(bytes));
-            return Err(if begins { HeaderError::Torn } else { HeaderError::BadMagic });
+            let has_magic_prefix = MAGIC.starts_with(bytes.get(..8).unwrap_or(bytes));
+            return Err(if has_magic_prefix { HeaderError::Torn } else { HeaderError::BadMagic });
         };
         if bytes.iter().all(|byte| *byte == 0) {
             // The file was created but not synced before a power failure.
@@ -148,8 +148,9 @@ pub(super) fn name(step: i64, number: u64) -> String {
 /// Parses the segment number from a file name.
 pub(super) fn number_of(name: &str) -> Option<u64> {
     let (number, step) = name.strip_suffix("ms.history")?.split_once('-')?;
-    let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    (digits(number) && digits(step)).then(|| number.parse().ok()).flatten()
+    let is_numeric =
+        |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    (is_numeric(number) && is_numeric(step)).then(|| number.parse().ok()).flatten()
 }
 
 #[cfg(test)]

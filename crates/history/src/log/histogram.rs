@@ -30,10 +30,10 @@ pub(super) fn difference(later: &Gain, earlier: &Gain) -> Option<Gain> {
     let mut before = earlier.buckets.iter().peekable();
     let mut buckets = Vec::with_capacity(later.buckets.len());
     for &(ordinal, count) in &later.buckets {
-        match before.next_if(|then| then.0 <= ordinal) {
-            Some(then) if then.0 < ordinal || then.1 > count => return None,
-            Some(then) if then.1 == count => {}
-            Some(then) => buckets.push((ordinal, count - then.1)),
+        match before.next_if(|previous| previous.0 <= ordinal) {
+            Some(previous) if previous.0 < ordinal || previous.1 > count => return None,
+            Some(previous) if previous.1 == count => {}
+            Some(previous) => buckets.push((ordinal, count - previous.1)),
             None => buckets.push((ordinal, count)),
         }
     }

@@ -41,7 +41,7 @@ pub(super) fn load_directory(
     settings: &LogSettings,
     is_cancelled: &dyn Fn() -> bool,
 ) -> Option<(LoadReport, Writer)> {
-    let began = Instant::now();
+    let start = Instant::now();
     let mut load_report =
         LoadReport { damage: std::mem::take(&mut directory.damage), ..LoadReport::default() };
     let tiers: Vec<(i64, i64)> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
@@ -53,8 +53,8 @@ pub(super) fn load_directory(
     // Load coarse tiers first. Segments of unknown tiers come before those, and are read only to
     // find their last timestamp.
     for tier in (0..files.len()).rev() {
-        let own = |found: &SegmentFile| tier_of(&found.header, &tiers) == tier;
-        for mut found in directory.found.extract_if(.., |found| own(found)) {
+        let is_in_tier = |found: &SegmentFile| tier_of(&found.header, &tiers) == tier;
+        for mut found in directory.segment_files.extract_if(.., |found| is_in_tier(found)) {
             let length = found.segment.bytes;
             let target = (tier < tiers.len()).then_some((&mut replay, tier));
             let (last, read) =
@@ -77,15 +77,17 @@ pub(super) fn load_directory(
         }
     }
     if let Some(others) = files.last_mut() {
-        others.segments.extend(directory.lost.drain(..));
+        others.segments.extend(directory.unreadable.drain(..));
     }
     load_report.count_damage();
     load_report.rows = replay.rows;
-    replay.resume(|tier, id, began, unknown| encoders[tier].remember(id, began, unknown));
+    replay.resume(|tier, id, start_time, is_start_unknown| {
+        encoders[tier].remember(id, start_time, is_start_unknown)
+    });
     for segment in files.iter_mut().flat_map(|tier| &mut tier.segments) {
         segment.last = store.axis.recorded(segment.last);
     }
-    load_report.time = began.elapsed();
+    load_report.time = start.elapsed();
     let writer = Writer {
         queue: settings.queue.clone(),
         directory: directory.path,
@@ -99,11 +101,11 @@ pub(super) fn load_directory(
     writer.report(&mut state.counts);
     state.last_error = None;
     drop(state);
-    let (least, most) = HISTORY_SEGMENT_BYTES;
+    let (min, max) = HISTORY_SEGMENT_BYTES;
     store.log = Some(Log {
         encoders,
-        longest: tiers.iter().map(|tier| (tier.1 / HISTORY_SPAN_SEGMENTS).max(1)).collect(),
-        segment_bytes: ((settings.disk_bytes / HISTORY_SEGMENTS) as usize).clamp(least, most),
+        max_durations: tiers.iter().map(|tier| (tier.1 / HISTORY_SPAN_SEGMENTS).max(1)).collect(),
+        segment_bytes: ((settings.disk_bytes / HISTORY_SEGMENTS) as usize).clamp(min, max),
         queue: settings.queue.clone(),
     });
     Some((load_report, writer))
@@ -115,7 +117,7 @@ fn tier_of(header: &Header, tiers: &[(i64, i64)]) -> usize {
         return 0;
     }
     let coarser = tiers.iter().skip(1).position(|tier| tier.0 == header.step);
-    coarser.map_or(tiers.len(), |at| at + 1)
+    coarser.map_or(tiers.len(), |index| index + 1)
 }
 
 /// Reads a segment's rows into a tier, or discards them if `into` is `None`. Returns the time of
@@ -169,10 +171,10 @@ pub(super) fn load_segments(
     let mut replay = Replay::new(store);
     let (mut done, total) = (0, readers.iter().map(|reader| reader.length).sum());
     let mut order: Vec<usize> = (0..readers.len()).collect();
-    order.sort_by_key(|at| readers[*at].header.number);
+    order.sort_by_key(|index| readers[*index].header.number);
     for tier in (0..tiers.len()).rev() {
-        for &at in &order {
-            let SegmentReader { header, bytes, length, rest } = &mut readers[at];
+        for &index in &order {
+            let SegmentReader { header, bytes, length, rest } = &mut readers[index];
             if tier_of(header, &tiers) == tier {
                 let end = done + *length;
                 let mut report = |row: usize| {
@@ -183,14 +185,14 @@ pub(super) fn load_segments(
                 let (_, read) = read(rest, bytes, *length, Some((&mut replay, tier)), &mut report);
                 done = end;
                 if read.stopped.is_some() {
-                    stopped(at, read);
+                    stopped(index, read);
                 }
             }
         }
     }
     let rows = replay.rows;
     replay.finish();
-    store.fit();
+    store.enforce_memory_limit();
     progress(total, total);
     rows
 }

@@ -51,7 +51,7 @@ pub(super) struct Log {
     /// One per tier.
     pub(super) encoders: Vec<Encoder>,
     /// The maximum duration of a segment in each tier, in milliseconds.
-    longest: Vec<i64>,
+    max_durations: Vec<i64>,
     segment_bytes: usize,
     pub(super) queue: Arc<Queue>,
 }
@@ -61,14 +61,14 @@ impl Log {
     /// must add all series.
     pub(super) fn begin(&mut self, tier: usize, time: i64) -> bool {
         let encoder = &mut self.encoders[tier];
-        let Some(begins) = self.queue.admits(tier) else {
+        let Some(starts_segment) = self.queue.admits(tier) else {
             encoder.skip_row(time);
             return false;
         };
-        let begins =
-            begins || encoder.needs_new_segment(time, self.longest[tier], self.segment_bytes);
-        encoder.begin(time, begins);
-        begins
+        let starts_segment = starts_segment
+            || encoder.needs_new_segment(time, self.max_durations[tier], self.segment_bytes);
+        encoder.begin(time, starts_segment);
+        starts_segment
     }
 
     /// Finishes the row and queues it for writing. `time` determines when its segment expires.
@@ -80,7 +80,7 @@ impl Log {
         let mut record = self.queue.buffer();
         record.clear();
         record.resize(FRAME, 0);
-        let begins = encoder.end(&mut record, slowest);
+        let starts_segment = encoder.end(&mut record, slowest);
         if record.len() > MAX_HISTORY_RECORD_BYTES {
             let reason = format!(
                 "a row of {} bytes exceeds the limit of {MAX_HISTORY_RECORD_BYTES}: there are too many series",
@@ -88,7 +88,7 @@ impl Log {
             );
             return self.queue.fail(tier, reason, true);
         }
-        self.queue.push(Job { tier, time, begins, record });
+        self.queue.push(Job { tier, time, starts_segment, record });
     }
 
     /// Forgets a series that the store has removed, so that its ID can be reused.

@@ -15,7 +15,7 @@ pub(super) struct Job {
     /// The time that determines when the segment expires.
     pub(super) time: i64,
     /// Whether the row starts a segment.
-    pub(super) begins: bool,
+    pub(super) starts_segment: bool,
     /// The payload, preceded by space for its frame header.
     pub(super) record: Vec<u8>,
 }
@@ -40,6 +40,7 @@ pub(crate) struct Counts {
 /// The write status of one tier.
 #[derive(Clone, Debug, Default)]
 struct TierStatus {
+    /// Whether the tier's last row was dropped before it was queued.
     skipped: bool,
     /// Whether the writer has no open segment, although the encoder started one.
     failed: bool,
@@ -101,12 +102,12 @@ impl Queue {
         let full =
             state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS || state.queued_bytes >= self.claim.limit();
         let status = &mut state.tiers[tier];
-        let begins = status.failed || status.skipped;
-        let admitted = if begins {
+        let starts_segment = status.failed || status.skipped;
+        let admitted = if starts_segment {
             // A segment's first row is large, so wait until the writer has caught up and the
             // backoff has elapsed.
-            let later = status.retry.is_some_and(|at| Instant::now() < at);
-            state.jobs.is_empty() && !state.busy && !later
+            let is_backing_off = status.retry.is_some_and(|retry| Instant::now() < retry);
+            state.jobs.is_empty() && !state.busy && !is_backing_off
         } else {
             !full
         };
@@ -116,7 +117,7 @@ impl Queue {
             (false, true) => state.counts.dropped_failed += 1,
             (false, false) => state.counts.dropped_waiting += 1,
         }
-        admitted.then_some(begins)
+        admitted.then_some(starts_segment)
     }
 
     /// Waits until the queue is less than half full, for at most `limit`.
@@ -124,13 +125,13 @@ impl Queue {
     /// After a timeout it returns at once until the queue is empty, so that a disk that hangs does
     /// not delay every snapshot.
     pub(crate) fn wait_for_capacity(&self, limit: Duration) {
-        let is_crowded = |state: &mut QueueState| {
+        let must_wait = |state: &mut QueueState| {
             let is_half_full = state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS / 2
                 || state.queued_bytes > self.claim.limit() / 2;
             is_half_full && !state.has_stalled
         };
-        let mut state = self.progress.wait_timeout_while(self.lock(), limit, is_crowded);
-        let timed_out = is_crowded(&mut state);
+        let mut state = self.progress.wait_timeout_while(self.lock(), limit, must_wait);
+        let timed_out = must_wait(&mut state);
         state.has_stalled = timed_out || state.has_stalled && !state.jobs.is_empty();
     }
 
@@ -219,7 +220,7 @@ mod tests {
 
     fn fill_half(queue: &Queue) {
         for _ in 0..MAX_HISTORY_QUEUE_ROWS / 2 {
-            queue.push(Job { tier: 0, time: 0, begins: false, record: Vec::new() });
+            queue.push(Job { tier: 0, time: 0, starts_segment: false, record: Vec::new() });
         }
     }
 

@@ -31,7 +31,7 @@ pub(crate) fn load_read_only(
     max_bytes: usize,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<(Store, LoadReport), Error> {
-    let began = Instant::now();
+    let start = Instant::now();
     let (mut paths, mut segments, mut load_report) =
         (Vec::new(), Vec::new(), LoadReport::default());
     for entry in std::fs::read_dir(path).map_err(|error| io_error(path, &error))? {
@@ -68,12 +68,12 @@ pub(crate) fn load_read_only(
     }
     let mut store = Store::new(&tiers(&segments), max_bytes);
     let lengths: Vec<u64> = segments.iter().map(|segment| segment.length).collect();
-    load_report.rows = load_segments(&mut store, segments, progress, |at, read| {
+    load_report.rows = load_segments(&mut store, segments, progress, |index, read| {
         // A partial last record is normal if the process is running or was killed.
         if let Some(stopped) = read.stopped.filter(|reason| !matches!(reason, Stopped::Torn)) {
             load_report.damage.push(Damage::new(
-                paths[at].clone(),
-                read.end..lengths[at],
+                paths[index].clone(),
+                read.end..lengths[index],
                 &stopped,
             ));
         }
@@ -83,7 +83,7 @@ pub(crate) fn load_read_only(
         store.axis.resume(Moment { unix, elapsed: Duration::ZERO }, last);
     }
     load_report.count_damage();
-    load_report.time = began.elapsed();
+    load_report.time = start.elapsed();
     Ok((store, load_report))
 }
 
@@ -100,11 +100,15 @@ fn open_segment(path: &PathBuf) -> io::Result<Result<SegmentReader<'static>, Hea
 fn tiers(segments: &[SegmentReader<'_>]) -> Vec<(i64, i64)> {
     let mut newest: Vec<&Header> = segments.iter().map(|segment| &segment.header).collect();
     newest.sort_by_key(|header| header.number);
-    let finest = newest.iter().rev().find(|header| header.finest).map(|one| (one.step, one.span));
+    let finest =
+        newest.iter().rev().find(|header| header.finest).map(|header| (header.step, header.span));
     let (step, span) = DEFAULT_HISTORY_TIERS[0];
     let finest = finest.unwrap_or((step.as_millis() as i64, span.as_millis() as i64));
-    let coarser: BTreeMap<i64, i64> =
-        newest.iter().filter(|one| !one.finest).map(|one| (one.step, one.span)).collect();
+    let coarser: BTreeMap<i64, i64> = newest
+        .iter()
+        .filter(|header| !header.finest)
+        .map(|header| (header.step, header.span))
+        .collect();
     let coarser = coarser.into_iter().filter(|(step, _)| *step > finest.0);
     std::iter::once(finest).chain(coarser).take(MAX_HISTORY_TIERS).collect()
 }

@@ -29,13 +29,13 @@ struct SeriesState {
     histogram: Histogram,
     /// One more than the number of the last row that set or increased the histogram.
     updated_until: u64,
-    began: i64,
-    unknown: bool,
+    start_time: i64,
+    is_start_unknown: bool,
     /// Whether the last row contains the series.
     is_present: bool,
     /// The last segment that contained the series.
     segment: u32,
-    /// The number of the row after its last one, once the series has ended.
+    /// The number of the first row without the series, once the series has ended.
     end: u64,
 }
 
@@ -43,7 +43,7 @@ struct SeriesState {
 pub(super) struct Replay<'a> {
     store: &'a mut Store,
     pub(super) names: Names,
-    /// The definitions that [`Store::definitions`] includes.
+    /// The definitions that [`Store::definition_bytes`] includes.
     definitions: HashSet<*const Definition, foldhash::fast::RandomState>,
     /// By tier and ID.
     states: Vec<Vec<SeriesState>>,
@@ -101,7 +101,7 @@ impl<'a> Replay<'a> {
         }
         let position = self.store.begin_row(tier, row.time);
         for added in &row.added {
-            self.added(position, ids[added.number], added, payload);
+            self.add_series(position, ids[added.number], added, payload);
         }
         if begins_segment {
             for id in 0..self.states[tier].len() {
@@ -118,7 +118,7 @@ impl<'a> Replay<'a> {
                 gains.iter().filter_map(|gain| self.states[tier].get(ids[gain.0] as usize));
             black_box(states.fold(0, |bits, state| bits ^ state.histogram.touch()));
             for (number, bytes) in gains {
-                self.gained(position, ids[*number], &payload[bytes.clone()]);
+                self.add_gain(position, ids[*number], &payload[bytes.clone()]);
             }
         }
         if position.index == 0 {
@@ -137,19 +137,19 @@ impl<'a> Replay<'a> {
             // Segments name their series in mostly the same order.
             let next = ids.last().and_then(|id| store.get(id.checked_add(1)?));
             let next = next.filter(|series| series.key == key).map(|series| series.id);
-            let known = next.or_else(|| store.by_key.get(&key).copied());
-            if let Some(series) = known.and_then(|id| store.series[id as usize].as_mut()) {
+            let existing_id = next.or_else(|| store.by_key.get(&key).copied());
+            if let Some(series) = existing_id.and_then(|id| store.series[id as usize].as_mut()) {
                 // Segments of format 1 do not have the flag.
                 series.key.is_summary_sum |= key.is_summary_sum;
             }
-            let id = known.unwrap_or_else(|| store.admit(key, Origin::Unknown));
+            let id = existing_id.unwrap_or_else(|| store.admit(key, Origin::Unknown));
             if let Some(Some(series)) =
-                store.series.get_mut(id as usize).filter(|_| known.is_none())
+                store.series.get_mut(id as usize).filter(|_| existing_id.is_none())
             {
-                // This keeps it in the store until all rows are read.
+                // Marking the series as live keeps it in the store until all rows are read.
                 series.live = true;
                 if self.definitions.insert(Arc::as_ptr(&series.key.definition)) {
-                    store.definitions += series.key.definition_bytes();
+                    store.definition_bytes += series.key.definition_bytes();
                 }
             }
             ids.push(id);
@@ -168,22 +168,23 @@ impl<'a> Replay<'a> {
     }
 
     /// Adds a series whose full value is in the row.
-    fn added(&mut self, row: RowPosition, id: u32, added: &Added, payload: &[u8]) {
+    fn add_series(&mut self, row: RowPosition, id: u32, added: &Added, payload: &[u8]) {
         let tier = self.tier;
         let Some(state) = self.states[tier].get_mut(id as usize) else { return };
         let is_present = state.is_present || state.end == row.number && row.number > 0;
-        let began = if added.unknown { Origin::Unknown } else { Origin::New };
+        let start_origin = if added.is_start_unknown { Origin::Unknown } else { Origin::New };
         let mut origin = match (added.origin, self.last[tier]) {
-            (Origin::Continues, Some(last)) if added.began > last => began,
+            (Origin::Continues, Some(last)) if added.start_time > last => start_origin,
             (Origin::Continues, _) if !is_present => Origin::Unknown,
             (origin, _) => origin,
         };
-        (state.began, state.unknown, state.segment) = (added.began, added.unknown, self.segment);
+        (state.start_time, state.is_start_unknown, state.segment) =
+            (added.start_time, added.is_start_unknown, self.segment);
         for coarser in tier + 1..self.store.tiers.len() {
-            if self.last[coarser].is_none_or(|last| added.began > last)
+            if self.last[coarser].is_none_or(|last| added.start_time > last)
                 && let Some(series) = &mut self.store.series[id as usize]
             {
-                series.tracks[coarser].restart(began);
+                series.tracks[coarser].restart(start_origin);
             }
         }
         let follows = self.store.tiers[tier].staged.state(id) != State::Stopped;
@@ -220,7 +221,7 @@ impl<'a> Replay<'a> {
 
     /// Adds the encoded gain of a histogram.
     #[inline]
-    fn gained(&mut self, row: RowPosition, id: u32, bytes: &[u8]) {
+    fn add_gain(&mut self, row: RowPosition, id: u32, bytes: &[u8]) {
         let state = self.states[self.tier].get_mut(id as usize);
         // Only a damaged row has a series twice.
         let Some(state) = state.filter(|state| state.updated_until <= row.number) else { return };
@@ -255,7 +256,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Adds the first row of a block to the histograms, whose columns need their totals, and to the
-    /// numbers whose rows the memory limit has dropped.
+    /// scalars whose rows the memory limit has dropped.
     fn begin_block(&mut self, row: RowPosition) {
         self.gain.clear();
         for id in 0..self.states[self.tier].len() as u32 {
@@ -269,8 +270,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Adds a row directly to the column of a series, with its current number or with
-    /// [`Replay::gain`]. `before` is what a histogram had in the previous row.
+    /// Adds a row directly to the column of a series, with its current scalar value or with
+    /// [`Replay::gain`]. `before` is a histogram's cumulative value in the previous row.
     fn push(&mut self, row: RowPosition, id: u32, origin: Origin, before: Base) {
         let Replay { store, tier, gain, .. } = self;
         store.stop(*tier, id);
@@ -315,7 +316,7 @@ impl<'a> Replay<'a> {
         self.store.expire(time);
         if self.store.bytes() > self.store.max_bytes {
             self.flush_all();
-            self.store.fit_rows(time);
+            self.store.enforce_limit_on_rows(time);
         }
     }
 
@@ -350,11 +351,11 @@ impl<'a> Replay<'a> {
     }
 
     /// Restores the store to its state after the last snapshot, so that more can be appended. Calls
-    /// `began` with the tier, ID and start of each series.
-    pub(super) fn resume(mut self, mut began: impl FnMut(usize, u32, i64, bool)) {
+    /// `restore` with the tier, ID and start of each series.
+    pub(super) fn resume(mut self, mut restore: impl FnMut(usize, u32, i64, bool)) {
         self.finish();
         let Replay { store, states, stored_generation, .. } = self;
-        let least = stored_generation.iter().copied().min().unwrap_or_default();
+        let min_stored = stored_generation.iter().copied().min().unwrap_or_default();
         for series in store.series.iter_mut().flatten() {
             let (id, definition) = (series.id, &series.key.definition);
             let is_histogram = series.class == Class::Histogram;
@@ -364,19 +365,20 @@ impl<'a> Replay<'a> {
                 let Some(state) = states.get(id as usize).filter(|state| state.end > 0) else {
                     continue;
                 };
-                began(tier, id, state.began, state.unknown);
+                restore(tier, id, state.start_time, state.is_start_unknown);
                 if tier > 0 && is_histogram && state.end == store.tiers[tier].rows {
-                    let more = series.tracks[tier].set_last_histogram(Some(histogram(state)));
-                    store.columns = store.columns.saturating_add_signed(more);
+                    let added_bytes =
+                        series.tracks[tier].set_last_histogram(Some(histogram(state)));
+                    store.column_bytes = store.column_bytes.saturating_add_signed(added_bytes);
                 }
             }
-            if series.last_seen > least {
+            if series.last_seen > min_stored {
                 // A coarser tier has yet to store its last value.
                 series.histogram = is_histogram.then(|| histogram(&states[0][id as usize]));
                 for tier in &mut store.tiers {
                     tier.changed.insert(id);
                 }
-                store.leaving.push(id);
+                store.ending.push(id);
             } else {
                 store.values[id as usize] = 0;
             }

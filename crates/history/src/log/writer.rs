@@ -99,11 +99,11 @@ impl Writer {
                 continue;
             }
             if idle {
-                let left = HISTORY_LOG_SYNC.saturating_sub(synced.elapsed());
+                let remaining = HISTORY_LOG_SYNC.saturating_sub(synced.elapsed());
                 state = if self.is_synced() {
                     queue.work.wait(state)
                 } else {
-                    queue.work.wait_timeout(state, left)
+                    queue.work.wait_timeout(state, remaining)
                 };
             }
         }
@@ -125,7 +125,7 @@ impl Writer {
     /// Writes a row if possible, and returns its buffer for reuse.
     fn process(&mut self, mut job: Job) -> Vec<u8> {
         self.delete_expired(job.time);
-        if job.begins {
+        if job.starts_segment {
             self.close(job.tier);
         } else if self.tiers[job.tier].open.is_none() {
             // The row is a delta from rows that were not written.
@@ -133,11 +133,12 @@ impl Writer {
             job.record.clear();
             return job.record;
         }
-        let needs = job.record.len() as u64 + if job.begins { HEADER as u64 } else { 0 };
-        if let Err(reason) = self.make_room(needs) {
+        let needed_bytes =
+            job.record.len() as u64 + if job.starts_segment { HEADER as u64 } else { 0 };
+        if let Err(reason) = self.free_space(needed_bytes) {
             // Closing the segment makes it eligible for deletion.
             self.close(job.tier);
-            self.queue.fail(job.tier, reason, job.begins);
+            self.queue.fail(job.tier, reason, job.starts_segment);
         } else {
             match self.write(&mut job) {
                 Ok(bytes) => self.queue.written(job.tier, bytes),
@@ -160,7 +161,7 @@ impl Writer {
 
     fn write(&mut self, job: &mut Job) -> io::Result<u64> {
         let tier = &mut self.tiers[job.tier];
-        if !job.begins
+        if !job.starts_segment
             && let Some((file, checksum)) = &mut tier.open
             && let Some(segment) = tier.segments.back_mut()
         {
@@ -208,29 +209,29 @@ impl Writer {
     /// Deletes expired segments. Rows are kept for one segment's duration beyond their tier's span,
     /// because a window as long as the span also needs the row before it.
     fn delete_expired(&mut self, now: i64) {
-        for at in 0..self.tiers.len() {
+        for index in 0..self.tiers.len() {
             let is_expired = |segment: &Segment| {
-                let kept = segment.span.saturating_add(segment.span / HISTORY_SPAN_SEGMENTS);
-                segment.last < now.saturating_sub(kept)
+                let retention = segment.span.saturating_add(segment.span / HISTORY_SPAN_SEGMENTS);
+                segment.last < now.saturating_sub(retention)
             };
-            while self.tiers[at].oldest().is_some_and(is_expired) {
-                self.delete_oldest(at);
+            while self.tiers[index].oldest().is_some_and(is_expired) {
+                self.delete_oldest(index);
                 self.queue.lock().counts.expired_segments += 1;
             }
         }
     }
 
-    /// Deletes the oldest segments of the coarsest tier, then of finer ones, until there is room
-    /// for `bytes`.
-    fn make_room(&mut self, bytes: u64) -> Result<(), String> {
+    /// Deletes the oldest segments of the coarsest tier, then of finer ones, until `bytes` more fit
+    /// within the limit.
+    fn free_space(&mut self, bytes: u64) -> Result<(), String> {
         while self.bytes() + bytes > self.disk_bytes {
-            let Some(at) = self.tiers.iter().rposition(|tier| tier.oldest().is_some()) else {
+            let Some(index) = self.tiers.iter().rposition(|tier| tier.oldest().is_some()) else {
                 return Err(format!(
                     "a row of {bytes} bytes does not fit within disk_bytes ({}); raise disk_bytes",
                     self.disk_bytes
                 ));
             };
-            self.delete_oldest(at);
+            self.delete_oldest(index);
             self.queue.lock().counts.displaced_segments += 1;
         }
         Ok(())

@@ -10,24 +10,24 @@ const UNARY_LIMIT: u64 = 24;
 pub(crate) struct BitWriter {
     out: Vec<u8>,
     /// Buffered bits. The lowest `used` are valid, and `used` is less than 64.
-    held: u64,
+    buffer: u64,
     used: u32,
 }
 
 impl BitWriter {
     /// A writer that appends to `out`.
     pub(crate) fn appending(out: Vec<u8>) -> Self {
-        BitWriter { out, held: 0, used: 0 }
+        BitWriter { out, buffer: 0, used: 0 }
     }
 
     /// Writes the lowest `width` bits of `value`. `width` is at most 64.
     pub(crate) fn put(&mut self, value: u64, width: u32) {
         debug_assert!(width <= 64 && (width == 64 || value >> width == 0));
-        self.held |= value << self.used;
+        self.buffer |= value << self.used;
         let used = self.used + width;
         if used >= 64 {
-            self.out.extend_from_slice(&self.held.to_le_bytes());
-            self.held = value.checked_shr(64 - self.used).unwrap_or(0);
+            self.out.extend_from_slice(&self.buffer.to_le_bytes());
+            self.buffer = value.checked_shr(64 - self.used).unwrap_or(0);
         }
         self.used = used % 64;
     }
@@ -60,7 +60,7 @@ impl BitWriter {
 
     pub(crate) fn finish(mut self) -> Vec<u8> {
         let bytes = self.used.div_ceil(8) as usize;
-        self.out.extend_from_slice(&self.held.to_le_bytes()[..bytes]);
+        self.out.extend_from_slice(&self.buffer.to_le_bytes()[..bytes]);
         self.out
     }
 }
@@ -68,39 +68,39 @@ impl BitWriter {
 /// Reads what a [`BitWriter`] wrote. It buffers a word, so that one load serves several codes.
 #[derive(Clone, Debug)]
 pub(crate) struct BitReader<'a> {
-    /// The next bits, lowest first, of which `ready` are valid. Higher bits are zero or match the
+    /// The next bits, lowest first, of which `valid_bits` are valid. Higher bits are zero or match the
     /// start of `rest`.
     word: u64,
     /// Fewer than 64.
-    ready: u32,
+    valid_bits: u32,
     /// The bytes that are not yet fully buffered.
     rest: &'a [u8],
 }
 
 /// The minimum number of valid bits after a refill.
-const FILLED: u32 = 56;
+const MIN_FILLED_BITS: u32 = 56;
 
 impl<'a> BitReader<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        BitReader { word: 0, ready: 0, rest: bytes }
+        BitReader { word: 0, valid_bits: 0, rest: bytes }
     }
 
-    /// Refills the buffer to at least [`FILLED`] bits, with zeros past the end of the input.
+    /// Refills the buffer to at least [`MIN_FILLED_BITS`] bits, with zeros past the end of the input.
     #[inline]
     fn fill(&mut self) {
         let Some(eight) = self.rest.first_chunk::<8>() else { return self.fill_from_tail() };
-        self.word |= u64::from_le_bytes(*eight) << self.ready;
-        self.rest = &self.rest[(63 - self.ready) as usize / 8..];
+        self.word |= u64::from_le_bytes(*eight) << self.valid_bits;
+        self.rest = &self.rest[(63 - self.valid_bits) as usize / 8..];
         // This adds as many whole bytes as fit.
-        self.ready |= FILLED;
+        self.valid_bits |= MIN_FILLED_BITS;
     }
 
     #[cold]
     fn fill_from_tail(&mut self) {
-        while self.ready < FILLED {
+        while self.valid_bits < MIN_FILLED_BITS {
             let (byte, rest) = self.rest.split_first().unwrap_or((&0, &[]));
-            self.word |= u64::from(*byte) << self.ready;
-            (self.ready, self.rest) = (self.ready + 8, rest);
+            self.word |= u64::from(*byte) << self.valid_bits;
+            (self.valid_bits, self.rest) = (self.valid_bits + 8, rest);
         }
     }
 
@@ -108,13 +108,13 @@ impl<'a> BitReader<'a> {
     #[inline]
     fn consume(&mut self, bits: u32) {
         self.word >>= bits;
-        self.ready -= bits;
+        self.valid_bits -= bits;
     }
 
     #[inline]
     pub(crate) fn take(&mut self, width: u32) -> u64 {
-        if width > self.ready {
-            if width > FILLED {
+        if width > self.valid_bits {
+            if width > MIN_FILLED_BITS {
                 let low = self.take(32);
                 return low | self.take(width - 32) << 32;
             }
@@ -139,11 +139,11 @@ impl<'a> BitReader<'a> {
 
     #[inline]
     pub(crate) fn rice(&mut self, k: u32) -> u64 {
-        if self.ready < FILLED / 2 {
+        if self.valid_bits < MIN_FILLED_BITS / 2 {
             self.fill();
         }
         let quotient = self.word.trailing_ones();
-        if quotient < UNARY_LIMIT as u32 && quotient + 1 + k <= self.ready {
+        if quotient < UNARY_LIMIT as u32 && quotient + 1 + k <= self.valid_bits {
             let value = u64::from(quotient) << k | self.word >> (quotient + 1) & mask(k);
             self.consume(quotient + 1 + k);
             return value;

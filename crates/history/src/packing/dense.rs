@@ -48,29 +48,29 @@ impl Stretches {
     }
 
     /// The first bucket of a stretch.
-    pub(crate) fn first_ordinal(&self, at: usize) -> u32 {
-        self.0[at] * STRETCH as u32
+    pub(crate) fn first_ordinal(&self, index: usize) -> u32 {
+        self.0[index] * STRETCH as u32
     }
 
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, before: &Stretches) {
-        let most = ordinal_limit(precision).div_ceil(STRETCH) as u64;
+        let limit = ordinal_limit(precision).div_ceil(STRETCH) as u64;
         let first = self.0.first().copied().map_or(0, u64::from);
         let end = self.0.last().map_or(0, |last| u64::from(last + 1));
         let mut numbers = Numbers::NEW;
-        let first = numbers.code(coder, first).min(most);
-        let end = numbers.code(coder, end).min(most);
+        let first = numbers.code(coder, first).min(limit);
+        let end = numbers.code(coder, end).min(limit);
         let mut probabilities = [Probability::EVEN; 4];
-        let given = std::mem::take(&mut self.0);
-        let (mut given, mut before) = (given.into_iter().peekable(), before.0.iter().peekable());
+        let input = std::mem::take(&mut self.0);
+        let (mut input, mut before) = (input.into_iter().peekable(), before.0.iter().peekable());
         let mut last = true;
-        for at in first as u32..end as u32 {
-            while before.next_if(|known| **known < at).is_some() {}
-            let known = before.peek() == Some(&&at);
-            let present = given.next_if_eq(&at).is_some();
-            last =
-                coder.bit(&mut probabilities[usize::from(known) * 2 + usize::from(last)], present);
+        for index in first as u32..end as u32 {
+            while before.next_if(|stretch| **stretch < index).is_some() {}
+            let was_present = before.peek() == Some(&&index);
+            let present = input.next_if_eq(&index).is_some();
+            last = coder
+                .bit(&mut probabilities[usize::from(was_present) * 2 + usize::from(last)], present);
             if last {
-                self.0.push(at);
+                self.0.push(index);
             }
         }
     }
@@ -83,23 +83,23 @@ impl Stretches {
             if last.replace(stretch) == Some(stretch) {
                 continue;
             }
-            if let Err(at) = self.0.binary_search(&stretch) {
-                self.0.insert(at, stretch);
+            if let Err(index) = self.0.binary_search(&stretch) {
+                self.0.insert(index, stretch);
             }
         }
     }
 
     /// Calls `each` with the index and count of each bucket that lies in one of the stretches. The
     /// index counts only the buckets of these stretches.
-    pub(crate) fn places(&self, buckets: &[(u32, u64)], mut each: impl FnMut(usize, u64)) {
-        let mut at = 0;
+    pub(crate) fn for_each_bucket(&self, buckets: &[(u32, u64)], mut each: impl FnMut(usize, u64)) {
+        let mut index = 0;
         for &(ordinal, count) in buckets {
             let stretch = ordinal / STRETCH as u32;
-            while self.0.get(at).is_some_and(|known| *known < stretch) {
-                at += 1;
+            while self.0.get(index).is_some_and(|candidate| *candidate < stretch) {
+                index += 1;
             }
-            if self.0.get(at) == Some(&stretch) {
-                each(at * STRETCH + ordinal as usize % STRETCH, count);
+            if self.0.get(index) == Some(&stretch) {
+                each(index * STRETCH + ordinal as usize % STRETCH, count);
             }
         }
     }
@@ -130,15 +130,16 @@ impl Sums {
         values: u64,
         gain: &mut Gain,
     ) {
-        let (least, slack) = bounds(&gain.buckets, precision);
-        let above = gain.sum.wrapping_sub(least);
+        let (min_sum, slack) = sum_range(&gain.buckets, precision);
+        let above = gain.sum.wrapping_sub(min_sum);
         if !coder.bit(&mut self.regular, above <= slack) || slack == u128::MAX {
             // This is the usual case for a float histogram, whose sums are mostly of about the same
             // length.
             let (low, high) = (gain.sum as u64, (gain.sum >> 64) as u64);
             let zeros = low.leading_zeros().min(63);
-            let bit =
-                |(at, probability)| u32::from(coder.bit(probability, zeros >> at & 1 == 1)) << at;
+            let bit = |(index, probability)| {
+                u32::from(coder.bit(probability, zeros >> index & 1 == 1)) << index
+            };
             let zeros: u32 = (0_u32..).zip(&mut self.lengths).map(bit).sum();
             let low = coder.bits(64 - zeros, low);
             let high =
@@ -150,23 +151,23 @@ impl Sums {
         let places = (16 * u128::from(values.max(1).isqrt())).clamp(1, slack + 1);
         let width = (slack + 1).div_ceil(places);
         let middle = (slack / 2 / width) as i64;
-        let off = zigzag(((above / width) as i64).wrapping_sub(middle));
-        let off = unzigzag(self.places.code(coder, off));
+        let offset = zigzag(((above / width) as i64).wrapping_sub(middle));
+        let offset = unzigzag(self.places.code(coder, offset));
         let within = coder.up_to(width - 1, above % width);
-        let place = middle.wrapping_add(off) as u64;
-        gain.sum = least.wrapping_add(width.wrapping_mul(place.into())).wrapping_add(within);
+        let place = middle.wrapping_add(offset) as u64;
+        gain.sum = min_sum.wrapping_add(width.wrapping_mul(place.into())).wrapping_add(within);
     }
 }
 
 /// The minimum sum that the bucket counts allow, and the width of its range. Ordinals beyond the
 /// last HDR bucket are ignored.
-fn bounds(gained: &[(u32, u64)], precision: Precision) -> (u128, u128) {
-    let most = most_ordinals(precision) as u32;
-    let present = gained.iter().filter(|bucket| bucket.0 < most);
-    present.fold((0, 0), |(least, slack), &(ordinal, count)| {
+fn sum_range(gained: &[(u32, u64)], precision: Precision) -> (u128, u128) {
+    let limit = most_ordinals(precision) as u32;
+    let present = gained.iter().filter(|bucket| bucket.0 < limit);
+    present.fold((0, 0), |(min_sum, slack), &(ordinal, count)| {
         let (low, high) = ends(precision, ordinal as usize);
         let times = |each: u64| u128::from(each).wrapping_mul(count.into());
-        (u128::wrapping_add(least, times(low)), u128::wrapping_add(slack, times(high - low)))
+        (u128::wrapping_add(min_sum, times(low)), u128::wrapping_add(slack, times(high - low)))
     })
 }
 
@@ -176,7 +177,7 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
     stretches.add(&gain.buckets);
     stretches.code(coder, precision, &Stretches::default());
     let (mut counts, mut cells) = (Counts::new(), vec![0; stretches.0.len() * STRETCH]);
-    stretches.places(&gain.buckets, |at, count| cells[at] = count);
+    stretches.for_each_bucket(&gain.buckets, |index, count| cells[index] = count);
     gain.buckets.clear();
     let (mut last, mut before, mut total) = ([0u64; 3], None, 0u64);
     for (&stretch, cells) in stretches.0.iter().zip(cells.chunks_exact_mut(STRETCH)) {
@@ -203,6 +204,7 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
 pub(crate) struct Share(u64);
 
 impl Share {
+    /// `left` is the number of remaining values, and `rest` is the remaining weight.
     pub(crate) fn new(left: u64, rest: u64) -> Share {
         // Both are far below 2⁶⁴, but shifting by 32 bits could still overflow.
         let shift = (64 - left.leading_zeros()).saturating_sub(31);
@@ -215,8 +217,8 @@ impl Share {
     }
 }
 
-/// Precedes the segments: the number of values, rounded down to a power of two, and the non-empty
-/// stretches.
+/// The header that precedes the segments: the number of values, rounded down to a power of two, and
+/// the non-empty stretches.
 #[derive(Debug)]
 struct Head {
     values: u64,
@@ -235,7 +237,7 @@ impl Head {
 }
 
 /// The number of rows per segment in a block with `values` values.
-fn segment(values: u64) -> u32 {
+fn rows_per_segment(values: u64) -> u32 {
     let count =
         SEGMENTS.iter().find(|(exponent, _)| values >> exponent > 0).map_or(1, |found| found.1);
     (HISTORY_BLOCK_ROWS / count) as u32
@@ -271,19 +273,19 @@ impl<'a> Dense<'a> {
         Dense { base, precision, reader, pieces: bytes }
     }
 
-    /// Calls `each` with the index and gain of each row in `range`. If `joined` is set, a segment
+    /// Calls `each` with the index and gain of each row in `range`. If `may_merge` is set, a segment
     /// that lies entirely within the range is reported as one gain at its first row.
     pub(crate) fn rows(
         mut self,
         range: Range<u32>,
-        joined: bool,
+        may_merge: bool,
         mut each: impl FnMut(u32, &Gain),
     ) {
         let (base, coder) = (self.base.as_ref(), &mut self.reader);
         let mut head = Head { values: 0, stretches: Stretches::default() };
         head.code(coder, self.precision, base);
-        let (segment, stretches) = (segment(head.values), head.stretches.clone());
-        let (mut model, mut all) = (Model::new(self.precision, head, base), ALL);
+        let (segment, stretches) = (rows_per_segment(head.values), head.stretches.clone());
+        let (mut model, mut all) = (Model::new(self.precision, head, base), FULL_SEGMENT);
         let (mut whole, mut gain) = (Gain::default(), Gain::default());
         for first in (0..(HISTORY_BLOCK_ROWS as u32).min(range.end)).step_by(segment as usize) {
             let count = code_rows(coder, &mut all, segment, 0);
@@ -297,7 +299,7 @@ impl<'a> Dense<'a> {
             if end <= range.start {
                 continue;
             }
-            if joined && range.start <= first && end <= range.end {
+            if may_merge && range.start <= first && end <= range.end {
                 each(first, &whole);
                 continue;
             }
@@ -316,7 +318,7 @@ impl<'a> Dense<'a> {
 }
 
 /// The initial probability that a segment has no empty rows.
-const ALL: Probability = Probability::of(0xe000, 2);
+const FULL_SEGMENT: Probability = Probability::of(0xe000, 2);
 
 /// Takes the next piece, which covers the rows before `end`. All pieces but the block's last have a
 /// length prefix.

@@ -38,6 +38,7 @@ pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
             break;
         }
         let (encoding, bits) = Encoding::frames(numbers);
+        // Each order stores one more initial value, for which 70 bits are allowed.
         if bits + 70 * order < best.0 {
             best = (bits + 70 * order, order, encoding);
         }
@@ -87,8 +88,8 @@ pub(crate) fn pack_frame<const N: usize>(
             break;
         }
         heads[order] = zigzag(numbers[0]);
-        for at in (1..numbers.len()).rev() {
-            numbers[at] = numbers[at].wrapping_sub(numbers[at - 1]);
+        for index in (1..numbers.len()).rev() {
+            numbers[index] = numbers[index].wrapping_sub(numbers[index - 1]);
         }
         (order, range) = (order + 1, next);
     }
@@ -124,13 +125,13 @@ pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
         let once = once.wrapping_add(distance);
         (distance, once, by_rows.wrapping_add(once))
     });
-    let (lowests, distances) = match order {
+    let (lowest_count, distances) = match order {
         0 => (1, last),
         1 => (count, once),
         _ => (count * (count + 1) / 2, by_rows),
     };
     let start = heads[0].wrapping_add(heads[1].wrapping_mul(index as i64));
-    let number = start.wrapping_add(lowest.wrapping_mul(lowests as i64));
+    let number = start.wrapping_add(lowest.wrapping_mul(lowest_count as i64));
     from_integer(mode, number.wrapping_add(distances.wrapping_mul(divisor) as i64))
 }
 
@@ -268,7 +269,7 @@ impl Encoding {
         for numbers in numbers.chunks(SHORT_FRAME) {
             let frame = Frame::of(numbers);
             bits += frame.bits(numbers.len());
-            all = Some(all.map_or(frame, |all| all.with(frame)));
+            all = Some(all.map_or(frame, |all| all.union(frame)));
         }
         let whole = all.map(|all| (Encoding::Frame(all), all.bits(numbers.len())));
         whole.filter(|whole| whole.1 <= bits).unwrap_or((Encoding::ShortFrames, bits))
@@ -280,21 +281,22 @@ impl Encoding {
         let mut sorted = numbers.to_vec();
         let half = sorted.len() / 2;
         let median = if sorted.is_empty() { 0 } else { *sorted.select_nth_unstable(half).1 };
-        let away = |number: &i64| number.wrapping_sub(median).unsigned_abs();
-        let divisor = numbers.iter().map(away).fold(0, |divisor, distance| {
+        let distance_from_median = |number: &i64| number.wrapping_sub(median).unsigned_abs();
+        let divisor = numbers.iter().map(distance_from_median).fold(0, |divisor, distance| {
             if divisor == 1 { 1 } else { common_divisor(divisor, distance) }
         });
         let divisor = divisor.max(1);
         let distances = numbers.iter().map(|&number| u128::from(steps(number, median, divisor)));
         let mean = distances.sum::<u128>() / numbers.len().max(1) as u128;
         let k = (63 - (mean as u64 | 1).leading_zeros()).min(56);
-        let (mut less, mut more) = (0, 0);
+        let (mut lower_k_bits, mut k_bits) = (0, 0);
         for &number in numbers {
             let distance = steps(number, median, divisor);
-            less += rice_bits(distance, k.saturating_sub(1));
-            more += rice_bits(distance, k);
+            lower_k_bits += rice_bits(distance, k.saturating_sub(1));
+            k_bits += rice_bits(distance, k);
         }
-        let (k, bits) = if less < more { (k.saturating_sub(1), less) } else { (k, more) };
+        let (k, bits) =
+            if lower_k_bits < k_bits { (k.saturating_sub(1), lower_k_bits) } else { (k, k_bits) };
         let head = varint_bits(zigzag(median)) + varint_bits(divisor) + 6;
         (Encoding::Rice(median, divisor, k), head + bits)
     }
@@ -370,7 +372,7 @@ impl Frame {
     }
 
     /// Returns a frame that covers the numbers of both frames.
-    fn with(self, other: Frame) -> Frame {
+    fn union(self, other: Frame) -> Frame {
         let apart = self.lowest.abs_diff(other.lowest);
         Frame {
             lowest: self.lowest.min(other.lowest),

@@ -86,7 +86,7 @@ impl Pieces {
         self.packed.iter().chain(&last.packed).copied().collect()
     }
 
-    /// Requests the memory of the last piece.
+    /// Prefetches the last piece.
     pub(crate) fn prefetch(&self) {
         prefetch::slice(&self.packed[self.last.0.into()..]);
     }
@@ -163,7 +163,7 @@ mod tests {
             fn appended_values_round_trip(
                 values in proptest::collection::vec((any::<u64>(), 0u32..64), 0..HISTORY_BLOCK_ROWS),
                 (same, times) in (any::<u64>(), 0usize..HISTORY_BLOCK_ROWS),
-                together in proptest::collection::vec(1..=HISTORY_STAGED_ROWS, 1..8),
+                batch_lens in proptest::collection::vec(1..=HISTORY_STAGED_ROWS, 1..8),
                 floats in any::<bool>(),
                 order in 0..3,
             ) {
@@ -173,8 +173,8 @@ mod tests {
                 let noise = |(value, shift): (u64, u32)| value >> if order > 0 { 56 } else { shift };
                 let mut values: Vec<u64> = values.into_iter().map(noise).collect();
                 for _ in 0..order {
-                    for at in 1..values.len() {
-    values[at] += values[at - 1];
+                    for index in 1..values.len() {
+    values[index] += values[index - 1];
     }
                 }
                 if floats && order > 0 {
@@ -183,14 +183,14 @@ mod tests {
     }
                 }
                 let mut rest = &values[..];
-                for many in together.into_iter().cycle() {
+                for batch_len in batch_lens.into_iter().cycle() {
                     if rest.is_empty() {
                         break;
                     }
-                    let (some, more) = rest.split_at(many.min(rest.len()));
+                    let (some, more) = rest.split_at(batch_len.min(rest.len()));
                     pieces.extend(some, floats);
                     expected.extend_from_slice(some);
-                    if many % 4 == 0 {
+                    if batch_len % 4 == 0 {
                         pieces.repeat(some[0], times, floats);
                         expected.resize(expected.len() + times, some[0]);
                     }
@@ -200,13 +200,13 @@ mod tests {
                 prop_assert_eq!(pieces.values(), &expected[..]);
                 let compacted = pieces.compacted(floats);
                 prop_assert_eq!(super::values(&compacted, 0), &expected[..]);
-                for at in 0..=expected.len() {
-                    prop_assert_eq!(value(&compacted, at), expected.get(at).copied());
+                for index in 0..=expected.len() {
+                    prop_assert_eq!(value(&compacted, index), expected.get(index).copied());
                 }
                 pieces.append(&values);
                 expected.extend_from_slice(&values);
-                for (at, value) in expected.iter().enumerate() {
-                    prop_assert_eq!(pieces.value(at), Some(*value));
+                for (index, value) in expected.iter().enumerate() {
+                    prop_assert_eq!(pieces.value(index), Some(*value));
                 }
                 prop_assert_eq!(pieces.values(), expected);
             }
@@ -216,10 +216,10 @@ mod tests {
     fn a_noisy_column_compresses_to_at_most_half_its_size() {
         for floats in [true, false] {
             let mut pieces = Pieces::default();
-            for at in 0..HISTORY_BLOCK_ROWS as u64 {
-                let noise = at * at * 2_654_435_761 % 2_003;
+            for index in 0..HISTORY_BLOCK_ROWS as u64 {
+                let noise = index * index * 2_654_435_761 % 2_003;
                 let value =
-                    if floats { (noise as f64 / 100.0).to_bits() } else { at * 15_000 + noise };
+                    if floats { (noise as f64 / 100.0).to_bits() } else { index * 15_000 + noise };
                 pieces.extend(&[value], floats);
                 assert!(pieces.heap() <= 2 * pieces.len() + 96);
             }

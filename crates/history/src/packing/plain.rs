@@ -10,17 +10,17 @@ use tachometer_engine::columns::Gain;
 
 /// The number of bits for an inline count. The buckets of a row have few values each, so they get
 /// fewer bits than those of a cumulative histogram.
-const ROW: u32 = 2;
-const WHOLE: u32 = 11;
+const ROW_COUNT_BITS: u32 = 2;
+const WHOLE_COUNT_BITS: u32 = 11;
 /// The number of bytes that are buffered before they are appended.
-const SOME: usize = 64;
+const BUFFER_BYTES: usize = 64;
 
 /// Appends the increase `gain`, which comes `rows` rows after the previous non-empty row.
 pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
     varint(out, rows.into());
     let start = out.len();
     out.push(0);
-    put::<ROW>(out, gain);
+    put::<ROW_COUNT_BITS>(out, gain);
     let length = out.len() - start - 1;
     if length < 0x80 {
         out[start] = length as u8;
@@ -30,8 +30,8 @@ pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
     let more = (64 - (length as u64).leading_zeros() as usize).div_ceil(7) - 1;
     out.extend_from_slice(&[0; 9][..more]);
     out.copy_within(start + 1..start + 1 + length, start + 1 + more);
-    for (at, byte) in out[start..=start + more].iter_mut().enumerate() {
-        *byte = (length >> (7 * at)) as u8 & 0x7f | if at < more { 0x80 } else { 0 };
+    for (index, byte) in out[start..=start + more].iter_mut().enumerate() {
+        *byte = (length >> (7 * index)) as u8 & 0x7f | if index < more { 0x80 } else { 0 };
     }
 }
 
@@ -61,14 +61,14 @@ pub(crate) fn rows_from(
     }
     let (mut rest, mut gain) = (&bytes[cursor.offset..], Gain::default());
     while !rest.is_empty() {
-        let (after, body) = next(&mut rest);
-        let row = cursor.row.wrapping_add(after);
+        let (distance, body) = next(&mut rest);
+        let row = cursor.row.wrapping_add(distance);
         if row >= rows.end {
             return;
         }
         *cursor = Cursor { offset: bytes.len() - rest.len(), row };
         if row >= rows.start {
-            take_gain(body, ROW, &mut gain);
+            take_gain(body, ROW_COUNT_BITS, &mut gain);
             each(row, &gain);
         }
     }
@@ -78,8 +78,8 @@ pub(crate) fn rows_from(
 pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
     let (mut row, mut sum) = (0_u32, 0_u128);
     while !bytes.is_empty() {
-        let (after, mut body) = next(&mut bytes);
-        row = row.wrapping_add(after);
+        let (distance, mut body) = next(&mut bytes);
+        row = row.wrapping_add(distance);
         if row >= rows.end {
             break;
         }
@@ -92,15 +92,15 @@ pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
 
 /// Reads the next row into `gain`, and returns its distance from the previous row.
 pub(crate) fn take(bytes: &mut &[u8], gain: &mut Gain) -> u32 {
-    let (after, body) = next(bytes);
-    take_gain(body, ROW, gain);
-    after
+    let (distance, body) = next(bytes);
+    take_gain(body, ROW_COUNT_BITS, gain);
+    distance
 }
 
 /// Encodes a histogram's cumulative value before its first row.
 pub(crate) fn whole(gain: &Gain) -> Vec<u8> {
     let mut out = Vec::with_capacity(16 + 2 * gain.buckets.len());
-    put::<WHOLE>(&mut out, gain);
+    put::<WHOLE_COUNT_BITS>(&mut out, gain);
     out.shrink_to_fit();
     out
 }
@@ -109,17 +109,17 @@ pub(crate) fn whole(gain: &Gain) -> Vec<u8> {
 pub(crate) fn take_whole(bytes: &[u8]) -> Gain {
     // A bucket mostly takes two bytes.
     let mut gain = Gain { buckets: Vec::with_capacity(bytes.len() / 2), sum: 0 };
-    take_gain(bytes, WHOLE, &mut gain);
+    take_gain(bytes, WHOLE_COUNT_BITS, &mut gain);
     gain
 }
 
 /// Returns the next row's distance from the previous row, and its bytes.
 fn next<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
-    let after = take_short(bytes) as u32;
+    let distance = take_short(bytes) as u32;
     let length = take_short(bytes).min(bytes.len() as u64) as usize;
     let (body, rest) = bytes.split_at(length);
     *bytes = rest;
-    (after, body)
+    (distance, body)
 }
 
 /// Writes the sum, followed by one varint per bucket. Its upper bits hold the gap to the previous
@@ -127,30 +127,30 @@ fn next<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
 /// varint holds the rest of the count.
 fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
     varint(out, gain.sum);
-    let (mut next, most) = (0, (1 << BITS) - 1);
+    let (mut next, max_inline) = (0, (1 << BITS) - 1);
     let mut rest = gain.buckets.as_slice();
     while !rest.is_empty() {
         // One code path handles varints of one and two bytes, because a branch would be
         // mispredicted half of the time.
-        let (mut some, mut used, mut done) = ([0; SOME + 1], 0, 0);
-        for &(ordinal, count) in rest.iter().take(SOME / 2) {
+        let (mut buffer, mut used, mut done) = ([0; BUFFER_BYTES + 1], 0, 0);
+        for &(ordinal, count) in rest.iter().take(BUFFER_BYTES / 2) {
             let (gap, more) = (ordinal - next, count - 1);
-            if more >= most || gap >= 1 << (14 - BITS) {
+            if more >= max_inline || gap >= 1 << (14 - BITS) {
                 break;
             }
-            let both = gap << BITS | more as u32;
-            let longer = u32::from(both >= 0x80);
-            let bytes = (both + (both & !0x7f) + (longer << 7)) as u16;
+            let combined = gap << BITS | more as u32;
+            let longer = u32::from(combined >= 0x80);
+            let bytes = (combined + (combined & !0x7f) + (longer << 7)) as u16;
             // The remainder has no effect, but saves the bounds check.
-            some[used % SOME..][..2].copy_from_slice(&bytes.to_le_bytes());
+            buffer[used % BUFFER_BYTES..][..2].copy_from_slice(&bytes.to_le_bytes());
             (used, done, next) = (used + 1 + longer as usize, done + 1, ordinal + 1);
         }
-        out.extend_from_slice(&some[..used]);
-        if let Some(&(ordinal, count)) = rest.get(done).filter(|_| done < SOME / 2) {
+        out.extend_from_slice(&buffer[..used]);
+        if let Some(&(ordinal, count)) = rest.get(done).filter(|_| done < BUFFER_BYTES / 2) {
             let (gap, more) = (u64::from(ordinal - next), count - 1);
-            varint(out, (gap << BITS | more.min(most)).into());
-            if more >= most {
-                varint(out, (more - most).into());
+            varint(out, (gap << BITS | more.min(max_inline)).into());
+            if more >= max_inline {
+                varint(out, (more - max_inline).into());
             }
             (done, next) = (done + 1, ordinal + 1);
         }
@@ -161,16 +161,16 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
 fn take_gain(mut bytes: &[u8], bits: u32, gain: &mut Gain) {
     gain.buckets.clear();
     gain.sum = take_varint(&mut bytes);
-    if bits == ROW {
+    if bits == ROW_COUNT_BITS {
         // Most buckets take one byte. This avoids growing the list in several steps.
         gain.buckets.reserve(bytes.len());
     }
-    let (mut next, most) = (0u32, (1 << bits) - 1);
+    let (mut next, max_inline) = (0u32, (1 << bits) - 1);
     while !bytes.is_empty() {
-        let both = take_short(&mut bytes);
-        let ordinal = next.wrapping_add((both >> bits) as u32);
-        let mut more = both & most;
-        if more == most {
+        let combined = take_short(&mut bytes);
+        let ordinal = next.wrapping_add((combined >> bits) as u32);
+        let mut more = combined & max_inline;
+        if more == max_inline {
             more = more.wrapping_add(take_short(&mut bytes));
         }
         gain.buckets.push((ordinal, more.wrapping_add(1)));

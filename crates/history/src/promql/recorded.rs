@@ -101,7 +101,7 @@ impl Store {
                 None => {}
             }
         }
-        self.fit();
+        self.enforce_memory_limit();
     }
 
     fn record(&mut self, labels: &Labels, value: f64) {
@@ -153,7 +153,7 @@ impl Store {
         if let Some(series) = series.filter(|series| !series.in_layout) {
             // Even a short-lived series must still be written to the coarser tiers.
             (series.live, series.last_seen) = (false, entry.last_seen);
-            self.leaving.push(entry.id);
+            self.ending.push(entry.id);
         }
     }
 

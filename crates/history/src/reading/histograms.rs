@@ -12,8 +12,8 @@ use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
 impl SeriesData {
     /// Returns a histogram's increase during each interruption that ends later than `after`,
-    /// converted to the definition `of`.
-    pub(crate) fn gained_in_gaps(&self, after: i64, of: &Definition) -> Vec<HistogramSnapshot> {
+    /// converted to the definition `target`.
+    pub(crate) fn gained_in_gaps(&self, after: i64, target: &Definition) -> Vec<HistogramSnapshot> {
         let definition = &self.key.definition;
         let contents = |cell: Cell<&Chunk>| {
             let (part, chunk, run, row) = self.locate(cell.time)?;
@@ -24,7 +24,7 @@ impl SeriesData {
             chunk.gained(part.block, definition.precision, (start..row + 1, true), |_, gain| {
                 total.add(gain)
             });
-            Some(total.converted(definition, of))
+            Some(total.converted(definition, target))
         };
         let gained = self.gaps(after).filter_map(|(last, first)| {
             let (last, first) = (contents(last)?, contents(first)?);
@@ -32,14 +32,14 @@ impl SeriesData {
             first
                 .since(&last)
                 .ok()
-                .filter(|it| it.count().saturating_add(last.count()) == first.count())
+                .filter(|increase| increase.count().saturating_add(last.count()) == first.count())
         });
         gained.collect()
     }
 
     /// The sum of the values that a float histogram gained in the rows after `after` up to `to`.
     pub(crate) fn float_sum(&self, after: i64, to: i64) -> f64 {
-        self.rise(after, to, |cell| {
+        self.cumulative_increase(after, to, |cell| {
             if let Some(latest) = self.latest_at(cell.time) {
                 return latest.sum_exported();
             }
@@ -53,9 +53,9 @@ impl SeriesData {
 
     /// Returns the part, column, run and row at `time`. The series must be present at that time.
     fn locate(&self, time: i64) -> Option<(&Part, &Chunk, Run, usize)> {
-        let at = self.rows.parts.partition_point(|part| part.times[part.hi - 1] < time);
-        let (part, chunk) = (self.rows.parts.get(at)?, self.columns[at].as_ref()?);
-        let row = part.times.partition_point(|&one| one < time);
+        let index = self.rows.parts.partition_point(|part| part.times[part.hi - 1] < time);
+        let (part, chunk) = (self.rows.parts.get(index)?, self.columns[index].as_ref()?);
+        let row = part.times.partition_point(|&row_time| row_time < time);
         let runs = chunk.runs(part.block, part.times.len());
         Some((part, chunk, runs.filter(|run| usize::from(run.start) <= row).last()?, row))
     }
@@ -156,19 +156,19 @@ impl SeriesData {
         }
         let continues = |run: Run| run.origin == Origin::Continues || usize::from(run.start) < lo;
         let runs = chunk.iter().flat_map(|chunk| chunk.runs(part.block, part.times.len()));
-        let mut at = runs.filter(|run| run.end() > lo && usize::from(run.start) <= lo);
-        lo + usize::from(at.next().is_some_and(continues))
+        let mut containing = runs.filter(|run| run.end() > lo && usize::from(run.start) <= lo);
+        lo + usize::from(containing.next().is_some_and(continues))
     }
 
     /// Returns `true` if the series is continuous to the end of the part's block and continues in
     /// the next block. The block's total increase is then the difference between the two bases.
     fn continues_in_next_block(&self, index: usize) -> bool {
         let (part, next) = (&self.rows.parts[index], self.rows.parts.get(index + 1));
-        let then = self.columns.get(index + 1).and_then(Option::as_ref);
-        let Some((next, then)) = next.zip(then) else { return false };
+        let next_chunk = self.columns.get(index + 1).and_then(Option::as_ref);
+        let Some((next, next_chunk)) = next.zip(next_chunk) else { return false };
         self.is_unbroken(index)
             && (next.tier, next.block) == (part.tier, part.block + 1)
-            && then.continues(next.block)
+            && next_chunk.continues(next.block)
     }
 
     /// Returns `true` if the series has a single run in the part's block, which lasts to the end of

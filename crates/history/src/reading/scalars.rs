@@ -29,7 +29,7 @@ impl SeriesData {
         }
     }
 
-    /// How much a counter rose in the rows after `after`.
+    /// Returns the increase of a counter over the rows later than `after`.
     pub(crate) fn increase(&self, after: i64) -> u64 {
         let gaps = self.gaps(after).map(|(last, first)| first.value().saturating_sub(last.value()));
         let in_gaps = gaps.fold(0, u64::wrapping_add);
@@ -43,11 +43,11 @@ impl SeriesData {
         })
     }
 
-    /// How much a float counter rose in the rows after `after`. A value below the previous one
-    /// counts from zero.
+    /// Returns the increase of a float counter over the rows later than `after`. A value below the
+    /// previous one counts from zero.
     pub(crate) fn float_increase(&self, after: i64) -> f64 {
         let exported = |bits| self.key.exported(bits);
-        let mut increase = self.rise(after, i64::MAX, |cell| exported(cell.value()));
+        let mut increase = self.cumulative_increase(after, i64::MAX, |cell| exported(cell.value()));
         for (last, first) in self.gaps(after) {
             increase += (exported(first.value()) - exported(last.value())).max(0.0);
         }
@@ -58,10 +58,12 @@ impl SeriesData {
             self.scalars(|time, value| {
                 let value = value.map(exported);
                 let pair = std::mem::replace(&mut before, value).zip(value);
-                let fall = pair.filter(|(baseline, has)| time > after && has < baseline);
-                let continues = |one: &Stretch<_>| one.origin == Origin::Continues;
-                let fall = fall.filter(|_| self.stretches(time - 1, time).iter().all(continues));
-                increase += fall.map_or(0.0, |(baseline, _)| baseline);
+                let decrease =
+                    pair.filter(|(baseline, current)| time > after && current < baseline);
+                let continues = |stretch: &Stretch<_>| stretch.origin == Origin::Continues;
+                let decrease =
+                    decrease.filter(|_| self.stretches(time - 1, time).iter().all(continues));
+                increase += decrease.map_or(0.0, |(baseline, _)| baseline);
             });
         }
         increase

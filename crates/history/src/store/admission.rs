@@ -22,7 +22,7 @@ const RETRY_GENERATIONS: u64 = 60;
 /// Ended series may take a quarter of the memory limit, or this many bytes if that is more.
 const MIN_ENDED_BYTES: usize = 1 << 20;
 /// The reserve for alerts is the memory limit divided by this number. All series together stay
-/// below the three quarters at which [`Store::fit`] evicts those that rules read.
+/// below the three quarters at which [`Store::enforce_memory_limit`] evicts those that rules read.
 const ALERT_RESERVE_DIVISOR: usize = 16;
 
 fn is_alert(definition: &Definition) -> bool {
@@ -75,8 +75,9 @@ impl Store {
         let mut last: Option<(*const Definition, bool)> = None;
         self.series.iter().flatten().filter(move |series| {
             let definition = &series.key.definition;
-            let known = last.filter(|(at, _)| *at == Arc::as_ptr(definition));
-            let is_accepted = known.map_or_else(|| accepts(&definition.name), |(_, is)| is);
+            let cached = last.filter(|(address, _)| *address == Arc::as_ptr(definition));
+            let is_accepted =
+                cached.map_or_else(|| accepts(&definition.name), |(_, result)| result);
             last = Some((Arc::as_ptr(definition), is_accepted));
             is_accepted
         })
@@ -86,7 +87,8 @@ impl Store {
     /// Self-monitoring metrics and alerts also have priority, because they explain missing data and
     /// incidents.
     pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
-        let own = u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
+        let min_reach =
+            u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
         #[cfg(feature = "promql")]
         if definition.name == SCRAPE_TIME {
             // Any series that a rule reads may take its timestamps from this one.
@@ -94,11 +96,11 @@ impl Store {
             return u32::try_from(longest).unwrap_or(u32::MAX).max(1);
         }
         #[cfg(feature = "promql")]
-        return self.admission.interests.reach(definition, labels).max(own);
+        return self.admission.interests.reach(definition, labels).max(min_reach);
         #[cfg(not(feature = "promql"))]
         {
             let _ = labels;
-            own
+            min_reach
         }
     }
 
@@ -111,7 +113,7 @@ impl Store {
         None
     }
 
-    /// The limit of [`Store::fixed`] for admitting a series.
+    /// The limit of [`Store::fixed_bytes`] for admitting a series.
     pub(crate) fn series_limit(&self, is_read: bool) -> usize {
         let limit = self.max_bytes / 3 * 2;
         self.admission.ceiling.filter(|_| !is_read).map_or(limit, |ceiling| ceiling.min(limit))
@@ -131,7 +133,8 @@ impl Store {
         self.admission.refused
     }
 
-    /// Whether refused series should be tried again, because rules have changed or there is room.
+    /// Whether refused series should be tried again, because rules have changed or there is
+    /// capacity.
     pub(crate) fn should_readmit(&mut self) -> bool {
         #[cfg(feature = "promql")]
         let has_changed = self.follow_rules();
@@ -145,10 +148,11 @@ impl Store {
         if is_due {
             self.admission.retry_at = self.counts.generations + RETRY_GENERATIONS;
             if self.admission.ceiling.is_some() && self.bytes() < self.max_bytes / 2 {
-                self.admission.ceiling = Some(self.fixed + self.max_bytes / 8);
+                self.admission.ceiling = Some(self.fixed_bytes + self.max_bytes / 8);
             }
         }
-        let has_capacity = is_due && self.fixed + self.max_bytes / 64 < self.series_limit(false);
+        let has_capacity =
+            is_due && self.fixed_bytes + self.max_bytes / 64 < self.series_limit(false);
         #[cfg(feature = "promql")]
         if has_changed || has_capacity {
             self.recorded.retry_refused();
@@ -160,7 +164,7 @@ impl Store {
     pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
         let cost = Series::shared_cost(self.tiers.len()) + key.label_bytes();
         let limit = self.series_limit(is_alert(&key.definition)) + self.reserve(&key.definition);
-        if self.fixed + self.definitions + cost > limit {
+        if self.fixed_bytes + self.definition_bytes + cost > limit {
             self.counts.refused += 1;
             return REFUSED;
         }
@@ -177,7 +181,7 @@ impl Store {
     ) -> u32 {
         let id = self.free.pop().unwrap_or_else(|| {
             if self.series.len() == self.series.capacity() {
-                // As `Series::shared_cost` assumes.
+                // Grow by an eighth, as `Series::shared_cost` assumes.
                 self.series.reserve_exact(1 + self.series.len() / 8);
                 self.grow_tables(self.series.capacity());
             }
@@ -193,13 +197,13 @@ impl Store {
         let mut series = Series::new((id, key), identity, origin, self.tiers.len());
         series.reach = self.reach(&series.key.definition, &series.key.labels);
         (series.serial, series.owns_labels) = (self.admission.inserted, owns_labels);
-        self.fixed += series.cost();
+        self.fixed_bytes += series.cost();
         (self.values[id as usize], self.classes[id as usize]) = (0, series.class);
         self.series[id as usize] = Some(series);
         id
     }
 
-    /// Makes room for IDs below `series` in the other tables that have an entry for each.
+    /// Grows the other tables that are indexed by ID to `series` entries.
     fn grow_tables(&mut self, series: usize) {
         self.values.reserve_exact(series - self.values.len());
         self.values.resize(series, 0);
@@ -216,18 +220,18 @@ impl Store {
     pub(crate) fn set_owns_labels(&mut self, id: u32, owns_labels: bool) {
         let series = self.series[id as usize].as_mut();
         if let Some(series) = series.filter(|series| series.owns_labels != owns_labels) {
-            self.fixed -= series.cost();
+            self.fixed_bytes -= series.cost();
             series.owns_labels = owns_labels;
-            self.fixed += series.cost();
+            self.fixed_bytes += series.cost();
         }
     }
 
     /// Removes a series with all of its rows.
     pub(crate) fn remove(&mut self, id: u32) {
         let Some(series) = self.series[id as usize].take() else { return };
-        self.fixed -= series.cost();
+        self.fixed_bytes -= series.cost();
         for (tier, track) in series.tracks.iter().enumerate() {
-            self.columns = self.columns.saturating_sub(track.bytes());
+            self.column_bytes = self.column_bytes.saturating_sub(track.bytes());
             self.end_in(tier, id);
             self.chunks = self.chunks.saturating_sub(track.chunks.len());
         }
@@ -243,8 +247,8 @@ impl Store {
     /// live.
     ///
     /// If live series were removed, [`Store::count_refused`] must be called afterwards.
-    pub(crate) fn evict(&mut self, target: usize, most: Eviction) -> u64 {
-        if self.fixed <= target {
+    pub(crate) fn evict(&mut self, target: usize, max_eviction: Eviction) -> u64 {
+        if self.fixed_bytes <= target {
             return 0;
         }
         let (now, step) = (self.counts.generations, self.tiers[0].step as u64);
@@ -261,11 +265,11 @@ impl Store {
             }
         };
         let ranked = self.series.iter().flatten().map(|series| (rank(series), series.id));
-        let mut victims: Vec<_> = ranked.filter(|(rank, _)| rank.0 <= most).collect();
+        let mut victims: Vec<_> = ranked.filter(|(rank, _)| rank.0 <= max_eviction).collect();
         victims.sort_unstable();
         let mut live = 0;
         for ((class, ..), id) in victims {
-            if self.fixed <= target {
+            if self.fixed_bytes <= target {
                 break;
             }
             if self.get(id).is_some_and(|series| series.live) {
@@ -279,7 +283,7 @@ impl Store {
         }
         self.counts.refused += live;
         let is_removed = |id: u32| self.series.get(id as usize).is_none_or(Option::is_none);
-        self.leaving.retain(|&id| !is_removed(id));
+        self.ending.retain(|&id| !is_removed(id));
         if live > 0 {
             let ids = self.ids.scalars.iter_mut().chain(&mut self.ids.histograms);
             for id in ids.filter(|id| is_removed(**id)) {
@@ -293,28 +297,28 @@ impl Store {
 
     /// Like [`Store::evict`], but also recounts the refused series and delays their readmission.
     /// Returns `true` if a series was removed.
-    pub(crate) fn shed(&mut self, target: usize, most: Eviction) -> bool {
-        let before = self.fixed;
+    pub(crate) fn shed(&mut self, target: usize, max_eviction: Eviction) -> bool {
+        let before = self.fixed_bytes;
         self.evict(target, Eviction::Ended);
-        let is_removable = |series: &Series| most == Eviction::All || series.reach == 0;
-        if self.fixed > target && self.series.iter().flatten().any(is_removable) {
-            self.evict(target, most);
+        let is_removable = |series: &Series| max_eviction == Eviction::All || series.reach == 0;
+        if self.fixed_bytes > target && self.series.iter().flatten().any(is_removable) {
+            self.evict(target, max_eviction);
             self.count_refused();
-            self.admission.ceiling = Some(self.fixed);
+            self.admission.ceiling = Some(self.fixed_bytes);
             self.admission.retry_at = self.counts.generations + 10 * RETRY_GENERATIONS;
         }
-        self.fixed < before
+        self.fixed_bytes < before
     }
 
     /// If ended series use too much memory, removes those that ended earliest, so that churn does
     /// not displace all rows.
     pub(crate) fn limit_ended(&mut self) {
-        let most = (self.max_bytes / 4).max(MIN_ENDED_BYTES);
-        if std::mem::take(&mut self.admission.has_ended) && self.fixed > most {
+        let limit = (self.max_bytes / 4).max(MIN_ENDED_BYTES);
+        if std::mem::take(&mut self.admission.has_ended) && self.fixed_bytes > limit {
             let ended = self.series.iter().flatten().filter(|series| !series.live);
             let bytes: usize = ended.map(Series::cost).sum();
-            if bytes > most {
-                self.evict(self.fixed - (bytes - most / 8 * 7), Eviction::Ended);
+            if bytes > limit {
+                self.evict(self.fixed_bytes - (bytes - limit / 8 * 7), Eviction::Ended);
             }
         }
     }

@@ -83,13 +83,13 @@ impl Axis {
         if to.saturating_sub(from) <= millis(HISTORY_GAP).max(2 * self.step) {
             return;
         }
-        let at = self.gaps.partition_point(|gap| gap.to <= from);
-        match self.gaps.get_mut(at).filter(|gap| gap.from < to) {
+        let index = self.gaps.partition_point(|gap| gap.to <= from);
+        match self.gaps.get_mut(index).filter(|gap| gap.from < to) {
             Some(gap) => (gap.from, gap.to) = (gap.from.max(from), gap.to.min(to)),
-            None => self.gaps.insert(at, Gap { from, to, excluded: 0 }),
+            None => self.gaps.insert(index, Gap { from, to, excluded: 0 }),
         }
-        let mut excluded = at.checked_sub(1).map_or(0, |before| self.gaps[before].excluded);
-        for gap in &mut self.gaps[at..] {
+        let mut excluded = index.checked_sub(1).map_or(0, |before| self.gaps[before].excluded);
+        for gap in &mut self.gaps[index..] {
             excluded += (gap.to - gap.from - self.step).max(0);
             gap.excluded = excluded;
         }
@@ -117,23 +117,23 @@ impl Axis {
 
     /// Converts a time that readers see to an axis time.
     pub(crate) fn to_axis_time(&self, reader_time: i64) -> i64 {
-        reader_time.saturating_add(self.shift(|by| reader_time.saturating_add(by)))
+        reader_time.saturating_add(self.shift(|shift_ms| reader_time.saturating_add(shift_ms)))
     }
 
     /// Returns the amount by which readers see a time shifted back. Walks the gaps from newest to
     /// oldest until `time`, called with the shift so far, returns an axis time after the gap.
     fn shift(&self, time: impl Fn(i64) -> i64) -> i64 {
-        let mut by = self.ahead;
+        let mut shift_ms = self.ahead;
         for gap in self.gaps.iter().rev() {
-            if by == 0 || time(by) >= gap.to {
+            if shift_ms == 0 || time(shift_ms) >= gap.to {
                 break;
             }
-            by = (by - (gap.to - gap.from - 1)).max(0);
+            shift_ms = (shift_ms - (gap.to - gap.from - 1)).max(0);
         }
-        by
+        shift_ms
     }
 
-    /// Whether readers see other times than those of the axis.
+    /// Whether the times that readers see differ from axis times.
     pub(crate) fn is_shifted(&self) -> bool {
         self.ahead > 0
     }

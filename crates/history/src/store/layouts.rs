@@ -16,12 +16,14 @@ type Entry<'a> = (&'a Arc<Definition>, &'a SeriesLayout);
 
 fn entries(layout: &Layout) -> impl Iterator<Item = Entry<'_>> {
     let families = layout.families.iter();
-    families.flat_map(|family| family.series.iter().map(move |one| (&family.definition, one)))
+    families.flat_map(|family| {
+        family.series.iter().map(move |layout_series| (&family.definition, layout_series))
+    })
 }
 
-fn entry(layout: &Layout, family: usize, at: usize) -> Entry<'_> {
+fn entry(layout: &Layout, family: usize, index: usize) -> Entry<'_> {
     let family = &layout.families[family];
-    (&family.definition, &family.series[at])
+    (&family.definition, &family.series[index])
 }
 
 fn key((definition, series): Entry<'_>) -> Key {
@@ -38,7 +40,7 @@ pub(super) struct Ids {
 }
 
 impl Ids {
-    fn of(&self, (definition, series): Entry<'_>) -> u32 {
+    fn get(&self, (definition, series): Entry<'_>) -> u32 {
         let ids = if is_histogram(definition.kind) { &self.histograms } else { &self.scalars };
         ids[series.value]
     }
@@ -79,8 +81,8 @@ impl Relayout<'_> {
 impl Store {
     /// Looks up the series of `layout` in the store. If `readmits` is set, refused series are tried
     /// again.
-    pub(super) fn find<'a>(&self, layout: &'a Layout, readmits: bool) -> Relayout<'a> {
-        // The series that were removed may make room for refused ones.
+    pub(super) fn plan_relayout<'a>(&self, layout: &'a Layout, readmits: bool) -> Relayout<'a> {
+        // The series that were removed may free memory for refused series.
         let is_complete = !readmits && self.admission.refused == 0;
         let changes = layout.changes.as_ref().filter(|changes| changes.since == self.layout.id);
         let mut relayout = match changes.filter(|_| is_complete) {
@@ -96,15 +98,19 @@ impl Store {
 
     fn find_changed<'a>(&self, layout: &'a Layout, changes: &Changes) -> Relayout<'a> {
         let mut ids = self.ids.clone();
-        let removed = changes.removed.iter().map(|one| entry(&self.layout, one.family, one.at));
+        let removed = changes
+            .removed
+            .iter()
+            .map(|position| entry(&self.layout, position.family, position.at));
         for entry in removed.clone() {
             ids.set(entry, REFUSED);
         }
-        let added = changes.added.iter().map(|one| entry(layout, one.family, one.at));
+        let added =
+            changes.added.iter().map(|position| entry(layout, position.family, position.at));
         Relayout {
             ids,
             added: added.map(|entry| (entry, self.by_key.get(&key(entry)).copied())).collect(),
-            removed: removed.map(|entry| self.ids.of(entry)).collect(),
+            removed: removed.map(|entry| self.ids.get(entry)).collect(),
         }
     }
 
@@ -112,17 +118,20 @@ impl Store {
         // Both layouts are sorted and mostly equal, so walking them together avoids most hashing.
         let mut previous = entries(&self.layout).peekable();
         let mut find = |(definition, series): Entry<'_>| {
-            while let Some(&(had, old)) = previous.peek() {
-                let is_shared = Arc::ptr_eq(had, definition);
-                let names =
-                    if is_shared { Ordering::Equal } else { had.name.cmp(&definition.name) };
+            while let Some(&(old_definition, old)) = previous.peek() {
+                let is_shared = Arc::ptr_eq(old_definition, definition);
+                let names = if is_shared {
+                    Ordering::Equal
+                } else {
+                    old_definition.name.cmp(&definition.name)
+                };
                 let order = names.then_with(|| old.labels.cmp(&series.labels));
                 if order.is_gt() {
                     break;
                 }
                 previous.next();
                 if order.is_eq() {
-                    let id = self.ids.of((had, old));
+                    let id = self.ids.get((old_definition, old));
                     let is_same = match id {
                         REFUSED => old.identity() == series.identity(),
                         _ => is_shared,
@@ -135,7 +144,7 @@ impl Store {
             }
             self.by_key.get(&key((definition, series))).copied()
         };
-        let removed = entries(&self.layout).map(|entry| self.ids.of(entry));
+        let removed = entries(&self.layout).map(|entry| self.ids.get(entry));
         Relayout {
             ids: Ids::default(),
             added: entries(layout).map(|entry| (entry, find(entry))).collect(),
@@ -150,10 +159,10 @@ impl Store {
         let stored_generation =
             coarser.iter().map(|tier| tier.stored_generation).min().unwrap_or(u64::MAX);
         relayout.added.iter().any(|((_, series), found)| {
-            found.and_then(|id| self.get(id)).is_some_and(|known| {
+            found.and_then(|id| self.get(id)).is_some_and(|stored| {
                 let last_seen =
-                    if known.in_layout { self.counts.generations } else { known.last_seen };
-                (!known.live || known.identity != series.identity())
+                    if stored.in_layout { self.counts.generations } else { stored.last_seen };
+                (!stored.live || stored.identity != series.identity())
                     && last_seen > stored_generation
             })
         })
@@ -186,24 +195,24 @@ impl Store {
         for (id, entry) in restarted {
             self.resume(id, entry, had_values.get(&entry.1.identity()) == Some(&true));
         }
-        // A series that has returned is no longer leaving. All tiers already have its earlier
+        // A series that has returned is no longer ending. All tiers already have its earlier
         // values.
         let has_ended = |series: &[Option<Series>], id: u32| {
             series[id as usize].as_ref().is_some_and(|series| !series.live)
         };
-        self.leaving.retain(|&id| has_ended(&self.series, id));
+        self.ending.retain(|&id| has_ended(&self.series, id));
         removed.retain(|&id| has_ended(&self.series, id));
         for &id in &removed {
             self.set_owns_labels(id, true);
         }
         self.admission.has_ended |= !removed.is_empty();
-        self.leaving.extend(removed);
+        self.ending.extend(removed);
 
         let (since, had_refused) = (self.last_unix, self.admission.refused > 0);
-        let origin_of = |one: &SeriesLayout, found: Option<u32>| {
-            let had_values = had_values.get(&one.identity()).copied();
-            let was_refused = found.is_some() || had_refused && one.created() < since;
-            if had_values.unwrap_or(was_refused) || !one.starts_at_zero() {
+        let origin_of = |layout_series: &SeriesLayout, found: Option<u32>| {
+            let had_values = had_values.get(&layout_series.identity()).copied();
+            let was_refused = found.is_some() || had_refused && layout_series.created() < since;
+            if had_values.unwrap_or(was_refused) || !layout_series.starts_at_zero() {
                 Origin::Unknown
             } else {
                 origin
@@ -211,29 +220,30 @@ impl Store {
         };
         let refused_before = self.counts.refused;
         self.admit_all(&added, origin_of);
-        let refused = added.iter().filter(|(entry, _)| self.ids.of(*entry) == REFUSED);
+        let refused = added.iter().filter(|(entry, _)| self.ids.get(*entry) == REFUSED);
         self.counts.refused += refused.filter(|(_, found)| found.is_none()).count() as u64;
         if had_refused || self.counts.refused > refused_before {
             self.count_refused();
         }
         #[cfg(feature = "promql")]
         if self.has_scrapes {
-            let ids: Vec<u32> = entries(layout).map(|entry| self.ids.of(entry)).collect();
+            let ids: Vec<u32> = entries(layout).map(|entry| self.ids.get(entry)).collect();
             Store::link_scrapes(&mut self.series, layout, &ids);
         }
     }
 
     /// Returns `true` if `id` referred to this same series in the last snapshot.
-    fn continues(&self, id: u32, one: &SeriesLayout) -> bool {
+    fn continues(&self, id: u32, layout_series: &SeriesLayout) -> bool {
         self.get(id).is_some_and(|series| {
-            series.identity == one.identity() && series.last_seen + 1 == self.counts.generations
+            series.identity == layout_series.identity()
+                && series.last_seen + 1 == self.counts.generations
         })
     }
 
     /// Links a stored series to its entry in the new layout. If `has_moved` is set, its values so
     /// far were counted under another key.
-    fn resume(&mut self, id: u32, (definition, one): Entry<'_>, has_moved: bool) {
-        let continues = self.continues(id, one);
+    fn resume(&mut self, id: u32, (definition, layout_series): Entry<'_>, has_moved: bool) {
+        let continues = self.continues(id, layout_series);
         let Some(series) = &mut self.series[id as usize] else { return };
         let restart = if series.identity == Identity::NOBODY {
             // The series did not come from this engine (it was loaded from disk, for example), so
@@ -246,18 +256,19 @@ impl Store {
         if series.key.definition.buckets != definition.buckets {
             series.key.definition = definition.clone();
         }
-        series.identity = one.identity();
-        if series.key.labels.address() != one.labels.address() {
+        series.identity = layout_series.identity();
+        if series.key.labels.address() != layout_series.labels.address() {
             self.by_key.remove(&series.key);
-            series.key.labels = one.labels.clone();
+            series.key.labels = layout_series.labels.clone();
             self.by_key.insert(series.key.clone(), id);
         }
         if let Some(origin) = restart {
             // The first value is not an increase. After an interruption, readers compare it with
             // the last one.
-            let resumes = one.baseline().is_some();
+            let resumes = layout_series.baseline().is_some();
             series.has_resumed |= resumes && !has_moved;
-            let is_unknown = resumes || !one.starts_at_zero() && !is_histogram(definition.kind);
+            let is_unknown =
+                resumes || !layout_series.starts_at_zero() && !is_histogram(definition.kind);
             self.restart(id, if is_unknown || has_moved { Origin::Unknown } else { origin });
         }
         if has_moved {
@@ -265,15 +276,15 @@ impl Store {
             self.values[id as usize] = 0;
         }
         self.set_owns_labels(id, false);
-        self.enter(id, one);
+        self.mark_in_layout(id, layout_series);
     }
 
     /// Marks a series as part of the current layout.
-    fn enter(&mut self, id: u32, one: &SeriesLayout) {
+    fn mark_in_layout(&mut self, id: u32, layout_series: &SeriesLayout) {
         if let Some(series) = &mut self.series[id as usize] {
             (series.live, series.in_layout) = (true, true);
-            series.starts_at_zero = one.starts_at_zero();
-            series.key.is_summary_sum = one.is_summary_sum();
+            series.starts_at_zero = layout_series.starts_at_zero();
+            series.key.is_summary_sum = layout_series.is_summary_sum();
             self.include(id);
         }
     }
@@ -287,9 +298,9 @@ impl Store {
     ) {
         let cost = Series::shared_cost(self.tiers.len());
         for is_read in [true, false] {
-            let is_candidate = |&&(entry @ (definition, one), _): &&(Entry<'_>, _)| {
-                self.ids.of(entry) == REFUSED
-                    && (self.reach(definition, &one.labels) > 0) == is_read
+            let is_candidate = |&&(entry @ (definition, layout_series), _): &&(Entry<'_>, _)| {
+                self.ids.get(entry) == REFUSED
+                    && (self.reach(definition, &layout_series.labels) > 0) == is_read
             };
             let limit = self.series_limit(is_read);
             let candidates: Vec<_> = added.iter().filter(is_candidate).take(limit / cost).collect();
@@ -297,27 +308,34 @@ impl Store {
             if !candidates.is_empty() {
                 self.evict(limit.saturating_sub(candidates.len() * cost), eviction);
             }
-            for &(entry @ (_, one), found) in candidates {
-                if self.fixed + cost > limit {
+            for &(entry @ (_, layout_series), found) in candidates {
+                if self.fixed_bytes + cost > limit {
                     break;
                 }
                 let key = key(entry);
                 let id = match self.by_key.get(&key) {
                     // A rule has recorded a series with the same key.
                     Some(&id) => id,
-                    None => self.insert(key, one.identity(), origin_of(one, found), false),
+                    None => self.insert(
+                        key,
+                        layout_series.identity(),
+                        origin_of(layout_series, found),
+                        false,
+                    ),
                 };
                 self.ids.set(entry, id);
-                self.enter(id, one);
+                self.mark_in_layout(id, layout_series);
             }
         }
     }
 
     /// Counts the series of the layout that are refused, and checks whether rules read one of them.
     pub(super) fn count_refused(&mut self) {
-        let refused = || entries(&self.layout).filter(|entry| self.ids.of(*entry) == REFUSED);
+        let refused = || entries(&self.layout).filter(|entry| self.ids.get(*entry) == REFUSED);
         let refuses_rule_inputs = self.longest_reach().is_some()
-            && refused().any(|(definition, one)| self.reach(definition, &one.labels) > 0);
+            && refused().any(|(definition, layout_series)| {
+                self.reach(definition, &layout_series.labels) > 0
+            });
         self.admission.refused = refused().count();
         self.admission.refuses_rule_inputs = refuses_rule_inputs;
     }

@@ -29,35 +29,41 @@ impl Store {
         let times: usize = self.tiers.iter().map(Tier::heap).sum();
         let log = self.log.as_ref().map_or(0, Log::heap);
         let packing: usize = self.packing.iter().map(Packing::heap).sum();
-        let kept = self.gain.heap();
-        let kept = kept + self.axis.heap();
+        let other_bytes = self.gain.heap();
+        let other_bytes = other_bytes + self.axis.heap();
         #[cfg(feature = "promql")]
-        let kept = kept + self.recorded.heap();
-        self.fixed + self.definitions + self.columns + times + packing + log + kept
+        let other_bytes = other_bytes + self.recorded.heap();
+        self.fixed_bytes
+            + self.definition_bytes
+            + self.column_bytes
+            + times
+            + packing
+            + log
+            + other_bytes
     }
 
     /// Drops the blocks that are too old at `now`.
     pub(crate) fn expire(&mut self, now: i64) {
         for tier in 0..self.tiers.len() {
-            let kept = self.axis.recorded(now).saturating_sub(self.tiers[tier].span);
-            let is_past = |last| self.axis.recorded(last) < kept;
-            while self.tiers[tier].first_closed().is_some_and(is_past) {
+            let cutoff = self.axis.recorded(now).saturating_sub(self.tiers[tier].span);
+            let is_expired = |last| self.axis.recorded(last) < cutoff;
+            while self.tiers[tier].first_closed().is_some_and(is_expired) {
                 self.tiers[tier].drop_oldest();
                 self.tiers[tier].aging.1 = self.series.len();
             }
-            let most = self.series.len().div_ceil(HISTORY_AGING_GENERATIONS);
-            self.counts.expired += self.age(tier, most);
+            let limit = self.series.len().div_ceil(HISTORY_AGING_GENERATIONS);
+            self.counts.expired += self.drop_expired_chunks(tier, limit);
         }
     }
 
     /// Drops rows and series until the store is within its memory limit. Call it after anything
     /// that takes memory.
-    pub(crate) fn fit(&mut self) {
+    pub(crate) fn enforce_memory_limit(&mut self) {
         if self.fits() {
             return;
         }
         // The limit can shrink with the memory budget.
-        if self.fixed > self.max_bytes / 4 * 3 {
+        if self.fixed_bytes > self.max_bytes / 4 * 3 {
             self.shed(self.series_limit(true), Eviction::All);
         }
         let now = self.axis.last().max(self.replayed).unwrap_or_default();
@@ -66,34 +72,34 @@ impl Store {
             self.axis.forget(now);
             self.release_buffers();
         }
-        let overhead = |store: &Store| store.bytes() - store.fixed - store.definitions;
+        let overhead = |store: &Store| store.bytes() - store.fixed_bytes - store.definition_bytes;
         while self.bytes() > self.max_bytes
             && overhead(self) < self.max_bytes
-            && self.shed(self.fixed / 8 * 7, Eviction::All)
+            && self.shed(self.fixed_bytes / 8 * 7, Eviction::All)
         {
             self.count_definitions();
         }
     }
 
-    /// Like [`Store::fit`], but keeps all series and their IDs. For a store that is being loaded.
-    pub(crate) fn fit_rows(&mut self, now: i64) {
+    /// Like [`Store::enforce_memory_limit`], but keeps all series and their IDs. For a store that is being loaded.
+    pub(crate) fn enforce_limit_on_rows(&mut self, now: i64) {
         if !self.fits() {
             self.drop_rows(now);
         }
     }
 
-    /// Whether the store is within its memory limit, if necessary after freeing all that costs no
-    /// data.
+    /// Whether the store is within its memory limit, if necessary after freeing the memory that can
+    /// be freed without losing data.
     fn fits(&mut self) -> bool {
         if self.bytes() <= self.max_bytes {
             return true;
         }
         for tier in 0..self.tiers.len() {
-            self.counts.expired += self.age(tier, usize::MAX);
+            self.counts.expired += self.drop_expired_chunks(tier, usize::MAX);
         }
-        for at in 0..self.packing.len() {
-            while self.packing[at].dense.is_some() {
-                self.pack_next(at, usize::MAX);
+        for index in 0..self.packing.len() {
+            while self.packing[index].dense.is_some() {
+                self.pack_next(index, usize::MAX);
             }
         }
         self.release_buffers();
@@ -113,19 +119,19 @@ impl Store {
         let read_from = self.longest_reach().map(|reach| now - reach.max(SHORTEST_RETENTION));
         let has_rules = read_from.is_some();
         while self.bytes() > self.max_bytes {
-            let is_spare = |&at: &usize| {
-                let last = self.tiers[at].first_closed();
-                last.is_some_and(|last| at > 0 || read_from.is_none_or(|from| last < from))
+            let is_droppable = |&index: &usize| {
+                let last = self.tiers[index].first_closed();
+                last.is_some_and(|last| index > 0 || read_from.is_none_or(|from| last < from))
             };
-            let has_rows = |&at: &usize| has_rules && self.tiers[at].oldest().is_some();
-            if let Some(tier) = (0..self.tiers.len()).rfind(is_spare) {
+            let has_rows = |&index: &usize| has_rules && self.tiers[index].oldest().is_some();
+            if let Some(tier) = (0..self.tiers.len()).rfind(is_droppable) {
                 self.drop_block(tier, now);
             } else if let Some(tier) = (1..self.tiers.len()).rfind(has_rows) {
                 self.log_pending(tier, now);
                 self.clear_tier(tier);
                 self.forget();
             } else if has_rules
-                && (self.trim(now) || self.shed(self.fixed / 8 * 7, Eviction::Unread))
+                && (self.trim(now) || self.shed(self.fixed_bytes / 8 * 7, Eviction::Unread))
             {
                 continue;
             } else if self.tiers[0].first_closed().is_some() {
@@ -152,7 +158,7 @@ impl Store {
         }
         self.tiers[tier].drop_oldest();
         self.tiers[tier].aging.1 = self.series.len();
-        self.counts.displaced += self.age(tier, usize::MAX);
+        self.counts.displaced += self.drop_expired_chunks(tier, usize::MAX);
     }
 
     /// Logs the values that a tier has not stored yet, because series that have ended would be in
@@ -180,15 +186,15 @@ impl Store {
         size_change.chunks < 0
     }
 
-    /// Drops the chunks before a tier's oldest block from up to `most` series. Returns the number
+    /// Drops the chunks before a tier's oldest block from up to `max_series` series. Returns the number
     /// of chunks dropped.
-    fn age(&mut self, tier: usize, most: usize) -> u64 {
-        let (mut next, left) = self.tiers[tier].aging;
-        if left == 0 {
+    fn drop_expired_chunks(&mut self, tier: usize, max_series: usize) -> u64 {
+        let (mut next, remaining) = self.tiers[tier].aging;
+        if remaining == 0 {
             return 0;
         }
         let (mut size_change, mut dropped) = (SizeChange::default(), 0);
-        for _ in 0..most.min(left) {
+        for _ in 0..max_series.min(remaining) {
             next %= self.series.len();
             // No row of a dropped block may be added later.
             self.catch_up(tier, next as u32);
@@ -202,10 +208,10 @@ impl Store {
             }
             next += 1;
         }
-        self.tiers[tier].aging = (next, left.saturating_sub(most));
-        let over = most >= left;
+        self.tiers[tier].aging = (next, remaining.saturating_sub(max_series));
+        let is_done = max_series >= remaining;
         self.apply_size_change(size_change);
-        if over {
+        if is_done {
             self.forget();
         }
         dropped as u64
@@ -213,21 +219,21 @@ impl Store {
 
     /// Does one snapshot's share of the pending compression.
     pub(crate) fn pack(&mut self) {
-        for at in 0..self.packing.len() {
-            let mut left = self.packing[at].quota;
-            while left > 0 && self.packing[at].next < self.series.len() {
-                left = left.saturating_sub(self.pack_next(at, left));
+        for index in 0..self.packing.len() {
+            let mut remaining = self.packing[index].quota;
+            while remaining > 0 && self.packing[index].next < self.series.len() {
+                remaining = remaining.saturating_sub(self.pack_next(index, remaining));
             }
         }
         self.packing.retain(|packing| packing.next < self.series.len());
     }
 
-    /// Does about `most` units of work on the next column of `self.packing[at]`. Returns the work
+    /// Does about `max_work` units of work on the next column of `self.packing[at]`. Returns the work
     /// done.
-    fn pack_next(&mut self, at: usize, most: usize) -> usize {
-        self.catch_up(self.packing[at].tier, self.packing[at].next as u32);
+    fn pack_next(&mut self, index: usize, max_work: usize) -> usize {
+        self.catch_up(self.packing[index].tier, self.packing[index].next as u32);
         let Store { tiers, series, packing, .. } = self;
-        let Packing { tier, block, next, dense, .. } = &mut packing[at];
+        let Packing { tier, block, next, dense, .. } = &mut packing[index];
         let is_dense = tiers[*tier].dense;
         let Some(series) = &mut series[*next] else {
             (*next, *dense) = (*next + 1, None);
@@ -246,11 +252,11 @@ impl Store {
                 let before = chunk.heap();
                 *dense = dense
                     .take()
-                    .filter(|packing| chunk.is_of(packing))
+                    .filter(|packing| chunk.is_source_of(packing))
                     .or_else(|| is_dense.then(|| chunk.dense_packing(precision)).flatten());
                 match dense.take() {
                     Some(mut packing) => {
-                        let done = packing.advance(most);
+                        let done = packing.advance(max_work);
                         work += done;
                         if done == 0 {
                             chunk.finish_dense(packing);
@@ -277,7 +283,7 @@ impl Store {
                 self.tiers[tier].changed.insert(series.id);
             }
             let track = &mut series.tracks[tier];
-            self.columns = self.columns.saturating_sub(track.bytes());
+            self.column_bytes = self.column_bytes.saturating_sub(track.bytes());
             let chunks = track.clear();
             self.chunks = self.chunks.saturating_sub(chunks);
             self.counts.displaced += 1 + chunks as u64;
@@ -294,7 +300,7 @@ impl Store {
         }
         // No tier is waiting to store the final values of ended series any more.
         self.release_ended();
-        (self.columns, self.chunks) = (0, 0);
+        (self.column_bytes, self.chunks) = (0, 0);
         self.forget();
     }
 
@@ -310,16 +316,21 @@ impl Store {
                 self.remove(id);
             }
         }
-        self.leaving.retain(|&id| self.series[id as usize].is_some());
+        self.ending.retain(|&id| self.series[id as usize].is_some());
         self.count_definitions();
     }
 
-    /// Updates [`Store::definitions`] after series have ended or were removed.
+    /// Updates [`Store::definition_bytes`] after series have ended or were removed.
     fn count_definitions(&mut self) {
         let mut counted = HashSet::<_, foldhash::fast::RandomState>::default();
-        let keys = self.series.iter().flatten().filter(|one| one.owns_labels).map(|one| &one.key);
+        let keys = self
+            .series
+            .iter()
+            .flatten()
+            .filter(|series| series.owns_labels)
+            .map(|series| &series.key);
         let distinct = keys.filter(|key| counted.insert(Arc::as_ptr(&key.definition)));
-        self.definitions = distinct.map(Key::definition_bytes).sum();
+        self.definition_bytes = distinct.map(Key::definition_bytes).sum();
     }
 
     /// Recomputes [`Store::bytes`] and the number of chunks from all columns and series.
@@ -329,7 +340,7 @@ impl Store {
         let fixed: usize = series().map(|series| series.cost()).sum();
         let tracks = || series().flat_map(|series| &series.tracks);
         let columns: usize = tracks().map(|track| track.bytes()).sum();
-        let bytes = self.bytes() - self.fixed - self.columns + fixed + columns;
+        let bytes = self.bytes() - self.fixed_bytes - self.column_bytes + fixed + columns;
         (bytes, tracks().map(|track| track.chunks.len()).sum())
     }
 }
@@ -353,9 +364,9 @@ impl Packing {
     /// Schedules `work` for a block that took `generations` snapshots to fill, so that it finishes
     /// before the next block does.
     pub(crate) fn new((tier, block): (usize, u32), work: usize, generations: u64) -> Self {
-        let (least, most) = HISTORY_PACKING_GENERATIONS;
-        let over = (generations * 5 / 6).clamp(least, most);
-        let quota = (work / over as usize).max(HISTORY_PACKING_WORK);
+        let (min, max) = HISTORY_PACKING_GENERATIONS;
+        let spread_over = (generations * 5 / 6).clamp(min, max);
+        let quota = (work / spread_over as usize).max(HISTORY_PACKING_WORK);
         Packing { tier, block, next: 0, dense: None, quota }
     }
 
@@ -373,7 +384,7 @@ impl Packing {
     /// Raises the quota. Called if the next block has already closed, because snapshots have become
     /// less frequent.
     pub(crate) fn raise_quota(&mut self) {
-        let (least, most) = HISTORY_PACKING_GENERATIONS;
-        self.quota = self.quota.saturating_mul(most.div_ceil(least) as usize);
+        let (min, max) = HISTORY_PACKING_GENERATIONS;
+        self.quota = self.quota.saturating_mul(max.div_ceil(min) as usize);
     }
 }

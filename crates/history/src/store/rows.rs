@@ -13,8 +13,8 @@ use crate::store::track::{Class, SizeChange};
 use crate::store::{BATCH, Store};
 use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
 
-/// The histograms of a coarser row are held if its rows are at least this many snapshots apart. If
-/// they cannot be held, nothing is packed in a snapshot with such a row.
+/// A coarser tier [holds](super::staged) its histograms if its rows are at least this many
+/// snapshots apart. If such a tier cannot hold them, compression is skipped for that snapshot.
 pub(super) const MIN_HOLD_INTERVAL: u64 = 8;
 
 /// Held histograms are added to their columns before the next row.
@@ -31,8 +31,8 @@ impl Store {
     /// histograms are held.
     pub(crate) fn push_row(&mut self, tier: usize, time: i64, precomputed: &Gains) -> bool {
         let stored_generation = self.tiers[tier].stored_generation;
-        for at in 0..self.leaving.len() {
-            let id = self.leaving[at];
+        for index in 0..self.ending.len() {
+            let id = self.ending[index];
             if self
                 .get(id)
                 .is_some_and(|series| !series.live && series.last_seen <= stored_generation)
@@ -92,7 +92,7 @@ impl Store {
         self.tiers[tier].push(time)
     }
 
-    /// Sets the value of a number in the row that was started. Returns `false` if the series does
+    /// Sets the value of a scalar in the row that was started. Returns `false` if the series does
     /// not follow the tier.
     #[inline]
     pub(crate) fn stage(&mut self, tier: usize, id: u32, value: u64) -> bool {
@@ -119,11 +119,11 @@ impl Store {
 
     /// Adds the current value of a series directly to its column and to the log. It follows the
     /// tier from then on.
-    fn push_series(&mut self, at: usize, row: RowPosition, id: u32, precomputed: &Gains) {
-        self.catch_up(at, id);
+    fn push_series(&mut self, tier_index: usize, row: RowPosition, id: u32, precomputed: &Gains) {
+        self.catch_up(tier_index, id);
         let Store { series, tiers, gain, log, .. } = self;
         let Some(series) = &mut series[id as usize] else { return };
-        let (track, position) = (&mut series.tracks[at], (&tiers[at], row));
+        let (track, position) = (&mut series.tracks[tier_index], (&tiers[tier_index], row));
         let (mut origin, is_logged) = track.take_origin(row);
         let (size_change, value) = match &series.histogram {
             Some(now) => {
@@ -140,15 +140,15 @@ impl Store {
             }
         };
         if let Some(log) = log {
-            log.encoders[at].add_series(
+            log.encoders[tier_index].add_series(
                 id,
                 || Some(&series.key),
                 value,
                 is_logged.then_some(origin),
             );
         }
-        tiers[at].staged.set_follows(id, true);
-        self.appended(at, size_change);
+        tiers[tier_index].staged.set_follows(id, true);
+        self.appended(tier_index, size_change);
     }
 
     /// Adds the series that did not change to the first row of a segment.
@@ -198,8 +198,8 @@ impl Store {
         }
     }
 
-    /// Requests the memory that adding rows to the series `ids` needs. Each pass follows one more
-    /// pointer, so that the cache misses of all series overlap.
+    /// Prefetches the memory that is needed to add rows to the series `ids`. Each pass follows one
+    /// more pointer, so that the cache misses of all series overlap.
     fn prefetch(&self, tier: usize, ids: impl Iterator<Item = u32> + Clone, with_buckets: bool) {
         for id in ids.clone() {
             prefetch::value(&self.series[id as usize]);
@@ -211,8 +211,8 @@ impl Store {
         for series in all.clone() {
             series.tracks[tier].head.prefetch();
         }
-        let histograms =
-            all.flat_map(|one| one.histogram.iter().chain(&one.tracks[tier].last_histogram));
+        let histograms = all
+            .flat_map(|series| series.histogram.iter().chain(&series.tracks[tier].last_histogram));
         for histogram in histograms.clone() {
             prefetch::shared(histogram);
         }
@@ -253,9 +253,9 @@ impl Store {
         self.tiers[tier].staged.drop_slots();
     }
 
-    /// Adds up to `most` held histograms to their columns.
-    pub(super) fn add_held(&mut self, tier: usize, most: usize) {
-        for _ in 0..most {
+    /// Adds up to `limit` held histograms to their columns.
+    pub(super) fn add_held(&mut self, tier: usize, limit: usize) {
+        for _ in 0..limit {
             let Some(id) = self.tiers[tier].staged.next_held() else { break };
             self.catch_up(tier, id);
         }
@@ -263,10 +263,10 @@ impl Store {
 
     /// Writes all of a series' completed staged rows to its columns.
     #[inline]
-    pub(crate) fn catch_up(&mut self, at: usize, id: u32) {
+    pub(crate) fn catch_up(&mut self, tier_index: usize, id: u32) {
         let Store { series, tiers, gain, .. } = self;
         let Some(series) = &mut series[id as usize] else { return };
-        let (tier, track) = (&mut tiers[at], &mut series.tracks[at]);
+        let (tier, track) = (&mut tiers[tier_index], &mut series.tracks[tier_index]);
         if track.end >= tier.staged.end {
             return;
         }
@@ -280,7 +280,7 @@ impl Store {
                 id as usize,
             ));
         }
-        self.appended(at, size_change);
+        self.appended(tier_index, size_change);
     }
 
     /// Brings the columns of a series up to date, and stops it from following the tier.
@@ -337,18 +337,18 @@ impl Store {
 
     /// Accounts for a change in the size of columns.
     pub(crate) fn apply_size_change(&mut self, size_change: SizeChange) {
-        self.columns = self.columns.saturating_add_signed(size_change.bytes);
+        self.column_bytes = self.column_bytes.saturating_add_signed(size_change.bytes);
         self.chunks = self.chunks.saturating_add_signed(size_change.chunks);
     }
 
     /// Closes the open block of a tier. Its columns are closed when they get their next row, or
     /// when they are packed.
-    pub(crate) fn close(&mut self, at: usize) {
-        let tier = &mut self.tiers[at];
+    pub(crate) fn close(&mut self, tier_index: usize) {
+        let tier = &mut self.tiers[tier_index];
         let block = tier.close();
         let histograms = self.classes.iter().zip(&self.series);
         let histograms = histograms.filter(|(class, _)| **class == Class::Histogram);
-        let work = |series: &Series| series.tracks[at].head.work(tier.dense);
+        let work = |series: &Series| series.tracks[tier_index].head.work(tier.dense);
         let (count, work) = histograms
             .filter_map(|(_, series)| series.as_ref())
             .fold((0, 0), |(count, sum), series| (count + 1, sum + work(series)));
@@ -356,9 +356,9 @@ impl Store {
         let work = work + scalars + Packing::VISIT * self.series.len();
         let generations = self.counts.generations - tier.closed_at;
         tier.closed_at = self.counts.generations;
-        for packing in self.packing.iter_mut().filter(|packing| packing.tier == at) {
+        for packing in self.packing.iter_mut().filter(|packing| packing.tier == tier_index) {
             packing.raise_quota();
         }
-        self.packing.push_back(Packing::new((at, block), work, generations));
+        self.packing.push_back(Packing::new((tier_index, block), work, generations));
     }
 }

@@ -23,12 +23,12 @@ pub(crate) struct Key {
 
 impl PartialEq for Key {
     fn eq(&self, other: &Key) -> bool {
-        let (mine, theirs) = (&self.definition, &other.definition);
-        let same = Arc::ptr_eq(mine, theirs)
-            || mine.name == theirs.name
-                && (mine.kind, mine.unit, mine.precision)
-                    == (theirs.kind, theirs.unit, theirs.precision)
-                && (mine.kind != Kind::FloatHistogram || mine.buckets == theirs.buckets);
+        let (left, right) = (&self.definition, &other.definition);
+        let same = Arc::ptr_eq(left, right)
+            || left.name == right.name
+                && (left.kind, left.unit, left.precision)
+                    == (right.kind, right.unit, right.precision)
+                && (left.kind != Kind::FloatHistogram || left.buckets == right.buckets);
         same && self.labels == other.labels
     }
 }
@@ -63,8 +63,9 @@ impl Key {
 
     /// The memory that its labels take.
     pub(crate) fn label_bytes(&self) -> usize {
-        let one = |(name, value): &(String, String)| 48 + 2 * ALLOCATION + name.len() + value.len();
-        ALLOCATION + self.labels.iter().map(one).sum::<usize>()
+        let label_size =
+            |(name, value): &(String, String)| 48 + 2 * ALLOCATION + name.len() + value.len();
+        ALLOCATION + self.labels.iter().map(label_size).sum::<usize>()
     }
 
     /// The memory that its definition takes, which the series of a metric share.
@@ -168,9 +169,9 @@ impl Series {
             && self.tracks.iter().all(|track| track.chunks.is_empty() && track.head.is_empty())
     }
 
-    /// The column of a block in `tier`, whose index is `at`.
-    pub(crate) fn column(&self, at: usize, block: u32, tier: &Tier) -> Option<Chunk> {
-        let track = &self.tracks[at];
+    /// The column of a block in `tier`, whose index is `tier_index`.
+    pub(crate) fn column(&self, tier_index: usize, block: u32, tier: &Tier) -> Option<Chunk> {
+        let track = &self.tracks[tier_index];
         if let Some(chunk) = track.closed(block) {
             return Some(chunk.clone());
         }
@@ -189,10 +190,10 @@ impl Series {
         head.finish()
     }
 
-    /// The value of a histogram in the last row of `tier`, whose index is `at`, if it is known as a
-    /// whole.
-    pub(crate) fn latest(&self, at: usize, tier: &Tier) -> Option<Arc<HistogramSnapshot>> {
-        let track = &self.tracks[at];
+    /// The value of a histogram in the last row of `tier`, whose index is `tier_index`, if a
+    /// snapshot of it is available.
+    pub(crate) fn latest(&self, tier_index: usize, tier: &Tier) -> Option<Arc<HistogramSnapshot>> {
+        let track = &self.tracks[tier_index];
         let latest = match tier.staged.state(self.id) {
             State::Slot(_) => tier.staged.held(self.id),
             State::Idle => track.last_histogram.as_ref(),

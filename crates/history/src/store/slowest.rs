@@ -31,35 +31,36 @@ fn bytes_of(operation: &SlowOperation) -> usize {
     2 * size_of::<(i64, SlowOperation)>() + operation.labels().map(label).sum::<usize>()
 }
 
-/// Returns `operation` with a start that is later by `by` milliseconds.
-fn shifted(operation: &SlowOperation, by: i64) -> SlowOperation {
+/// Returns `operation` with a start that is later by `shift_ms` milliseconds.
+fn shifted(operation: &SlowOperation, shift_ms: i64) -> SlowOperation {
     let parts = SlowOperationParts::of(operation).clone();
     let start = parts
         .start
-        .saturating_add(duration_from_millis(by))
-        .saturating_sub(duration_from_millis(-by));
+        .saturating_add(duration_from_millis(shift_ms))
+        .saturating_sub(duration_from_millis(-shift_ms));
     SlowOperationParts { start, ..parts }.assemble()
 }
 
 impl Slowest {
-    /// Adds operations to the next row, which keeps the `most` slowest of each metric.
-    fn offer(&mut self, operations: impl Iterator<Item = SlowOperation>, most: usize) {
+    /// Adds operations to the next row, which keeps the `max_count` slowest of each metric.
+    fn offer(&mut self, operations: impl Iterator<Item = SlowOperation>, max_count: usize) {
         let mut all = std::mem::take(&mut self.pending);
         all.extend(operations);
         all.sort_by(|a, b| a.metric().cmp(b.metric()).then(b.duration().cmp(&a.duration())));
         let metrics = all.chunk_by(|a, b| a.metric() == b.metric());
-        self.pending = metrics.flat_map(|slowest| slowest.iter().take(most).cloned()).collect();
+        self.pending =
+            metrics.flat_map(|slowest| slowest.iter().take(max_count).cloned()).collect();
     }
 
     pub(crate) fn take_pending(&mut self) -> Vec<SlowOperation> {
         std::mem::take(&mut self.pending)
     }
 
-    /// Drops the oldest operations while `is_spare` returns `true` for their row's time and the
+    /// Drops the oldest operations while `should_drop` returns `true` for their row's time and the
     /// bytes in use.
-    pub(crate) fn drop_while(&mut self, is_spare: impl Fn(i64, usize) -> bool) {
+    pub(crate) fn drop_while(&mut self, should_drop: impl Fn(i64, usize) -> bool) {
         while let Some((time, operation)) = self.kept.front()
-            && is_spare(*time, self.bytes)
+            && should_drop(*time, self.bytes)
         {
             self.bytes -= bytes_of(operation);
             self.kept.pop_front();
@@ -78,9 +79,10 @@ impl Store {
     /// Adds the operations of a snapshot to the next row of each tier.
     pub(crate) fn offer_slowest(&mut self, operations: &[SlowOperation]) {
         let ahead = self.axis.last().zip(self.axis.now()).map_or(0, |(last, now)| last - now);
-        for (at, tier) in self.tiers.iter_mut().enumerate().filter(|_| !operations.is_empty()) {
-            let most = if at == 0 { SLOWEST_OPERATIONS } else { COARSE_SLOWEST_OPERATIONS };
-            tier.slowest.offer(operations.iter().map(|it| shifted(it, ahead)), most);
+        for (index, tier) in self.tiers.iter_mut().enumerate().filter(|_| !operations.is_empty()) {
+            let max_count = if index == 0 { SLOWEST_OPERATIONS } else { COARSE_SLOWEST_OPERATIONS };
+            tier.slowest
+                .offer(operations.iter().map(|operation| shifted(operation, ahead)), max_count);
         }
     }
 
@@ -101,15 +103,16 @@ impl Store {
         let kept = self.tiers.iter().flat_map(|tier| &tier.slowest.kept);
         let overlapping = kept.filter_map(|(_, operation)| {
             let start = millis(operation.start());
-            let by = self.axis.to_reader_time(start) - start;
-            let start = operation.start().saturating_sub(duration_from_millis(-by));
+            let shift_ms = self.axis.to_reader_time(start) - start;
+            let start = operation.start().saturating_sub(duration_from_millis(-shift_ms));
             let overlaps = start <= to && start.saturating_add(operation.duration()) >= from;
-            overlaps.then(|| shifted(operation, by))
+            overlaps.then(|| shifted(operation, shift_ms))
         });
         let mut all: Vec<_> = overlapping.collect();
-        all.sort_by_cached_key(|it| {
-            let SlowOperationParts { metric, labels, id, start, .. } = SlowOperationParts::of(it);
-            (Reverse(it.duration()), *start, *id, metric.name.clone(), labels.clone())
+        all.sort_by_cached_key(|operation| {
+            let SlowOperationParts { metric, labels, id, start, .. } =
+                SlowOperationParts::of(operation);
+            (Reverse(operation.duration()), *start, *id, metric.name.clone(), labels.clone())
         });
         // Several tiers can have the same operation.
         all.dedup();

@@ -6,7 +6,7 @@
 //!
 //! - A series that does not change is *idle*. Nothing is stored for it, because its missing rows
 //!   repeat its last value.
-//! - A number that changes gets a *slot*. The last [`HISTORY_STAGED_ROWS`] rows of all slots are
+//! - A scalar that changes gets a *slot*. The last [`HISTORY_STAGED_ROWS`] rows of all slots are
 //!   kept side by side, and with each row a part of the slots is flushed to the columns. A slot
 //!   whose value did not change since its last flush is released.
 //! - The histograms of a coarser tier's last row are *held*, and compared with their previous rows
@@ -66,7 +66,7 @@ pub(crate) struct Staged {
 }
 
 impl Staged {
-    /// Makes room for IDs below `series`.
+    /// Grows the table of states to `series` entries.
     pub(crate) fn grow(&mut self, series: usize) {
         self.states.reserve_exact(series - self.states.len());
         self.states.resize(series, STOPPED);
@@ -201,14 +201,14 @@ impl Staged {
 
     /// The value of a histogram in the last row, if it is held.
     pub(crate) fn held(&self, id: u32) -> Option<&Arc<HistogramSnapshot>> {
-        let State::Slot(at) = self.state(id) else { return None };
-        self.held.get(at)?.as_ref().filter(|held| held.0 == id).map(|held| &held.1)
+        let State::Slot(index) = self.state(id) else { return None };
+        self.held.get(index)?.as_ref().filter(|held| held.0 == id).map(|held| &held.1)
     }
 
     /// Like [`Staged::held`], but makes the series idle.
     pub(crate) fn take_held(&mut self, id: u32) -> Option<Arc<HistogramSnapshot>> {
-        let State::Slot(at) = self.state(id) else { return None };
-        let (_, histogram) = self.held.get_mut(at)?.take_if(|held| held.0 == id)?;
+        let State::Slot(index) = self.state(id) else { return None };
+        let (_, histogram) = self.held.get_mut(index)?.take_if(|held| held.0 == id)?;
         self.states[id as usize] = self.idle();
         self.held_bytes -= histogram_bytes(&histogram);
         Some(histogram)
@@ -243,7 +243,7 @@ impl Staged {
 pub(crate) struct IdSet(Vec<u64>);
 
 impl IdSet {
-    /// Makes room for IDs below `series`.
+    /// Grows the set to hold all IDs below `series`.
     pub(crate) fn grow(&mut self, series: usize) {
         self.0.resize(series.div_ceil(64), 0);
     }

@@ -96,9 +96,9 @@ pub(crate) struct RowPosition {
 #[derive(Clone, Debug)]
 pub(crate) struct Span {
     pub(crate) block: u32,
-    /// The index of the first one in the block.
+    /// The index of the first row in the block.
     pub(crate) index: u16,
-    /// Their numbers in the tier.
+    /// The numbers of the rows in the tier.
     pub(crate) rows: Range<u64>,
 }
 
@@ -174,8 +174,9 @@ impl Tier {
         if rows.is_empty() {
             return None;
         }
-        let at = self.blocks.partition_point(|one| one.start + one.rows as u64 <= rows.start);
-        self.span_in(self.first_block + at as u32, rows)
+        let index =
+            self.blocks.partition_point(|closed| closed.start + closed.rows as u64 <= rows.start);
+        self.span_in(self.first_block + index as u32, rows)
     }
 
     /// Returns `true` if the open block should be closed, given the store's memory limit.
@@ -188,15 +189,16 @@ impl Tier {
     /// block.
     pub(crate) fn rows_of(&self, block: u32) -> usize {
         let closed =
-            block.checked_sub(self.first_block).and_then(|at| self.blocks.get(at as usize));
+            block.checked_sub(self.first_block).and_then(|index| self.blocks.get(index as usize));
         closed.map_or(HISTORY_BLOCK_ROWS, |closed| closed.rows)
     }
 
     /// The first block that has a row at or after `time`, and the time of its first row.
     pub(crate) fn block_from(&self, time: i64) -> (u32, Option<i64>) {
-        let at = self.blocks.partition_point(|closed| closed.last < time);
-        let first = self.blocks.get(at).map(|closed| closed.first).or(self.open.first().copied());
-        (self.first_block + at as u32, first)
+        let index = self.blocks.partition_point(|closed| closed.last < time);
+        let first =
+            self.blocks.get(index).map(|closed| closed.first).or(self.open.first().copied());
+        (self.first_block + index as u32, first)
     }
 
     /// Closes the open block, and returns its number.
@@ -210,7 +212,7 @@ impl Tier {
         number
     }
 
-    /// The last row of the oldest closed block.
+    /// The time of the last row of the oldest closed block.
     pub(crate) fn first_closed(&self) -> Option<i64> {
         self.blocks.front().map(|closed| closed.last)
     }
@@ -257,19 +259,19 @@ impl Tier {
     /// The time of the first row that is not before `time`.
     pub(crate) fn row_from(&self, time: i64) -> Option<i64> {
         let from = |times: &[i64]| times.get(times.partition_point(|&row| row < time)).copied();
-        let at = self.blocks.partition_point(|closed| closed.last < time);
-        self.blocks.get(at).map_or_else(|| from(&self.open), |closed| from(&closed.times()))
+        let index = self.blocks.partition_point(|closed| closed.last < time);
+        self.blocks.get(index).map_or_else(|| from(&self.open), |closed| from(&closed.times()))
     }
 
     /// The first row from `time` on that both tiers have.
     pub(crate) fn first_in_common(&self, coarser: &Tier, time: i64) -> Option<i64> {
         let mut row = coarser.row_from(time)?;
         loop {
-            let mine = self.row_from(row)?;
-            if mine == row {
+            let own_row = self.row_from(row)?;
+            if own_row == row {
                 return Some(row);
             }
-            row = coarser.row_from(mine)?;
+            row = coarser.row_from(own_row)?;
         }
     }
 
@@ -292,13 +294,13 @@ impl Tier {
             }
             let times: Arc<[i64]> =
                 block.map_or_else(|| self.open.as_slice().into(), ClosedBlock::times);
-            let behind = times.partition_point(|&time| time <= after);
-            let lo = behind.saturating_sub(usize::from(before));
+            let earlier_rows = times.partition_point(|&time| time <= after);
+            let lo = earlier_rows.saturating_sub(usize::from(before));
             let hi = times.partition_point(|&time| time <= to);
             if lo < hi {
                 parts.push(Part { tier, block: self.first_block + index as u32, times, lo, hi });
             }
-            if behind > 0 {
+            if earlier_rows > 0 {
                 break;
             }
         }

@@ -229,7 +229,7 @@ impl Track {
             };
             track.head.push_histogram((row.block, row.index), (gain, stagger), origin, base);
             // In the finest tier all blocks begin with one snapshot, so each histogram packs its
-            // base at another row.
+            // base at a different row.
             if track.is_coarse || usize::from(row.index) > stagger % HISTORY_COMPACTION_ROWS {
                 track.head.compact();
             }
@@ -266,19 +266,19 @@ impl Track {
                 gain.clear()
             }
             (Origin::Continues, Some(last_histogram)) => {
-                let is_precomputed = precomputed.is_some_and(|(precomputed, at)| {
-                    precomputed.copy_into(at, last_histogram, gain)
+                let is_precomputed = precomputed.is_some_and(|(precomputed, index)| {
+                    precomputed.copy_into(index, last_histogram, gain)
                 });
-                let has_risen = is_precomputed || gain.set(now, last_histogram);
+                let is_monotonic = is_precomputed || gain.set(now, last_histogram);
                 match now.explicit().zip(last_histogram.explicit()) {
-                    None if has_risen => {}
+                    None if is_monotonic => {}
                     None => return Origin::New,
                     Some((all, before)) if !explicit::complete(gain, all, before) => {
                         *gain = explicit::whole(now);
                         return Origin::New;
                     }
-                    Some(_) if has_risen => {}
-                    // Only the detail was lost. That is no reset, but a gain cannot express it.
+                    Some(_) if is_monotonic => {}
+                    // Only the detail was lost. That is not a reset, but a gain cannot express it.
                     Some(_) => {
                         gain.clear();
                         return Origin::Unknown;

@@ -49,9 +49,14 @@ impl PendingRows<'_> {
 }
 
 impl Series {
-    /// The column of a block in `tier`, whose index is `at`. It lacks the row of a held histogram.
-    pub(crate) fn view<'a>(&'a self, at: usize, block: u32, tier: &'a Tier) -> Option<View<'a>> {
-        let track = &self.tracks[at];
+    /// The column of a block in `tier`, whose index is `tier_index`. It lacks the row of a held histogram.
+    pub(crate) fn view<'a>(
+        &'a self,
+        tier_index: usize,
+        block: u32,
+        tier: &'a Tier,
+    ) -> Option<View<'a>> {
+        let track = &self.tracks[tier_index];
         if let Some(chunk) = track.closed(block) {
             return Some(View::Closed(chunk));
         }

@@ -81,7 +81,11 @@ impl<M: FloatMetric> fmt::Debug for FloatFamily<M> {
 impl<M: FloatMetric> FloatFamily<M> {
     /// `members` must have the same kind as `M`.
     pub(super) fn new(members: Arc<Members>) -> Self {
-        FloatFamily { bounds: Bounds::for_definition(members.definition()), members, metric: PhantomData }
+        FloatFamily {
+            bounds: Bounds::for_definition(members.definition()),
+            members,
+            metric: PhantomData,
+        }
     }
 
     /// Returns a handle to the series with the label values `values`, and creates it if necessary.

@@ -177,7 +177,8 @@ impl HeldSlot {
     /// Converts this slot to a handle, or returns `None` if it is not a float histogram.
     pub fn into_float_histogram(self) -> Option<FloatHistogram> {
         let definition = self.definition();
-        let bounds = (definition.kind == Kind::FloatHistogram).then(|| Bounds::for_definition(definition))?;
+        let bounds = (definition.kind == Kind::FloatHistogram)
+            .then(|| Bounds::for_definition(definition))?;
         Some(FloatHistogram::new(self, bounds))
     }
 }

@@ -35,7 +35,8 @@ pub(crate) fn layout_of(
         }
         let log = tables.edits.restart(next.id, last.len()).filter(|(id, _)| *id == last.id);
         drop(tables);
-        if let Some(next) = log.and_then(|(_, edits)| apply_edits(last, next, &edits, constant, since))
+        if let Some(next) =
+            log.and_then(|(_, edits)| apply_edits(last, next, &edits, constant, since))
         {
             return Arc::new(next);
         }
@@ -113,7 +114,9 @@ impl<'a> Reader<'a> {
 
     fn finish(self, constant: &Labels, previous: &Layout) -> Layout {
         let (mut layout, mut constants) = (self.layout, Constants::new(constant));
-        for (definition, mut series) in self.families.into_iter().filter(|family| !family.1.is_empty()) {
+        for (definition, mut series) in
+            self.families.into_iter().filter(|family| !family.1.is_empty())
+        {
             if constants.can_collide(series.iter().map(|entry| &entry.labels)) {
                 // The order decides which of two series gets the constant labels.
                 series = sorted(series);
@@ -124,8 +127,10 @@ impl<'a> Reader<'a> {
             }
             let mut series = sorted(series);
             let previous = &previous.families;
-            if let Ok(at) = previous.binary_search_by(|f| f.definition.name.cmp(&definition.name)) {
-                keep_creation_times(&mut series, &previous[at].series);
+            if let Ok(index) =
+                previous.binary_search_by(|family| family.definition.name.cmp(&definition.name))
+            {
+                keep_creation_times(&mut series, &previous[index].series);
             }
             for entry in series.iter_mut() {
                 entry.value = layout.take_index(definition.kind);
@@ -166,7 +171,8 @@ fn keep_creation_times(series: &mut [SeriesLayout], previous: &SeriesList) {
     let (mut previous, mut unmatched) = (previous.iter().peekable(), HashMap::new());
     for entry in series.iter_mut() {
         let identity = entry.identity();
-        while let Some(old) = previous.next_if(|k| k.identity() == identity || k.labels <= entry.labels)
+        while let Some(old) =
+            previous.next_if(|old| old.identity() == identity || old.labels <= entry.labels)
         {
             if old.identity() == identity {
                 entry.created_ns = entry.created_ns.min(old.created_ns);

@@ -84,7 +84,7 @@ impl Updater<'_> {
         let Some((family, FamilyLayout { definition, series, .. })) = edits.old else { return };
         for edit in &edits.removed {
             let labels = self.constants.extend(&edit.labels);
-            let found = series.binary_search_by(|one| one.labels.cmp(&labels)).ok();
+            let found = series.binary_search_by(|entry| entry.labels.cmp(&labels)).ok();
             edits
                 .removed_indices
                 .extend(found.filter(|&at| series[at].registration_id == edit.registration_id));
@@ -109,7 +109,7 @@ impl Updater<'_> {
         let mut added = Vec::with_capacity(edits.len());
         for edit in edits.values() {
             let labels = self.constants.extend(&edit.labels);
-            let at = match series.binary_search_by(|one| one.labels.cmp(&labels)) {
+            let at = match series.binary_search_by(|entry| entry.labels.cmp(&labels)) {
                 Ok(at) if series[at].registration_id == edit.registration_id => continue,
                 Ok(at) => removed_indices.binary_search(&at).ok().map(|_| at)?,
                 Err(at) => at,
@@ -119,7 +119,8 @@ impl Updater<'_> {
             }
             let source = edit.source.clone()?;
             let mut new = SeriesLayout::new(labels, source, edit.registration_id, self.created);
-            if removed_indices.binary_search(&at).is_ok() && series[at].identity() == new.identity() {
+            if removed_indices.binary_search(&at).is_ok() && series[at].identity() == new.identity()
+            {
                 new.created_ns = series[at].created_ns;
             }
             added.push((at, new));
@@ -131,9 +132,9 @@ impl Updater<'_> {
         let Some(definition) = definition else { return Some(()) };
 
         let family = self.layout.families.len();
-        for (earlier, (at, one)) in added.iter_mut().enumerate() {
-            one.value = self.layout.take_index(definition.kind);
-            let at = *at + earlier - removed_indices.partition_point(|removed_indices| removed_indices < at);
+        for (earlier, (at, entry)) in added.iter_mut().enumerate() {
+            entry.value = self.layout.take_index(definition.kind);
+            let at = *at + earlier - removed_indices.partition_point(|removed| removed < at);
             self.changes.added.push(Position { family, at });
         }
         self.layout.push_family(definition.clone(), series.edited(removed_indices, added));

@@ -222,7 +222,8 @@ mod tests {
     fn keys_distinguish_values_that_collide_when_joined_or_padded() {
         let lists: [&[&str]; 7] =
             [&["ab", "c"], &["a", "bc"], &["a", ""], &["a"], &["a\0"], &[""], &[]];
-        for (stored, requested) in lists.iter().flat_map(|first| lists.map(|other| (*first, other))) {
+        for (stored, requested) in lists.iter().flat_map(|first| lists.map(|other| (*first, other)))
+        {
             assert_eq!(is_key(&key_of(&packed(stored)), &packed(requested)), stored == requested);
         }
         assert!(!is_key(&key_of(&[Packed::number(0)]), &packed(&[""])));

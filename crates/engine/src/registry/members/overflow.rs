@@ -22,9 +22,11 @@ impl Members {
     }
 
     /// Exports the overflow series if [`Members::overflow`] has handed it out.
-pub(crate) fn settle(&self) {
+    pub(crate) fn settle(&self) {
         // Relaxed: as above.
-        if self.is_export_pending.load(Ordering::Relaxed) && self.is_export_pending.swap(false, Ordering::Relaxed) {
+        if self.is_export_pending.load(Ordering::Relaxed)
+            && self.is_export_pending.swap(false, Ordering::Relaxed)
+        {
             self.export_overflow();
         }
     }
@@ -68,7 +70,11 @@ pub(crate) fn settle(&self) {
             return;
         };
         let entries = self.lock();
-        for entry in entries.all.iter().filter(|entry| entry.joined_after_overflow && filter.contains(entry.member.hash)) {
+        for entry in entries
+            .all
+            .iter()
+            .filter(|entry| entry.joined_after_overflow && filter.contains(entry.member.hash))
+        {
             let slot = entry.bound.slot();
             let deficit = level(cutter, slot).saturating_neg().min(level(cutter, overflow));
             if deficit > 0 {

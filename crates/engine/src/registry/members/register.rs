@@ -73,7 +73,8 @@ impl Members {
         keys: &[&str],
         options: Options,
     ) -> Result<Arc<Members>, Error> {
-        let labelled = if constant.is_empty() { home_scope.clone() } else { home_scope.scope(constant)? };
+        let labelled =
+            if constant.is_empty() { home_scope.clone() } else { home_scope.scope(constant)? };
         match Self::try_register(home_scope, &labelled, definition, keys, options) {
             Err(Error::TooMany { .. }) if reclaim(DEFAULT_CUT_TIMEOUT) => {
                 Self::try_register(home_scope, &labelled, definition, keys, options)
@@ -161,8 +162,13 @@ impl Members {
         };
         // The family was rejected. Its updates go to one sink, which is exported with the reason.
         let bound = registry.reject(definition, 1, error);
-        let mut members =
-            Members::new(registry.new_scope(), registry.scope.clone(), to_owned_keys(keys), options, bound);
+        let mut members = Members::new(
+            registry.new_scope(),
+            registry.scope.clone(),
+            to_owned_keys(keys),
+            options,
+            bound,
+        );
         members.refused = true;
         Arc::new(members)
     }

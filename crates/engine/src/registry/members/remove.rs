@@ -49,7 +49,8 @@ impl Members {
         let Some(registry) = self.home_scope.registry() else { return };
         registry.unregister(|tables, removed| {
             self.end(tables, removed);
-            let leave = |contents: &mut Contents| contents.families.retain(|family| !family.has_ended());
+            let leave =
+                |contents: &mut Contents| contents.families.retain(|family| !family.has_ended());
             removed.scopes.extend(tables.scopes.leave(&self.home_scope.labels, leave));
         });
     }

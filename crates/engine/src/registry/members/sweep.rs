@@ -71,7 +71,8 @@ impl Members {
                 }
             }
             if end == 0 && pending_removals != NONE && entries.sweep_requests == sweep_requests {
-                self.pending_removals.store(if all_held { releases } else { SOME }, Ordering::Relaxed);
+                self.pending_removals
+                    .store(if all_held { releases } else { SOME }, Ordering::Relaxed);
             }
             drop(entries);
             if !due.is_empty() {

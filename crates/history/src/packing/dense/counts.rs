@@ -36,17 +36,17 @@ const fn middle(class: usize) -> f64 {
 
 /// Computes `exp(-x)`. It is evaluated at compile time, so the result is the same on every machine.
 const fn exp_neg(x: f64) -> f64 {
-    let (mut sum, mut term, mut at) = (1.0, 1.0, 1);
-    while at < 60 {
-        term = term * x / at as f64;
+    let (mut sum, mut term, mut index) = (1.0, 1.0, 1);
+    while index < 60 {
+        term = term * x / index as f64;
         sum += term;
-        at += 1;
+        index += 1;
     }
     1.0 / sum
 }
 
-const fn probability(of: f64, learned: u32) -> Probability {
-    Probability::of((of * 65_536.0) as u32, learned)
+const fn probability(fraction: f64, observations: u32) -> Probability {
+    Probability::of((fraction * 65_536.0) as u32, observations)
 }
 
 /// The number of phases. A row that takes a fraction of a bucket's remaining values follows a
@@ -55,7 +55,7 @@ const fn probability(of: f64, learned: u32) -> Probability {
 pub(crate) const PHASES: usize = 3;
 /// An extra phase for buckets that have always been empty. It starts from Poisson probabilities and
 /// adapts separately.
-pub(crate) const NEVER: usize = PHASES;
+pub(crate) const ALWAYS_EMPTY: usize = PHASES;
 /// The typical fraction `p` of each phase, and `-ln(1 - p)`.
 const PARTS: [(f64, f64); PHASES + 1] =
     [(0.0, 0.0), (0.2, 0.223_144), (0.5, std::f64::consts::LN_2), (0.0, 0.0)];
@@ -72,10 +72,11 @@ pub(crate) fn phase(wanted: u64, rest: u64) -> usize {
 /// For each phase, class and `n`, the probability that a count of at least `n` exceeds `n`.
 const SMALL_PROBABILITIES: [[[Probability; UNARY_COUNTS]; SMALL]; PHASES + 1] = {
     let mut all = [[[Probability::EVEN; UNARY_COUNTS]; SMALL]; PHASES + 1];
-    let mut at = 0;
-    while at < all.len() * SMALL {
-        all[at / SMALL][at % SMALL] = probabilities_of(middle(at % SMALL), PARTS[at / SMALL]);
-        at += 1;
+    let mut index = 0;
+    while index < all.len() * SMALL {
+        all[index / SMALL][index % SMALL] =
+            probabilities_of(middle(index % SMALL), PARTS[index / SMALL]);
+        index += 1;
     }
     all
 };
@@ -88,17 +89,17 @@ const fn probabilities_of(
     let mut all = [Probability::EVEN; UNARY_COUNTS];
     let poisson = part == 0.0;
     let each = exp_neg(if poisson { expected } else { expected / part * neg_log });
-    let (mut at, mut each, mut rest) = (0, each, 1.0);
-    while at < UNARY_COUNTS {
+    let (mut index, mut each, mut rest) = (0, each, 1.0);
+    while index < UNARY_COUNTS {
         let more = 1.0 - each / rest;
-        all[at] = probability(if more > 0.0 { more } else { 0.0 }, 12);
+        all[index] = probability(if more > 0.0 { more } else { 0.0 }, 12);
         rest = if rest - each > 1e-9 { rest - each } else { 1e-9 };
-        let last = at as f64;
-        at += 1;
+        let last = index as f64;
+        index += 1;
         each = if poisson {
-            each * expected / at as f64
+            each * expected / index as f64
         } else if expected / part > last {
-            each * (expected / part - last) / at as f64 * part / (1.0 - part)
+            each * (expected / part - last) / index as f64 * part / (1.0 - part)
         } else {
             0.0
         };
@@ -107,32 +108,33 @@ const fn probabilities_of(
 }
 
 /// The expected count, in units of 2⁻¹⁶, from which a stretch is coded without an emptiness flag.
-pub(crate) const CROWDED: u64 = 2 << 16;
-/// The number of classes in [`FIRSTS`].
+pub(crate) const MIN_UNFLAGGED_COUNT: u64 = 2 << 16;
+/// The number of classes in [`FIRST_NON_EMPTY`].
 pub(crate) const RATIOS: usize = 40;
 
 /// For each phase and class, the probability that a stretch is not empty.
-pub(crate) const ANY: [[Probability; class(CROWDED) + 1]; PHASES] = {
-    let mut all = [[Probability::EVEN; class(CROWDED) + 1]; PHASES];
-    let mut at = 0;
-    while at < PHASES * all[0].len() {
-        let class = at % all[0].len();
-        all[at / all[0].len()][class] =
-            probabilities_of(middle(class), PARTS[at / all[0].len()])[0];
-        at += 1;
+pub(crate) const NON_EMPTY: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES] = {
+    let mut all = [[Probability::EVEN; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES];
+    let mut index = 0;
+    while index < PHASES * all[0].len() {
+        let class = index % all[0].len();
+        all[index / all[0].len()][class] =
+            probabilities_of(middle(class), PARTS[index / all[0].len()])[0];
+        index += 1;
     }
     all
 };
 
 /// The probability that a bucket is the first non-empty one of its stretch, by the difference
 /// between its class and that of the rest of the stretch.
-pub(crate) const FIRSTS: [[Probability; RATIOS]; 4] = {
+pub(crate) const FIRST_NON_EMPTY: [[Probability; RATIOS]; 4] = {
     let mut all = [[Probability::EVEN; RATIOS]; 4];
-    let mut at = 0;
-    while at < 4 * RATIOS {
-        let ratio = middle(0) / middle(at % RATIOS);
-        all[at / RATIOS][at % RATIOS] = probability(if ratio < 0.98 { ratio } else { 0.98 }, 4);
-        at += 1;
+    let mut index = 0;
+    while index < 4 * RATIOS {
+        let ratio = middle(0) / middle(index % RATIOS);
+        all[index / RATIOS][index % RATIOS] =
+            probability(if ratio < 0.98 { ratio } else { 0.98 }, 4);
+        index += 1;
     }
     all
 };
@@ -157,7 +159,7 @@ impl Counts {
     }
 
     /// Codes a count in `least..=most`. `expected` is in units of 2⁻¹⁶, and `phase` may be
-    /// [`NEVER`].
+    /// [`ALWAYS_EMPTY`].
     pub(crate) fn code(
         &mut self,
         coder: &mut impl Coder,
@@ -169,25 +171,25 @@ impl Counts {
         let class = class(expected);
         if class >= SMALL {
             let predicted = (expected >> 16) as i64;
-            let off = zigzag((count as i64).wrapping_sub(predicted));
+            let offset = zigzag((count as i64).wrapping_sub(predicted));
             let probabilities = &mut self.large[phase][(class - SMALL).min(LARGE - 1)];
-            let length = length(coder, probabilities, off);
-            let off = mantissa(coder, &mut self.heads[length as usize], length, off);
-            let count = predicted.wrapping_add(unzigzag(off)).max(0) as u64;
+            let length = length(coder, probabilities, offset);
+            let offset = mantissa(coder, &mut self.heads[length as usize], length, offset);
+            let count = predicted.wrapping_add(unzigzag(offset)).max(0) as u64;
             return count.clamp(least, most);
         }
         let decided = (UNARY_COUNTS as u64).min(most);
         let probabilities = &mut self.small[phase][class];
-        for at in least..decided {
-            if !coder.bit(&mut probabilities[at as usize], count > at) {
-                return at;
+        for index in least..decided {
+            if !coder.bit(&mut probabilities[index as usize], count > index) {
+                return index;
             }
         }
-        let known = least.max(decided);
-        if known == most {
+        let lower_bound = least.max(decided);
+        if lower_bound == most {
             return most;
         }
-        let more = self.escaped.code(coder, count.wrapping_sub(known));
-        known.saturating_add(more).min(most)
+        let more = self.escaped.code(coder, count.wrapping_sub(lower_bound));
+        lower_bound.saturating_add(more).min(most)
     }
 }

@@ -1,8 +1,12 @@
 //! Predicts the distribution of a segment's values over the buckets from earlier values.
 
-use crate::packing::dense::counts::{ANY, CROWDED, Counts, FIRSTS, NEVER, RATIOS, class};
+use crate::packing::dense::counts::{
+    ALWAYS_EMPTY, Counts, FIRST_NON_EMPTY, MIN_UNFLAGGED_COUNT, NON_EMPTY, RATIOS, class,
+};
 use crate::packing::dense::range::{Coder, Probability};
-use crate::packing::dense::{Head, MAX_BLOCK_VALUES, STRETCH, Share, Stretches, Sums, segment};
+use crate::packing::dense::{
+    Head, MAX_BLOCK_VALUES, STRETCH, Share, Stretches, Sums, rows_per_segment,
+};
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
@@ -23,7 +27,7 @@ pub(super) struct Model {
     stretches: Stretches,
     /// The observed weight of each bucket, followed by the predicted weights per bucket, per
     /// stretch and in total.
-    seen: Vec<u64>,
+    observed: Vec<u64>,
     weights: Vec<u32>,
     stretch_weights: Vec<u32>,
     weight: u64,
@@ -34,7 +38,7 @@ pub(super) struct Model {
     /// The number of values in the previous segment, in units of 2⁻¹⁶.
     mean: u64,
     counts: Counts,
-    any: [Probability; class(CROWDED) + 1],
+    any: [Probability; class(MIN_UNFLAGGED_COUNT) + 1],
     firsts: [[Probability; RATIOS]; 4],
     sums: Sums,
 }
@@ -42,34 +46,36 @@ pub(super) struct Model {
 impl Model {
     pub(super) fn new(precision: Precision, head: Head, base: Option<&Gain>) -> Model {
         let Head { values, stretches } = head;
-        let mean = (values << 16) / u64::from(HISTORY_BLOCK_ROWS as u32 / segment(values));
-        let mut seen = vec![0; stretches.0.len() * STRETCH];
-        stretches.places(base.map_or(&[], |base| &base.buckets), |at, count| seen[at] = count);
-        let before: u64 = seen.iter().sum();
+        let mean = (values << 16) / u64::from(HISTORY_BLOCK_ROWS as u32 / rows_per_segment(values));
+        let mut observed = vec![0; stretches.0.len() * STRETCH];
+        stretches.for_each_bucket(base.map_or(&[], |base| &base.buckets), |bucket, count| {
+            observed[bucket] = count
+        });
+        let before: u64 = observed.iter().sum();
         let most = MAX_BASE_WEIGHT.saturating_mul(values).clamp(1, 1 << 38);
-        let by = if before > most { (most << 20) / before } else { 1 << 20 };
+        let scale = if before > most { (most << 20) / before } else { 1 << 20 };
         let scaled =
-            |count: u64| ((u128::from(count) * u128::from(by * VALUE_WEIGHT)) >> 20) as u64;
-        for count in &mut seen {
+            |count: u64| ((u128::from(count) * u128::from(scale * VALUE_WEIGHT)) >> 20) as u64;
+        for count in &mut observed {
             *count = scaled(*count);
         }
         let mut model = Model {
             precision,
-            weights: vec![0; seen.len()],
+            weights: vec![0; observed.len()],
             stretch_weights: vec![0; stretches.0.len()],
-            cells: vec![0; seen.len()],
+            cells: vec![0; observed.len()],
             filled: vec![false; stretches.0.len()],
             stretches,
-            seen,
+            observed,
             weight: 0,
             totals: Counts::new(),
             mean,
             counts: Counts::new(),
-            any: ANY[0],
-            firsts: FIRSTS,
+            any: NON_EMPTY[0],
+            firsts: FIRST_NON_EMPTY,
             sums: Sums::new(),
         };
-        model.weigh();
+        model.update_weights();
         model
     }
 
@@ -77,36 +83,38 @@ impl Model {
     pub(super) fn heap(&self) -> usize {
         let weights = self.weights.capacity() + self.stretch_weights.capacity();
         self.stretches.heap()
-            + 8 * (self.cells.capacity() + self.seen.capacity())
+            + 8 * (self.cells.capacity() + self.observed.capacity())
             + 4 * weights
             + self.filled.capacity()
     }
 
     /// Recomputes each bucket's predicted weight from its own and its neighbours' observations.
-    fn weigh(&mut self) {
-        let seen = &self.seen;
-        let mut near: u64 = seen.iter().take(NEIGHBOUR_RADIUS).sum();
-        let (mut total, many) = (0u64, seen.len());
-        let guesses = (0..many).map(|at| {
-            near += seen.get(at + NEIGHBOUR_RADIUS).copied().unwrap_or(0);
-            near -= at.checked_sub(NEIGHBOUR_RADIUS + 1).map_or(0, |gone| seen[gone]);
-            let around = near / (2 * NEIGHBOUR_RADIUS as u64 + 1) + 1;
-            let own = seen[at];
+    fn update_weights(&mut self) {
+        let observed = &self.observed;
+        let mut window_sum: u64 = observed.iter().take(NEIGHBOUR_RADIUS).sum();
+        let (mut total, bucket_count) = (0u64, observed.len());
+        let estimates = (0..bucket_count).map(|bucket| {
+            window_sum += observed.get(bucket + NEIGHBOUR_RADIUS).copied().unwrap_or(0);
+            window_sum -=
+                bucket.checked_sub(NEIGHBOUR_RADIUS + 1).map_or(0, |outside| observed[outside]);
+            let neighbour_mean = window_sum / (2 * NEIGHBOUR_RADIUS as u64 + 1) + 1;
+            let own = observed[bucket];
             let strength = NEIGHBOUR_WEIGHT * VALUE_WEIGHT;
             // A bucket with few observations is predicted mostly from its neighbours.
-            if around.max(own) < 1 << 28 {
-                return around * (strength + own) * 64 / (strength + around) + 1;
+            if neighbour_mean.max(own) < 1 << 28 {
+                return neighbour_mean * (strength + own) * 64 / (strength + neighbour_mean) + 1;
             }
-            let (around, own) = (u128::from(around), u128::from(own));
-            (around * (u128::from(strength) + own) * 64 / (u128::from(strength) + around)) as u64
+            let (neighbour_mean, own) = (u128::from(neighbour_mean), u128::from(own));
+            (neighbour_mean * (u128::from(strength) + own) * 64
+                / (u128::from(strength) + neighbour_mean)) as u64
                 + 1
         });
-        let guesses: Vec<u64> =
-            guesses.inspect(|guess| total = total.saturating_add(*guess)).collect();
+        let estimates: Vec<u64> =
+            estimates.inspect(|estimate| total = total.saturating_add(*estimate)).collect();
         // Normalize the weights to a total of about 2²⁴.
-        let by = (1u128 << 64) / u128::from(total.max(1));
-        for (weight, guess) in self.weights.iter_mut().zip(guesses) {
-            *weight = ((u128::from(guess) * by) >> 40).clamp(1, 1 << 24) as u32;
+        let scale = (1u128 << 64) / u128::from(total.max(1));
+        for (weight, estimate) in self.weights.iter_mut().zip(estimates) {
+            *weight = ((u128::from(estimate) * scale) >> 40).clamp(1, 1 << 24) as u32;
         }
         for (sum, weights) in self.stretch_weights.iter_mut().zip(self.weights.chunks(STRETCH)) {
             *sum = weights.iter().sum();
@@ -117,8 +125,8 @@ impl Model {
     /// Codes the counts and the sum of a segment's gain.
     pub(super) fn code(&mut self, coder: &mut impl Coder, gain: &mut Gain) {
         let mut total = 0;
-        self.stretches.places(&gain.buckets, |at, count| {
-            (self.cells[at], self.filled[at / STRETCH]) = (count, true);
+        self.stretches.for_each_bucket(&gain.buckets, |bucket, count| {
+            (self.cells[bucket], self.filled[bucket / STRETCH]) = (count, true);
             total += count;
         });
         let most = if self.cells.is_empty() { 0 } else { MAX_BLOCK_VALUES };
@@ -127,22 +135,23 @@ impl Model {
         self.code_cells(coder, total);
         self.gather(&mut gain.buckets);
         self.sums.code(coder, self.precision, total, gain);
-        self.weigh();
+        self.update_weights();
     }
 
     /// Moves the segment's counts to `buckets`, and adds them to the observations.
     fn gather(&mut self, buckets: &mut Vec<(u32, u64)>) {
         buckets.clear();
-        for (at, filled) in self.filled.iter_mut().enumerate() {
+        for (stretch, filled) in self.filled.iter_mut().enumerate() {
             if !std::mem::take(filled) {
                 continue;
             }
-            let (cells, seen) = (&mut self.cells[at * STRETCH..], &mut self.seen[at * STRETCH..]);
-            let first = self.stretches.first_ordinal(at);
+            let (cells, observed) =
+                (&mut self.cells[stretch * STRETCH..], &mut self.observed[stretch * STRETCH..]);
+            let first = self.stretches.first_ordinal(stretch);
             for (index, ordinal) in (0..STRETCH).zip(first..) {
                 let count = std::mem::take(&mut cells[index]);
                 if count > 0 {
-                    seen[index] = seen[index].saturating_add(count * VALUE_WEIGHT);
+                    observed[index] = observed[index].saturating_add(count * VALUE_WEIGHT);
                     buckets.push((ordinal, count));
                 }
             }
@@ -153,40 +162,40 @@ impl Model {
         let (mut left, mut rest) = (total, self.weight);
         let last = self.stretches.0.len().saturating_sub(1);
         let cells = self.cells.chunks_exact_mut(STRETCH).zip(self.weights.chunks_exact(STRETCH));
-        for (at, (cells, weights)) in cells.enumerate() {
+        for (stretch, (cells, weights)) in cells.enumerate() {
             if left == 0 {
                 break;
             }
-            let own = u64::from(self.stretch_weights[at]);
+            let own = u64::from(self.stretch_weights[stretch]);
             let mut share = Share::new(left, rest - own / 2);
             let all = share.of(own);
-            let mut none_yet = all < CROWDED;
-            let has_flag = none_yet && at < last;
-            if has_flag && !coder.bit(&mut self.any[class(all)], self.filled[at]) {
+            let mut is_empty_so_far = all < MIN_UNFLAGGED_COUNT;
+            let has_flag = is_empty_so_far && stretch < last;
+            if has_flag && !coder.bit(&mut self.any[class(all)], self.filled[stretch]) {
                 rest -= own;
                 continue;
             }
-            self.filled[at] = true;
-            let (mut within, crowd) = (own, class(all) / 12);
-            let seen = &self.seen[at * STRETCH..][..STRETCH];
+            self.filled[stretch] = true;
+            let (mut within, density_class) = (own, class(all) / 12);
+            let observed = &self.observed[stretch * STRETCH..][..STRETCH];
             for (index, (cell, &weight)) in cells.iter_mut().zip(weights).enumerate() {
                 let predicted = share.of(weight.into());
                 let end = index + 1 == STRETCH;
-                let count = if end && at == last {
+                let count = if end && stretch == last {
                     left
-                } else if none_yet {
+                } else if is_empty_so_far {
                     let ratio = class(share.of(within)).saturating_sub(class(predicted));
-                    let probability = &mut self.firsts[crowd.min(3)][ratio.min(RATIOS - 1)];
+                    let probability = &mut self.firsts[density_class.min(3)][ratio.min(RATIOS - 1)];
                     if end || coder.bit(probability, *cell > 0) {
                         let count = self.counts.code(coder, 0, predicted, (1, left), *cell);
-                        none_yet = false;
+                        is_empty_so_far = false;
                         share = Share::new(left - count.min(left), rest - own / 2);
                         count
                     } else {
                         0
                     }
                 } else {
-                    let phase = if seen[index] == 0 { NEVER } else { 0 };
+                    let phase = if observed[index] == 0 { ALWAYS_EMPTY } else { 0 };
                     self.counts.code(coder, phase, predicted, (0, left), *cell)
                 };
                 *cell = count.min(left);

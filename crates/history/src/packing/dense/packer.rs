@@ -3,8 +3,8 @@
 use crate::packing::dense::range::{Coder, Probability, RangeWriter};
 use crate::packing::dense::segment::Segment;
 use crate::packing::dense::{
-    ALL, Head, MAX_BASE_VALUES, MAX_BLOCK_VALUES, Model, STRETCH, Stretches, code_base, code_rows,
-    segment,
+    FULL_SEGMENT, Head, MAX_BASE_VALUES, MAX_BLOCK_VALUES, Model, STRETCH, Stretches, code_base,
+    code_rows, rows_per_segment,
 };
 use crate::packing::plain;
 use tachometer_engine::Precision;
@@ -15,11 +15,11 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 fn whole(stretches: &Stretches, rows: &[(u32, Gain)]) -> Gain {
     let (mut cells, mut gain) = (vec![0; stretches.0.len() * STRETCH], Gain::default());
     for (_, row) in rows {
-        stretches.places(&row.buckets, |at, count| cells[at] += count);
+        stretches.for_each_bucket(&row.buckets, |index, count| cells[index] += count);
         gain.sum = gain.sum.wrapping_add(row.sum);
     }
-    for (at, cells) in cells.chunks_exact(STRETCH).enumerate() {
-        let counted = cells.iter().zip(stretches.first_ordinal(at)..);
+    for (index, cells) in cells.chunks_exact(STRETCH).enumerate() {
+        let counted = cells.iter().zip(stretches.first_ordinal(index)..);
         let counted = counted.filter(|(count, _)| **count > 0);
         gain.buckets.extend(counted.map(|(&count, ordinal)| (ordinal, count)));
     }
@@ -51,7 +51,11 @@ pub(crate) struct Packer {
 
 impl Packer {
     /// Returns `None` if there are too many values for this encoding.
-    pub(crate) fn new(precision: Precision, base: Option<&Gain>, open: &[u8]) -> Option<Packer> {
+    pub(crate) fn new(
+        precision: Precision,
+        base: Option<&Gain>,
+        plain_rows: &[u8],
+    ) -> Option<Packer> {
         let sum = |gain: &Gain| {
             gain.buckets.iter().try_fold(0u64, |sum, bucket| sum.checked_add(bucket.1))
         };
@@ -59,7 +63,7 @@ impl Packer {
             return None;
         }
         let (mut stretches, mut values) = (Stretches::default(), Some(0u64));
-        plain::rows(open, 0..u32::MAX, |_, gain| {
+        plain::rows(plain_rows, 0..u32::MAX, |_, gain| {
             values = values.zip(sum(gain)).and_then(|(values, more)| values.checked_add(more));
             stretches.add(&gain.buckets);
         });
@@ -71,13 +75,13 @@ impl Packer {
             code_base(&mut coder, precision, &mut base.clone());
         }
         head.code(&mut coder, precision, base);
-        let (segment, stretches) = (segment(head.values), head.stretches.clone());
+        let (segment, stretches) = (rows_per_segment(head.values), head.stretches.clone());
         let model = Model::new(precision, head, base);
         Some(Packer {
             precision,
             coder,
             model,
-            all: ALL,
+            all: FULL_SEGMENT,
             stretches,
             segment,
             first: 0,
@@ -88,40 +92,40 @@ impl Packer {
     }
 
     /// Compresses segments until about `bytes` of work is done, counting each row's size plus
-    /// [`ROW_WORK`]. `open` must be the same in every call. Returns the work done, which is 0 only
+    /// [`ROW_WORK`]. `plain_rows` must be the same in every call. Returns the work done, which is 0 only
     /// if it had already finished.
-    pub(crate) fn advance(&mut self, open: &[u8], bytes: usize) -> usize {
+    pub(crate) fn advance(&mut self, plain_rows: &[u8], bytes: usize) -> usize {
         if self.first >= HISTORY_BLOCK_ROWS as u32 {
             return 0;
         }
         let mut done = 0;
         while self.first < HISTORY_BLOCK_ROWS as u32 && done < bytes {
-            done += self.pack_segment(open);
+            done += self.pack_segment(plain_rows);
         }
         done.max(1)
     }
 
-    fn pack_segment(&mut self, open: &[u8]) -> usize {
+    fn pack_segment(&mut self, plain_rows: &[u8]) -> usize {
         let from = self.done;
         let (mut next, end) = (self.first, self.first + self.segment);
         self.first = end;
         let mut rows = Vec::new();
-        while self.done < open.len() {
-            let (mut rest, mut gain) = (&open[self.done..], Gain::default());
+        while self.done < plain_rows.len() {
+            let (mut rest, mut gain) = (&plain_rows[self.done..], Gain::default());
             let row = self.row.wrapping_add(plain::take(&mut rest, &mut gain));
             if row >= end {
                 break;
             }
-            (self.row, self.done) = (row, open.len() - rest.len());
+            (self.row, self.done) = (row, plain_rows.len() - rest.len());
             rows.push((row, gain));
         }
-        let many = code_rows(&mut self.coder, &mut self.all, self.segment, rows.len() as u64);
+        let row_count = code_rows(&mut self.coder, &mut self.all, self.segment, rows.len() as u64);
         let work = self.done - from + ROW_WORK * rows.len();
-        if many == 0 {
+        if row_count == 0 {
             return work;
         }
         let mut whole = whole(&self.stretches, &rows);
-        let mut part = Segment::new(self.precision, &self.stretches, many, &whole);
+        let mut part = Segment::new(self.precision, &self.stretches, row_count, &whole);
         self.model.code(&mut self.coder, &mut whole);
         let mut coder = RangeWriter::new();
         for (row, gain) in &mut rows {
@@ -156,8 +160,12 @@ impl Packer {
 }
 
 /// Runs a [`Packer`] to completion. For tests and fuzzing.
-pub(crate) fn pack(precision: Precision, base: Option<&Gain>, open: &[u8]) -> Option<Vec<u8>> {
-    let mut packer = Packer::new(precision, base, open)?;
-    packer.advance(open, usize::MAX);
+pub(crate) fn pack(
+    precision: Precision,
+    base: Option<&Gain>,
+    plain_rows: &[u8],
+) -> Option<Vec<u8>> {
+    let mut packer = Packer::new(precision, base, plain_rows)?;
+    packer.advance(plain_rows, usize::MAX);
     Some(packer.finish())
 }

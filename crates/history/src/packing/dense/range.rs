@@ -17,10 +17,10 @@ const MAX_OBSERVATIONS: u32 = 160;
 /// The adaptation rate by number of earlier observations, in units of 2⁻¹⁶.
 const ADAPTATION_RATES: [u32; MAX_OBSERVATIONS as usize + 1] = {
     let mut all = [0; MAX_OBSERVATIONS as usize + 1];
-    let mut at = 0;
-    while at < all.len() {
-        all[at] = (2 << 16) / (2 * at as u32 + 3);
-        at += 1;
+    let mut index = 0;
+    while index < all.len() {
+        all[index] = (2 << 16) / (2 * index as u32 + 3);
+        index += 1;
     }
     all
 };
@@ -42,14 +42,14 @@ impl Probability {
         (self.0 >> 16).clamp(MIN_PROBABILITY, 0x1_0000 - MIN_PROBABILITY)
     }
 
-    fn learn(&mut self, yes: bool) {
+    fn update(&mut self, yes: bool) {
         // Lower the probability of the other outcome. This avoids a branch, which would be
         // mispredicted whenever the bit is.
-        let turn = 0x3f_ffff & 0u32.wrapping_sub(yes.into());
-        let (probability, observations) = (self.0 >> 10 ^ turn, self.0 & 0x3ff);
-        let by = u64::from(ADAPTATION_RATES[observations.min(MAX_OBSERVATIONS) as usize]);
-        let probability = probability - ((u64::from(probability) * by) >> 16) as u32;
-        self.0 = (probability ^ turn) << 10 | (observations + 1).min(MAX_OBSERVATIONS);
+        let flip_mask = 0x3f_ffff & 0u32.wrapping_sub(yes.into());
+        let (probability, observations) = (self.0 >> 10 ^ flip_mask, self.0 & 0x3ff);
+        let rate = u64::from(ADAPTATION_RATES[observations.min(MAX_OBSERVATIONS) as usize]);
+        let probability = probability - ((u64::from(probability) * rate) >> 16) as u32;
+        self.0 = (probability ^ flip_mask) << 10 | (observations + 1).min(MAX_OBSERVATIONS);
     }
 }
 
@@ -66,8 +66,8 @@ pub(crate) trait Coder {
         let mut read = 0;
         for shift in (0..width).step_by(16) {
             let part = (width - shift).min(16);
-            let given = (value >> shift) as u32 & ((1 << part) - 1);
-            read |= u64::from(self.one_of(1 << part, given)) << shift;
+            let input = (value >> shift) as u32 & ((1 << part) - 1);
+            read |= u64::from(self.one_of(1 << part, input)) << shift;
         }
         read
     }
@@ -168,7 +168,7 @@ impl Coder for RangeWriter {
         let no = 0u32.wrapping_sub((!yes).into());
         self.low += u64::from(bound & no);
         self.range = (bound & !no) | (self.range - bound) & no;
-        probability.learn(yes);
+        probability.update(yes);
         self.normalize();
         yes
     }
@@ -184,14 +184,14 @@ impl Coder for RangeWriter {
 #[derive(Clone, Debug)]
 pub(crate) struct RangeReader<'a> {
     bytes: &'a [u8],
-    at: usize,
+    index: usize,
     range: u32,
     code: u32,
 }
 
 impl<'a> RangeReader<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        let mut reader = RangeReader { bytes, at: 0, range: u32::MAX, code: 0 };
+        let mut reader = RangeReader { bytes, index: 0, range: u32::MAX, code: 0 };
         for _ in 0..4 {
             reader.next();
         }
@@ -199,8 +199,8 @@ impl<'a> RangeReader<'a> {
     }
 
     fn next(&mut self) {
-        self.code = self.code << 8 | u32::from(self.bytes.get(self.at).copied().unwrap_or(0));
-        self.at += 1;
+        self.code = self.code << 8 | u32::from(self.bytes.get(self.index).copied().unwrap_or(0));
+        self.index += 1;
     }
 
     fn normalize(&mut self) {
@@ -221,7 +221,7 @@ impl Coder for RangeReader<'_> {
             self.code -= bound;
             self.range -= bound;
         }
-        probability.learn(yes);
+        probability.update(yes);
         self.normalize();
         yes
     }
@@ -257,13 +257,14 @@ impl Numbers {
 /// Codes the bit length of `value` in unary. Lengths beyond `probabilities` share its last entry.
 pub(crate) fn length(coder: &mut impl Coder, probabilities: &mut [Probability], value: u64) -> u32 {
     let length = 64 - value.leading_zeros();
-    let mut at = 0;
-    while at < 64
-        && coder.bit(&mut probabilities[(at as usize).min(probabilities.len() - 1)], length > at)
+    let mut index = 0;
+    while index < 64
+        && coder
+            .bit(&mut probabilities[(index as usize).min(probabilities.len() - 1)], length > index)
     {
-        at += 1;
+        index += 1;
     }
-    at
+    index
 }
 
 /// Codes a number that is known to have `length` bits.

@@ -5,7 +5,9 @@
 //! needs no bytes. Storing the total is therefore almost free, and a reader that needs the whole
 //! segment can skip its rows.
 
-use crate::packing::dense::counts::{ANY, CROWDED, Counts, FIRSTS, PHASES, RATIOS, class, phase};
+use crate::packing::dense::counts::{
+    Counts, FIRST_NON_EMPTY, MIN_UNFLAGGED_COUNT, NON_EMPTY, PHASES, RATIOS, class, phase,
+};
 use crate::packing::dense::range::{Coder, Numbers, Probability};
 use crate::packing::dense::{STRETCH, Share, Stretches, Sums};
 use tachometer_engine::Precision;
@@ -28,7 +30,7 @@ pub(crate) struct Segment<'a> {
     gaps: Numbers,
     totals: Counts,
     counts: Counts,
-    any: [[Probability; class(CROWDED) + 1]; PHASES],
+    any: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES],
     firsts: [[Probability; RATIOS]; 4],
     sums: Sums,
 }
@@ -42,9 +44,9 @@ impl<'a> Segment<'a> {
         rows: u64,
         whole: &Gain,
     ) -> Segment<'a> {
-        let many = stretches.0.len();
-        let mut left = vec![0; many * STRETCH];
-        stretches.places(&whole.buckets, |at, count| left[at] = count);
+        let stretch_count = stretches.0.len();
+        let mut left = vec![0; stretch_count * STRETCH];
+        stretches.for_each_bucket(&whole.buckets, |index, count| left[index] = count);
         let stretch_left: Vec<u64> =
             left.chunks_exact(STRETCH).map(|cells| cells.iter().sum()).collect();
         Segment {
@@ -56,12 +58,12 @@ impl<'a> Segment<'a> {
             cells: vec![0; left.len()],
             left,
             stretch_left,
-            filled: vec![false; many],
+            filled: vec![false; stretch_count],
             gaps: Numbers::NEW,
             totals: Counts::new(),
             counts: Counts::new(),
-            any: ANY,
-            firsts: FIRSTS,
+            any: NON_EMPTY,
+            firsts: FIRST_NON_EMPTY,
             sums: Sums::new(),
         }
     }
@@ -85,8 +87,8 @@ impl<'a> Segment<'a> {
             return false;
         }
         let mut total = 0;
-        self.stretches.places(&gain.buckets, |at, count| {
-            (self.cells[at], self.filled[at / STRETCH]) = (count, true);
+        self.stretches.for_each_bucket(&gain.buckets, |index, count| {
+            (self.cells[index], self.filled[index / STRETCH]) = (count, true);
             total += count;
         });
         let last = self.rows == 1;
@@ -111,18 +113,18 @@ impl<'a> Segment<'a> {
     /// Moves the row's counts to `buckets`, and subtracts them from the remainder.
     fn gather(&mut self, buckets: &mut Vec<(u32, u64)>) {
         buckets.clear();
-        for (at, filled) in self.filled.iter_mut().enumerate() {
+        for (index, filled) in self.filled.iter_mut().enumerate() {
             if !std::mem::take(filled) {
                 continue;
             }
-            let first = self.stretches.first_ordinal(at);
-            let cells = &mut self.cells[at * STRETCH..][..STRETCH];
-            let left = &mut self.left[at * STRETCH..][..STRETCH];
+            let first = self.stretches.first_ordinal(index);
+            let cells = &mut self.cells[index * STRETCH..][..STRETCH];
+            let left = &mut self.left[index * STRETCH..][..STRETCH];
             for ((cell, left), ordinal) in cells.iter_mut().zip(left).zip(first..) {
                 let count = std::mem::take(cell);
                 if count > 0 {
                     *left -= count;
-                    self.stretch_left[at] -= count;
+                    self.stretch_left[index] -= count;
                     self.all_left -= count;
                     buckets.push((ordinal, count));
                 }
@@ -134,27 +136,27 @@ impl<'a> Segment<'a> {
     /// remainder, and at least what the later buckets cannot hold.
     fn code_cells(&mut self, coder: &mut impl Coder, total: u64) {
         let (mut wanted, mut rest) = (total, self.all_left);
-        for at in 0..self.stretches.0.len() {
+        for index in 0..self.stretches.0.len() {
             if wanted == 0 {
                 break;
             }
-            let own = self.stretch_left[at];
+            let own = self.stretch_left[index];
             if own == 0 {
                 continue;
             }
             let share = Share::new(wanted, rest);
             let (all, phase) = (share.of(own), phase(wanted, rest));
-            let has_flag = all < CROWDED && wanted <= rest - own;
-            if has_flag && !coder.bit(&mut self.any[phase][class(all)], self.filled[at]) {
-                self.filled[at] = false;
+            let has_flag = all < MIN_UNFLAGGED_COUNT && wanted <= rest - own;
+            if has_flag && !coder.bit(&mut self.any[phase][class(all)], self.filled[index]) {
+                self.filled[index] = false;
                 rest -= own;
                 continue;
             }
-            self.filled[at] = true;
-            let crowd = (class(all) / 12).min(3);
-            let (mut within, mut none_yet, mut share) = (own, has_flag, share);
-            let cells = self.cells[at * STRETCH..][..STRETCH].iter_mut();
-            for (cell, &left) in cells.zip(&self.left[at * STRETCH..][..STRETCH]) {
+            self.filled[index] = true;
+            let density_class = (class(all) / 12).min(3);
+            let (mut within, mut is_empty_so_far, mut share) = (own, has_flag, share);
+            let cells = self.cells[index * STRETCH..][..STRETCH].iter_mut();
+            for (cell, &left) in cells.zip(&self.left[index * STRETCH..][..STRETCH]) {
                 if left == 0 {
                     continue;
                 }
@@ -163,9 +165,9 @@ impl<'a> Segment<'a> {
                 let predicted = share.of(left);
                 let count = if least == most {
                     least
-                } else if none_yet && least == 0 {
+                } else if is_empty_so_far && least == 0 {
                     let ratio = class(share.of(within)).saturating_sub(class(predicted));
-                    let probability = &mut self.firsts[crowd][ratio.min(RATIOS - 1)];
+                    let probability = &mut self.firsts[density_class][ratio.min(RATIOS - 1)];
                     if within == left || coder.bit(probability, *cell > 0) {
                         self.counts.code(coder, phase, predicted, (1, most), *cell)
                     } else {
@@ -178,8 +180,8 @@ impl<'a> Segment<'a> {
                 wanted -= count;
                 rest -= left;
                 within -= left;
-                if none_yet && count > 0 {
-                    none_yet = false;
+                if is_empty_so_far && count > 0 {
+                    is_empty_so_far = false;
                     share = Share::new(wanted, rest);
                 }
                 if wanted == 0 {

@@ -67,7 +67,10 @@ fn a_family_that_is_replaced_during_a_build_is_left_out() {
     let first = Arc::new(reader.finish(&Labels::default(), &Layout::default()));
     assert!(first.families.is_empty());
     let next = layout(&registry, Some(&first), &Labels::default());
-    assert_eq!(next.series().map(|(of, _)| of.kind).collect::<Vec<_>>(), [Kind::Gauge]);
+    assert_eq!(
+        next.series().map(|(definition, _)| definition.kind).collect::<Vec<_>>(),
+        [Kind::Gauge]
+    );
 }
 
 #[test]

@@ -32,11 +32,14 @@ fn row(layout: &Layout, Position { family, at }: Position) -> (Row, usize) {
 
 fn positions(layout: &Layout) -> impl Iterator<Item = Position> {
     let families = layout.families.iter().enumerate();
-    families.flat_map(|(family, entry)| (0..entry.series.len()).map(move |at| Position { family, at }))
+    families
+        .flat_map(|(family, entry)| (0..entry.series.len()).map(move |at| Position { family, at }))
 }
 
 fn rows(layout: &Layout) -> Vec<Row> {
-    let rows = layout.series().map(|(of, series)| (of.name.clone(), series.labels.clone(), series.identity()));
+    let rows = layout.series().map(|(definition, series)| {
+        (definition.name.clone(), series.labels.clone(), series.identity())
+    });
     rows.collect()
 }
 
@@ -53,8 +56,8 @@ fn check_changes(old: &Layout, new: &Layout, changes: &Changes) {
 /// Checks that each index of the columns belongs to one series or is unused.
 fn check_indices(layout: &Layout) {
     let mut columns = layout.unused.clone();
-    for (of, entry) in layout.series() {
-        columns[usize::from(of.kind == Kind::Histogram)].push(entry.value);
+    for (definition, entry) in layout.series() {
+        columns[usize::from(definition.kind == Kind::Histogram)].push(entry.value);
     }
     for (mut column, len) in columns.into_iter().zip([layout.scalars, layout.histograms]) {
         column.sort_unstable();
@@ -65,7 +68,8 @@ fn check_indices(layout: &Layout) {
 /// The series of a snapshot with their values.
 fn values(snapshot: &Snapshot) -> Vec<String> {
     let all = snapshot.series();
-    all.map(|entry| format!("{} {:?} {:?}", entry.definition.name, entry.labels, entry.value)).collect()
+    all.map(|entry| format!("{} {:?} {:?}", entry.definition.name, entry.labels, entry.value))
+        .collect()
 }
 
 proptest! {
