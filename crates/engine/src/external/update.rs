@@ -261,7 +261,7 @@ impl<'a> Update<'a> {
         external.starts_at_zero = is_counted_here && accumulates && last.is_none();
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
-        let histogram = is_histogram(kind).previous(|| key.name.to_owned());
+        let histogram = is_histogram(kind).then(|| key.name.to_owned());
         let resumed = match &external.baseline {
             Some(Baseline::Histogram(last)) => Some(last.clone()),
             _ => None,
@@ -305,7 +305,7 @@ impl<'a> Update<'a> {
                 .map(|(_, entry)| entry),
         );
         let has_changed = !(removed.is_empty() && added.is_empty());
-        let Some(registry) = has_changed.previous(|| table.registry()).flatten() else {
+        let Some(registry) = has_changed.then(|| table.registry()).flatten() else {
             table.page.set(values);
             for entry in &removed {
                 table.free(entry.place);

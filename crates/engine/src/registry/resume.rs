@@ -163,7 +163,7 @@ impl Tables {
         self.resumption.remember(ended, borrowed, last);
         // It may have been registered again already.
         let family = self.families.get(&ended.definition.name);
-        let waiting = family.into_iter().flat_map(|series| series.queue(labels_of(ended)).skip(1));
+        let waiting = family.into_iter().flat_map(|family| family.queue(labels_of(ended)).skip(1));
         for series in waiting {
             self.resumption.resume(&series.registration);
         }

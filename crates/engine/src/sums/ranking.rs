@@ -183,13 +183,13 @@ impl Ranking {
         for (rank, group) in others {
             if self.selected.len() >= worst.count {
                 let is_firing = rank.alert >= Some(Urgency::Firing);
-                let recent_rank = self.selected.iter().filter_map(|(name, recent_rank)| {
+                let selected_ranks = self.selected.iter().filter_map(|(name, recent_rank)| {
                     let recent_rank = recent_rank.get()?;
                     let alert =
                         if is_firing { alerts.get(name).copied() } else { recent_rank.alert };
                     Some((Rank { alert, ..recent_rank }, name))
                 });
-                let best = recent_rank.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
+                let best = selected_ranks.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
                 let best = best.filter(|best| rank.is_clearly_worse_than(best.0));
                 let Some(replaced) = best.map(|best| best.1.clone()) else { break };
                 self.selected.remove(&replaced);
@@ -222,11 +222,12 @@ impl Scores {
     /// Scores each group by its series of `family`, multiplied by `sign`.
     fn update(&mut self, family: &FamilyLayout, label: &str, sign: f64, snapshot: &Snapshot) {
         let definition = &*family.definition;
-        let series = family.series.iter().filter_map(|one| Some((one.labels.get(label)?, one)));
+        let series =
+            family.series.iter().filter_map(|entry| Some((entry.labels.get(label)?, entry)));
         if !is_cumulative(definition.kind) {
             self.current.clear();
-            for (group, one) in series {
-                let score = match snapshot.value(definition, one) {
+            for (group, entry) in series {
+                let score = match snapshot.value(definition, entry) {
                     Value::Gauge(value) if !value.is_nan() => sign * value,
                     Value::UpDownCounter(value) => sign * value as f64,
                     _ => continue,
@@ -242,8 +243,8 @@ impl Scores {
             return;
         }
         let mut totals: HashMap<String, Amount> = HashMap::new();
-        for (group, one) in series {
-            let amount = Amount::read(definition, snapshot.columns(), one.value);
+        for (group, entry) in series {
+            let amount = Amount::read(definition, snapshot.columns(), entry.value);
             totals
                 .entry(group.to_owned())
                 .and_modify(|total| total.add(&amount, definition))

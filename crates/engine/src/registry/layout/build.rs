@@ -127,8 +127,10 @@ impl<'a> Reader<'a> {
             }
             let mut series = sorted(series);
             let previous = &previous.families;
-            if let Ok(at) = previous.binary_search_by(|f| f.definition.name.cmp(&definition.name)) {
-                keep_creation_times(&mut series, &previous[at].series);
+            if let Ok(index) =
+                previous.binary_search_by(|family| family.definition.name.cmp(&definition.name))
+            {
+                keep_creation_times(&mut series, &previous[index].series);
             }
             for entry in series.iter_mut() {
                 entry.value = layout.take_index(definition.kind);
@@ -170,7 +172,7 @@ fn keep_creation_times(series: &mut [SeriesLayout], previous: &SeriesList) {
     for entry in series.iter_mut() {
         let identity = entry.identity();
         while let Some(old) =
-            previous.next_if(|k| k.identity() == identity || k.labels <= entry.labels)
+            previous.next_if(|old| old.identity() == identity || old.labels <= entry.labels)
         {
             if old.identity() == identity {
                 entry.created_ns = entry.created_ns.min(old.created_ns);
