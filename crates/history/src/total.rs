@@ -1,6 +1,8 @@
 //! Sums of histogram gains, and their conversion to the histograms that readers see.
 
 use crate::explicit::{self, Split};
+use crate::packing::plain::ShortGain;
+use std::ops::Range;
 use tachometer_engine::columns::{Gain, Parts, Sums, ends, most_ordinals, recorded_bounds};
 use tachometer_engine::{Definition, HistogramSnapshot, Precision};
 #[cfg(feature = "promql")]
@@ -44,6 +46,8 @@ pub(crate) struct Total {
     /// The count of each bucket, by ordinal. Arithmetic wraps, because a subtraction may precede
     /// the matching addition.
     counts: Vec<u64>,
+    /// All buckets outside this range are empty.
+    used: Range<usize>,
     /// For a float histogram, the bits of an `f64`.
     pub(crate) sum: u128,
 }
@@ -59,12 +63,41 @@ impl Total {
         self.sum = self.sum.wrapping_sub(gain.sum);
     }
 
-    fn combine(&mut self, gain: &Gain, with: impl Fn(u64, u64) -> u64) {
-        let most = explicit::ordinal_limit(Precision::Three);
-        let needed = gain.buckets.last().map_or(0, |bucket| (bucket.0 as usize + 1).min(most));
-        if self.counts.len() < needed {
-            self.counts.resize(needed, 0);
+    /// Like [`Total::add`].
+    #[inline]
+    pub(crate) fn add_short(&mut self, gain: &ShortGain<'_>) {
+        let first = gain.first.0 as usize;
+        // No gap is longer than this.
+        self.grow(first + 1 + 128 * gain.rest.len());
+        let (counts, mut ordinal) = (self.counts.as_mut_slice(), first);
+        counts[first] = counts[first].wrapping_add(gain.first.1);
+        for &[gap, count] in gain.rest {
+            ordinal += usize::from(gap) + 1;
+            counts[ordinal] = counts[ordinal].wrapping_add(count.into());
         }
+        self.mark_used(first..ordinal + 1);
+        self.sum = self.sum.wrapping_add(gain.sum.into());
+    }
+
+    /// Makes room for ordinals below `end`.
+    #[inline]
+    fn grow(&mut self, end: usize) {
+        if self.counts.len() < end {
+            let end = end.min(explicit::ordinal_limit(Precision::Three));
+            self.counts.resize(end, 0);
+        }
+    }
+
+    #[inline]
+    fn mark_used(&mut self, ordinals: Range<usize>) {
+        let start = if self.used.is_empty() { usize::MAX } else { self.used.start };
+        self.used = start.min(ordinals.start)..self.used.end.max(ordinals.end);
+    }
+
+    fn combine(&mut self, gain: &Gain, with: impl Fn(u64, u64) -> u64) {
+        let Some((first, last)) = gain.buckets.first().zip(gain.buckets.last()) else { return };
+        self.grow(last.0 as usize + 1);
+        self.mark_used(first.0 as usize..last.0 as usize + 1);
         for &(ordinal, count) in &gain.buckets {
             let cell = &mut self.counts[ordinal as usize];
             *cell = with(*cell, count);
@@ -75,19 +108,34 @@ impl Total {
     fn counted(&self) -> impl Iterator<Item = (usize, u64)> {
         const GROUP_SIZE: usize = 16;
         // Nearly all buckets are empty, so they are skipped in groups.
-        let groups = self.counts.chunks(GROUP_SIZE).enumerate();
+        let groups = (self.used.start..)
+            .step_by(GROUP_SIZE)
+            .zip(self.counts[self.used.clone()].chunks(GROUP_SIZE));
         let groups = groups.filter(|(_, counts)| counts.iter().fold(0, |all, one| all | one) > 0);
-        let all = groups.flat_map(|(at, counts)| (at * GROUP_SIZE..).zip(counts.iter().copied()));
+        let all = groups.flat_map(|(at, counts)| (at..).zip(counts.iter().copied()));
         all.filter(|(_, count)| *count > 0)
     }
 
     /// Converts the total to a sparse [`Gain`], which has only the populated buckets.
+    #[cfg(feature = "promql")]
     pub(crate) fn to_gain(&self) -> Gain {
         let mut buckets = Vec::new();
         // `collect` would advance the nested iterators one item at a time, which is several times
         // slower.
         self.counted().for_each(|(ordinal, count)| buckets.push((ordinal as u32, count)));
         Gain { buckets, sum: self.sum }
+    }
+
+    /// Moves the populated buckets and the sum to `gain`, and leaves the total empty.
+    pub(crate) fn drain_into(&mut self, gain: &mut Gain) {
+        let used = std::mem::take(&mut self.used);
+        gain.buckets.clear();
+        for (count, ordinal) in self.counts[used.clone()].iter_mut().zip(used) {
+            if *count > 0 {
+                gain.buckets.push((ordinal as u32, std::mem::take(count)));
+            }
+        }
+        gain.sum = std::mem::take(&mut self.sum);
     }
 
     /// See [`distribution`].

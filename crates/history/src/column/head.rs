@@ -170,7 +170,7 @@ impl Head {
 
     /// Sets a histogram's increase in `row`, which must come after all rows that have one.
     #[inline]
-    pub(crate) fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
+    fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
         if let OpenBody::Gains { rows, last, .. } = &mut self.body
             && !gain.is_empty()
         {
@@ -183,6 +183,23 @@ impl Head {
             }
             plain::push(rows, u32::from(row - *last), gain);
             *last = row;
+        }
+    }
+
+    /// The last row in which a histogram has an increase, or 0.
+    pub(crate) fn last_gain_row(&self) -> u16 {
+        match self.body {
+            OpenBody::Gains { last, .. } => last,
+            OpenBody::Same(_) | OpenBody::Values(_) => 0,
+        }
+    }
+
+    /// Appends encoded increases that follow [`Head::last_gain_row`] and end with `last_row`.
+    pub(crate) fn extend_gains(&mut self, encoded: &[u8], last_row: u16) {
+        if let OpenBody::Gains { rows, last, .. } = &mut self.body {
+            rows.reserve_exact(encoded.len());
+            rows.extend_from_slice(encoded);
+            *last = last_row;
         }
     }
 

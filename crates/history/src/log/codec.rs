@@ -1,7 +1,7 @@
 //! Encodes and decodes the numbers in a row. Decoding never panics: invalid input yields an error
 //! with a reason.
 
-use crate::packing::plain::varint;
+use crate::packing::plain::{ShortGain, varint};
 
 pub(super) fn put(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
@@ -136,6 +136,22 @@ impl<'a> Input<'a> {
         }
         let bytes = self.take(8 - trail - lead)?.iter();
         Ok(last ^ bytes.fold(0, |bits, &byte| bits << 8 | u64::from(byte)) << (8 * trail))
+    }
+
+    /// Reads what [`put_gain`] wrote, if it is a [`ShortGain`]. Otherwise returns `None` and reads
+    /// nothing. The caller must validate the ordinals, and the counts after the first.
+    #[inline(always)]
+    pub(super) fn short_gain(&mut self) -> Option<ShortGain<'a>> {
+        let mut input = Input(self.0);
+        let more = u32::try_from(input.short()?).ok()?.checked_sub(1)?;
+        let first = (u32::try_from(input.short()?).ok()?, input.short()?);
+        let rest = input.take((more as usize).checked_mul(2)?).ok()?;
+        if first.1 == 0 || !rest.is_ascii() {
+            return None;
+        }
+        let sum = input.short()?;
+        self.0 = input.0;
+        Some(ShortGain { first, rest: rest.as_chunks().0, sum })
     }
 
     /// Reads what [`put_gain`] wrote. Calls `each` with the buckets, whose ordinals must be below

@@ -5,10 +5,10 @@ use super::encode::{KINDS, UNITS, flags};
 use crate::column::Origin;
 use crate::explicit;
 use crate::limits::MAX_SHARED_LABEL_SETS;
-use crate::store::series::Key;
 use crate::store::track::Class;
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
+use std::rc::Rc;
 use std::sync::Arc;
 use tachometer_engine::columns::precision_of;
 use tachometer_engine::columns::{StagedMetric, most_ordinals};
@@ -37,7 +37,19 @@ impl SeriesState {
         input: &mut Input<'_>,
     ) -> Result<Range<usize>, &'static str> {
         let (start, mut count) = (payload.len() - input.0.len(), u128::from(self.bits));
-        input.gain(self.ordinals, |_, more| count += u128::from(more))?;
+        if let Some(short) = input.short_gain() {
+            let (mut last, mut more, mut least) = (short.first.0 as usize, 0_u64, 1_u8);
+            for &[gap, count] in short.rest {
+                last += usize::from(gap) + 1;
+                (more, least) = (more + u64::from(count), least.min(count));
+            }
+            if last >= self.ordinals as usize || least == 0 {
+                return Err("a bucket is invalid");
+            }
+            count += u128::from(short.first.1) + u128::from(more);
+        } else {
+            input.gain(self.ordinals, |_, more| count += u128::from(more))?;
+        }
         self.bits = u64::try_from(count).map_err(|_| "a histogram has too many values")?;
         Ok(start..payload.len() - input.0.len())
     }
@@ -61,11 +73,22 @@ pub(super) struct Added {
     pub(super) content: Content,
 }
 
+/// A series that gets the segment's next number.
+#[derive(Debug)]
+pub(super) struct Named {
+    /// An index into [`Row::definitions`].
+    pub(super) definition: usize,
+    /// The position of its labels in the payload. [`Names::shared_labels`] validates them.
+    pub(super) labels: Range<usize>,
+    pub(super) is_summary_sum: bool,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Row {
     pub(super) time: i64,
-    /// The series that get the segment's next numbers.
-    pub(super) named: Vec<Key>,
+    /// The definitions of this row and of the segment's earlier rows.
+    pub(super) definitions: Vec<Arc<Definition>>,
+    pub(super) named: Vec<Named>,
     pub(super) removed: Vec<usize>,
     pub(super) added: Vec<Added>,
     /// The numbers that changed, with their new values.
@@ -80,7 +103,7 @@ pub(super) struct Row {
 pub(super) struct Names {
     definitions: HashMap<String, Arc<Definition>, foldhash::fast::RandomState>,
     /// Keyed by their encoded bytes.
-    labels: HashMap<Box<[u8]>, Labels, foldhash::fast::RandomState>,
+    labels: HashMap<Rc<[u8]>, Labels, foldhash::fast::RandomState>,
     metrics: HashSet<Arc<StagedMetric>, foldhash::fast::RandomState>,
 }
 
@@ -108,34 +131,37 @@ impl Names {
     }
 
     pub(super) fn labels(&mut self, input: &mut Input<'_>) -> Result<Labels, &'static str> {
-        let start = input.0;
-        for _ in 0..2 * input.count()? {
-            let length = input.count()?;
-            input.take(length)?;
-        }
-        let bytes = &start[..start.len() - input.0.len()];
-        if let Some(known) = self.labels.get(bytes) {
-            return Ok(known.clone());
+        Ok(self.shared_labels(encoded_labels(input)?)?.1)
+    }
+
+    /// Decodes a label set. Also returns a shared copy of `bytes`.
+    pub(super) fn shared_labels(
+        &mut self,
+        bytes: &[u8],
+    ) -> Result<(Rc<[u8]>, Labels), &'static str> {
+        if let Some((bytes, known)) = self.labels.get_key_value(bytes) {
+            return Ok((bytes.clone(), known.clone()));
         }
         let labels = labels(&mut Input(bytes))?;
         if self.labels.len() >= MAX_SHARED_LABEL_SETS {
             self.labels.clear();
         }
-        self.labels.insert(bytes.into(), labels.clone());
-        Ok(labels)
+        let bytes = Rc::<[u8]>::from(bytes);
+        self.labels.insert(bytes.clone(), labels.clone());
+        Ok((bytes, labels))
     }
 }
 
 /// The state that carries over from row to row within a segment.
 #[derive(Debug, Default)]
 pub(super) struct Decoder {
-    definitions: Vec<Arc<Definition>>,
     series: Vec<SeriesState>,
     time: i64,
 }
 
 impl Decoder {
-    /// Decodes a row. The decoder is unusable after an error.
+    /// Decodes a row into `row`, which holds the previous one. The decoder is unusable after an
+    /// error.
     pub(super) fn read(
         &mut self,
         payload: &[u8],
@@ -161,7 +187,7 @@ impl Decoder {
         }
         let mut last = -1;
         for _ in 0..input.count()? {
-            let added = self.added((payload, input), &mut last, names, &mut row.named)?;
+            let added = self.added((payload, input), &mut last, names, row)?;
             row.added.push(added);
         }
         let mut last = -1;
@@ -205,7 +231,7 @@ impl Decoder {
         (payload, input): (&[u8], &mut Input<'_>),
         last: &mut i64,
         names: &mut Names,
-        named: &mut Vec<Key>,
+        row: &mut Row,
     ) -> Result<Added, &'static str> {
         let flag_bits = input.byte()?;
         let origin = match flag_bits & (flags::NEW | flags::UNKNOWN) {
@@ -218,12 +244,15 @@ impl Decoder {
             return Err("a flag is unknown");
         }
         let number = if flag_bits & flags::NAMED != 0 {
-            let key = self.key(input, names, flag_bits & flags::SUMMARY_SUM != 0)?;
-            let class = Class::of(key.definition.kind);
-            let explicit = explicit::buckets(&key.definition).unwrap_or(0);
-            let ordinals = (explicit + most_ordinals(key.definition.precision)) as u32;
+            let at = definition_index(input, names, &mut row.definitions)?;
+            let (definition, length) = (&row.definitions[at], encoded_labels(input)?.len());
+            let class = Class::of(definition.kind);
+            let explicit = explicit::buckets(definition).unwrap_or(0);
+            let ordinals = (explicit + most_ordinals(definition.precision)) as u32;
             self.series.push(SeriesState { class, is_present: false, ordinals, bits: 0 });
-            named.push(key);
+            let end = payload.len() - input.0.len();
+            let is_summary_sum = flag_bits & flags::SUMMARY_SUM != 0;
+            row.named.push(Named { definition: at, labels: end - length..end, is_summary_sum });
             self.series.len() - 1
         } else {
             self.number(input, last)?
@@ -243,21 +272,30 @@ impl Decoder {
         let unknown = flag_bits & flags::BEGAN_UNKNOWN != 0;
         Ok(Added { number, origin, began: self.time.saturating_sub(age), unknown, content })
     }
+}
 
-    fn key(
-        &mut self,
-        input: &mut Input<'_>,
-        names: &mut Names,
-        is_summary_sum: bool,
-    ) -> Result<Key, &'static str> {
-        let number = input.number()?;
-        if number == self.definitions.len() as u64 {
-            self.definitions.push(names.definition(definition(input)?));
-        }
-        let definition = usize::try_from(number).ok().and_then(|at| self.definitions.get(at));
-        let definition = definition.ok_or("a definition is missing")?.clone();
-        Ok(Key { definition, labels: names.labels(input)?, is_summary_sum })
+/// Reads the index of a series' definition, and the definition itself if it is new.
+fn definition_index(
+    input: &mut Input<'_>,
+    names: &mut Names,
+    definitions: &mut Vec<Arc<Definition>>,
+) -> Result<usize, &'static str> {
+    let number = input.number()?;
+    if number == definitions.len() as u64 {
+        definitions.push(names.definition(definition(input)?));
     }
+    let index = usize::try_from(number).ok().filter(|at| *at < definitions.len());
+    index.ok_or("a definition is missing")
+}
+
+/// Skips a label set, and returns its bytes.
+fn encoded_labels<'a>(input: &mut Input<'a>) -> Result<&'a [u8], &'static str> {
+    let mut rest = Input(input.0);
+    for _ in 0..2 * rest.count()? {
+        let length = rest.count()?;
+        rest.take(length)?;
+    }
+    input.take(input.0.len() - rest.0.len())
 }
 
 fn labels(input: &mut Input<'_>) -> Result<Labels, &'static str> {

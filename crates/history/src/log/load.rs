@@ -138,10 +138,15 @@ fn read(
         }
         match &mut into {
             Some((replay, tier)) => {
-                decoder.read(bytes, &mut replay.names, &mut row)?;
+                decoder.read(bytes, &mut replay.resolver.names, &mut row)?;
                 replay.row(*tier, &mut ids, bytes, &mut row)?;
             }
-            None => decoder.read(bytes, &mut unused_names, &mut row)?,
+            None => {
+                decoder.read(bytes, &mut unused_names, &mut row)?;
+                for named in &row.named {
+                    unused_names.shared_labels(&bytes[named.labels.clone()])?;
+                }
+            }
         }
         last = Some(row.time);
         Ok(())

@@ -10,19 +10,22 @@
 //! - [`format`]: a segment's header.
 //! - [`thread`]: opens and loads the directory, then runs the writer.
 //! - [`queue`], [`writer`]: move rows from the aggregator to the disk, within the size limit.
-//! - [`directory`], [`load`], [`replay`], [`histogram`]: load a directory into the store;
-//!   [`read_only`]: does so read-only for another process's directory.
+//! - [`directory`], [`load`], [`replay`]: load a directory into the store; [`read_only`]: does so
+//!   read-only for another process's directory.
+//! - [`resolve`], [`pending`], [`gains`]: find the series of a row, and turn rows into columns.
 
 mod codec;
 mod decode;
 mod directory;
 mod encode;
 mod format;
-mod histogram;
+mod gains;
 mod load;
+mod pending;
 mod queue;
 mod read_only;
 mod replay;
+mod resolve;
 mod slowest;
 mod status;
 mod thread;

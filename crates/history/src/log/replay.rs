@@ -5,28 +5,35 @@
 //! snapshot: a coarser tier still waits for the end of its step, and all series restart with the
 //! next snapshot.
 //!
+//! Changes are [pending](super::pending) until many rows can be added to a column together. The
+//! store takes a series with pending changes for idle, so they are flushed before it visits one.
+//!
 //! After missing rows (damaged, dropped or deleted), a series continues if its logged start time
 //! precedes the gap; the next row then includes its increase during the gap. A series that started
 //! within the gap is treated as reset.
 
 use super::codec::Input;
-use super::decode::{Added, Content, Names, Row};
-use super::histogram::{Histogram, decode, difference};
+use super::decode::{Added, Content, Row};
+use super::gains::{Transcoder, decode, difference};
+use super::pending::Pending;
+use super::resolve::Resolver;
 use crate::column::{Base, Origin};
+use crate::store::Store;
 use crate::store::staged::State;
 use crate::store::tier::RowPosition;
 use crate::store::track::{Class, SizeChange};
-use crate::store::{BATCH, Store};
-use std::collections::HashSet;
-use std::hint::black_box;
+use crate::total::Total;
 use std::sync::Arc;
-use tachometer_engine::Definition;
 use tachometer_engine::columns::Gain;
+
+/// Pending changes take at most the memory limit divided by this number.
+const PENDING_DIVISOR: usize = 8;
 
 /// The state of a series in the last row of a tier that was read.
 #[derive(Clone, Debug, Default)]
 struct SeriesState {
-    histogram: Histogram,
+    /// The cumulative counts of a histogram, without its pending gains.
+    counts: Base,
     /// One more than the number of the last row that set or increased the histogram.
     updated_until: u64,
     began: i64,
@@ -42,9 +49,10 @@ struct SeriesState {
 #[derive(Debug)]
 pub(super) struct Replay<'a> {
     store: &'a mut Store,
-    pub(super) names: Names,
-    /// The definitions that [`Store::definitions`] includes.
-    definitions: HashSet<*const Definition, foldhash::fast::RandomState>,
+    pub(super) resolver: Resolver,
+    /// The pending changes of the tier that is being read.
+    pending: Pending,
+    transcoder: Transcoder,
     /// By tier and ID.
     states: Vec<Vec<SeriesState>>,
     /// The time of each tier's last row.
@@ -65,8 +73,9 @@ impl<'a> Replay<'a> {
         let tiers = store.tiers.len();
         Replay {
             store,
-            names: Names::default(),
-            definitions: HashSet::default(),
+            resolver: Resolver::default(),
+            pending: Pending::default(),
+            transcoder: Transcoder::default(),
             states: vec![Vec::new(); tiers],
             last: vec![None; tiers],
             stored_generation: vec![0; tiers],
@@ -94,8 +103,13 @@ impl<'a> Replay<'a> {
             self.tier = tier;
         }
         let begins_segment = ids.is_empty();
+        for named in &row.named {
+            let definition = &row.definitions[named.definition];
+            ids.push(self.resolver.resolve(self.store, named, definition, payload)?);
+        }
         self.segment += u32::from(begins_segment);
-        self.admit(ids, row);
+        self.states[tier].resize_with(self.store.series.len(), SeriesState::default);
+        self.pending.grow(self.store.series.len());
         for &number in &row.removed {
             self.end_series(ids[number]);
         }
@@ -113,13 +127,8 @@ impl<'a> Replay<'a> {
         for &(number, value) in &row.scalars {
             self.scalar(position, ids[number], Origin::Continues, value);
         }
-        for gains in row.gains.chunks(BATCH) {
-            let states =
-                gains.iter().filter_map(|gain| self.states[tier].get(ids[gain.0] as usize));
-            black_box(states.fold(0, |bits, state| bits ^ state.histogram.touch()));
-            for (number, bytes) in gains {
-                self.gained(position, ids[*number], &payload[bytes.clone()]);
-            }
+        for (number, bytes) in &row.gains {
+            self.gained(position, ids[*number], &payload[bytes.clone()]);
         }
         if position.index == 0 {
             self.begin_block(position);
@@ -128,33 +137,6 @@ impl<'a> Replay<'a> {
         self.store.keep_slowest(tier, row.time, std::mem::take(&mut row.slowest));
         self.finish_row(row.time);
         Ok(())
-    }
-
-    /// Finds or admits the series that a row names.
-    fn admit(&mut self, ids: &mut Vec<u32>, row: &mut Row) {
-        let store = &mut *self.store;
-        for key in row.named.drain(..) {
-            // Segments name their series in mostly the same order.
-            let next = ids.last().and_then(|id| store.get(id.checked_add(1)?));
-            let next = next.filter(|series| series.key == key).map(|series| series.id);
-            let known = next.or_else(|| store.by_key.get(&key).copied());
-            if let Some(series) = known.and_then(|id| store.series[id as usize].as_mut()) {
-                // Segments of format 1 do not have the flag.
-                series.key.is_summary_sum |= key.is_summary_sum;
-            }
-            let id = known.unwrap_or_else(|| store.admit(key, Origin::Unknown));
-            if let Some(Some(series)) =
-                store.series.get_mut(id as usize).filter(|_| known.is_none())
-            {
-                // This keeps it in the store until all rows are read.
-                series.live = true;
-                if self.definitions.insert(Arc::as_ptr(&series.key.definition)) {
-                    store.definitions += series.key.definition_bytes();
-                }
-            }
-            ids.push(id);
-        }
-        self.states[self.tier].resize_with(store.series.len(), SeriesState::default);
     }
 
     /// Ends a series after the last complete row.
@@ -197,7 +179,7 @@ impl<'a> Replay<'a> {
         };
         self.flush(id);
         decode(&mut Input(bytes), &mut self.gain);
-        let counts = &mut self.states[tier][id as usize].histogram.counts;
+        let counts = &mut self.states[tier][id as usize].counts;
         let before = std::mem::replace(counts, Base::pack(&self.gain));
         if origin == Origin::Continues {
             match difference(&self.gain, &before.gain().unwrap_or_default()) {
@@ -209,12 +191,16 @@ impl<'a> Replay<'a> {
         self.push(row, id, origin, before);
     }
 
-    #[inline]
+    #[inline(always)]
     fn scalar(&mut self, row: RowPosition, id: u32, origin: Origin, value: u64) {
         let Some(current) = self.store.values.get_mut(id as usize) else { return };
         *current = value;
-        if origin != Origin::Continues || !self.store.stage(self.tier, id, value) {
+        let follows = self.store.tiers[self.tier].staged.state(id) != State::Stopped;
+        if origin != Origin::Continues || !follows {
+            self.flush(id);
             self.push(row, id, origin, Base::None);
+        } else if self.pending.push_scalar(id, row.index, value) {
+            self.flush(id);
         }
     }
 
@@ -227,31 +213,37 @@ impl<'a> Replay<'a> {
         state.updated_until = row.number + 1;
         if row.index == 0 || !state.is_present {
             decode(&mut Input(bytes), &mut self.gain);
-            let before = state.histogram.counts.clone();
-            state.histogram.add(&self.gain);
-            return self.push(row, id, Origin::Continues, before);
-        }
-        if state.histogram.is_full() {
+            let before = state.counts.clone();
+            self.transcoder.add(&self.gain, &mut state.counts);
+            self.push(row, id, Origin::Continues, before);
+        } else if self.pending.push_gain(id, row.index, bytes) {
             self.flush(id);
         }
-        let bytes = self.states[self.tier][id as usize].histogram.defer(row.index, bytes);
-        self.store.appended(self.tier, SizeChange { bytes: bytes as isize, chunks: 0 });
     }
 
-    /// Adds the pending gains of a histogram to its column. That must happen before its block is
-    /// closed or dropped.
+    /// If a series has pending changes, adds them and those of its neighbours to their columns.
     fn flush(&mut self, id: u32) {
-        let histogram = &mut self.states[self.tier][id as usize].histogram;
-        if histogram.pending_bytes() == 0 {
+        if !self.pending.contains(id) {
             return;
         }
-        self.store.catch_up(self.tier, id);
-        let Some(series) = &mut self.store.series[id as usize] else { return };
-        let head = &mut series.tracks[self.tier].head;
-        let before = head.heap() + histogram.pending_bytes();
-        histogram.flush(|row, gain| head.set_gain(row, gain, id as usize));
-        let bytes = head.heap() as isize - before as isize;
-        self.store.appended(self.tier, SizeChange { bytes, chunks: 0 });
+        let Replay { store, pending, transcoder, states, tier, .. } = self;
+        pending.drain(id, |id, changes, gains| {
+            let class = store.classes[id as usize];
+            if class == Class::Histogram {
+                store.catch_up(*tier, id);
+            }
+            let Some(series) = &mut store.series[id as usize] else { return };
+            let track = &mut series.tracks[*tier];
+            let size_change = if class == Class::Histogram {
+                let (before, counts) = (track.head.heap(), &mut states[*tier][id as usize].counts);
+                transcoder.append(changes, gains, &mut track.head, counts);
+                SizeChange { bytes: track.head.heap() as isize - before as isize, chunks: 0 }
+            } else {
+                let changes = changes.iter().map(|change| (change.row, change.value()));
+                track.push_changes(&store.tiers[*tier], class, changes)
+            };
+            store.appended(*tier, size_change);
+        });
     }
 
     /// Adds the first row of a block to the histograms, whose columns need their totals, and to the
@@ -263,7 +255,7 @@ impl<'a> Replay<'a> {
             if self.states[self.tier][id as usize].is_present
                 && (is_stopped || self.store.classes[id as usize] == Class::Histogram)
             {
-                let before = self.states[self.tier][id as usize].histogram.counts.clone();
+                let before = self.states[self.tier][id as usize].counts.clone();
                 self.push(row, id, Origin::Continues, before);
             }
         }
@@ -286,7 +278,7 @@ impl<'a> Replay<'a> {
             let mut base = before;
             if origin == Origin::Unknown {
                 gain.clear();
-                base = state.histogram.counts.clone();
+                base = state.counts.clone();
             }
             track.push_logged_histogram(position, origin, (gain, id as usize), base)
         } else {
@@ -307,14 +299,16 @@ impl<'a> Replay<'a> {
                 *stored_generation += u64::from(last.is_some_and(|last| time <= last));
             }
         }
-        if store.tiers[tier].is_full(store.max_bytes) {
+        let (pending, max_bytes) = (self.pending.bytes(), store.max_bytes);
+        if store.tiers[tier].is_full(max_bytes)
+            || pending > max_bytes / PENDING_DIVISOR
+            || store.bytes() + pending > max_bytes
+        {
             self.flush_all();
-            self.store.close(tier);
-        }
-        self.store.pack();
-        self.store.expire(time);
-        if self.store.bytes() > self.store.max_bytes {
-            self.flush_all();
+            if self.store.tiers[tier].is_full(max_bytes) {
+                self.store.close(tier);
+            }
+            self.store.settle(time);
             self.store.fit_rows(time);
         }
     }
@@ -330,7 +324,11 @@ impl<'a> Replay<'a> {
         for id in 0..self.states[self.tier].len() as u32 {
             self.end_series(id);
         }
-        self.store.release_slots(self.tier);
+        self.pending = Pending::default();
+        if let Some(time) = self.last[self.tier] {
+            self.store.settle(time);
+            self.store.fit_rows(time);
+        }
     }
 
     /// Finishes loading a read-only store.
@@ -358,8 +356,11 @@ impl<'a> Replay<'a> {
         for series in store.series.iter_mut().flatten() {
             let (id, definition) = (series.id, &series.key.definition);
             let is_histogram = series.class == Class::Histogram;
-            let histogram =
-                |state: &SeriesState| Arc::new(state.histogram.total().histogram(definition));
+            let histogram = |state: &SeriesState| {
+                let mut total = Total::default();
+                total.add(&state.counts.gain().unwrap_or_default());
+                Arc::new(total.histogram(definition))
+            };
             for (tier, states) in states.iter().enumerate() {
                 let Some(state) = states.get(id as usize).filter(|state| state.end > 0) else {
                     continue;

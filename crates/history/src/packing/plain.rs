@@ -15,12 +15,53 @@ const WHOLE: u32 = 11;
 /// The number of bytes that are buffered before they are appended.
 const SOME: usize = 64;
 
+/// An increase whose buckets after the first are close together and have small counts, as in nearly
+/// all rows. It is read from a log in place.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ShortGain<'a> {
+    /// The ordinal and the count of the first bucket.
+    pub(crate) first: (u32, u64),
+    /// The gap before each further bucket, and its count. Both are below 128.
+    pub(crate) rest: &'a [[u8; 2]],
+    pub(crate) sum: u64,
+}
+
 /// Appends the increase `gain`, which comes `rows` rows after the previous non-empty row.
 pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
+    push_with(out, rows, |out| put::<ROW>(out, gain));
+}
+
+/// Like [`push`], and writes the same bytes.
+#[inline]
+pub(crate) fn push_short(out: &mut Vec<u8>, rows: u32, gain: &ShortGain<'_>) {
+    const MOST: u8 = (1 << ROW) - 1;
+    push_with(out, rows, |out| {
+        varint(out, gain.sum.into());
+        put_bucket::<ROW>(out, gain.first.0, gain.first.1);
+        let mut used = out.len();
+        out.resize(used + 3 * gain.rest.len(), 0);
+        let bytes = out.as_mut_slice();
+        for &[gap, count] in gain.rest {
+            let (both, length) =
+                two_bytes(u32::from(gap) << ROW | u32::from((count - 1).min(MOST)));
+            bytes[used..used + 2].copy_from_slice(&both);
+            used += length;
+            if count > MOST {
+                bytes[used] = count - 1 - MOST;
+                used += 1;
+            }
+        }
+        out.truncate(used);
+    });
+}
+
+/// Appends a row whose sum and buckets `write` encodes.
+#[inline]
+fn push_with(out: &mut Vec<u8>, rows: u32, write: impl FnOnce(&mut Vec<u8>)) {
     varint(out, rows.into());
     let start = out.len();
     out.push(0);
-    put::<ROW>(out, gain);
+    write(out);
     let length = out.len() - start - 1;
     if length < 0x80 {
         out[start] = length as u8;
@@ -130,32 +171,41 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
     let (mut next, most) = (0, (1 << BITS) - 1);
     let mut rest = gain.buckets.as_slice();
     while !rest.is_empty() {
-        // One code path handles varints of one and two bytes, because a branch would be
-        // mispredicted half of the time.
         let (mut some, mut used, mut done) = ([0; SOME + 1], 0, 0);
         for &(ordinal, count) in rest.iter().take(SOME / 2) {
             let (gap, more) = (ordinal - next, count - 1);
             if more >= most || gap >= 1 << (14 - BITS) {
                 break;
             }
-            let both = gap << BITS | more as u32;
-            let longer = u32::from(both >= 0x80);
-            let bytes = (both + (both & !0x7f) + (longer << 7)) as u16;
+            let (bytes, length) = two_bytes(gap << BITS | more as u32);
             // The remainder has no effect, but saves the bounds check.
-            some[used % SOME..][..2].copy_from_slice(&bytes.to_le_bytes());
-            (used, done, next) = (used + 1 + longer as usize, done + 1, ordinal + 1);
+            some[used % SOME..][..2].copy_from_slice(&bytes);
+            (used, done, next) = (used + length, done + 1, ordinal + 1);
         }
         out.extend_from_slice(&some[..used]);
         if let Some(&(ordinal, count)) = rest.get(done).filter(|_| done < SOME / 2) {
-            let (gap, more) = (u64::from(ordinal - next), count - 1);
-            varint(out, (gap << BITS | more.min(most)).into());
-            if more >= most {
-                varint(out, (more - most).into());
-            }
+            put_bucket::<BITS>(out, ordinal - next, count);
             (done, next) = (done + 1, ordinal + 1);
         }
         rest = &rest[done..];
     }
+}
+
+#[inline]
+fn put_bucket<const BITS: u32>(out: &mut Vec<u8>, gap: u32, count: u64) {
+    let (more, most) = (count - 1, (1 << BITS) - 1);
+    varint(out, (u64::from(gap) << BITS | more.min(most)).into());
+    if more >= most {
+        varint(out, (more - most).into());
+    }
+}
+
+/// Returns the varint of a value below 2¹⁴, and its length. One code path handles both lengths,
+/// because a branch would be mispredicted half of the time.
+#[inline(always)]
+fn two_bytes(value: u32) -> ([u8; 2], usize) {
+    let longer = u32::from(value >= 0x80);
+    (((value + (value & !0x7f) + (longer << 7)) as u16).to_le_bytes(), 1 + longer as usize)
 }
 
 fn take_gain(mut bytes: &[u8], bits: u32, gain: &mut Gain) {
@@ -178,6 +228,7 @@ fn take_gain(mut bytes: &[u8], bits: u32, gain: &mut Gain) {
     }
 }
 
+#[inline]
 pub(crate) fn varint(out: &mut Vec<u8>, mut value: u128) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);

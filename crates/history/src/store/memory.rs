@@ -50,6 +50,21 @@ impl Store {
         }
     }
 
+    /// Does all expiry and compression that is due at `now`, instead of one snapshot's share. For a
+    /// store that is being loaded.
+    pub(crate) fn settle(&mut self, now: i64) {
+        self.expire(now);
+        for tier in 0..self.tiers.len() {
+            self.counts.expired += self.age(tier, usize::MAX);
+        }
+        for at in 0..self.packing.len() {
+            while self.packing[at].next < self.series.len() {
+                self.pack_next(at, usize::MAX);
+            }
+        }
+        self.packing.clear();
+    }
+
     /// Drops rows and series until the store is within its memory limit. Call it after anything
     /// that takes memory.
     pub(crate) fn fit(&mut self) {

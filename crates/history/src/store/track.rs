@@ -12,6 +12,7 @@ use std::sync::Arc;
 use tachometer_engine::columns::is_gauge;
 use tachometer_engine::columns::{Gain, Gains};
 use tachometer_engine::{HistogramSnapshot, Kind};
+use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// A change in the memory that columns take.
 #[derive(Clone, Copy, Debug, Default)]
@@ -148,7 +149,12 @@ impl Track {
 
     /// Writes the staged rows of a series in `state` to its columns, except for a held histogram.
     pub(super) fn catch_up(&mut self, tier: &Tier, class: Class, state: State) -> SizeChange {
-        let (mut size_change, end) = (SizeChange::default(), staged_end(tier, class, state));
+        self.catch_up_to(staged_end(tier, class, state), tier, class, state)
+    }
+
+    /// Like [`Track::catch_up`], for the rows before number `end`.
+    fn catch_up_to(&mut self, end: u64, tier: &Tier, class: Class, state: State) -> SizeChange {
+        let mut size_change = SizeChange::default();
         while let Some(span) = tier.first_span(self.end..end) {
             size_change.add(self.append(tier, span.block, span.rows.end, |track| {
                 let mut head = std::mem::replace(&mut track.head, Head::EMPTY);
@@ -207,6 +213,40 @@ impl Track {
             track.head.push_scalar((row.block, row.index), value, origin, class.is_float());
             track.value = value;
         })
+    }
+
+    /// Adds rows to an idle scalar, up to its last change. Each change has the index of a row of the
+    /// open block, in ascending order, and the value from that row on.
+    pub(crate) fn push_changes(
+        &mut self,
+        tier: &Tier,
+        class: Class,
+        changes: impl Iterator<Item = (u16, u64)>,
+    ) -> SizeChange {
+        let (last, mut changes) = (tier.last_row(), changes.peekable());
+        let block_start = last.number - u64::from(last.index);
+        let Some(&(first, _)) = changes.peek() else { return SizeChange::default() };
+        let mut size_change =
+            self.catch_up_to(block_start + u64::from(first), tier, class, State::Idle);
+        // This is later than `first` only if a damaged row has the series twice.
+        let start = (self.end - block_start) as usize;
+        let (mut values, mut end, mut value) = ([0; HISTORY_BLOCK_ROWS], start, self.value);
+        for (row, next) in changes {
+            let row = usize::from(row);
+            while end < row {
+                values[end] = value;
+                end += 1;
+            }
+            (values[row], end, value) = (next, end.max(row + 1), next);
+        }
+        size_change.add(self.append(tier, last.block, block_start + end as u64, |track| {
+            let rows = (start as u16..).step_by(HISTORY_STAGED_ROWS);
+            for (piece, row) in values[start..end].chunks(HISTORY_STAGED_ROWS).zip(rows) {
+                track.head.extend_scalars((last.block, row), piece, class.is_float(), false);
+            }
+            track.value = value;
+        }));
+        size_change
     }
 
     /// Adds a row in which a histogram has the value `now`, and gained `gain`. `stagger` spreads

@@ -1,8 +1,10 @@
 //! The history continues across a restart of the process, apart from the gap.
 
 use crate::log::fixture::{Folder, Run, START, builder, flush, points, seconds, segments};
+use std::collections::BTreeMap;
 use std::time::Duration;
-use tachometer::{History, Registry};
+use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Registry};
+use test_support::by_hand_with;
 use test_support::loopback::PATIENCE;
 
 /// The counter's total increase over runs with these numbers of snapshots.
@@ -227,6 +229,59 @@ fn a_busy_histogram_is_loaded_as_it_was_recorded() {
         });
         let sum: u64 = (from + 1..=to).map(|at| at * at + values(at).sum::<u64>()).sum();
         assert_eq!(loaded.sum(), u128::from(sum), "{from} to {to}");
+        assert!(loaded.buckets().eq(recorded.buckets()), "{from} to {to}");
+    }
+}
+
+/// Adjacent series share the buffer of their changes, which is flushed when it is full, at the end
+/// of a block, and when one of them ends or restarts.
+#[test]
+fn many_series_are_loaded_as_they_were_recorded() {
+    let folder = Folder::new();
+    let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START)));
+    let engine = by_hand_with(&registry, &clock);
+    let metric = |name: &str, at: u64| registry.metric(name, "Test.").label("at", at.to_string());
+    let levels: Vec<Gauge> = (0..150).map(|at| metric("level", at).gauge().unwrap()).collect();
+    let sizes: Vec<Histogram> = (0..6).map(|at| metric("size", at).histogram().unwrap()).collect();
+    let expiring = registry.metric("work_total", "Test.").expire_after(seconds(5));
+    let work: Family<Counter, 1> = expiring.family(["key"]).unwrap();
+    let builder = || History::builder().directory(folder.log()).tier(seconds(1), seconds(1600));
+    let history = builder().start(&engine).unwrap();
+    for second in 1..=300 {
+        for (level, at) in levels.iter().zip(0..) {
+            // The first ones change in every row, and the others ever more rarely.
+            let period = if at < 130 { 1 } else { (at - 129) * 13 };
+            level.set((second / period * (at + 7) % 1_009) as f64 / 4.0);
+        }
+        for (size, at) in sizes.iter().zip(0_u64..) {
+            // The gaps between buckets and their counts take one byte or several.
+            for more in 0..second % 5 {
+                size.record_n(1_000 + second + (more << (3 * at)), 1 + (second + more) * at % 140);
+            }
+        }
+        if second % 41 < 3 {
+            work.at(["a"]).add(second);
+        }
+        clock.advance(seconds(1));
+        engine.refresh();
+    }
+    flush(&history);
+    let opened = builder().open().unwrap();
+    let windows = |name: &str, from: u64, to: u64| {
+        let (from, to) = (seconds(START + from), seconds(START + to));
+        [&history, &opened].map(|history| history.between(name, &[], from, to).unwrap())
+    };
+    for (name, count) in [("level", 150), ("work_total", 1)] {
+        let [recorded, loaded] = windows(name, 0, 300).map(|window| {
+            let all = window.series().map(|series| (series.labels().to_vec(), series.points()));
+            all.collect::<BTreeMap<_, _>>()
+        });
+        assert_eq!(recorded.len(), count);
+        assert_eq!(loaded, recorded, "{name}");
+    }
+    for (from, to) in (1..300).step_by(7).flat_map(|from| [(from, from + 1), (from, 300)]) {
+        let [recorded, loaded] = windows("size", from, to).map(|all| all.histogram().unwrap());
+        assert_eq!(loaded.sum(), recorded.sum(), "{from} to {to}");
         assert!(loaded.buckets().eq(recorded.buckets()), "{from} to {to}");
     }
 }

@@ -1,0 +1,95 @@
+//! Converts the histogram gains of a log to the rows of a column, and to cumulative counts.
+
+use super::codec::Input;
+use super::pending::Change;
+use crate::column::Base;
+use crate::column::head::Head;
+use crate::packing::plain;
+use crate::total::Total;
+use tachometer_engine::columns::Gain;
+
+/// Reads a gain that the decoder has validated.
+#[inline]
+pub(super) fn decode(input: &mut Input<'_>, gain: &mut Gain) {
+    gain.buckets.resize(Input(input.0).count().unwrap_or_default(), (0, 0));
+    let mut buckets = gain.buckets.iter_mut();
+    let sum = input.gain(u32::MAX, |ordinal, count| {
+        if let Some(bucket) = buckets.next() {
+            *bucket = (ordinal, count);
+        }
+    });
+    gain.sum = sum.unwrap_or_default();
+}
+
+/// Returns `later` minus `earlier`, or `None` if any bucket decreased.
+pub(super) fn difference(later: &Gain, earlier: &Gain) -> Option<Gain> {
+    let mut before = earlier.buckets.iter().peekable();
+    let mut buckets = Vec::with_capacity(later.buckets.len());
+    for &(ordinal, count) in &later.buckets {
+        match before.next_if(|then| then.0 <= ordinal) {
+            Some(then) if then.0 < ordinal || then.1 > count => return None,
+            Some(then) if then.1 == count => {}
+            Some(then) => buckets.push((ordinal, count - then.1)),
+            None => buckets.push((ordinal, count)),
+        }
+    }
+    let sum = later.sum.wrapping_sub(earlier.sum);
+    before.next().is_none().then_some(Gain { buckets, sum })
+}
+
+/// Scratch buffers that all histograms share, so that they stay in the CPU's cache.
+#[derive(Debug, Default)]
+pub(super) struct Transcoder {
+    /// Empty between calls.
+    total: Total,
+    gain: Gain,
+    rows: Vec<u8>,
+}
+
+impl Transcoder {
+    /// Adds the `changes` of a histogram to its column and to its cumulative `counts`. `gains` has
+    /// their validated encodings.
+    pub(super) fn append(
+        &mut self,
+        changes: &[Change],
+        gains: &[u8],
+        head: &mut Head,
+        counts: &mut Base,
+    ) {
+        let Transcoder { total, gain, rows } = self;
+        let mut last = head.last_gain_row();
+        rows.clear();
+        for change in changes {
+            let mut input = Input(&gains[change.value() as usize..]);
+            let distance = u32::from(change.row - last);
+            if let Some(short) = input.short_gain() {
+                total.add_short(&short);
+                plain::push_short(rows, distance, &short);
+            } else {
+                decode(&mut input, gain);
+                if gain.is_empty() {
+                    continue;
+                }
+                total.add(gain);
+                plain::push(rows, distance, gain);
+            }
+            last = change.row;
+        }
+        head.extend_gains(rows, last);
+        self.move_total_to(counts);
+    }
+
+    /// Adds a gain to cumulative `counts`.
+    pub(super) fn add(&mut self, gain: &Gain, counts: &mut Base) {
+        self.total.add(gain);
+        self.move_total_to(counts);
+    }
+
+    fn move_total_to(&mut self, counts: &mut Base) {
+        if let Some(before) = counts.gain() {
+            self.total.add(&before);
+        }
+        self.total.drain_into(&mut self.gain);
+        *counts = Base::pack(&self.gain);
+    }
+}

@@ -1,0 +1,115 @@
+//! Transposes the rows of a log into columns.
+//!
+//! Visiting a series for each of its changes would cost several cache misses. Changes are therefore
+//! appended to a *bin* that adjacent series share. A row mostly lists series in order, so that
+//! writes memory sequentially, and a whole bin fits in the CPU's cache when it is sorted by series.
+
+/// The number of series that share a bin.
+const BIN_SERIES: usize = u64::BITS as usize;
+/// A bin is full once it has this many changes, or this many bytes of encoded gains.
+const BIN_CHANGES: usize = 128 * BIN_SERIES;
+const BIN_GAIN_BYTES: usize = 256 << 10;
+
+/// The change of a series in one row of the open block.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Change {
+    /// Bytes need no alignment, which saves a quarter of the size.
+    value: [u8; 8],
+    /// The index of the row in its block.
+    pub(super) row: u16,
+    /// The index of the series in its bin.
+    series: u8,
+}
+
+impl Change {
+    /// The new value of a scalar, or the offset of a histogram's encoded gain.
+    #[inline]
+    pub(super) fn value(self) -> u64 {
+        u64::from_ne_bytes(self.value)
+    }
+}
+
+#[derive(Debug, Default)]
+struct Bin {
+    /// One bit for each series that has changes.
+    series: u64,
+    changes: Vec<Change>,
+    gains: Vec<u8>,
+}
+
+/// The changes that have been read, but are not in their columns yet.
+#[derive(Debug, Default)]
+pub(super) struct Pending {
+    bins: Vec<Bin>,
+    bytes: usize,
+    /// A scratch buffer, kept to reuse its allocation.
+    sorted: Vec<Change>,
+}
+
+impl Pending {
+    /// Makes room for IDs below `series`.
+    pub(super) fn grow(&mut self, series: usize) {
+        self.bins.resize_with(series.div_ceil(BIN_SERIES), Bin::default);
+    }
+
+    /// The size of all changes.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Whether a series has changes.
+    #[inline]
+    pub(super) fn contains(&self, id: u32) -> bool {
+        self.bins[id as usize / BIN_SERIES].series >> (id as usize % BIN_SERIES) & 1 == 1
+    }
+
+    /// Adds the new value of a scalar. Returns `true` if its bin is now full.
+    #[inline]
+    pub(super) fn push_scalar(&mut self, id: u32, row: u16, value: u64) -> bool {
+        let (bin, series) = (&mut self.bins[id as usize / BIN_SERIES], id as usize % BIN_SERIES);
+        bin.series |= 1 << series;
+        bin.changes.push(Change { value: value.to_ne_bytes(), row, series: series as u8 });
+        self.bytes += size_of::<Change>();
+        bin.changes.len() >= BIN_CHANGES
+    }
+
+    /// Adds the encoded gain of a histogram. Returns `true` if its bin is now full.
+    #[inline]
+    pub(super) fn push_gain(&mut self, id: u32, row: u16, gain: &[u8]) -> bool {
+        let gains = &mut self.bins[id as usize / BIN_SERIES].gains;
+        let offset = gains.len();
+        gains.extend_from_slice(gain);
+        self.bytes += gain.len();
+        self.push_scalar(id, row, offset as u64) || offset >= BIN_GAIN_BYTES
+    }
+
+    /// Empties the bin of `id`. Calls `each` with the ID of every series in it, its changes in the
+    /// order of their rows, and the encoded gains.
+    pub(super) fn drain(&mut self, id: u32, mut each: impl FnMut(u32, &[Change], &[u8])) {
+        let bin = &mut self.bins[id as usize / BIN_SERIES];
+        // A counting sort, after which `next` has the end of each series' changes.
+        let mut next = [0; BIN_SERIES];
+        for change in &bin.changes {
+            next[usize::from(change.series) % BIN_SERIES] += 1;
+        }
+        next.iter_mut().fold(0, |start, next| start + std::mem::replace(next, start));
+        self.sorted.resize(self.sorted.len().max(bin.changes.len()), Change::default());
+        let sorted = self.sorted.as_mut_slice();
+        for change in &bin.changes {
+            let at = &mut next[usize::from(change.series) % BIN_SERIES];
+            sorted[*at] = *change;
+            *at += 1;
+        }
+        let mut start = 0;
+        for (end, id) in next.into_iter().zip(id - id % BIN_SERIES as u32..) {
+            if start < end {
+                each(id, &sorted[start..end], &bin.gains);
+            }
+            start = end;
+        }
+        self.bytes -= size_of_val(&bin.changes[..]) + bin.gains.len();
+        bin.series = 0;
+        bin.changes.clear();
+        bin.gains.clear();
+    }
+}

@@ -1,0 +1,97 @@
+//! Finds the stored series that a segment names, and admits those that are new.
+//!
+//! Each segment names all series again, in mostly the same order as the one before. Comparing the
+//! encoded name with that of the expected series avoids decoding and hashing it.
+
+use super::decode::{Named, Names};
+use crate::column::Origin;
+use crate::store::Store;
+use crate::store::series::Key;
+use std::collections::HashSet;
+use std::rc::Rc;
+use std::sync::Arc;
+use tachometer_engine::Definition;
+
+/// How the log last named a stored series.
+#[derive(Debug)]
+struct EncodedName {
+    definition: Arc<Definition>,
+    labels: Rc<[u8]>,
+    /// The ID of the series that was named after it.
+    next: u32,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Resolver {
+    pub(super) names: Names,
+    /// By ID.
+    encoded: Vec<Option<EncodedName>>,
+    /// The ID of the stored series that was named last.
+    previous: u32,
+    /// The definitions that [`Store::definitions`] includes.
+    definitions: HashSet<*const Definition, foldhash::fast::RandomState>,
+}
+
+impl Resolver {
+    /// Returns the ID of a series, or [`REFUSED`](crate::store::REFUSED). Fails if its labels are
+    /// invalid.
+    pub(super) fn resolve(
+        &mut self,
+        store: &mut Store,
+        named: &Named,
+        definition: &Arc<Definition>,
+        payload: &[u8],
+    ) -> Result<u32, &'static str> {
+        let labels = &payload[named.labels.clone()];
+        let encoded = |id: u32| self.encoded.get(id as usize)?.as_ref();
+        let has_name = |id: &u32| {
+            encoded(*id).is_some_and(|name| {
+                Arc::ptr_eq(&name.definition, definition) && *name.labels == *labels
+            })
+        };
+        let expected = [encoded(self.previous).map_or(0, |name| name.next), self.previous + 1];
+        let id = match expected.into_iter().find(has_name) {
+            Some(id) => id,
+            None => self.find_or_admit(store, definition, labels)?,
+        };
+        let Some(series) = store.series.get_mut(id as usize) else { return Ok(id) };
+        // Segments of format 1 do not have the flag.
+        if named.is_summary_sum
+            && let Some(series) = series
+        {
+            series.key.is_summary_sum = true;
+        }
+        if let Some(Some(previous)) = self.encoded.get_mut(self.previous as usize) {
+            previous.next = id;
+        }
+        self.previous = id;
+        Ok(id)
+    }
+
+    fn find_or_admit(
+        &mut self,
+        store: &mut Store,
+        definition: &Arc<Definition>,
+        labels: &[u8],
+    ) -> Result<u32, &'static str> {
+        let (bytes, labels) = self.names.shared_labels(labels)?;
+        let key = Key { definition: definition.clone(), labels, is_summary_sum: false };
+        let known = store.by_key.get(&key).copied();
+        let id = known.unwrap_or_else(|| store.admit(key, Origin::Unknown));
+        if known.is_none()
+            && let Some(Some(series)) = store.series.get_mut(id as usize)
+        {
+            // This keeps it in the store until all rows are read.
+            series.live = true;
+            if self.definitions.insert(Arc::as_ptr(definition)) {
+                store.definitions += series.key.definition_bytes();
+            }
+        }
+        self.encoded.resize_with(store.series.len(), || None);
+        if let Some(name) = self.encoded.get_mut(id as usize) {
+            let next = name.as_ref().map_or(0, |name| name.next);
+            *name = Some(EncodedName { definition: definition.clone(), labels: bytes, next });
+        }
+        Ok(id)
+    }
+}
