@@ -35,9 +35,9 @@ use crate::store::track::Class;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::Snapshot;
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{Gain, Gains, Layout};
+use tachometer_engine::columns::{Gain, Gains, Layout, prefetch};
+use tachometer_engine::{HistogramSnapshot, Snapshot};
 
 /// The number of series whose memory is loaded together, so that their cache misses overlap.
 pub(crate) const BATCH: usize = 16;
@@ -239,13 +239,30 @@ impl Store {
             }
             self.set_value(id, value);
         }
-        for (at, now) in columns.histograms.iter().enumerate() {
-            let (id, address) = (self.ids.histograms[at], Arc::as_ptr(now).addr() as u64);
-            if self.values.get(id as usize).is_some_and(|last| *last != address)
-                && let Some(series) = &mut self.series[id as usize]
-            {
-                (series.histogram, series.source) = (Some(now.clone()), at as u32);
-                self.set_value(id, address);
+        self.take_histograms(&columns.histograms);
+    }
+
+    /// Makes the histograms of a snapshot the current ones.
+    fn take_histograms(&mut self, histograms: &[Arc<HistogramSnapshot>]) {
+        let address = |at: usize| Arc::as_ptr(&histograms[at]).addr() as u64;
+        let differs = |&(at, id): &(usize, u32)| {
+            self.values.get(id as usize).is_some_and(|last| *last != address(at))
+        };
+        let all = self.ids.histograms.iter().copied().take(histograms.len()).enumerate();
+        // Updating a reference count waits for its cache miss, so request a batch of them first.
+        for batch in Vec::from_iter(all.filter(differs)).chunks(BATCH) {
+            for &(at, id) in batch {
+                prefetch::reference_counts(&histograms[at]);
+                prefetch::value(&self.series[id as usize]);
+            }
+            for last in batch.iter().filter_map(|&(_, id)| self.get(id)?.histogram.as_ref()) {
+                prefetch::reference_counts(last);
+            }
+            for &(at, id) in batch {
+                if let Some(series) = &mut self.series[id as usize] {
+                    (series.histogram, series.source) = (Some(histograms[at].clone()), at as u32);
+                    self.set_value(id, address(at));
+                }
             }
         }
     }

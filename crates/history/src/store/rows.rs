@@ -95,7 +95,7 @@ impl Store {
     /// Sets the value of a number in the row that was started. Returns `false` if the series does
     /// not follow the tier.
     #[inline]
-    pub(crate) fn stage(&mut self, tier: usize, id: u32, value: u64) -> bool {
+    fn stage(&mut self, tier: usize, id: u32, value: u64) -> bool {
         let slot = match self.tiers[tier].staged.state(id) {
             State::Slot(slot) => slot,
             State::Stopped => return false,
@@ -211,8 +211,11 @@ impl Store {
         for series in all.clone() {
             series.tracks[tier].head.prefetch();
         }
-        let histograms =
-            all.flat_map(|one| one.histogram.iter().chain(&one.tracks[tier].last_histogram));
+        let staged = &self.tiers[tier].staged;
+        let histograms = all.filter(|one| one.class == Class::Histogram).flat_map(|one| {
+            let next = staged.held(one.id).or(one.histogram.as_ref());
+            next.into_iter().chain(&one.tracks[tier].last_histogram)
+        });
         for histogram in histograms.clone() {
             prefetch::shared(histogram);
         }
@@ -243,7 +246,7 @@ impl Store {
     }
 
     /// Flushes and frees all slots of a tier. Series that keep changing get new ones.
-    pub(crate) fn release_slots(&mut self, tier: usize) {
+    fn release_slots(&mut self, tier: usize) {
         for slot in 0..self.tiers[tier].staged.slots() {
             if let Some(id) = self.tiers[tier].staged.owner(slot) {
                 self.catch_up(tier, id);
@@ -255,9 +258,11 @@ impl Store {
 
     /// Adds up to `most` held histograms to their columns.
     pub(super) fn add_held(&mut self, tier: usize, most: usize) {
-        for _ in 0..most {
-            let Some(id) = self.tiers[tier].staged.next_held() else { break };
-            self.catch_up(tier, id);
+        for ids in Vec::from_iter(self.tiers[tier].staged.held_ids().take(most)).chunks(BATCH) {
+            self.prefetch(tier, ids.iter().copied(), true);
+            for &id in ids {
+                self.catch_up(tier, id);
+            }
         }
     }
 

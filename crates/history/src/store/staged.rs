@@ -211,13 +211,13 @@ impl Staged {
         let (_, histogram) = self.held.get_mut(at)?.take_if(|held| held.0 == id)?;
         self.states[id as usize] = self.idle();
         self.held_bytes -= histogram_bytes(&histogram);
+        while self.held.pop_if(|held| held.is_none()).is_some() {}
         Some(histogram)
     }
 
-    /// Returns the ID of any held histogram.
-    pub(crate) fn next_held(&mut self) -> Option<u32> {
-        while self.held.pop_if(|held| held.is_none()).is_some() {}
-        self.held.last()?.as_ref().map(|held| held.0)
+    /// Returns the IDs of the held histograms, beginning with the one that was held last.
+    pub(crate) fn held_ids(&self) -> impl Iterator<Item = u32> {
+        self.held.iter().rev().flatten().map(|held| held.0)
     }
 
     /// Stops all series and drops their rows.
