@@ -171,7 +171,7 @@ impl Head {
 
     /// Sets a histogram's increase in `row`, which must come after all rows that have one.
     #[inline]
-    pub(crate) fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
+    fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
         if let OpenBody::Gains { rows, last, .. } = &mut self.body
             && !gain.is_empty()
         {
@@ -187,7 +187,24 @@ impl Head {
         }
     }
 
-    /// Prefetches the memory to which the next row is appended.
+    /// The last row in which a histogram has an increase, or 0.
+    pub(crate) fn last_gain_row(&self) -> u16 {
+        match self.body {
+            OpenBody::Gains { last, .. } => last,
+            OpenBody::Same(_) | OpenBody::Values(_) => 0,
+        }
+    }
+
+    /// Appends encoded increases that follow [`Head::last_gain_row`] and end with `last_row`.
+    pub(crate) fn extend_gains(&mut self, encoded: &[u8], last_row: u16) {
+        if let OpenBody::Gains { rows, last, .. } = &mut self.body {
+            rows.reserve_exact(encoded.len());
+            rows.extend_from_slice(encoded);
+            *last = last_row;
+        }
+    }
+
+    /// Requests the memory to which the next row is appended.
     pub(crate) fn prefetch(&self) {
         match &self.body {
             OpenBody::Same(_) => {}
