@@ -62,7 +62,7 @@ pub(crate) fn new_series(
 ) -> Result<Arc<Series>> {
     let desc = Arc::new(opts.describe()?);
     desc.check_label_count(values.len())?;
-    Ok(standalone::Metric::series_of(value_type()?, desc, values))
+    Ok(standalone::Metric::new_series(value_type()?, desc, values))
 }
 
 pub(crate) fn desc_of(series: &Series) -> &Arc<Desc> {

@@ -4,7 +4,7 @@ use super::keys::{KEYS, SECRETS};
 use std::fmt;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use tachometer_support::input::text::typographic;
+use tachometer_support::input::text::find_typographic_char;
 use toml::de::{DeTable, DeValue};
 
 /// An error in a configuration, with its location.
@@ -113,7 +113,7 @@ impl ConfigError {
             _ => message,
         };
         let line = place.and_then(|(line, _)| text.lines().nth(line - 1)).unwrap_or_default();
-        if let Some((_, character)) = typographic(line).filter(|_| path.is_none()) {
+        if let Some((_, character)) = find_typographic_char(line).filter(|_| path.is_none()) {
             reason += &format!(
                 "; the line contains the typographic character {character:?}: replace it with ASCII"
             );

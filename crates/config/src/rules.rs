@@ -17,7 +17,7 @@ use {
     },
     tachometer_support::input::{
         Allowance, read_file,
-        text::{decoded, typographic},
+        text::{decoded, find_typographic_char},
     },
     tachometer_support::limits::{DEFAULT_HISTORY_TIERS, MAX_RULE_FILE_BYTES},
 };
@@ -87,8 +87,8 @@ impl RulesConfig {
                 .and_then(|text| decoded(&text))
                 .map_err(|error| invalid(format!("{name} cannot be read: {error}")))?;
             RuleFile::parse(&name, &text).map_err(|errors| {
-                let character =
-                    typographic(&text).filter(|_| errors.to_string().contains("invalid YAML"));
+                let character = find_typographic_char(&text)
+                    .filter(|_| errors.to_string().contains("invalid YAML"));
                 let hint = character.map(|(line, character)| {
                     format!("; line {line} has {character:?}: replace it with the ASCII character")
                 });

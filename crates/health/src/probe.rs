@@ -10,8 +10,8 @@ pub fn answer(health: &Health, whole: bool) -> (HealthReport, String) {
 }
 
 /// Returns whether `health` was started for `engine`.
-pub fn is_of(health: &Health, engine: &Engine) -> bool {
-    health.shared.engine.is_of(engine)
+pub fn monitors(health: &Health, engine: &Engine) -> bool {
+    health.shared.engine.refers_to(engine)
 }
 
 /// Returns the state that a firing alert with this `severity` label gives its component.

@@ -31,7 +31,7 @@ impl Shared {
     /// Reads the engine's current state. Must not be called with a lock held, because it may drop
     /// the engine.
     fn vitals(&self) -> Vitals {
-        match self.engine.there().filter(|_| !self.engine.is_foreign()) {
+        match self.engine.if_alive().filter(|_| !self.engine.is_foreign()) {
             Some(engine) => Vitals::new(engine),
             None => Vitals::stopped(self.engine.now(), self.engine.interval()),
         }

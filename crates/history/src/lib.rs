@@ -90,7 +90,7 @@ struct SharedStore {
 
 impl Subscriber for SharedStore {
     fn published(&self, snapshot: &Snapshot) {
-        self.pace.want();
+        self.pace.record_due();
         // A skipped snapshot is included in the next one, except for series that end with it.
         if !self.pace.wait().is_zero() {
             let mut store = self.owner.lock();

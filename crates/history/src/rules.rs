@@ -10,8 +10,8 @@ use tachometer_engine::Engine;
 use tachometer_engine::runtime::EngineExt as _;
 
 /// Returns `true` if `history` stores the snapshots of `engine`.
-pub fn is_of(history: &History, engine: &Engine) -> bool {
-    engine.handle().shows(Arc::as_ptr(&history.shared).cast())
+pub fn stores_snapshots_of(history: &History, engine: &Engine) -> bool {
+    engine.handle().has_subscriber(Arc::as_ptr(&history.shared).cast())
 }
 
 /// Returns the time of the latest snapshot in milliseconds since the Unix epoch, or `None` before

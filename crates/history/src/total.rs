@@ -95,7 +95,7 @@ impl Total {
         self.used = start.min(ordinals.start)..self.used.end.max(ordinals.end);
     }
 
-    fn combine(&mut self, gain: &Gain, with: impl Fn(u64, u64) -> u64) {
+    fn combine(&mut self, gain: &Gain, operation: impl Fn(u64, u64) -> u64) {
         let Some((first, last)) = gain.buckets.first().zip(gain.buckets.last()) else { return };
         self.grow(last.0 as usize + 1);
         self.mark_used(first.0 as usize..last.0 as usize + 1);

@@ -236,7 +236,7 @@ pub struct Identity {
 
 impl Identity {
     /// An identity that matches no series of this process.
-    pub const NOBODY: Identity = Identity { registration_id: 0, slot: None };
+    pub const NONE: Identity = Identity { registration_id: 0, slot: None };
 }
 
 impl SeriesLayout {

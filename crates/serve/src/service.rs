@@ -49,7 +49,7 @@ pub(super) struct NodeReport {
 #[cfg(feature = "health")]
 impl NodeHealth for tachometer_health::Health {
     fn belongs_to(&self, engine: &Engine) -> bool {
-        tachometer_health::probe::is_of(self, engine)
+        tachometer_health::probe::monitors(self, engine)
     }
 
     fn report(&self, full: bool) -> NodeReport {
@@ -202,7 +202,7 @@ impl Service {
                 }
             },
             Route::Health(probe) => self.health(*probe),
-            Route::Stats => Reply::json(Code::Ok, stats::report(self, self.engine.there())),
+            Route::Stats => Reply::json(Code::Ok, stats::report(self, self.engine.if_alive())),
             // A listener sends calls to its pool instead, so that they do not block its thread.
             Route::Api(call) => self.calls.handle_inline(call, requester),
             // Listeners and routers handle `GET` themselves, because they can keep a connection
@@ -223,12 +223,12 @@ impl Service {
 
     /// Returns the generation of the latest snapshot, or `None` if the engine was dropped.
     pub(super) fn generation(&self) -> Option<u64> {
-        self.engine.there().map(|engine| engine.latest().generation())
+        self.engine.if_alive().map(|engine| engine.latest().generation())
     }
 
     /// Returns the pace of dashboard ticks.
     pub(super) fn pace(&self) -> Pace {
-        let interval = self.engine.there().map(EngineHandle::interval);
+        let interval = self.engine.if_alive().map(EngineHandle::interval);
         Pace::new(interval, self.events.is_some(), self.calls.uses_backend())
     }
 
@@ -293,7 +293,7 @@ impl Service {
             let code = if is_healthy { Code::Ok } else { Code::Unavailable };
             return Reply::text(code, "application/json", json + "\n");
         }
-        let engine = self.engine.there();
+        let engine = self.engine.if_alive();
         let engine_status = self.engine.vital();
         let latest = engine.map(EngineHandle::latest);
         let is_starting = latest.as_ref().is_none_or(|snapshot| snapshot.generation() == 0);

@@ -105,7 +105,7 @@ impl SourcesBuilder {
         let sources = Sources { shared: shared.clone(), guard };
         if !shared.engine.is_manual() {
             let set = shared.clone();
-            let check = move || set.engine.there().map(|_| set.check());
+            let check = move || set.engine.if_alive().map(|_| set.check());
             let watchdog = Caller::start("tachometer-sources", "start the sources' thread", check)?;
             let _ = shared.watchdog.set(watchdog);
         }
@@ -176,7 +176,7 @@ impl Sources {
             return Ok(());
         }
         let set = shared.clone();
-        let poll = move || set.engine.there().map(|_| set.poll_if_due(&entry));
+        let poll = move || set.engine.if_alive().map(|_| set.poll_if_due(&entry));
         match Caller::start("tachometer-source", "start a source's thread", poll) {
             Ok(worker) => self.guard.workers.lock().push((name, worker)),
             Err(error) => {

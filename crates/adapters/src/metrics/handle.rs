@@ -119,10 +119,10 @@ impl<M: NativeMetric> Handle<M> {
         };
         let was_updated = registration.idle.count(count);
         match registration.idle.step(generation, was_updated, |time| time >= idle) {
-            Step::Stays => {}
-            Step::Leaves => self.lease.revoke(),
-            Step::Returns => self.renew(&registration),
-            Step::Goes => {
+            Step::Keep => {}
+            Step::Revoke => self.lease.revoke(),
+            Step::Renew => self.renew(&registration),
+            Step::Unregister => {
                 let slot = registration.slot.take().expect("the slot was checked above");
                 if self.lease.end()
                     && self.names.try_unregister(self.key.name(), self.key.labels(), &slot)

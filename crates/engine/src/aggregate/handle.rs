@@ -74,12 +74,12 @@ impl EngineExt for Engine {
 
 impl EngineHandle {
     /// Returns this handle, or `None` if the engine has been dropped.
-    pub fn there(&self) -> Option<&EngineHandle> {
+    pub fn if_alive(&self) -> Option<&EngineHandle> {
         (self.core.strong_count() > 0).then_some(self)
     }
 
     /// Returns `true` if this is a handle to `engine`.
-    pub fn is_of(&self, engine: &Engine) -> bool {
+    pub fn refers_to(&self, engine: &Engine) -> bool {
         std::ptr::eq(self.core.as_ptr(), Arc::as_ptr(&engine.core))
     }
 
@@ -204,7 +204,7 @@ impl EngineHandle {
     }
 
     /// Returns `true` if `subscriber` is subscribed to this engine.
-    pub fn shows(&self, subscriber: *const ()) -> bool {
+    pub fn has_subscriber(&self, subscriber: *const ()) -> bool {
         self.core.upgrade().is_some_and(|core| core.subscribers.has(subscriber))
     }
 }

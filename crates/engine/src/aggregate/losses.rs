@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::{Statistic, statistic};
 use tachometer_model::snapshot::SnapshotExt as _;
-use tachometer_model::snapshot::straggler::held_up;
+use tachometer_model::snapshot::straggler::delay_message;
 
 /// The counter of updates that adapters could not record unchanged, with the labels `facade` and
 /// `reason`. Monitoring is degraded while it increases.
@@ -85,7 +85,7 @@ impl Losses {
         interval: Duration,
         panics: u64,
     ) {
-        match held_up(snapshot, interval) {
+        match delay_message(snapshot, interval) {
             Some(description) => self.stragglers.raise(Level::Warn, description),
             None => self.stragglers.clear(),
         }

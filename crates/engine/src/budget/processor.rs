@@ -119,7 +119,7 @@ impl Pace {
     }
 
     /// Records that a run is due, whether or not it is then throttled.
-    pub fn want(&self) {
+    pub fn record_due(&self) {
         RUNS_REQUESTED[self.work as usize].fetch_add(1, Ordering::Relaxed);
     }
 

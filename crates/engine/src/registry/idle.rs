@@ -63,13 +63,13 @@ pub struct Idle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Nothing changes.
-    Stays,
+    Keep,
     /// The series is idle. Revoke its lease before the next cut.
-    Leaves,
+    Revoke,
     /// The series was used while it was expiring. Renew its lease.
-    Returns,
+    Renew,
     /// The series has expired and can be removed from the registry.
-    Goes,
+    Unregister,
 }
 
 impl Idle {
@@ -115,12 +115,12 @@ impl Idle {
         self.active_ns = self.active_ns.min(now);
         if used || self.active_ns == 0 {
             self.active_ns = now;
-            return if std::mem::take(&mut self.is_expiring) { Step::Returns } else { Step::Stays };
+            return if std::mem::take(&mut self.is_expiring) { Step::Renew } else { Step::Keep };
         }
         if self.is_expiring {
-            return if generation.settled { Step::Goes } else { Step::Stays };
+            return if generation.settled { Step::Unregister } else { Step::Keep };
         }
         self.is_expiring = is_due(Duration::from_nanos(now - self.active_ns));
-        if self.is_expiring { Step::Leaves } else { Step::Stays }
+        if self.is_expiring { Step::Revoke } else { Step::Keep }
     }
 }

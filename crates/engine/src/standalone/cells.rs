@@ -151,7 +151,7 @@ impl Series {
         bytes_of(&self.key).cmp(bytes_of(&other.key))
     }
 
-    /// Returns the attachment that its metric was [created](super::Metric::series_of) with.
+    /// Returns the attachment that its metric was [created](super::Metric::new_series) with.
     pub fn attachment(&self) -> &dyn Any {
         &*self.common.attachment
     }

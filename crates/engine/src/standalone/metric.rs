@@ -114,7 +114,7 @@ pub enum Metric {
 
 impl Metric {
     /// Creates a series with the label values `values`. It keeps `attachment`, whose destructor must not use tachometer.
-    pub fn series_of(
+    pub fn new_series(
         value_type: Type,
         attachment: impl Any + Send + Sync,
         values: &[impl AsRef<str>],
@@ -152,7 +152,7 @@ impl std::panic::UnwindSafe for SeriesMap {}
 impl std::panic::RefUnwindSafe for SeriesMap {}
 
 impl SeriesMap {
-    /// Creates an empty map. See [`Metric::series_of`] for `attachment`.
+    /// Creates an empty map. See [`Metric::new_series`] for `attachment`.
     pub fn new(value_type: Type, attachment: impl Any + Send + Sync) -> SeriesMap {
         SeriesMap { table: Table::new(), common: Common::new(value_type, Box::new(attachment)) }
     }

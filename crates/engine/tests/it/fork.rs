@@ -428,7 +428,7 @@ fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
         let spent = registry.metric("spent", "Spent.").float_counter_family(&["shop"]).unwrap();
         spent.at(&["north"]).add(8.0);
         let [gauge, counter] = [Type::SignedGauge, Type::Counter]
-            .map(|value_type| Handle::from(Metric::series_of(value_type, (), &[""; 0])));
+            .map(|value_type| Handle::from(Metric::new_series(value_type, (), &[""; 0])));
         gauge.add_to_integer_gauge(-7_i64 as u64);
         counter.add(3);
         by_hand(&registry).refresh();

@@ -13,10 +13,10 @@ fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
     own_process(|| {
         // Use up the slots that start out dense, so that the counters below start out sparse.
         let bounds = (0..20_000).map(f64::from).collect();
-        let _filler = Metric::series_of(Type::Histogram(bounds), (), NO_LABELS);
+        let _filler = Metric::new_series(Type::Histogram(bounds), (), NO_LABELS);
         // The first counters may fill a gap below the histogram.
         let all: Vec<_> =
-            (0..1_000).map(|_| Metric::series_of(Type::Counter, (), NO_LABELS)).collect();
+            (0..1_000).map(|_| Metric::new_series(Type::Counter, (), NO_LABELS)).collect();
         let series = all.last().unwrap();
         let [early, shared] = [(); 2].map(|()| Handle::from(series.clone()));
         std::thread::scope(|scope| {
@@ -37,7 +37,7 @@ fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
 
 #[test]
 fn a_handle_from_before_the_inclusion_records_precise_quantiles() {
-    let series = Metric::series_of(Type::Histogram(vec![1.0, 100.0]), (), NO_LABELS);
+    let series = Metric::new_series(Type::Histogram(vec![1.0, 100.0]), (), NO_LABELS);
     let handle = HistogramHandle::from(series.clone());
     let registry = Registry::new();
     let (name, help) = ("wait_seconds".to_owned(), "Waits.".to_owned());

@@ -204,7 +204,7 @@ impl Head {
         }
     }
 
-    /// Requests the memory to which the next row is appended.
+    /// Prefetches the memory to which the next row is appended.
     pub(crate) fn prefetch(&self) {
         match &self.body {
             OpenBody::Same(_) => {}

@@ -143,13 +143,13 @@ impl<'a> Input<'a> {
     #[inline(always)]
     pub(super) fn short_gain(&mut self) -> Option<ShortGain<'a>> {
         let mut input = Input(self.0);
-        let more = u32::try_from(input.short()?).ok()?.checked_sub(1)?;
-        let first = (u32::try_from(input.short()?).ok()?, input.short()?);
+        let more = u32::try_from(input.short_varint()?).ok()?.checked_sub(1)?;
+        let first = (u32::try_from(input.short_varint()?).ok()?, input.short_varint()?);
         let rest = input.take((more as usize).checked_mul(2)?).ok()?;
         if first.1 == 0 || !rest.is_ascii() {
             return None;
         }
-        let sum = input.short()?;
+        let sum = input.short_varint()?;
         self.0 = input.0;
         Some(ShortGain { first, rest: rest.as_chunks().0, sum })
     }

@@ -128,7 +128,7 @@ impl<'a> Replay<'a> {
             self.scalar(position, ids[number], Origin::Continues, value);
         }
         for (number, bytes) in &row.gains {
-            self.gained(position, ids[*number], &payload[bytes.clone()]);
+            self.add_gain(position, ids[*number], &payload[bytes.clone()]);
         }
         if position.index == 0 {
             self.begin_block(position);
@@ -310,7 +310,7 @@ impl<'a> Replay<'a> {
                 self.store.close(tier);
             }
             self.store.settle(time);
-            self.store.fit_rows(time);
+            self.store.enforce_limit_on_rows(time);
         }
     }
 
@@ -328,7 +328,7 @@ impl<'a> Replay<'a> {
         self.pending = Pending::default();
         if let Some(time) = self.last[self.tier] {
             self.store.settle(time);
-            self.store.fit_rows(time);
+            self.store.enforce_limit_on_rows(time);
         }
     }
 

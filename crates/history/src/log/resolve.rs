@@ -84,7 +84,7 @@ impl Resolver {
             // This keeps it in the store until all rows are read.
             series.live = true;
             if self.definitions.insert(Arc::as_ptr(definition)) {
-                store.definitions += series.key.definition_bytes();
+                store.definition_bytes += series.key.definition_bytes();
             }
         }
         self.encoded.resize_with(store.series.len(), || None);

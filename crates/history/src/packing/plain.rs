@@ -28,22 +28,22 @@ pub(crate) struct ShortGain<'a> {
 
 /// Appends the increase `gain`, which comes `rows` rows after the previous non-empty row.
 pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
-    push_with(out, rows, |out| put::<ROW>(out, gain));
+    push_with(out, rows, |out| put::<ROW_COUNT_BITS>(out, gain));
 }
 
 /// Like [`push`], and writes the same bytes.
 #[inline]
 pub(crate) fn push_short(out: &mut Vec<u8>, rows: u32, gain: &ShortGain<'_>) {
-    const MOST: u8 = (1 << ROW) - 1;
+    const MOST: u8 = (1 << ROW_COUNT_BITS) - 1;
     push_with(out, rows, |out| {
         varint(out, gain.sum.into());
-        put_bucket::<ROW>(out, gain.first.0, gain.first.1);
+        put_bucket::<ROW_COUNT_BITS>(out, gain.first.0, gain.first.1);
         let mut used = out.len();
         out.resize(used + 3 * gain.rest.len(), 0);
         let bytes = out.as_mut_slice();
         for &[gap, count] in gain.rest {
             let (both, length) =
-                two_bytes(u32::from(gap) << ROW | u32::from((count - 1).min(MOST)));
+                two_bytes(u32::from(gap) << ROW_COUNT_BITS | u32::from((count - 1).min(MOST)));
             bytes[used..used + 2].copy_from_slice(&both);
             used += length;
             if count > MOST {
@@ -171,19 +171,19 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
     let (mut next, max_inline) = (0, (1 << BITS) - 1);
     let mut rest = gain.buckets.as_slice();
     while !rest.is_empty() {
-        let (mut some, mut used, mut done) = ([0; SOME + 1], 0, 0);
-        for &(ordinal, count) in rest.iter().take(SOME / 2) {
+        let (mut some, mut used, mut done) = ([0; BUFFER_BYTES + 1], 0, 0);
+        for &(ordinal, count) in rest.iter().take(BUFFER_BYTES / 2) {
             let (gap, more) = (ordinal - next, count - 1);
             if more >= max_inline || gap >= 1 << (14 - BITS) {
                 break;
             }
             let (bytes, length) = two_bytes(gap << BITS | more as u32);
             // The remainder has no effect, but saves the bounds check.
-            some[used % SOME..][..2].copy_from_slice(&bytes);
+            some[used % BUFFER_BYTES..][..2].copy_from_slice(&bytes);
             (used, done, next) = (used + length, done + 1, ordinal + 1);
         }
         out.extend_from_slice(&some[..used]);
-        if let Some(&(ordinal, count)) = rest.get(done).filter(|_| done < SOME / 2) {
+        if let Some(&(ordinal, count)) = rest.get(done).filter(|_| done < BUFFER_BYTES / 2) {
             put_bucket::<BITS>(out, ordinal - next, count);
             (done, next) = (done + 1, ordinal + 1);
         }

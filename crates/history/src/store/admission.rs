@@ -168,7 +168,7 @@ impl Store {
             self.counts.refused += 1;
             return REFUSED;
         }
-        self.insert(key, Identity::NOBODY, origin, true)
+        self.insert(key, Identity::NONE, origin, true)
     }
 
     /// Adds a series and returns its ID.

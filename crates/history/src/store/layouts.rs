@@ -245,7 +245,7 @@ impl Store {
     fn resume(&mut self, id: u32, (definition, layout_series): Entry<'_>, has_moved: bool) {
         let continues = self.continues(id, layout_series);
         let Some(series) = &mut self.series[id as usize] else { return };
-        let restart = if series.identity == Identity::NOBODY {
+        let restart = if series.identity == Identity::NONE {
             // The series did not come from this engine (it was loaded from disk, for example), so
             // the application's definition may be more recent.
             series.key.definition = definition.clone();

@@ -61,7 +61,7 @@ impl Store {
     pub(crate) fn settle(&mut self, now: i64) {
         self.expire(now);
         for tier in 0..self.tiers.len() {
-            self.counts.expired += self.age(tier, usize::MAX);
+            self.counts.expired += self.drop_expired_chunks(tier, usize::MAX);
         }
         for at in 0..self.packing.len() {
             while self.packing[at].next < self.series.len() {

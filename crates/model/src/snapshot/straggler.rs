@@ -63,7 +63,7 @@ impl Snapshot {
 
 /// Returns a message that names the threads that have delayed snapshots for at least `min_delay`,
 /// or `None` if there are none.
-pub fn held_up(snapshot: &Snapshot, min_delay: Duration) -> Option<String> {
+pub fn delay_message(snapshot: &Snapshot, min_delay: Duration) -> Option<String> {
     let delay = |straggler: &Straggler| snapshot.moment.elapsed.saturating_sub(straggler.since);
     let all: Vec<_> =
         snapshot.stragglers.iter().filter(|straggler| delay(straggler) >= min_delay).collect();

@@ -119,7 +119,7 @@ impl RuleManagerBuilder {
     pub fn start(self, engine: &Engine, history: &History) -> Result<RuleManager, Error> {
         // A history of this engine has subscribed before the manager, so it already has each
         // snapshot when the rules are evaluated.
-        if engine.is_running() && !tachometer_history::rules::is_of(history, engine) {
+        if engine.is_running() && !tachometer_history::rules::stores_snapshots_of(history, engine) {
             return Err(Error::InvalidSetting {
                 setting: "history",
                 reason: "the history belongs to another engine; start a history on this engine"

@@ -52,7 +52,7 @@ impl Mailbox {
 
     /// Posts a snapshot. Returns `true` if it replaced one that had not been taken.
     pub(super) fn post(&self, generation: u64, time_ms: i64) -> bool {
-        self.pace.want();
+        self.pace.record_due();
         let mut inner = self.lock();
         if inner.stopping {
             // The thread may already have ended.

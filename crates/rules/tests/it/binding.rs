@@ -155,16 +155,16 @@ impl Source for CountingSource<'_> {
 /// the number of samples, or `None` if the bound query fell back to the general evaluator to read a
 /// series.
 fn compare(
-    host: &Fixture,
+    fixture: &Fixture,
     (query, bindings): &mut (Query, Bindings),
     settings: &Settings,
 ) -> Option<usize> {
-    let source = CountingSource(&host.history, AtomicUsize::new(0));
-    let inputs = Inputs { source: &source, bind: &host.history, on_read: &|_| {} };
-    let bound = bindings.instant(query, inputs, host.now_ms, settings);
+    let source = CountingSource(&fixture.history, AtomicUsize::new(0));
+    let inputs = Inputs { source: &source, bind: &fixture.history, on_read: &|_| {} };
+    let bound = bindings.instant(query, inputs, fixture.now_ms, settings);
     let is_bound = source.1.load(Relaxed) == 0;
-    let general = query.instant(&source, host.now_ms, settings);
-    let elapsed_ms = host.now_ms - START_MS;
+    let general = query.instant(&source, fixture.now_ms, settings);
+    let elapsed_ms = fixture.now_ms - START_MS;
     assert_eq!(format!("{bound:?}"), format!("{general:?}"), "{query:?} after {elapsed_ms} ms");
     is_bound.then_some(if let Ok(Answer::Vector(samples)) = bound { samples.len() } else { 0 })
 }
@@ -177,17 +177,18 @@ fn unbound(text: &str) -> (Query, Bindings) {
 fn random_expressions_match_the_general_evaluator() {
     let (mut evaluations, mut bound) = (0, 0);
     for seed in 0..3 {
-        let mut host = Fixture::new(seed);
+        let mut fixture = Fixture::new(seed);
         let settings = Settings { left_open: seed != 1, ..Settings::default() };
         let mut queries: Vec<_> =
-            (0..80).map(|index| unbound(&expression(&mut host.random, index % 4))).collect();
+            (0..80).map(|index| unbound(&expression(&mut fixture.random, index % 4))).collect();
         for _ in 0..300 {
-            host.work();
-            host.snapshot();
+            fixture.work();
+            fixture.snapshot();
             for query in &mut queries {
-                if host.random.below(6) == 0 {
+                if fixture.random.below(6) == 0 {
                     evaluations += 1;
-                    bound += usize::from(compare(&host, query, &settings).is_some_and(|n| n > 0));
+                    bound +=
+                        usize::from(compare(&fixture, query, &settings).is_some_and(|n| n > 0));
                 }
             }
         }
@@ -197,7 +198,7 @@ fn random_expressions_match_the_general_evaluator() {
 
 #[test]
 fn windows_stay_bound_while_they_slide_across_blocks() {
-    let mut host = Fixture::new(7);
+    let mut fixture = Fixture::new(7);
     let mut queries = [
         "histogram_quantile(0.9, rate(wait_seconds[20s]))",
         "histogram_quantile(0.5, increase(wait_seconds[5m]))",
@@ -206,10 +207,10 @@ fn windows_stay_bound_while_they_slide_across_blocks() {
     ]
     .map(unbound);
     for second in 0..560 {
-        host.work();
-        host.snapshot();
+        fixture.work();
+        fixture.snapshot();
         for query in &mut queries {
-            let samples = compare(&host, query, &Settings::default());
+            let samples = compare(&fixture, query, &Settings::default());
             assert!(samples.is_some() || second < 100, "{:?} at {second}", query.0);
         }
     }
@@ -217,17 +218,17 @@ fn windows_stay_bound_while_they_slide_across_blocks() {
 
 #[test]
 fn limits_apply_to_bound_queries() {
-    let mut host = Fixture::new(1);
+    let mut fixture = Fixture::new(1);
     for _ in 0..30 {
-        host.work();
-        host.snapshot();
+        fixture.work();
+        fixture.snapshot();
     }
     for (max_samples, max_points) in [(1, 100), (100, 1)] {
         let settings = Settings { max_samples, max_points, ..Settings::default() };
         for text in ["sum(level)", "sum(rate(jobs_total[10s]))"] {
             let mut query = unbound(text);
-            assert!(query.0.instant(&host.history, host.now_ms, &settings).is_err());
-            assert_eq!(compare(&host, &mut query, &settings), Some(0));
+            assert!(query.0.instant(&fixture.history, fixture.now_ms, &settings).is_err());
+            assert_eq!(compare(&fixture, &mut query, &settings), Some(0));
         }
     }
 }
@@ -252,26 +253,26 @@ impl RuleObserver for LastEvaluation {
 
 #[test]
 fn the_shipped_rules_match_the_general_evaluator() {
-    let mut host = Fixture::new(3);
+    let mut fixture = Fixture::new(3);
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
     let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
     let builder = |last: &Arc<LastEvaluation>| {
         RuleManager::builder().file(file.clone()).observer(last.clone())
     };
     // A manager only binds its rules to the engine's own history.
-    let source = Arc::new(host.history.clone());
-    let _general = builder(&general).start_over(&host.engine, source).unwrap();
-    let manager = builder(&bound).start(&host.engine, &host.history).unwrap();
+    let source = Arc::new(fixture.history.clone());
+    let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
+    let manager = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
     let mut groups = [const { None }; 3];
     let (mut faults, mut fired) = ([0; 3], std::collections::BTreeSet::new());
     for second in 1..=400 {
-        let random = &mut host.random;
+        let random = &mut fixture.random;
         for (index, (group, fault)) in groups.iter_mut().zip(&mut faults).enumerate() {
             if random.below(25) == 0 {
                 *fault = random.below(8);
             }
             if group.is_none() && random.below(5) == 0 {
-                let scope = host.registry.scope([("group", index.to_string())]).unwrap();
+                let scope = fixture.registry.scope([("group", index.to_string())]).unwrap();
                 let raft = RaftMetrics::register(&scope).unwrap();
                 *group = Some((raft.peer("2"), raft, scope));
             }
@@ -291,10 +292,10 @@ fn the_shipped_rules_match_the_general_evaluator() {
             }
             if *fault != 5 {
                 raft.commit_index.set(f64::from(second));
-                peer.last_heartbeat.set(host.now_ms as f64 / 1e3);
+                peer.last_heartbeat.set(fixture.now_ms as f64 / 1e3);
             }
         }
-        host.snapshot();
+        fixture.snapshot();
         assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
         manager.read(|rules| fired.extend(rules.alerts().map(|(_, rule, _)| rule.to_owned())));
     }
@@ -303,18 +304,18 @@ fn the_shipped_rules_match_the_general_evaluator() {
 
 #[test]
 fn a_replaced_expression_is_bound_again() {
-    let mut host = Fixture::new(0);
+    let mut fixture = Fixture::new(0);
     for (name, value) in [("first", 1.0), ("second", 2.0)] {
-        host.registry.gauge(name, "Test.").unwrap().set(value);
+        fixture.registry.gauge(name, "Test.").unwrap().set(value);
     }
     let file = |name: &str| {
         let text = format!("groups: [{{name: g, rules: [{{alert: A, expr: {name}}}]}}]");
         RuleFile::parse("rules.yml", &text).unwrap()
     };
-    let manager = RuleManager::builder().start(&host.engine, &host.history).unwrap();
+    let manager = RuleManager::builder().start(&fixture.engine, &fixture.history).unwrap();
     for (name, value) in [("first", 1.0), ("second", 2.0)] {
         manager.replace([file(name)]);
-        host.snapshot();
+        fixture.snapshot();
         assert_eq!(manager.read(|rules| rules.alerts().next().unwrap().2.value), value);
     }
 }
@@ -323,7 +324,7 @@ fn a_replaced_expression_is_bound_again() {
 /// them without a new layout.
 #[test]
 fn rules_that_read_recorded_series_match_the_general_evaluator() {
-    let mut host = Host::new(5);
+    let mut fixture = Fixture::new(5);
     let text = "groups: [{name: g, rules: [\
         {record: 'level:positive', expr: level > 0}, \
         {alert: Low, expr: level <= 0}, \
@@ -335,21 +336,21 @@ fn rules_that_read_recorded_series_match_the_general_evaluator() {
     let file = RuleFile::parse("rules.yml", text).unwrap();
     let settings =
         RuleSettings { recorded_retention: Duration::from_secs(8), ..RuleSettings::default() };
-    let [general, bound] = [(); 2].map(|()| Arc::new(Last::default()));
-    let builder = |last: &Arc<Last>| {
+    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
+    let builder = |last: &Arc<LastEvaluation>| {
         RuleManager::builder().settings(settings.clone()).file(file.clone()).observer(last.clone())
     };
-    let source = Arc::new(host.history.clone());
-    let _general = builder(&general).start_over(&host.engine, source).unwrap();
-    let _bound = builder(&bound).start(&host.engine, &host.history).unwrap();
+    let source = Arc::new(fixture.history.clone());
+    let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
+    let _bound = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
     let mut stored = ["level:positive", "ALERTS", "delta(jobs:rate[4s])"].map(unbound);
     let mut samples = [0; 3];
     for second in 1..=300 {
-        host.work();
-        host.snapshot();
+        fixture.work();
+        fixture.snapshot();
         assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
         for (query, samples) in stored.iter_mut().zip(&mut samples) {
-            *samples += compare(&host, query, &Settings::default()).unwrap_or(0);
+            *samples += compare(&fixture, query, &Settings::default()).unwrap_or(0);
         }
     }
     assert!(samples.iter().all(|samples| *samples > 100), "{samples:?}");
@@ -357,8 +358,8 @@ fn rules_that_read_recorded_series_match_the_general_evaluator() {
 
 #[test]
 fn selections_of_several_batches_match_the_general_evaluator() {
-    let mut host = Host::new(2);
-    let metric = |name: &str| host.registry.metric(name, "Test.");
+    let mut fixture = Fixture::new(2);
+    let metric = |name: &str| fixture.registry.metric(name, "Test.");
     let jobs = metric("jobs_total").family::<Counter, 1>(["a"]).unwrap();
     let wait = metric("wait").family::<Histogram, 1>(["a"]).unwrap();
     let mut queries =
@@ -367,14 +368,14 @@ fn selections_of_several_batches_match_the_general_evaluator() {
     for second in 0..12 {
         for index in (0..70).filter(|index| second < 2 || index % 3 > 0) {
             let label = index.to_string();
-            jobs.at([&label]).add(host.random.below(3));
+            jobs.at([&label]).add(fixture.random.below(3));
             for _ in 0..20 {
-                wait.at([&label]).record(1_000 + host.random.below(3_000));
+                wait.at([&label]).record(1_000 + fixture.random.below(3_000));
             }
         }
-        host.snapshot();
+        fixture.snapshot();
         for query in &mut queries {
-            let samples = compare(&host, query, &Settings::default());
+            let samples = compare(&fixture, query, &Settings::default());
             assert!(samples == Some(70) || second == 0, "{:?} at {second}: {samples:?}", query.0);
         }
     }

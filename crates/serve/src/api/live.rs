@@ -148,7 +148,7 @@ impl Api {
             return Err(ApiError::bad_data(reason));
         }
         let quantiles = quantiles(form)?;
-        let engine = dashboard.engine.there();
+        let engine = dashboard.engine.if_alive();
         let latest = engine.map(EngineHandle::latest).filter(|latest| latest.generation() > 0);
         let snapshot_ms =
             latest.as_ref().and_then(|latest| i64::try_from(latest.unix_time().as_millis()).ok());

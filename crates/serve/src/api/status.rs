@@ -33,7 +33,7 @@ impl Api {
     /// labels.
     fn config(&self) -> Value {
         let interval =
-            self.dashboard.engine.there().map(EngineHandle::interval).unwrap_or_default();
+            self.dashboard.engine.if_alive().map(EngineHandle::interval).unwrap_or_default();
         let interval = duration::format(interval).unwrap_or_default();
         let mut yaml =
             format!("global:\n  scrape_interval: {interval}\n  evaluation_interval: {interval}\n");

@@ -99,6 +99,6 @@ impl Api {
                 window::min_spacing(&*self.source, &matchers, range)
             })
         };
-        found.unwrap_or_else(|| engine.there().map(EngineHandle::interval).unwrap_or_default())
+        found.unwrap_or_else(|| engine.if_alive().map(EngineHandle::interval).unwrap_or_default())
     }
 }

@@ -52,7 +52,7 @@ pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
 
 /// Returns the line number and value of the first typographic quote or space, which word processors
 /// substitute for the ASCII character.
-pub fn typographic(text: &str) -> Option<(usize, char)> {
+pub fn find_typographic_char(text: &str) -> Option<(usize, char)> {
     const TYPOGRAPHIC: [char; 8] = [
         '\u{a0}', '\u{200b}', '\u{202f}', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}',
         '\u{201e}',

@@ -66,10 +66,10 @@ impl Members {
                 let will_notify = !entry.is_adopted && !is_float(self.definition.kind);
                 all_held &= is_held && will_notify || !(entry.owned || entry.forgotten);
                 match self.step(entry, generation, (is_held, was_skipped)) {
-                    Step::Stays => {}
-                    Step::Leaves => entry.member.lease.revoke(),
-                    Step::Returns => entry.cancel_removal(),
-                    Step::Goes => due.push(entry.member.clone()),
+                    Step::Keep => {}
+                    Step::Revoke => entry.member.lease.revoke(),
+                    Step::Renew => entry.cancel_removal(),
+                    Step::Unregister => due.push(entry.member.clone()),
                 }
             }
             if end == 0 && pending_removals != NONE && entries.sweep_requests == sweep_requests {

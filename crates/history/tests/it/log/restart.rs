@@ -1,6 +1,6 @@
 //! The history continues across a restart of the process, apart from the gap.
 
-use crate::log::fixture::{Folder, Run, START, builder, flush, points, seconds, segments};
+use crate::log::fixture::{Run, START, TempDir, builder, flush, points, seconds, segments};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Registry};
@@ -245,7 +245,7 @@ fn a_busy_histogram_is_loaded_as_it_was_recorded() {
 /// of a block, and when one of them ends or restarts.
 #[test]
 fn many_series_are_loaded_as_they_were_recorded() {
-    let folder = Folder::new();
+    let folder = TempDir::new();
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START)));
     let engine = by_hand_with(&registry, &clock);
     let metric = |name: &str, at: u64| registry.metric(name, "Test.").label("at", at.to_string());
