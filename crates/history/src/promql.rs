@@ -33,24 +33,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, OnceLock};
 use tachometer_engine::columns::Gain;
 use tachometer_engine::{Definition, Kind, SlowOperation};
-use tachometer_query::current::{counts_from_zero, take};
+use tachometer_query::current::{charge, counts_from_zero};
 use tachometer_query::{
     Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
     STALE, Sample, Series, Source,
 };
 use windows::WindowCache;
 
-/// Histograms of one series beyond this size are only kept once all of them are known to fit into
-/// the request.
+/// Beyond this size, the histograms of one series are first only measured. They are built again and
+/// kept if all of them fit within the request's memory limit.
 const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
 
 /// A series of a history, as a query reads it. It holds the columns for the queried time range.
 struct QuerySeries {
     labels: Labels,
     reading: SeriesData,
-    /// The times at which it has an additional sample of zero.
+    /// The times at which the series has an additional sample of zero.
     zeros: Vec<i64>,
-    /// The times of its samples, if they are not those of the rows.
+    /// The times of the samples, if they differ from the times of the rows.
     scrapes: Option<Scrapes>,
     /// A histogram's cumulative count at each time, computed on first use.
     counts: OnceLock<Vec<(i64, u64)>>,
@@ -106,26 +106,28 @@ impl Source for History {
                     }
                 };
                 if let Some((reading, scrapes)) = reader.read(series)? {
-                    let has_begun = !scrapes.within(i64::MIN, to_ms).is_empty();
+                    let has_started = !scrapes.within(i64::MIN, to_ms).is_empty();
                     let read = (reading, Some(scrapes));
                     return Ok(
-                        has_begun.then(|| QuerySeries::new((series, labels), read, &windows))
+                        has_started.then(|| QuerySeries::new((series, labels), read, &windows))
                     );
                 }
             }
             let Some(reading) = store.read(series, &rows) else { return Ok(None) };
-            take(reading.heap())?;
+            charge(reading.heap())?;
             Ok(Some(QuerySeries::new((series, labels), (reading, None), &windows)))
         };
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         let selected = self.shared.owner.series_cache().select(&store, matchers)?;
         for (series, labels) in selected {
-            found.extend(read(series, labels)?.map(|one| Arc::new(one) as _));
+            found.extend(read(series, labels)?.map(|series| Arc::new(series) as _));
         }
         if let Some((part_selector, successor)) = self.parts(&store, matchers, found.is_empty())? {
             let selected =
                 self.shared.owner.series_cache().select(&store, &part_selector.matchers)?;
-            for (series, labels) in selected.into_iter().filter(|one| one.0.key.is_histogram()) {
+            for (series, labels) in
+                selected.into_iter().filter(|(series, _)| series.key.is_histogram())
+            {
                 if let Some(histogram) = read(series, labels)? {
                     let definition = classic::with_bounds(series, successor.as_ref());
                     found.extend(part_selector.series((histogram, &definition), matchers)?);
@@ -188,7 +190,7 @@ impl Source for History {
         if name != tachometer_query::METRIC_NAME || !matchers.is_empty() {
             let series = self.select(matchers, from_ms, to_ms)?;
             let values: BTreeSet<_> =
-                series.iter().filter_map(|one| one.labels().get(name)).collect();
+                series.iter().filter_map(|series| series.labels().get(name)).collect();
             return Ok(values.into_iter().map(str::to_owned).collect());
         }
         let store = self.store();
@@ -209,7 +211,7 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Vec<SlowOperation>, QueryError> {
         let all = self.slowest(duration_from_millis(from_ms), duration_from_millis(to_ms));
-        take(size_of_val(&*all))?;
+        charge(size_of_val(&*all))?;
         Ok(all)
     }
 
@@ -253,9 +255,10 @@ type Parts = (classic::PartSelector, Option<Arc<Definition>>);
 impl History {
     /// Returns `None` if no parts of a histogram belong in the selection.
     ///
-    /// A series with exactly the name of a part hides that part of an HDR histogram, which may hold
-    /// the same values with other bounds. It does not hide the parts of a float histogram, whose
-    /// samples format 1 may have stored as separate series.
+    /// A stored series named like a part, such as `x_bucket`, hides that part of the HDR histogram
+    /// `x`, because both may hold the same values with different bounds. It does not hide the parts
+    /// of a float histogram, because format 1 may have stored that histogram's older samples as
+    /// such series.
     fn parts(
         &self,
         store: &Store,
@@ -267,12 +270,12 @@ impl History {
         let named = named.into_iter().map(|(series, _)| series);
         let floats = named.filter(|series| series.key.definition.kind == Kind::FloatHistogram);
         let latest =
-            floats.max_by_key(|series| series.serial).map(|one| one.key.definition.clone());
+            floats.max_by_key(|series| series.serial).map(|series| series.key.definition.clone());
         Ok((is_otherwise_empty || latest.is_some()).then_some((part_selector, latest)))
     }
 
-    /// Locks the store. It only waits for the history to load if the window does not have the
-    /// current values.
+    /// Locks the store. Waits for the history to load only if the window excludes the latest
+    /// snapshot.
     fn store_for_latest(&self, window: (i64, i64)) -> MutexGuard<'_, Store> {
         let store = self.shared.owner.lock();
         if store.current_time(window).is_some() {
@@ -375,7 +378,7 @@ impl Series for QuerySeries {
         let mut zeros = self.zeros(from_ms, to_ms).filter(|_| !key.is_histogram()).peekable();
         self.reading.scalars(|time, value| {
             if let Some(zero) = zeros.next_if(|zero| *zero < time && is_in_range(time)) {
-                // It replaces a staleness marker at the same time.
+                // The zero replaces a staleness marker at the same time.
                 out.pop_if(|last| last.0 == zero);
                 out.push((zero, 0.0));
             }
@@ -396,7 +399,7 @@ impl Series for QuerySeries {
         self.each((from_ms, to_ms), Total::add, |time, total| {
             if has_capacity {
                 let histogram = total.distribution(definition);
-                has_capacity = take(histogram.bytes()).is_ok();
+                has_capacity = charge(histogram.bytes()).is_ok();
                 bytes += histogram.bytes();
                 if bytes <= UNMEASURED_HISTOGRAM_BYTES {
                     out.push((time, Arc::new(histogram)));

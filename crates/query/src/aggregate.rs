@@ -23,7 +23,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
     if let Some(q) = param.iter().find(|q| !(0.0..=1.0).contains(*q))
         && expr.op == AggregateOp::Quantile
     {
-        evaluation.warn(Some(expr.at), || bad_quantile(*q));
+        evaluation.warn(Some(expr.at), || invalid_quantile_message(*q));
     }
     let (vector, skipped_histograms) = evaluation.vector_with(&expr.inner, expr.op.needs())?;
     if skipped_histograms {
@@ -46,7 +46,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
     let mut accumulators: Vec<Option<Accumulator>> = Vec::new();
     for (labels, members) in groups {
         let (bytes_before, steps) = (evaluation.request.bytes(), evaluation.steps.count);
-        evaluation.request.take(steps * size_of::<Option<Accumulator>>())?;
+        evaluation.request.charge(steps * size_of::<Option<Accumulator>>())?;
         accumulators.resize_with(steps, || None);
         for member in members {
             let points = &vector[member].points;
@@ -54,11 +54,11 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
             for point in points {
                 let accumulator = &mut accumulators[point.step as usize];
                 if accumulator.is_none() {
-                    evaluation.request.take(point.value.bytes())?;
+                    evaluation.request.charge(point.value.bytes())?;
                 }
                 let accumulator = accumulator.get_or_insert_with(|| Accumulator::new(expr.op));
                 let (bytes, annotation) = accumulator.add(&point.value);
-                evaluation.request.take(bytes)?;
+                evaluation.request.charge(bytes)?;
                 annotate(evaluation, expr, annotation, &vector[member].labels);
             }
         }
@@ -73,14 +73,14 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
             Some(Point { step: step as u32, value })
         });
         let series = StepSeries { labels, points: points.collect() };
-        evaluation.request.settle(bytes_before, 0)?;
+        evaluation.request.release_since(bytes_before, 0)?;
         evaluation.keep(&mut out, series)?;
     }
     Ok(out)
 }
 
 /// Returns the warning for a quantile outside the range 0 to 1.
-pub(crate) fn bad_quantile(q: f64) -> String {
+pub(crate) fn invalid_quantile_message(q: f64) -> String {
     format!("quantile value should be between 0 and 1, got {}", number_text(q))
 }
 
@@ -261,7 +261,9 @@ fn top_k(
         let mut by_step: Vec<Vec<(f64, usize)>> = evaluation.by_step()?;
         for member in members {
             evaluation.count_work(vector[member].points.len())?;
-            evaluation.request.take(2 * vector[member].points.len() * size_of::<(f64, usize)>())?;
+            evaluation
+                .request
+                .charge(2 * vector[member].points.len() * size_of::<(f64, usize)>())?;
             for point in &vector[member].points {
                 match point.value {
                     Sample::Float(value) => by_step[point.step as usize].push((value, member)),
@@ -298,7 +300,7 @@ fn top_k(
         }
         let kept_bytes: usize = out[counted_series..].iter().map(StepSeries::bytes).sum();
         counted_series = out.len();
-        evaluation.request.settle(bytes_before, kept_bytes)?;
+        evaluation.request.release_since(bytes_before, kept_bytes)?;
     }
     Ok(out)
 }
@@ -414,7 +416,7 @@ fn count_values(
                 Some(index) => *index,
                 None => {
                     // The constant covers the entries in both tables and the first B-tree node.
-                    evaluation.request.take(labels.bytes() + 384)?;
+                    evaluation.request.charge(labels.bytes() + 384)?;
                     counts.push((labels.clone(), BTreeMap::new()));
                     indices.insert(labels, counts.len() - 1);
                     counts.len() - 1
@@ -423,7 +425,7 @@ fn count_values(
             let by_step = &mut counts[index].1;
             let previous = by_step.len();
             *by_step.entry(point.step).or_default() += 1.0;
-            evaluation.request.take((by_step.len() - previous) * size_of::<Point>())?;
+            evaluation.request.charge((by_step.len() - previous) * size_of::<Point>())?;
         }
     }
     let vector = counts.into_iter().map(|(labels, by_step)| {

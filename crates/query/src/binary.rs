@@ -17,7 +17,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Val
     let lhs = evaluation.eval(&expr.lhs)?;
     // The right side may produce annotations, even if it cannot change the result.
     if matches!(&lhs, Value::Vector(vector) if vector.is_empty())
-        && !evaluation.notes.is_open()
+        && !evaluation.notes.is_collecting()
         && expr.skips_rhs_if_empty()
     {
         return Ok(lhs);
@@ -189,7 +189,7 @@ fn with_scalar(
         for index in 0..points.len() {
             let Some(value) = result(&points[index]) else { continue };
             if !is_filter {
-                evaluation.request.take(value.bytes())?;
+                evaluation.request.charge(value.bytes())?;
                 points[index].value = value;
             }
             points.swap(kept, index);
@@ -446,7 +446,7 @@ impl Matches<'_> {
         }
         self.matched[signature] = step + 1;
         let Some(value) = result else { return Ok(()) };
-        evaluation.request.take(value.bytes())?;
+        evaluation.request.charge(value.bytes())?;
         evaluation.push(&mut self.vector[output].points, step, value)
     }
 
@@ -476,7 +476,7 @@ impl Matches<'_> {
             result_labels(many_labels.unwrap_or(&fill), one_labels.unwrap_or(&fill), self.expr)
         };
         let series = StepSeries { labels, points: Points::new() };
-        evaluation.request.take(series.bytes())?;
+        evaluation.request.charge(series.bytes())?;
         self.vector.push(series);
         if has_multiple_steps {
             self.by_pair.insert((many, one), self.vector.len() - 1);

@@ -76,7 +76,7 @@ impl Context {
     /// an empty result reads the source again.
     #[must_use]
     pub fn collect_notes(self) -> Context {
-        Context { notes: Annotations::open(), ..self }
+        Context { notes: Annotations::collecting(), ..self }
     }
 
     /// Returns a context for the same request whose queries use `settings`. They still count

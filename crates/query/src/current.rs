@@ -72,8 +72,8 @@ pub fn request() -> Option<Rc<Request>> {
 }
 
 /// Counts `bytes` towards the request's memory limit, and fails if that exceeds the limit.
-pub fn take(bytes: usize) -> Result<(), QueryError> {
-    request().map_or(Ok(()), |request| request.take(bytes))
+pub fn charge(bytes: usize) -> Result<(), QueryError> {
+    request().map_or(Ok(()), |request| request.charge(bytes))
 }
 
 /// Adds a warning to the result.

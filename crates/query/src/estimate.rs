@@ -49,7 +49,7 @@ impl Evaluation<'_> {
     ) -> Result<Value> {
         if self.sizing != Sizing::Unknown
             || self.steps.count <= OVERLAP
-            || self.request.left() <= UNESTIMATED_BYTES
+            || self.request.bytes_left() <= UNESTIMATED_BYTES
         {
             return self.eval(node);
         }
@@ -78,7 +78,7 @@ impl Evaluation<'_> {
     ) -> Result<Option<(Value, [usize; 2])>> {
         let request = &self.request;
         let (bytes, samples, limit) = (request.bytes(), request.samples(), request.max_bytes());
-        let is_capped = max_bytes < request.left();
+        let is_capped = max_bytes < request.bytes_left();
         let mut trial = Evaluation {
             steps,
             notes,
@@ -95,7 +95,7 @@ impl Evaluation<'_> {
         request.set_max_bytes(limit);
         match result {
             Err(QueryError::TooMany { .. }) if is_capped && request.is_exhausted() => {
-                request.forgive(bytes, 0);
+                request.recover(bytes, 0);
                 request.rewind(bytes, samples);
                 Ok(None)
             }
@@ -118,8 +118,9 @@ impl Evaluation<'_> {
         scope.skipped_ms = scope.skipped_ms.saturating_add(skipped_ms);
         let _entered = scope.enter();
         let (bytes, samples) = (self.request.bytes(), self.request.samples());
-        let (result, peak) =
-            self.request.peak_of(|| self.trial(node, steps, &Annotations::default(), max_bytes));
+        let (result, peak) = self
+            .request
+            .measure_peak(|| self.trial(node, steps, &Annotations::default(), max_bytes));
         self.check_time()?;
         let Some((value, [peak_bytes, points])) = result? else { return Ok(None) };
         self.request.rewind(bytes, samples);
@@ -137,7 +138,7 @@ impl Evaluation<'_> {
     fn estimate(&self, node: &Node, response: Option<&ResponseLimit>) -> Result<Sizing> {
         let max_points = usize::try_from(self.settings.max_points).unwrap_or(usize::MAX);
         let max_length = response.map_or(usize::MAX, |response| response.max_bytes);
-        let limits: Size = [self.request.left(), max_points, max_length];
+        let limits: Size = [self.request.bytes_left(), max_points, max_length];
         let (mut end, mut count, mut total) = (self.steps.count, FIRST_SLICE_STEPS, None);
         while end > OVERLAP {
             let overlap = self.measure(node, (end, OVERLAP), response, usize::MAX)?;

@@ -89,7 +89,7 @@ impl<'a> Evaluation<'a> {
     /// Formats a byte offset as ` (line:column)`. The result is empty if annotations are not
     /// collected.
     pub(crate) fn position(&self, at: Option<u32>) -> String {
-        match at.filter(|_| self.notes.is_open()) {
+        match at.filter(|_| self.notes.is_collecting()) {
             Some(at) => {
                 let (line, column) = position(self.text, at as usize);
                 format!(" ({line}:{column})")
@@ -108,8 +108,8 @@ impl<'a> Evaluation<'a> {
         self.notes.inform(|| format!("PromQL info: {}{}", message(), self.position(at)));
     }
 
-    pub(crate) fn read(&mut self, samples: usize) -> Result<()> {
-        self.request.read(samples)?;
+    pub(crate) fn count_samples(&mut self, samples: usize) -> Result<()> {
+        self.request.count_samples(samples)?;
         self.count_work(samples)
     }
 
@@ -117,7 +117,7 @@ impl<'a> Evaluation<'a> {
     pub(crate) fn keep(&self, vector: &mut Vec<StepSeries>, mut series: StepSeries) -> Result<()> {
         if !series.points.is_empty() {
             series.points.shrink_to_fit();
-            self.request.take(series.bytes())?;
+            self.request.charge(series.bytes())?;
             vector.push(series);
         }
         Ok(())
@@ -134,13 +134,13 @@ impl<'a> Evaluation<'a> {
         points.push(Point { step: step as u32, value });
         match points.capacity() - old_capacity {
             0 => Ok(()),
-            added => self.request.take(added * size_of::<Point>()),
+            added => self.request.charge(added * size_of::<Point>()),
         }
     }
 
     /// Allocates an empty list for each step.
     pub(crate) fn by_step<T: Clone>(&self) -> Result<Vec<Vec<T>>> {
-        self.request.take(self.steps.count * size_of::<Vec<T>>())?;
+        self.request.charge(self.steps.count * size_of::<Vec<T>>())?;
         Ok(vec![Vec::new(); self.steps.count])
     }
 
@@ -168,7 +168,7 @@ impl<'a> Evaluation<'a> {
             }),
         };
         self.peak_bytes = self.peak_bytes.max(self.request.bytes());
-        self.request.settle(bytes_before, bytes)?;
+        self.request.release_since(bytes_before, bytes)?;
         self.count_work(points)?;
         self.peak_points = self.peak_points.max(points);
         if points as u64 > self.settings.max_points {
@@ -240,7 +240,7 @@ impl<'a> Evaluation<'a> {
                         match &mut point.value {
                             Sample::Float(value) => *value = -*value,
                             Sample::Histogram(histogram) => {
-                                self.request.take(histogram.bytes())?;
+                                self.request.charge(histogram.bytes())?;
                                 let mut negated = Distribution::clone(histogram).gauge();
                                 negated.scale(-1.0);
                                 *histogram = Arc::new(negated);

@@ -14,7 +14,7 @@ const MAX_SELECTORS: usize = 8;
 /// Adds annotations that explain an empty result. Errors from the source are ignored, because the
 /// result itself is already complete.
 pub(crate) fn empty_result(evaluation: &mut Evaluation<'_>, root: &Node) {
-    if !evaluation.notes.is_open() {
+    if !evaluation.notes.is_collecting() {
         return;
     }
     let mut selectors: Vec<(Vec<Matcher>, i64)> = Vec::new();

@@ -5,11 +5,11 @@ use foldhash::fast::RandomState;
 use std::collections::HashMap;
 use std::ops::{Index, IndexMut};
 
-/// A map from label sets to values, which are stored contiguously and have positions.
+/// A map from label sets to values, which are stored contiguously and can be indexed by position.
 ///
 /// Rules record the same series in the same order at each evaluation, and probing a hash table for
-/// each of them would miss the CPU's cache. Each entry therefore remembers which one was found
-/// after it, and [`LabelMap::find`] tries that one first.
+/// each of them would miss the CPU's cache. Each entry therefore stores the position that was
+/// looked up next, and [`LabelMap::find`] tries that position first.
 #[derive(Debug)]
 pub struct LabelMap<V> {
     entries: Vec<Entry<V>>,
@@ -129,7 +129,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_behaves_like_a_hash_map(steps in prop::collection::vec((0..6u8, 0..4u8), 0..100)) {
+        fn behaves_like_a_hash_map(steps in prop::collection::vec((0..6u8, 0..4u8), 0..100)) {
             let (mut map, mut model) = (LabelMap::default(), HashMap::new());
             for (step, (key, action)) in steps.into_iter().enumerate() {
                 let labels = Labels::new([("key", key.to_string())]);

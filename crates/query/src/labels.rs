@@ -78,10 +78,10 @@ impl SharedLabel {
             same
         });
         labels.retain(|label| !label.value().is_empty());
-        Labels::of_sorted(labels.into())
+        Labels::from_sorted(labels.into())
     }
 
-    /// Returns `labels` with those in `added`, which replace labels of the same name.
+    /// Returns `labels` extended by `added`, which replaces labels of the same name.
     pub fn add_to(labels: &Labels, added: &[SharedLabel]) -> Labels {
         SharedLabel::into_set([labels.pairs(), added].concat())
     }
@@ -156,9 +156,9 @@ impl PartialEq for Labels {
         if self.hash != other.hash {
             return false;
         }
-        let (mine, others) = (self.pairs(), other.pairs());
-        std::ptr::eq(mine, others)
-            || mine.len() == others.len() && mine.iter().zip(others).all(|(a, b)| a.equals(b))
+        let (mine, theirs) = (self.pairs(), other.pairs());
+        std::ptr::eq(mine, theirs)
+            || mine.len() == theirs.len() && mine.iter().zip(theirs).all(|(a, b)| a.equals(b))
     }
 }
 
@@ -204,10 +204,10 @@ impl Labels {
 
     /// Returns an empty label set.
     pub fn empty() -> Self {
-        Labels::of_sorted(Arc::new([]))
+        Labels::from_sorted(Arc::new([]))
     }
 
-    fn of_sorted(pairs: Arc<[SharedLabel]>) -> Self {
+    fn from_sorted(pairs: Arc<[SharedLabel]>) -> Self {
         let (hash, text_bytes) = hash_and_length(&*pairs);
         Labels { metadata: MetadataPosition::of(&pairs), pairs, skipped: 0, text_bytes, hash }
     }
@@ -272,7 +272,7 @@ impl Labels {
             }
             _ => {
                 let kept: smallvec::SmallVec<[&SharedLabel; 16]> = kept.collect();
-                Labels::of_sorted(kept.iter().copied().cloned().collect())
+                Labels::from_sorted(kept.iter().copied().cloned().collect())
             }
         }
     }
@@ -284,13 +284,13 @@ impl Labels {
 
     /// Returns `true` if both sets have the same labels among those whose names `keep` accepts.
     pub(crate) fn agrees_with(&self, other: &Labels, keep: impl Fn(&str) -> bool) -> bool {
-        let (mut mine, mut others) = (self.pairs(), other.pairs());
+        let (mut mine, mut theirs) = (self.pairs(), other.pairs());
         loop {
-            (mine, others) = match (mine, others) {
-                ([a, mine @ ..], [b, others @ ..]) if a.equals(b) => (mine, others),
-                ([a, mine @ ..], _) if !keep(a.name()) => (mine, others),
-                (_, [b, others @ ..]) if !keep(b.name()) => (mine, others),
-                _ => return mine.is_empty() && others.is_empty(),
+            (mine, theirs) = match (mine, theirs) {
+                ([a, mine @ ..], [b, theirs @ ..]) if a.equals(b) => (mine, theirs),
+                ([a, mine @ ..], _) if !keep(a.name()) => (mine, theirs),
+                (_, [b, theirs @ ..]) if !keep(b.name()) => (mine, theirs),
+                _ => return mine.is_empty() && theirs.is_empty(),
             };
         }
     }
@@ -318,7 +318,7 @@ impl Labels {
 
     /// Returns `true` if dropping the name is known to remove the same labels from both sets, which
     /// then keep their order and stay distinct.
-    pub(crate) fn is_named_like(&self, other: &Labels) -> bool {
+    pub(crate) fn has_same_metadata(&self, other: &Labels) -> bool {
         match (self.metadata, other.metadata) {
             (MetadataPosition::None, MetadataPosition::None) => true,
             (MetadataPosition::OnlyFirst, MetadataPosition::OnlyFirst) => {
@@ -339,7 +339,7 @@ impl Labels {
 
 /// Clones many label sets.
 ///
-/// Incrementing a reference count waits for its memory, so the counts are requested in advance.
+/// Incrementing a reference count stalls on a cache miss, so the counts are prefetched.
 pub fn clone_labels<'a>(
     all: impl Iterator<Item = &'a Labels> + Clone,
 ) -> impl Iterator<Item = Labels> {
@@ -399,7 +399,7 @@ mod tests {
             b in [0..3u8, 0..3u8, 0..3u8, 0..3u8, 0..3u8],
             kept: [bool; 5],
         ) {
-            let keep = |name: &str| NAMES.iter().zip(kept).any(|(own, kept)| kept && *own == name);
+            let keep = |name: &str| NAMES.iter().zip(kept).any(|(candidate, kept)| kept && *candidate == name);
             let direct = |all: [u8; 5]| labels(std::array::from_fn(|at| all[at] * u8::from(kept[at])));
             let subset = labels(a).filtered(keep);
             prop_assert!(subset.iter().eq(direct(a).iter()));
@@ -408,7 +408,7 @@ mod tests {
             let unnamed = Labels::new(subset.iter().filter(|(name, _)| !is_metadata(name)));
             prop_assert_eq!(&subset.without_name(), &unnamed);
             prop_assert_eq!(subset.without_name().bytes(), unnamed.bytes());
-            if subset.is_named_like(&labels(b)) {
+            if subset.has_same_metadata(&labels(b)) {
                 prop_assert_eq!(unnamed.cmp(&labels(b).without_name()), subset.cmp(&labels(b)));
             }
             prop_assert_eq!(labels(a).filtered_hash(keep), direct(a).hash);

@@ -3,4 +3,4 @@
 use std::time::Duration;
 
 /// How often a query that waits for its CPU budget checks the budget and whether it was canceled.
-pub(crate) const QUERY_WAIT: Duration = Duration::from_millis(20);
+pub(crate) const BUDGET_POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -1,6 +1,6 @@
 //! [`Matcher`]: a selector's condition on one label.
 
-use super::current::take;
+use super::current::charge;
 use super::error::QueryError;
 use super::labels::{Labels, METRIC_NAME};
 use regex::{Regex, RegexBuilder};
@@ -132,7 +132,7 @@ pub(crate) fn anchored(pattern: &str) -> Result<(Regex, usize), QueryError> {
         error => Err(error),
     });
     let (regex, bytes) = regex.map_err(|error| regex_error(pattern, error))?;
-    take(bytes)?;
+    charge(bytes)?;
     Ok((regex, bytes))
 }
 

@@ -37,7 +37,7 @@ pub struct Notes {
 /// # Ok::<(), QueryError>(())
 /// ```
 pub fn noted<R>(read: impl FnOnce() -> R) -> (R, Notes) {
-    let notes = Annotations::open();
+    let notes = Annotations::collecting();
     let _entered = Scope { notes: notes.clone(), ..Scope::current() }.enter();
     (read(), notes.take())
 }
@@ -47,11 +47,11 @@ pub fn noted<R>(read: impl FnOnce() -> R) -> (R, Notes) {
 pub(crate) struct Annotations(Option<Rc<RefCell<Notes>>>);
 
 impl Annotations {
-    pub(crate) fn open() -> Annotations {
+    pub(crate) fn collecting() -> Annotations {
         Annotations(Some(Rc::default()))
     }
 
-    pub(crate) fn is_open(&self) -> bool {
+    pub(crate) fn is_collecting(&self) -> bool {
         self.0.is_some()
     }
 

@@ -6,7 +6,7 @@ use super::error::{QueryError, Result};
 use super::language::Language;
 use super::notes::Annotations;
 use super::settings::Settings;
-use crate::limits::QUERY_WAIT;
+use crate::limits::BUDGET_POLL_INTERVAL;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Weak;
@@ -35,7 +35,7 @@ pub struct Request {
     client: Option<Weak<()>>,
     samples: Cell<u64>,
     bytes: Cell<usize>,
-    /// See [`Request::peak_of`].
+    /// See [`Request::measure_peak`].
     peak: Cell<usize>,
     response: RefCell<Option<ResponseLimit>>,
     /// The request's share of the memory budget for all requests.
@@ -84,7 +84,7 @@ impl Request {
     }
 
     /// Calls `work`, and returns its result and the largest number of bytes in use meanwhile.
-    pub(crate) fn peak_of<R>(&self, work: impl FnOnce() -> R) -> (R, usize) {
+    pub(crate) fn measure_peak<R>(&self, work: impl FnOnce() -> R) -> (R, usize) {
         let outer = self.peak.replace(self.bytes());
         let result = work();
         (result, self.peak.replace(outer))
@@ -132,20 +132,20 @@ impl Request {
     }
 
     /// Returns the number of bytes that the request can still use.
-    pub fn left(&self) -> usize {
+    pub fn bytes_left(&self) -> usize {
         self.max_bytes.get().saturating_sub(self.bytes())
     }
 
     /// Counts `bytes` towards the memory limit. After one call has failed, all calls fail until the
-    /// next [`Request::forgive`].
+    /// next [`Request::recover`].
     #[inline]
-    pub fn take(&self, bytes: usize) -> Result<()> {
-        self.settle(self.bytes(), bytes)
+    pub fn charge(&self, bytes: usize) -> Result<()> {
+        self.release_since(self.bytes(), bytes)
     }
 
     /// Releases the memory counted since [`Request::bytes`] was `before`, except for `kept` bytes.
     #[inline]
-    pub fn settle(&self, before: usize, kept: usize) -> Result<()> {
+    pub fn release_since(&self, before: usize, kept: usize) -> Result<()> {
         let bytes = before.saturating_add(kept);
         self.bytes.set(bytes);
         self.peak.set(self.peak.get().max(bytes));
@@ -175,7 +175,7 @@ impl Request {
     }
 
     /// Reserves memory for a response, which outlives its request.
-    pub fn keep(&self, bytes: usize) -> Result<Room> {
+    pub fn reserve_response(&self, bytes: usize) -> Result<Room> {
         let mut room = Room::default();
         self.reserve_in(&mut room, bytes)?;
         Ok(room)
@@ -193,9 +193,9 @@ impl Request {
         })
     }
 
-    /// Like [`Request::settle`], but lets the request continue after one of its parts exceeded the
+    /// Like [`Request::release_since`], but lets the request continue after one of its parts exceeded the
     /// limit.
-    pub fn forgive(&self, before: usize, kept: usize) {
+    pub fn recover(&self, before: usize, kept: usize) {
         self.is_exhausted.set(false);
         self.bytes.set(before.saturating_add(kept));
     }
@@ -212,7 +212,7 @@ impl Request {
     }
 
     /// Counts samples. Fails if there are too many or the client has disconnected.
-    pub fn read(&self, samples: usize) -> Result<()> {
+    pub fn count_samples(&self, samples: usize) -> Result<()> {
         self.check_client()?;
         self.samples.set(self.samples.get() + samples as u64);
         if self.samples.get() <= self.settings.max_samples {
@@ -247,7 +247,7 @@ impl Request {
             }
             let Some(wait) = query_wait() else { return Ok(()) };
             waited = true;
-            std::thread::sleep(wait.min(QUERY_WAIT));
+            std::thread::sleep(wait.min(BUDGET_POLL_INTERVAL));
         }
     }
 

@@ -39,7 +39,7 @@ impl Evaluation<'_> {
                 return Err(too_many_points(evaluation.settings.max_points));
             }
             let part = Some(part).filter(|part| part.points() > 0);
-            evaluation.request.settle(bytes_before, part.as_ref().map_or(0, P::bytes))?;
+            evaluation.request.release_since(bytes_before, part.as_ref().map_or(0, P::bytes))?;
             Ok(part)
         };
         let (mut parts, mut points) = (Vec::new(), 0);

@@ -24,7 +24,7 @@ impl Evaluation<'_> {
         for matchers in &selector.others {
             series.append(&mut self.source.select(matchers, from_ms, to_ms)?);
         }
-        self.request.take(series.capacity() * size_of::<Arc<dyn Series>>())?;
+        self.request.charge(series.capacity() * size_of::<Arc<dyn Series>>())?;
         self.count_work(series.len())?;
         sort_by_labels(&mut series, |series| series.labels());
         if !selector.others.is_empty() {
@@ -104,10 +104,11 @@ impl Evaluation<'_> {
         histograms: &Histograms,
     ) -> Result<()> {
         let bytes: usize = histograms.iter().map(|(_, histogram)| histogram.bytes()).sum();
-        self.request.settle(bytes_before, floats.capacity() * size_of::<(i64, f64)>() + bytes)?;
+        self.request
+            .release_since(bytes_before, floats.capacity() * size_of::<(i64, f64)>() + bytes)?;
         let weight = histograms.iter().map(|(_, histogram)| histogram.buckets().len() + 1);
         // A histogram counts as one sample per bucket, plus one.
-        self.read(floats.len() + weight.sum::<usize>())
+        self.count_samples(floats.len() + weight.sum::<usize>())
     }
 
     /// Builds the result from each series' latest sample, which applies at every step.
@@ -116,7 +117,7 @@ impl Evaluation<'_> {
         mut latest: Vec<InstantSample>,
         timestamps: bool,
     ) -> Result<Vec<StepSeries>> {
-        self.read(latest.len())?;
+        self.count_samples(latest.len())?;
         sort_by_labels(&mut latest, |sample| &sample.labels);
         let mut vector = Vec::with_capacity(latest.len());
         for InstantSample { labels, time_ms, value } in latest {

@@ -138,7 +138,7 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
     /// Creates a table for up to `sets` IDs, and counts its memory.
     pub(crate) fn new(request: &Request, sets: usize, keep: F) -> Result<Self> {
         const BYTES_PER_SET: usize = 48;
-        request.take(sets * BYTES_PER_SET)?;
+        request.charge(sets * BYTES_PER_SET)?;
         Ok(LabelSetIds::uncounted(sets, keep))
     }
 
@@ -193,7 +193,7 @@ pub(crate) fn grouped(
         let group = ids.id(&series.labels);
         if group == groups.len() {
             let labels = series.labels.filtered(&keep);
-            request.take(labels.bytes() + size_of::<(Labels, Members)>())?;
+            request.charge(labels.bytes() + size_of::<(Labels, Members)>())?;
             groups.push((labels, Members::new()));
         }
         groups[group].1.push(index);

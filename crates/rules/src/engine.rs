@@ -5,7 +5,7 @@ use super::binding::{Binding, BindingBudget};
 use super::evaluate::{Context, Samples, millis};
 use super::file::{Group, RuleFile};
 use super::inputs::Inputs;
-use super::missing::Metrics;
+use super::missing::MetricCheck;
 use super::output::{OutputLabels, ended};
 use super::recorded::{Layers, Overlay, Recorded};
 use super::replace::RemovedRules;
@@ -97,8 +97,8 @@ impl Evaluation {
         self.transitions.push(Transition { time_ms, group, rule, from, to, alert, is_silenced });
     }
 
-    /// Records samples, and staleness markers for the series that have `ended`, for later rules
-    /// and for the application.
+    /// Records `samples`, and a staleness marker for each `ended` series, so that later rules and
+    /// the application can read them.
     fn record(&mut self, recorded: &Recorded, time_ms: i64, samples: Samples, ended: Vec<Labels>) {
         let mut table = recorded.write();
         let ended = ended.into_iter().map(|labels| (labels, Sample::Float(STALE)));
@@ -137,8 +137,8 @@ pub struct RuleState {
     pub has_no_data: bool,
     /// The time at which alerts were restored from an earlier process.
     pub(crate) restored_ms: Option<i64>,
-    /// The series of the last evaluation, kept in order to end those that the rule no longer
-    /// records.
+    /// The series of the last evaluation. Any that the next evaluation does not record are marked
+    /// stale.
     pub(crate) previous: Arc<[Labels]>,
     /// The cached output series of a recording rule.
     pub(crate) output_labels: OutputLabels,
@@ -146,7 +146,7 @@ pub struct RuleState {
     /// The result of the last evaluation.
     pub status: RuleStatus,
     /// The metrics that the rule reads.
-    pub metrics: Metrics,
+    pub metrics: MetricCheck,
     /// Set if the rule reads further back than the history reaches.
     pub beyond_retention: Option<Arc<str>>,
 }
@@ -168,7 +168,7 @@ pub struct GroupState {
     pub group: Arc<Group>,
     /// The group's evaluation interval, or the default from the settings.
     pub interval: Duration,
-    /// One for each rule of the group.
+    /// The state of each rule in the group.
     pub rules: Vec<RuleState>,
     /// The index of the interval of the last evaluation, counted from the Unix epoch.
     pub(crate) slot: Option<i64>,
@@ -182,7 +182,7 @@ impl GroupState {
         files: impl IntoIterator<Item = RuleFile>,
         settings: &RuleSettings,
     ) -> Vec<GroupState> {
-        let of_file = |RuleFile { name, groups, .. }: RuleFile| {
+        let groups_in = |RuleFile { name, groups, .. }: RuleFile| {
             groups.into_iter().map(move |group| GroupState {
                 file: name.clone(),
                 interval: group.interval.unwrap_or(settings.interval),
@@ -192,7 +192,7 @@ impl GroupState {
                 last: None,
             })
         };
-        files.into_iter().flat_map(of_file).collect()
+        files.into_iter().flat_map(groups_in).collect()
     }
 }
 
@@ -254,7 +254,7 @@ impl Rules {
     /// A rule that exceeds its alert limit keeps its existing alerts, drops the new ones and counts
     /// as failed.
     pub fn evaluate(&mut self, now_ms: i64, source: &dyn Source) -> Evaluation {
-        self.evaluate_each(Duration::ZERO, now_ms, (source, None), true)
+        self.evaluate_due(Duration::ZERO, now_ms, (source, None), true)
     }
 
     /// Like [`Rules::evaluate`], for a caller that evaluates about once per `tick`. Groups whose
@@ -262,7 +262,7 @@ impl Rules {
     /// data (`is_fresh`).
     ///
     /// `bind` binds selectors to the series of `source`. It must be the same in every call.
-    pub(crate) fn evaluate_each(
+    pub(crate) fn evaluate_due(
         &mut self,
         tick: Duration,
         now_ms: i64,
@@ -277,7 +277,7 @@ impl Rules {
         let clock = settings.query.clock.clone();
         let elapsed = || clock.elapsed();
         // The series of rules that are failing, or that depend on a failing rule.
-        let rules = groups.iter().flat_map(|one| one.group.rules.iter().zip(&one.rules));
+        let rules = groups.iter().flat_map(|state| state.group.rules.iter().zip(&state.rules));
         let failing = rules.filter(|(_, state)| state.status.last_error.is_some());
         let mut missing: HashSet<Labels> = failing.map(|(rule, _)| rule.known_labels()).collect();
         for group_state in &mut *groups {
@@ -293,7 +293,7 @@ impl Rules {
             }
             group_state.slot = slot;
             out.groups += 1;
-            let group_began = elapsed();
+            let group_started = elapsed();
             let at_ms = now_ms.saturating_sub(millis(group_state.group.query_offset()));
             for (rule, state) in group_state.group.rules.iter().zip(&mut group_state.rules) {
                 let limit = group_state.group.limit;
@@ -324,7 +324,7 @@ impl Rules {
                     lacks_input,
                     restored_ms,
                 };
-                let began = elapsed();
+                let started = elapsed();
                 let result = match &rule.stored {
                     Some(stored) => {
                         context.load_stored(rule, stored, &mut state.alerts);
@@ -341,7 +341,7 @@ impl Rules {
                 if reads_missing || result.is_err() {
                     missing.insert(rule.known_labels());
                 }
-                state.status.duration = elapsed().saturating_sub(began);
+                state.status.duration = elapsed().saturating_sub(started);
                 state.status.evaluations += 1;
                 *evaluations += 1;
                 state.status.last_ms = Some(now_ms);
@@ -358,11 +358,11 @@ impl Rules {
                 state.left_out = left_out;
                 if left_out > 0 {
                     let max_alerts = context.max_alerts();
-                    let all =
-                        state.alerts.values().filter(|one| one.is_active()).count() + left_out;
+                    let total =
+                        state.alerts.values().filter(|alert| alert.is_active()).count() + left_out;
                     state.status.failures += 1;
                     state.status.last_error = Some(format!(
-                        "exceeded limit of {max_alerts} with {all} alerts: existing alerts are kept, and \
+                        "exceeded limit of {max_alerts} with {total} alerts: existing alerts are kept, and \
                          {left_out} are omitted"
                     ));
                     out.failures += 1;
@@ -375,7 +375,7 @@ impl Rules {
                 let ended = ended(&mut state.previous, &samples);
                 out.record(recorded, at_ms, samples, ended);
             }
-            group_state.last = Some((now_ms, elapsed().saturating_sub(group_began)));
+            group_state.last = Some((now_ms, elapsed().saturating_sub(group_started)));
         }
         out.record(recorded, now_ms, Samples::new(), removed.ended(groups));
         recorded.write().expire(now_ms, millis(settings.recorded_retention));
@@ -432,7 +432,7 @@ impl Rules {
     /// Removes the silence with the given ID. Returns `true` if it existed.
     pub fn unsilence(&mut self, number: u64) -> bool {
         let before = self.silences.all.len();
-        self.silences.all.retain(|(known, _)| *known != number);
+        self.silences.all.retain(|(id, _)| *id != number);
         self.silences.all.len() < before
     }
 

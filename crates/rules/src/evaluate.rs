@@ -20,7 +20,8 @@ pub(crate) const ALERTS: &str = "ALERTS";
 /// The name of the series that holds the time at which each alert became active.
 pub(crate) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
 
-const SAME_LABELS: &str = "vector contains metrics with the same labelset after applying ";
+const DUPLICATE_LABELS_ERROR: &str =
+    "vector contains metrics with the same labelset after applying ";
 
 /// The inputs and settings for evaluating one rule.
 pub(crate) struct Context<'a> {
@@ -63,8 +64,8 @@ impl Context<'_> {
         output_labels: &mut OutputLabels,
     ) -> Result<Samples, String> {
         let samples = self.results(rule)?;
-        let same = || SAME_LABELS.to_owned() + "rule labels";
-        let series = output_labels.series(rule, &samples).ok_or_else(same)?;
+        let duplicate_error = || DUPLICATE_LABELS_ERROR.to_owned() + "rule labels";
+        let series = output_labels.series(rule, &samples).ok_or_else(duplicate_error)?;
         if self.limit > 0 && series.len() as u64 > self.limit {
             return Err(format!("exceeded limit of {} with {} series", self.limit, series.len()));
         }
@@ -80,7 +81,7 @@ impl Context<'_> {
         active: &mut BTreeMap<Labels, Alert>,
     ) -> Result<(Samples, Changes, usize), String> {
         let samples = self.results(rule)?;
-        let mut now = BTreeMap::new();
+        let mut current_alerts = BTreeMap::new();
         for sample in samples {
             let expand = |template: &Template| self.expand(template, rule, &sample);
             let labels = self.alert_labels(rule, &sample);
@@ -88,35 +89,39 @@ impl Context<'_> {
             let annotations = annotations.map(|(name, template)| (name.as_str(), expand(template)));
             let annotations = Labels::new(annotations);
             let value = sample.value.as_float().unwrap_or(0.0);
-            if now.insert(labels, (annotations, value)).is_some() {
-                return Err(SAME_LABELS.to_owned() + "alert labels");
+            if current_alerts.insert(labels, (annotations, value)).is_some() {
+                return Err(DUPLICATE_LABELS_ERROR.to_owned() + "alert labels");
             }
         }
         let delays = (millis(rule.wait), millis(rule.keep_firing));
         let lookback_ms = millis(self.settings.query.lookback);
-        let is_cleared = |alert: &Alert| alert.is_active() && !now.contains_key(&alert.labels);
+        let is_missing =
+            |alert: &Alert| alert.is_active() && !current_alerts.contains_key(&alert.labels);
         // A remote server that evaluates the query itself still has the data from before this
         // process started.
-        let is_new = !self.source.evaluates()
+        let is_after_restart = !self.source.evaluates()
             && self.restored_ms.is_some_and(|at| {
                 (0..restart_hold_ms(&rule.query, lookback_ms))
                     .contains(&self.at_ms.saturating_sub(at).max(0))
             });
-        let data = (is_new && active.values().any(is_cleared)).then(|| {
+        let present_series = (is_after_restart && active.values().any(is_missing)).then(|| {
             PresentSeries::of(active.values(), &rule.query, self.source, (self.at_ms, lookback_ms))
         });
         let has_cleared = |alert: &Alert| {
-            !self.lacks_input && data.as_ref().is_none_or(|data| data.has(&alert.labels))
+            !self.lacks_input
+                && present_series
+                    .as_ref()
+                    .is_none_or(|present_series| present_series.has(&alert.labels))
         };
         let max_alerts = self.max_alerts();
-        let (changes, left_out) =
-            alert::advance(active, now, self.now_ms, delays, max_alerts, has_cleared);
+        let (changes, omitted_alerts) =
+            alert::advance(active, current_alerts, self.now_ms, delays, max_alerts, has_cleared);
         let mut out = Vec::new();
         for alert in active.values() {
             if alert.is_active() {
                 let since = alert.active_at_ms.div_euclid(1_000) as f64;
-                // As in Prometheus, a label that expanded to nothing has its template as its value
-                // in these series.
+                // As in Prometheus, if a label expanded to an empty string, these series use its
+                // template text as the value.
                 let mut base = alert.labels.clone();
                 for (name, template) in &rule.labels {
                     if base.get(name).is_none() {
@@ -128,13 +133,13 @@ impl Context<'_> {
                 out.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(since)));
             }
         }
-        Ok((out, changes, left_out))
+        Ok((out, changes, omitted_alerts))
     }
 
     /// Returns the maximum number of alerts for one rule.
     pub(crate) fn max_alerts(&self) -> usize {
-        let own = usize::try_from(self.limit).ok().filter(|limit| *limit > 0);
-        own.map_or(MAX_RULE_ALERTS, |limit| limit.min(MAX_RULE_ALERTS))
+        let group_limit = usize::try_from(self.limit).ok().filter(|limit| *limit > 0);
+        group_limit.map_or(MAX_RULE_ALERTS, |limit| limit.min(MAX_RULE_ALERTS))
     }
 
     /// Returns the labels of the alert for one result of `rule`.

@@ -19,7 +19,7 @@ use tachometer_support::limits::RULE_METRICS_PERIOD;
 
 /// The result of checking that one rule's metrics exist.
 #[derive(Clone, Debug, Default)]
-pub struct Metrics {
+pub struct MetricCheck {
     /// Whether all of the rule's metrics exist, in which case they are not checked again.
     all_exist: bool,
     /// The times of the first and the last check.
@@ -30,7 +30,7 @@ pub struct Metrics {
     note_key: (String, usize),
 }
 
-impl Metrics {
+impl MetricCheck {
     /// Whether a check is due. Checks are frequent at first, because most metrics appear at
     /// startup.
     fn is_check_due(&self, now_ms: i64) -> bool {
@@ -121,7 +121,7 @@ impl Rules {
         let mut is_any_due = false;
         for state in groups.iter_mut().flat_map(|group| &mut group.rules) {
             if state.status.series > 0 {
-                state.metrics = Metrics { all_exist: true, ..Metrics::default() };
+                state.metrics = MetricCheck { all_exist: true, ..MetricCheck::default() };
             }
             is_any_due |= state.metrics.is_check_due(now_ms);
         }

@@ -27,16 +27,16 @@ struct QuerySeries {
 }
 
 impl QuerySeries {
-    fn each(&self, from_ms: i64, to_ms: i64, mut take: impl FnMut(i64, &Sample)) {
+    fn each(&self, from_ms: i64, to_ms: i64, mut visit: impl FnMut(i64, &Sample)) {
         let table = self.recorded.read();
         let Some(series) = table.series.get(&self.labels) else { return };
         let first = series.samples.partition_point(|(time, _)| *time < from_ms);
         for (time, sample) in series.samples.range(first..).take_while(|(time, _)| *time <= to_ms) {
-            take(*time, sample);
+            visit(*time, sample);
         }
     }
 
-    /// Returns the time of its first sample.
+    /// Returns the time of the first sample.
     fn first_ms(&self) -> Option<i64> {
         Some(self.recorded.read().series.get(&self.labels)?.samples.front()?.0)
     }
@@ -91,7 +91,7 @@ pub struct Layers<R, B> {
 
 impl<R: Borrow<Recorded>, B> Layers<R, B> {
     /// Whether a recorded series is selected.
-    fn has(&self, matchers: &[Matcher]) -> bool {
+    fn selects_recorded(&self, matchers: &[Matcher]) -> bool {
         self.recorded.borrow().read().select(matchers).next().is_some()
     }
 }
@@ -114,19 +114,20 @@ where
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let below = self.base.select(matchers, from_ms, to_ms)?;
+        let base_series = self.base.select(matchers, from_ms, to_ms)?;
         let table = self.recorded.borrow().read();
         let selected = table.select(matchers).map(|position| table.series.labels(position));
         let series = |labels: &Labels| QuerySeries {
             recorded: self.recorded.borrow().clone(),
             labels: labels.clone(),
         };
-        let mut recorded: BTreeMap<_, _> = selected.map(|one| (one, series(one))).collect();
+        let mut recorded: BTreeMap<_, _> =
+            selected.map(|labels| (labels, series(labels))).collect();
         if recorded.is_empty() {
-            return Ok(below);
+            return Ok(base_series);
         }
-        let mut out: Vec<Arc<dyn Series>> = Vec::with_capacity(below.len() + recorded.len());
-        for series in below {
+        let mut out: Vec<Arc<dyn Series>> = Vec::with_capacity(base_series.len() + recorded.len());
+        for series in base_series {
             out.push(match recorded.remove(series.labels()) {
                 Some(later) => Arc::new(MergedSeries { earlier: series, later }),
                 None => series,
@@ -143,7 +144,11 @@ where
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
-        if self.has(matchers) { Ok(None) } else { self.base.ends(matchers, from_ms, to_ms) }
+        if self.selects_recorded(matchers) {
+            Ok(None)
+        } else {
+            self.base.ends(matchers, from_ms, to_ms)
+        }
     }
 
     fn latest(
@@ -205,7 +210,9 @@ where
         times: Times,
         settings: &Settings,
     ) -> Option<Result<Answer, QueryError>> {
-        if !self.base.evaluates() || query.any_selector(|matchers, _| self.has(matchers)) {
+        if !self.base.evaluates()
+            || query.any_selector(|matchers, _| self.selects_recorded(matchers))
+        {
             return None;
         }
         self.base.evaluate(query, times, settings)
@@ -237,9 +244,10 @@ struct MergedSeries {
 impl MergedSeries {
     /// Reads the source's samples up to the first recorded sample, and then the recorded samples.
     fn read(&self, from_ms: i64, to_ms: i64, mut read: impl FnMut(&dyn Series, i64, i64)) {
-        let seam = self.later.first_ms().map_or(to_ms, |first| to_ms.min(first.saturating_sub(1)));
-        if from_ms <= seam {
-            read(&*self.earlier, from_ms, seam);
+        let last_base_ms =
+            self.later.first_ms().map_or(to_ms, |first| to_ms.min(first.saturating_sub(1)));
+        if from_ms <= last_base_ms {
+            read(&*self.earlier, from_ms, last_base_ms);
         }
         read(&self.later, from_ms, to_ms);
     }

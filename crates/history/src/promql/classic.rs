@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tachometer_engine::columns::{Gain, ends, recorded_bounds};
 use tachometer_engine::naming::canonical_bound;
 use tachometer_engine::{Buckets, Definition, Kind};
-use tachometer_query::current::{selects, take};
+use tachometer_query::current::{charge, selects};
 use tachometer_query::{
     Content, Distribution, Labels, METRIC_NAME, MatchOp, Matcher, QueryError, STALE, Series,
 };
@@ -100,7 +100,7 @@ impl PartSelector {
             let labels =
                 Labels::new(other_labels.chain([(METRIC_NAME, &*name)]).chain(bound_label));
             if matchers.iter().all(|matcher| matcher.matches(&labels)) {
-                take(labels.bytes())?;
+                charge(labels.bytes())?;
                 found.push(Arc::new(PartSeries { labels, part, parent: parent.clone() }));
             }
         }
@@ -190,7 +190,7 @@ impl Histogram {
         self.histogram.each((from_ms, to_ms), add, |time, cumulative| {
             // A query that exceeds its memory limit fails later, when it accounts for its result.
             if has_capacity {
-                has_capacity = take(size_of::<Row>() + size_of_val(&*cumulative.counts)).is_ok();
+                has_capacity = charge(size_of::<Row>() + size_of_val(&*cumulative.counts)).is_ok();
                 rows.push(Row { time, cumulative: Some(cumulative.clone()) });
             }
         });

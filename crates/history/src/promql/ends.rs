@@ -1,7 +1,7 @@
 //! Reads the latest value of float series, and the [`Ends`] of their windows.
 //!
-//! Columns are read in place, under the store's lock. Those of series that did not change are not
-//! read at all.
+//! Columns are read in place, under the store's lock. The columns of unchanged series are not read
+//! at all.
 
 use super::entries::Entry;
 use crate::reading::{Cell, Rows, Stretch, stretches};
@@ -25,10 +25,11 @@ impl Store {
         self.axis.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
     }
 
-    /// Calls `each` with the index, time and value of each series that the window's last row has.
-    /// The others have ended.
+    /// Calls `each` with the index, time and value of each series that is present in the window's
+    /// last row. The other series have ended.
     ///
-    /// Returns whether there was a value, or `None` if a series must be read in the general way.
+    /// Returns whether there was a value, or `None` if the caller must fall back to
+    /// `Source::select`.
     pub(super) fn each_latest(
         &self,
         entries: &[Entry],
@@ -167,7 +168,7 @@ impl<'a> Window<'a> {
             }
             for entry in batch {
                 let key = store.float_key(entry)?;
-                // A window can have a series under both its old and its new definition.
+                // A window can contain a series under both its old and its new definition.
                 if store.scraped(entry).is_some() || previous == Some(entry.index) {
                     return None;
                 }
@@ -211,8 +212,8 @@ impl<'a> Window<'a> {
         let (first, last) = (start(found.first()?), found.last()?.last);
         let lost = is_counter(series.key.definition.kind).then(|| {
             found.windows(2).fold(0.0, |lost, pair| {
-                let had = exported(pair[0].last);
-                if start(&pair[1]).1 < had { lost + had } else { lost }
+                let before_gap = exported(pair[0].last);
+                if start(&pair[1]).1 < before_gap { lost + before_gap } else { lost }
             })
         });
         let samples = |stretch| u64::from(zero_before(stretch).is_some()) + stretch.rows as u64;

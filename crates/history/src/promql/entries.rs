@@ -1,8 +1,8 @@
 //! The selected series, in a form that is cheap to scan.
 //!
-//! Reading thousands of series mostly waits for memory. An [`Entry`] has enough to read the current
-//! value of a series from the store's dense tables, without loading the [`Series`]. If its columns
-//! are needed, [`Store::prefetch_columns`] lets the waits of many series overlap.
+//! Reading thousands of series mostly waits for memory. An [`Entry`] holds enough information to
+//! read the current value of a series from the store's dense tables, without loading the
+//! [`Series`]. If its columns are needed, [`Store::prefetch_columns`] overlaps the cache misses of many series.
 
 use crate::store::Store;
 use crate::store::series::Series;
@@ -20,7 +20,7 @@ pub(super) struct Entry {
     /// The ID of a series with the same definition. Most entries of a selection share it, so it
     /// stays in the CPU's cache.
     pub(super) prototype: u32,
-    /// The index of its labels. A series whose definition changed has several entries.
+    /// The index of the series' labels. A series whose definition changed has several entries.
     pub(super) index: u32,
     /// See [`Series::live`].
     pub(super) is_live: bool,
@@ -75,8 +75,9 @@ impl Store {
         }
     }
 
-    /// Requests the memory for reading a window of the finest tier that starts in `first_block`.
-    /// Each series has an ID, and the byte offsets at which its first and last columns are read.
+    /// Prefetches the memory for reading a window of the finest tier that starts in `first_block`.
+    /// Each item of `series` is an ID and the byte offsets at which its first and last columns are
+    /// read.
     ///
     /// Each pass follows one more pointer, so that the cache misses of all series overlap.
     pub(super) fn prefetch_columns(

@@ -118,7 +118,7 @@ pub struct Priority {
 impl Store {
     /// Updates the reach of all series if rules were added or removed, and returns `true` in that
     /// case.
-    pub(crate) fn follow_rules(&mut self) -> bool {
+    pub(crate) fn apply_rule_changes(&mut self) -> bool {
         let interests = &mut self.admission.interests;
         while let Some(at) = interests.owners.iter().position(|owner| owner.strong_count() == 0) {
             interests.owners.remove(at);

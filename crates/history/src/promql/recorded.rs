@@ -15,7 +15,7 @@ use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use tachometer_query::{LabelMap, Labels, METRIC_NAME, Sample, is_stale};
 use tachometer_support::limits::HISTORY_GAP;
 
-/// The series that rules record now.
+/// The series that rules currently record.
 #[derive(Debug, Default)]
 pub(crate) struct RecordedSeries {
     entries: LabelMap<Entry>,
@@ -38,10 +38,10 @@ struct Entry {
     /// The series' share of [`RecordedSeries::bytes`], or `None` if it was refused for lack of
     /// capacity.
     bytes: Option<u32>,
-    /// The generation of the snapshot for which the series was last recorded. `after` is that
-    /// snapshot's time.
+    /// The generation of the snapshot for which the series was last recorded.
     last_seen: u64,
-    after: Option<i64>,
+    /// The time of that snapshot.
+    snapshot_ms: Option<i64>,
 }
 
 impl RecordedSeries {
@@ -71,9 +71,9 @@ impl RecordedSeries {
     fn key(&mut self, labels: &Labels) -> Option<Key> {
         let name = labels.metric()?;
         check_metric_name(name).ok()?;
-        let own = labels.iter().filter(|(label, _)| *label != METRIC_NAME);
-        let own = own.map(|(label, value)| (label.to_owned(), value.to_owned())).collect();
-        let labels = checked_labels(own, Kind::Gauge).ok()?;
+        let pairs = labels.iter().filter(|(label, _)| *label != METRIC_NAME);
+        let pairs = pairs.map(|(label, value)| (label.to_owned(), value.to_owned())).collect();
+        let labels = checked_labels(pairs, Kind::Gauge).ok()?;
         let new = || Definition {
             name: name.to_owned(),
             help: "Recorded by rules.".to_owned(),
@@ -82,8 +82,8 @@ impl RecordedSeries {
             precision: Precision::Two,
             buckets: Buckets::Auto,
         };
-        let known = self.definitions.entry(name.to_owned()).or_insert_with(|| Arc::new(new()));
-        Some(Key { definition: known.clone(), labels, is_summary_sum: false })
+        let definition = self.definitions.entry(name.to_owned()).or_insert_with(|| Arc::new(new()));
+        Some(Key { definition: definition.clone(), labels, is_summary_sum: false })
     }
 }
 
@@ -112,19 +112,19 @@ impl Store {
     }
 
     fn record(&mut self, labels: &Labels, value: f64) {
-        let (last_seen, after) = (self.counts.generations, self.axis.last());
-        let known = self.recorded.entries.find(labels).map(|position| {
+        let (last_seen, snapshot_ms) = (self.counts.generations, self.axis.last());
+        let existing_id = self.recorded.entries.find(labels).map(|position| {
             let entry = &mut self.recorded.entries[position];
-            (entry.last_seen, entry.after) = (last_seen, after);
+            (entry.last_seen, entry.snapshot_ms) = (last_seen, snapshot_ms);
             entry.id
         });
-        let id = known.unwrap_or_else(|| {
+        let id = existing_id.unwrap_or_else(|| {
             let admitted = self.admit_recorded(labels);
             let id = admitted.unwrap_or(REFUSED);
             let bytes = admitted.map(|id| self.get(id).map_or(0, Series::cost) as u32);
             self.recorded.bytes += bytes.unwrap_or(0) as usize;
             self.recorded.refused += usize::from(admitted.is_none());
-            self.recorded.entries.push(labels.clone(), Entry { id, bytes, last_seen, after });
+            self.recorded.entries.push(labels.clone(), Entry { id, bytes, last_seen, snapshot_ms });
             id
         });
         let series = self.series.get_mut(id as usize).and_then(Option::as_mut);
@@ -173,7 +173,8 @@ impl Store {
     pub(crate) fn end_stale_recorded(&mut self, last: Option<i64>, time: i64) {
         let lookback = HISTORY_GAP.as_millis() as i64;
         let is_expired = |entry: &Entry| {
-            entry.after != last && entry.after.is_none_or(|after| time - after > lookback)
+            entry.snapshot_ms != last
+                && entry.snapshot_ms.is_none_or(|snapshot_ms| time - snapshot_ms > lookback)
         };
         let all = self.recorded.entries.iter_mut();
         let expired: Vec<Labels> =

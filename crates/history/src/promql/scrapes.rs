@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_engine::columns::Layout;
 use tachometer_engine::external::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
-use tachometer_query::current::take;
+use tachometer_query::current::charge;
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
 
 /// A sample is repeated at this interval until the next scrape, so that it stays within the default
@@ -195,7 +195,7 @@ impl<'a> Reader<'a> {
         };
         let Some(times) = times else { return Ok(None) };
         let scrapes = Scrapes::new(&reading, &times);
-        take(reading.heap() + size_of_val(&*scrapes.points))?;
+        charge(reading.heap() + size_of_val(&*scrapes.points))?;
         Ok(Some((reading, scrapes)))
     }
 

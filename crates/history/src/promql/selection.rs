@@ -93,28 +93,29 @@ impl SelectedSeries {
         self.update(history, &store)?;
         let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
         let mut window = Window::of(&store, &rows);
-        // The windows of coarser tiers are left to the general evaluator, which reads them without
-        // the lock.
+        // The windows of coarser tiers use the general evaluator, which reads them without the
+        // lock.
         let extent = window.extent.clone()?;
         let (mut previous, mut has_data) = (None, false);
         self.windows.resize_with(self.entries.len(), SlidingWindow::default);
-        for (at, entry) in self.entries.iter().enumerate() {
-            if at % BATCH == 0 {
-                let batch = self.entries[at..].iter().zip(&self.windows[at..]).take(BATCH);
+        for (position, entry) in self.entries.iter().enumerate() {
+            if position % BATCH == 0 {
+                let batch =
+                    self.entries[position..].iter().zip(&self.windows[position..]).take(BATCH);
                 let series = batch.map(|(entry, sliding)| (entry.id, sliding.offsets()));
                 store.prefetch_columns(extent.first_block, series);
             }
-            if let Some(upcoming) = self.windows.get(at + 2) {
+            if let Some(upcoming) = self.windows.get(position + 2) {
                 upcoming.prefetch();
             }
-            let sliding = &mut self.windows[at];
+            let sliding = &mut self.windows[position];
             let series = store.get(entry.id)?;
             if !series.key.is_histogram() || store.may_be_scraped(series) {
                 return None;
             }
             window.find(series);
             let is_current =
-                window.stretches.last().is_some_and(|one| one.last.time == extent.last_ms);
+                window.stretches.last().is_some_and(|stretch| stretch.last.time == extent.last_ms);
             has_data |= is_current;
             if is_current && sliding.advance(&store, (series, &rows), &window) {
                 sliding.read(series, |counts| each(entry.index, Gained::Counts(counts)));

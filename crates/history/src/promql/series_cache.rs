@@ -11,7 +11,7 @@ use crate::store::series::{Key, Series};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_engine::resources::Allowance;
-use tachometer_query::current::take;
+use tachometer_query::current::charge;
 use tachometer_query::{Labels, METRIC_NAME, Matcher, QueryError, SharedLabel};
 
 /// The approximate size of a cached name or string, apart from its text.
@@ -131,7 +131,7 @@ impl SeriesCache {
         for series in scan(store, matchers) {
             let before = interner.bytes;
             let entry = interner.entry(series);
-            take(entry.bytes() + interner.bytes - before)?;
+            charge(entry.bytes() + interner.bytes - before)?;
             found.push((series, entry.labels));
         }
         found.sort_by(|a, b| a.1.cmp(&b.1));

@@ -58,16 +58,16 @@ impl SlidingWindow {
         let ([stretch], Some(extent)) = (&window.stretches[..], &window.extent) else {
             return false;
         };
-        let numbers = extent.rows.end - stretch.rows as u64..extent.rows.end;
-        if numbers.start < self.overflow_end || series.key.definition.kind != Kind::Histogram {
+        let row_numbers = extent.rows.end - stretch.rows as u64..extent.rows.end;
+        if row_numbers.start < self.overflow_end || series.key.definition.kind != Kind::Histogram {
             return false;
         }
         let zeros = window.zeros.filter(|_| series.has_zeros());
         let zero = zeros.and_then(|rows| rows.zero_before(stretch));
         self.times = (stretch.first.time, stretch.last.time);
-        let is_moved = self.slide(store, series, &numbers, zero).is_some();
-        (self.rows, self.zero) = (numbers, zero);
-        is_moved || self.fill(store, series, rows).is_some()
+        let has_slid = self.slide(store, series, &row_numbers, zero).is_some();
+        (self.rows, self.zero) = (row_numbers, zero);
+        has_slid || self.fill(store, series, rows).is_some()
     }
 
     /// Adds the rows that have entered the window and subtracts those that have left. Returns
@@ -141,7 +141,7 @@ impl SlidingWindow {
         [self.cursors[0].1.offset, self.cursors[1].1.offset]
     }
 
-    /// Requests the memory of the counts.
+    /// Prefetches the counts.
     pub(super) fn prefetch(&self) {
         prefetch::slice(&self.buckets.counts);
     }

@@ -134,7 +134,7 @@ impl Store {
     /// Whether refused series should be tried again, because rules have changed or there is room.
     pub(crate) fn should_readmit(&mut self) -> bool {
         #[cfg(feature = "promql")]
-        let has_changed = self.follow_rules();
+        let has_changed = self.apply_rule_changes();
         #[cfg(not(feature = "promql"))]
         let has_changed = false;
         if self.refused() == 0 {

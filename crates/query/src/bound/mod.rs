@@ -1,8 +1,8 @@
 //! Evaluates an instant query repeatedly, processing labels only when the set of series changes.
 //!
-//! A rule reads the same series every second. [`Bindings`] remembers, for each node of its
-//! expression, which series it selects and how they are grouped and matched. An intermediate result
-//! is then a [`Shape`], which rarely changes, and a list of indices and floats.
+//! A rule reads the same series every second. For each node of the rule's expression, [`Bindings`]
+//! stores which series the node selects and how they are grouped and matched. An intermediate
+//! result is then a [`Shape`], which rarely changes, and a list of indices and floats.
 //!
 //! A node is passed to the general evaluator if its operation is not supported here, if it has
 //! histograms, or if it would fail. Results, their order and errors are the same either way.
@@ -29,7 +29,7 @@ use std::fmt;
 
 /// The maximum number of evaluations for which a node falls back to the general evaluator before
 /// bound evaluation is retried.
-const MAX_PAUSE: u32 = 63;
+const MAX_BACKOFF: u32 = 63;
 
 /// The series that a bound query reads.
 #[derive(Clone, Copy)]
@@ -73,7 +73,7 @@ impl Bindings {
         if query.root.returns() == Type::Vector
             && !query.uses_step_or_range
             && !inputs.source.evaluates()
-            && !context.notes.is_open()
+            && !context.notes.is_collecting()
         {
             let _entered = query.enter(&context);
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
@@ -96,7 +96,7 @@ impl Bindings {
 
     /// Frees the bindings. The next several evaluations use the general evaluator.
     pub fn release(&mut self) {
-        self.0 = State { pause: MAX_PAUSE, ..State::default() };
+        self.0 = State { backoff_left: MAX_BACKOFF, ..State::default() };
     }
 }
 
@@ -119,10 +119,10 @@ struct State {
     results: Mapping,
     /// The series of the last result from the general evaluator.
     general: Shape,
-    /// The number of evaluations left until bound evaluation is retried. `last_pause` is the
-    /// backoff that the next failure will use.
-    pause: u32,
-    last_pause: u32,
+    /// The number of evaluations left until bound evaluation is retried.
+    backoff_left: u32,
+    /// The backoff that the next failure will use.
+    next_backoff: u32,
 }
 
 impl State {
@@ -170,8 +170,8 @@ impl Run<'_> {
 
     /// Evaluates a node from its bindings, and applies the limits to the result.
     fn try_bound(&mut self, state: &mut State, node: &Node) -> Outcome {
-        if state.pause > 0 {
-            state.pause -= 1;
+        if state.backoff_left > 0 {
+            state.backoff_left -= 1;
             return Ok(None);
         }
         let request = self.general.request.clone();
@@ -179,12 +179,12 @@ impl Run<'_> {
         let Some(vector) = self.dispatch(state, node.bare())? else {
             request.rewind(bytes, samples);
             // A failed attempt wastes work, so back off exponentially.
-            state.pause = state.last_pause;
-            state.last_pause = (2 * state.last_pause + 1).min(MAX_PAUSE);
+            state.backoff_left = state.next_backoff;
+            state.next_backoff = (2 * state.next_backoff + 1).min(MAX_BACKOFF);
             return Ok(None);
         };
-        state.last_pause = 0;
-        request.settle(bytes, size_of_val(&*vector.samples))?;
+        state.next_backoff = 0;
+        request.release_since(bytes, size_of_val(&*vector.samples))?;
         self.general.count_work(vector.samples.len())?;
         if vector.samples.len() as u64 > self.general.settings.max_points {
             return Err(too_many_points(self.general.settings.max_points));

@@ -51,7 +51,7 @@ impl Run<'_> {
         }
         let (groups, request) = (&mut state.results, &self.general.request);
         groups.update_with_shape(request, &[&vector.shape], |name| expr.grouping.keeps(name))?;
-        request.take(groups.count * size_of::<(u32, Accumulator)>())?;
+        request.charge(groups.count * size_of::<(u32, Accumulator)>())?;
         // A sum is the usual aggregation, and needs far less memory than an `Accumulator`.
         let samples = if expr.op == AggregateOp::Sum {
             let sums = groups.accumulate(&vector.samples, Sum::default, Sum::add);

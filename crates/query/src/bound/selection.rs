@@ -105,30 +105,30 @@ impl Counts<'_> {
     /// It rounds exactly as [`Distribution::quantile`](crate::Distribution::quantile) does.
     pub(super) fn quantile(&self, q: f64, factor: f64) -> f64 {
         let is_populated = |count: &u32| *count > 0;
-        let (Some(mut at), Some(last)) = (
+        let (Some(mut index), Some(last)) = (
             self.buckets.iter().position(is_populated),
             self.buckets.iter().rposition(is_populated),
         ) else {
             return f64::NAN;
         };
-        let scaled = |at: usize| f64::from(self.buckets[at]) * factor;
+        let scaled = |index: usize| f64::from(self.buckets[index]) * factor;
         let total = self.total as f64 * factor;
-        let (target_rank, mut cumulative) = (total * q, scaled(at));
+        let (target_rank, mut cumulative) = (total * q, scaled(index));
         // The counts must be added in order, but the sum never decreases, so it need not be
         // compared after each of them.
-        for block in self.buckets[at + 1..=last].chunks_exact(SUMMED_BUCKETS) {
+        for block in self.buckets[index + 1..=last].chunks_exact(SUMMED_BUCKETS) {
             let sum = block.iter().fold(cumulative, |sum, count| sum + f64::from(*count) * factor);
             if sum >= target_rank {
                 break;
             }
-            (at, cumulative) = (at + SUMMED_BUCKETS, sum);
+            (index, cumulative) = (index + SUMMED_BUCKETS, sum);
         }
-        while cumulative < target_rank && at < last {
-            at += 1;
-            cumulative += scaled(at);
+        while cumulative < target_rank && index < last {
+            index += 1;
+            cumulative += scaled(index);
         }
-        let rank = target_rank - (cumulative.min(total) - scaled(at));
-        let [lower, upper] = (self.bounds)(at);
-        lower + (upper - lower) * (rank / scaled(at)).min(1.0)
+        let rank = target_rank - (cumulative.min(total) - scaled(index));
+        let [lower, upper] = (self.bounds)(index);
+        lower + (upper - lower) * (rank / scaled(index)).min(1.0)
     }
 }

@@ -50,7 +50,7 @@ impl Run<'_> {
     ) -> Outcome {
         let Some(Found { shape, has_data }) = found else { return Ok(None) };
         (self.inputs.on_read)(has_data);
-        self.general.read(read)?;
+        self.general.count_samples(read)?;
         let vector = Vector { shape, samples };
         if keeps_name {
             return Ok(Some(vector));

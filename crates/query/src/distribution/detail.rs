@@ -61,7 +61,7 @@ impl Distribution {
     }
 
     /// Whether PromQL treats both as the same type of histogram.
-    pub(crate) fn is_like(&self, other: &Distribution) -> bool {
+    pub(crate) fn has_compatible_layout(&self, other: &Distribution) -> bool {
         std::mem::discriminant(&self.layout) == std::mem::discriminant(&other.layout)
             || self.shared_bounds(other).is_some()
     }

@@ -167,7 +167,7 @@ impl Evaluation<'_> {
 
 /// Returns `true` if all histograms have the same kind of layout, so that they can be added.
 fn layouts_are_compatible(histograms: &Histograms) -> bool {
-    histograms.windows(2).all(|pair| pair[0].1.is_like(&pair[1].1))
+    histograms.windows(2).all(|pair| pair[0].1.has_compatible_layout(&pair[1].1))
 }
 
 /// Returns the two samples on either side of the time `at`.

@@ -1,7 +1,7 @@
 //! `histogram_quantile` and `histogram_fraction`, for native histograms and for classic ones, which
 //! have one series per `le` label.
 
-use super::super::aggregate::bad_quantile;
+use super::super::aggregate::invalid_quantile_message;
 use super::super::distribution::Distribution;
 use super::super::error::Result;
 use super::super::eval::Evaluation;
@@ -56,7 +56,7 @@ impl Histograms {
             let mut by_step: Vec<Vec<ClassicBucket>> = evaluation.by_step()?;
             for series in members.into_iter().map(|index| &vector[index]) {
                 evaluation.count_work(series.points.len())?;
-                evaluation.request.take(2 * series.points.len() * size_of::<ClassicBucket>())?;
+                evaluation.request.charge(2 * series.points.len() * size_of::<ClassicBucket>())?;
                 let upper = upper_bound(&series.labels).unwrap_or(f64::NAN);
                 for point in &series.points {
                     if let Sample::Float(count) = point.value {
@@ -131,7 +131,7 @@ impl Histograms {
         at: Option<u32>,
     ) -> Result<Vec<StepSeries>> {
         if let Some(invalid) = q.iter().find(|q| !(0.0..=1.0).contains(*q)) {
-            evaluation.warn(q_node.at().or(at), || bad_quantile(*invalid));
+            evaluation.warn(q_node.at().or(at), || invalid_quantile_message(*invalid));
         }
         let is_prometheus_2 = !evaluation.settings.left_open;
         for series in &self.native {

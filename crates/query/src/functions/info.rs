@@ -94,7 +94,7 @@ fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<In
         let target = target(&labels);
         for Point { step, value } in points {
             let Sample::Float(time) = value else { continue };
-            evaluation.request.take(labels.bytes())?;
+            evaluation.request.charge(labels.bytes())?;
             let others = infos.entry((step, target.clone())).or_default();
             match others.iter_mut().find(|(other, _)| other.metric() == labels.metric()) {
                 Some((other, other_time)) if *other_time == time => {

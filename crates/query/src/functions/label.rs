@@ -42,7 +42,7 @@ fn set_label(request: &Request, labels: &Labels, name: &str, value: &str) -> Res
             advice: "build the value from fewer or shorter labels",
         });
     }
-    request.take(labels.bytes() + value.len())?;
+    request.charge(labels.bytes() + value.len())?;
     Ok(labels.with(name, value))
 }
 

@@ -1,7 +1,7 @@
 //! Functions that aggregate the samples of a window: `…_over_time`, `resets`, `changes` and
 //! smoothing.
 
-use super::super::aggregate::bad_quantile;
+use super::super::aggregate::invalid_quantile_message;
 use super::super::distribution::{Distribution, HistogramSum};
 use super::super::error::{QueryError, Result};
 use super::super::value::Sample;
@@ -112,7 +112,9 @@ pub(crate) fn quantile(window: &Window<'_>) -> Option<Sample> {
     window.floats.first()?;
     let q = window.parameters[0];
     if !(0.0..=1.0).contains(&q) {
-        window.notes.warn(|| format!("PromQL warning: {}{}", bad_quantile(q), window.position));
+        window
+            .notes
+            .warn(|| format!("PromQL warning: {}{}", invalid_quantile_message(q), window.position));
     }
     let mut values: Vec<_> = window.floats.iter().map(|(_, value)| *value).collect();
     Some(Sample::Float(number::quantile(q, &mut values)))

@@ -252,11 +252,11 @@ pub(crate) fn call(
                 {
                     *histogram = Arc::new(reduced);
                 }
-                evaluation.request.take(value.bytes())?;
+                evaluation.request.charge(value.bytes())?;
                 evaluation.push(&mut points, step, value)?;
             }
         }
-        if evaluation.notes.is_open() {
+        if evaluation.notes.is_collecting() {
             if points.iter().any(|point| point.value.as_float().is_some()) {
                 function.check_counter_name(evaluation.notes, series.labels(), &position);
             }
@@ -303,13 +303,14 @@ fn eval_from_ends(
     {
         return Ok(None);
     }
-    let stays_distinct = all.is_sorted_by(|(a, _), (b, _)| a.is_named_like(b) && a < b);
+    let stays_distinct = all.is_sorted_by(|(a, _), (b, _)| a.has_same_metadata(b) && a < b);
     if !stays_distinct {
         sort_by_labels(&mut all, |(labels, _)| labels);
     }
-    let (mut vector, is_annotated) = (Vec::with_capacity(all.len()), evaluation.notes.is_open());
+    let (mut vector, is_annotated) =
+        (Vec::with_capacity(all.len()), evaluation.notes.is_collecting());
     for (labels, ends) in all {
-        evaluation.read(ends.samples as usize)?;
+        evaluation.count_samples(ends.samples as usize)?;
         if let Some(value) = eval_ends(&ends, span) {
             if is_annotated {
                 function.check_counter_name(evaluation.notes, &labels, position);
@@ -337,7 +338,7 @@ pub(crate) fn absent_over_time(
             let window = sliding.window(evaluation, &windows, &**series, time, [f64::NAN; 2], "");
             present[step] |= !window.floats.is_empty() || !window.histograms.is_empty();
         }
-        evaluation.request.settle(bytes_before, 0)?;
+        evaluation.request.release_since(bytes_before, 0)?;
     }
     Ok(absent_result(&args[0], &present))
 }

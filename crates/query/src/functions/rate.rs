@@ -48,14 +48,15 @@ fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64)
             return float_function(&Ends::of(window.floats)?, window.span).map(Sample::Float);
         }
         [] => {
-            let added = window.series.increase(window.oldest_ms, window.span.to_ms)?;
-            let interval = (added.last_ms - added.first_ms) as f64 / (added.samples - 1) as f64;
+            let increase = window.series.increase(window.oldest_ms, window.span.to_ms)?;
+            let interval =
+                (increase.last_ms - increase.first_ms) as f64 / (increase.samples - 1) as f64;
             // The start is extrapolated by little more than one sample interval, so a larger
             // initial count makes no difference.
-            let enough =
-                added.delta.count() * 1.2 * interval / (added.last_ms - added.first_ms) as f64;
-            let initial_count = window.series.values_at(added.first_ms, enough);
-            (added.delta, added.first_ms, added.last_ms, added.samples, initial_count)
+            let enough = increase.delta.count() * 1.2 * interval
+                / (increase.last_ms - increase.first_ms) as f64;
+            let initial_count = window.series.values_at(increase.first_ms, enough);
+            (increase.delta, increase.first_ms, increase.last_ms, increase.samples, initial_count)
         }
         all @ [(first_ms, first), .., (last_ms, _)] => {
             (histogram_increase(window)?, *first_ms, *last_ms, all.len() as u64, first.count())
@@ -85,7 +86,7 @@ pub(crate) fn histogram_factor(
 fn histogram_increase(window: &Window<'_>) -> Option<Distribution> {
     let all = window.histograms;
     let (first, last) = (&all.first()?.1, &all.last()?.1);
-    if all.iter().any(|(_, one)| one.is_gauge()) {
+    if all.iter().any(|(_, histogram)| histogram.is_gauge()) {
         window.warn("this native histogram metric is not a counter:");
     }
     let is_reset = |at: &usize| all[*at].1.is_reset_of(&all[at - 1].1);
@@ -95,7 +96,7 @@ fn histogram_increase(window: &Window<'_>) -> Option<Distribution> {
     for at in 1..all.len() {
         if at > 1 && is_reset(&at) {
             window.check_fit(total.merge(&all[at - 1].1, 1.0), "addition")?;
-        } else if !all[at].1.is_like(&total) {
+        } else if !all[at].1.has_compatible_layout(&total) {
             window.check_fit(Fit::Incompatible, "")?;
         }
     }
@@ -151,23 +152,23 @@ fn extrapolation_factor(
 pub(crate) fn between_last_two(window: &Window<'_>, is_rate: bool) -> Option<Sample> {
     let (floats, histograms) = window.latest(2);
     match (floats, histograms) {
-        ([(before_ms, before), (last_ms, last)], []) => {
-            let change = if is_rate && last < before { *last } else { last - before };
-            let seconds = (last_ms - before_ms) as f64 / 1000.0;
+        ([(previous_ms, previous), (last_ms, last)], []) => {
+            let change = if is_rate && last < previous { *last } else { last - previous };
+            let seconds = (last_ms - previous_ms) as f64 / 1000.0;
             Some(Sample::Float(if is_rate { change / seconds } else { change }))
         }
-        ([], [(before_ms, before), (last_ms, last)]) => {
+        ([], [(previous_ms, previous), (last_ms, last)]) => {
             let kind = if is_rate { "counter" } else { "gauge" };
-            if [before, last].iter().any(|one| one.is_gauge() == is_rate) {
+            if [previous, last].iter().any(|histogram| histogram.is_gauge() == is_rate) {
                 window.warn(&format!("this native histogram metric is not a {kind}:"));
             }
-            let mut change = if is_rate && last.is_reset_of(before) {
+            let mut change = if is_rate && last.is_reset_of(previous) {
                 Distribution::clone(last)
             } else {
-                window.difference(last, before)?
+                window.difference(last, previous)?
             };
             if is_rate {
-                change.divide((last_ms - before_ms) as f64 / 1000.0);
+                change.divide((last_ms - previous_ms) as f64 / 1000.0);
             }
             Some(gauge_sample(change))
         }
@@ -185,8 +186,8 @@ pub(crate) fn deriv(window: &Window<'_>) -> Option<Sample> {
 }
 
 pub(crate) fn predict_linear(window: &Window<'_>) -> Option<Sample> {
-    let (slope, now) = regression(window.floats, window.time_ms)?;
-    Some(Sample::Float(slope * window.parameters[0] + now))
+    let (slope, intercept) = regression(window.floats, window.time_ms)?;
+    Some(Sample::Float(slope * window.parameters[0] + intercept))
 }
 
 /// Fits a line by least squares. Returns its slope per second and its value at `at_ms`.

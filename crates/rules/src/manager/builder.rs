@@ -4,7 +4,7 @@ use super::RuleManager;
 use super::conditions::Conditions;
 use super::evaluator::Evaluator;
 use super::mailbox::Mailbox;
-use super::own::Manager;
+use super::own::ManagerMetrics;
 use super::state_file::{SavedState, StateFile};
 use crate::evaluate::millis;
 use crate::{RuleFile, RuleObserver, RuleSettings, Rules};
@@ -159,7 +159,7 @@ impl RuleManagerBuilder {
             ));
         }
         let handle = engine.handle();
-        let metrics = register_own_metrics(engine.registry(), Manager::register)?;
+        let metrics = register_own_metrics(engine.registry(), ManagerMetrics::register)?;
         let mut rules = Rules::new(self.files, self.settings);
         rules.registry = Some(engine.registry().downgrade());
         let now_ms = millis(handle.now().unix);
@@ -174,7 +174,7 @@ impl RuleManagerBuilder {
                 if let Some(metrics) = &metrics
                     && (damaged.is_some() || !is_written)
                 {
-                    metrics.unsaved.inc();
+                    metrics.state_failures.inc();
                 }
                 file.found = SavedState { restored, damaged };
                 Some(file)
@@ -196,7 +196,7 @@ impl RuleManagerBuilder {
             priority: Mutex::default(),
             state,
         });
-        evaluator.adopt(&mut evaluator.rules());
+        evaluator.configure_history(&mut evaluator.rules());
         let thread = if handle.is_manual() {
             Worker::without_thread()
         } else {

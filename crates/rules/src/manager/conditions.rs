@@ -1,4 +1,4 @@
-//! Reports rules that are not evaluated to the engine, which logs it and shows it in health
+//! Reports problems with rule evaluation to the engine, which logs them and shows them in health
 //! reports.
 
 use crate::Rules;
@@ -10,7 +10,7 @@ use tachometer_engine::runtime::EngineHandle;
 use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// Snapshots may be skipped for two intervals, and at least this long, before rules count as late.
-/// A burst of scrapes alone skips some.
+/// Even a burst of scrapes can cause a few to be skipped.
 const MIN_LATENESS: Duration = Duration::from_secs(2);
 /// A dropped manager is reported after this long, so that a program which is exiting logs nothing.
 const DROP_GRACE: Duration = Duration::from_secs(1);
@@ -54,20 +54,20 @@ impl Conditions {
         self.last.lock()
     }
 
-    /// Records that a snapshot is waiting for evaluation. `skips` is set if it replaces another
+    /// Records that a snapshot is waiting for evaluation. `has_skipped` is set if it replaces another
     /// waiting snapshot.
-    pub(super) fn arrived(&self, now_ms: i64, skips: bool) {
-        if !skips {
+    pub(super) fn arrived(&self, now_ms: i64, has_skipped: bool) {
+        if !has_skipped {
             self.last().waiting_ms = now_ms;
             return;
         }
         let waited_ms = now_ms.saturating_sub(self.last().waiting_ms);
         if waited_ms >= self.lateness_ms {
-            let what = format!(
+            let message = format!(
                 "rules were not evaluated for {} s, so alerts are late; see the duration of each rule at /api/v1/rules",
                 waited_ms / 1_000
             );
-            self.late.occurred(Level::Warn, what);
+            self.late.occurred(Level::Warn, message);
         }
     }
 
@@ -82,21 +82,22 @@ impl Conditions {
         report(&self.failing, rules, effect, |state| state.status.last_error.as_deref());
         let losses = rules.recorded.read().losses;
         if std::mem::replace(&mut self.last().losses, losses) < losses {
-            let what = "the results of rules exceed their limit, so other rules may miss samples; \
+            let message = "the results of rules exceed their limit, so other rules may miss samples; \
                         record fewer series, or raise the memory budget";
-            self.unrecorded.occurred(Level::Warn, what);
+            self.unrecorded.occurred(Level::Warn, message);
         }
     }
 
     pub(super) fn panicked(&self) {
-        let what = "a rule evaluation or one of its observers panicked, so alerts may be missing";
-        self.panics.occurred(Level::Error, what);
+        let message =
+            "a rule evaluation or one of its observers panicked, so alerts may be missing";
+        self.panics.occurred(Level::Error, message);
     }
 
     pub(super) fn dropped(&self) {
-        let what = "a RuleManager was dropped, so its rules are not evaluated and its alerts cannot fire; \
+        let message = "a RuleManager was dropped, so its rules are not evaluated and its alerts cannot fire; \
                     keep it in a variable, or call `stop` to end it deliberately";
-        self.dropped.raise_after(DROP_GRACE, what);
+        self.dropped.raise_after(DROP_GRACE, message);
         self.dropped.persist();
     }
 }
@@ -108,7 +109,10 @@ fn report(
     effect: &str,
     problem: impl Fn(&RuleState) -> Option<&str>,
 ) {
-    let all = rules.groups.iter().flat_map(|one| one.group.rules.iter().zip(&one.rules));
+    let all = rules
+        .groups
+        .iter()
+        .flat_map(|group_state| group_state.group.rules.iter().zip(&group_state.rules));
     let mut affected = all.filter_map(|(rule, state)| Some((rule.name(), problem(state)?)));
     let Some((name, reason)) = affected.next() else { return condition.clear() };
     let others = match affected.count() {

@@ -4,7 +4,7 @@
 use super::clock::EvaluationClock;
 use super::conditions::Conditions;
 use super::mailbox::{Mailbox, Message};
-use super::own::Manager;
+use super::own::ManagerMetrics;
 use super::state_file::StateFile;
 use crate::engine::GroupState;
 use crate::evaluate::millis;
@@ -64,7 +64,7 @@ pub struct Evaluator {
     /// The time of the last snapshot, and the monotonic time at which it arrived.
     pub(super) last: Mutex<Option<(i64, Duration)>>,
     /// None if the engine does not record its own metrics.
-    pub(super) metrics: Option<Manager>,
+    pub(super) metrics: Option<ManagerMetrics>,
     pub(super) state: Option<StateFile>,
     pub(super) conditions: Conditions,
     pub(super) priority: Mutex<Option<Priority>>,
@@ -96,21 +96,21 @@ impl Subscriber for Evaluator {
             self.evaluate(Some(snapshot.generation()), now_ms);
             return;
         }
-        let skips = self.mailbox.post(snapshot.generation(), now_ms);
-        if skips {
+        let has_skipped = self.mailbox.post(snapshot.generation(), now_ms);
+        if has_skipped {
             self.count(|metrics| &metrics.skipped);
         }
-        self.conditions.arrived(now_ms, skips);
+        self.conditions.arrived(now_ms, has_skipped);
     }
 
     fn finish(&self, limit: Duration) {
-        let began = Instant::now();
+        let started = Instant::now();
         // Observers must have the result of the final snapshot before they finish.
         self.mailbox.stop();
         self.mailbox.wait_until_idle(limit);
         self.save();
         for observer in &self.observers {
-            let finish = || observer.finish(limit.saturating_sub(began.elapsed()));
+            let finish = || observer.finish(limit.saturating_sub(started.elapsed()));
             if catch_unwind(AssertUnwindSafe(finish)).is_err() {
                 self.count(|metrics| &metrics.panics);
             }
@@ -143,7 +143,7 @@ impl Evaluator {
             .map_err(spawn_error)
     }
 
-    fn count(&self, counter: fn(&Manager) -> &Counter) {
+    fn count(&self, counter: fn(&ManagerMetrics) -> &Counter) {
         if let Some(metrics) = &self.metrics {
             counter(metrics).inc();
         }
@@ -157,8 +157,8 @@ impl Evaluator {
     /// Takes a snapshot and evaluates all groups for it, waiting at most `limit`. Call this just
     /// before the engine stops.
     ///
-    /// The history stores the results of rules with the next snapshot, so it never has those of the
-    /// final one.
+    /// The history stores the results of rules with the next snapshot, so it never stores the
+    /// results for the final snapshot.
     pub fn flush(&self, limit: Duration) {
         if !self.engine.is_foreign() {
             self.mailbox.close_soon();
@@ -168,8 +168,8 @@ impl Evaluator {
     }
 
     /// Configures the history and the recorded series for the data that `rules` read, and reports
-    /// any that the history cannot provide.
-    pub(super) fn adopt(&self, rules: &mut Rules) {
+    /// the rules that read further back than the history reaches.
+    pub(super) fn configure_history(&self, rules: &mut Rules) {
         let Some(history) = &self.history else { return };
         let retention = Duration::from_millis(retention_ms(history).unsigned_abs());
         for GroupState { group, rules, .. } in &mut rules.groups {
@@ -190,7 +190,7 @@ impl Evaluator {
         let mut clock = EvaluationClock::default();
         loop {
             match self.mailbox.take() {
-                Message::Generation(generation, now_ms) => {
+                Message::Snapshot(generation, now_ms) => {
                     self.evaluate(Some(generation), clock.of_snapshot(now_ms));
                 }
                 Message::Overdue => {
@@ -207,22 +207,22 @@ impl Evaluator {
     pub(super) fn clock_ms(&self) -> i64 {
         let now = self.engine.now();
         let last = *self.last.lock();
-        let passed = |(time, at): (i64, Duration)| {
+        let advanced_by_elapsed = |(time, at): (i64, Duration)| {
             time.saturating_add(millis(now.elapsed.saturating_sub(at)))
         };
-        millis(now.unix).max(last.map_or(i64::MIN, passed))
+        millis(now.unix).max(last.map_or(i64::MIN, advanced_by_elapsed))
     }
 
     /// Evaluates what is due, and calls observers and followers.
     fn evaluate(&self, generation: Option<u64>, now_ms: i64) {
-        let (began, _working) = (Instant::now(), self.mailbox.pace.begin());
+        let (started, _working) = (Instant::now(), self.mailbox.pace.begin());
         let mut rules = self.rules();
         rules.advance_to(now_ms);
-        let before = rules.evaluations;
+        let evaluations_before = rules.evaluations;
         // There may be no later evaluation, so every group is due.
         let tick = if self.mailbox.is_closing() { Duration::MAX } else { self.engine.interval() };
         let series = (&*self.source, self.history.as_ref().map(|history| history as &dyn Bind));
-        let evaluate = || rules.evaluate_each(tick, now_ms, series, generation.is_some());
+        let evaluate = || rules.evaluate_due(tick, now_ms, series, generation.is_some());
         // The panic hook has reported the panic. The next snapshot evaluates the remaining rules.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {
             self.panicked();
@@ -241,7 +241,12 @@ impl Evaluator {
         }
         self.notify_followers(&Round { generation, now_ms, evaluation: &evaluation });
         if let Some(metrics) = &self.metrics {
-            metrics.evaluated(&evaluation, &rules, rules.evaluations - before, began.elapsed());
+            metrics.evaluated(
+                &evaluation,
+                &rules,
+                rules.evaluations - evaluations_before,
+                started.elapsed(),
+            );
         }
         let Some(file) = &self.state else { return };
         if !evaluation.transitions.is_empty() {
@@ -249,8 +254,8 @@ impl Evaluator {
         }
         let active = rules.alerts().any(|(_, _, alert)| alert.state != AlertState::Resolved);
         // With a manual clock, a `stop` during this evaluation could not write the state.
-        let last = self.engine.is_manual() && self.mailbox.is_stopping();
-        if !last && !file.is_due(now_ms, active) {
+        let is_final = self.engine.is_manual() && self.mailbox.is_stopping();
+        if !is_final && !file.is_due(now_ms, active) {
             return;
         }
         self.write(file, rules, now_ms);
@@ -260,9 +265,9 @@ impl Evaluator {
         let mut alive = Vec::new();
         self.followers.lock().retain(|follower| {
             let follower = follower.upgrade();
-            let kept = follower.is_some();
+            let is_alive = follower.is_some();
             alive.extend(follower);
-            kept
+            is_alive
         });
         for follower in &alive {
             follower.followed(round);
@@ -307,7 +312,7 @@ impl Evaluator {
         let state = rules.state(now_ms);
         drop(rules);
         if !file.write(&state, now_ms) {
-            self.count(|metrics| &metrics.unsaved);
+            self.count(|metrics| &metrics.state_failures);
         }
         if self.mailbox.is_stopping() {
             file.release();

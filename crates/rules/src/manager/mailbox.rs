@@ -33,7 +33,7 @@ struct Inner {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Message {
     /// The number and time of a snapshot to evaluate.
-    Generation(u64, i64),
+    Snapshot(u64, i64),
     /// No snapshot has arrived for too long.
     Overdue,
     Stop,
@@ -107,7 +107,7 @@ impl Mailbox {
             let wait = if is_urgent { Duration::ZERO } else { self.pace.wait() };
             if let Some((generation, time_ms)) = inner.due.take_if(|_| wait.is_zero()) {
                 inner.is_busy = true;
-                return Message::Generation(generation, time_ms);
+                return Message::Snapshot(generation, time_ms);
             }
             if inner.stopping {
                 return Message::Stop;
@@ -139,10 +139,10 @@ mod tests {
     fn the_latest_snapshot_wins_and_a_missing_one_becomes_overdue() {
         let mailbox = Mailbox::new(Duration::MAX);
         assert!(!mailbox.post(1, 10) && mailbox.post(2, 20));
-        assert_eq!(mailbox.take(), Message::Generation(2, 20));
+        assert_eq!(mailbox.take(), Message::Snapshot(2, 20));
         assert!(!mailbox.post(3, 30), "the last one was taken");
         assert!(mailbox.stop() && !mailbox.stop() && mailbox.is_stopping());
-        assert_eq!([mailbox.take(), mailbox.take()], [Message::Generation(3, 30), Message::Stop]);
+        assert_eq!([mailbox.take(), mailbox.take()], [Message::Snapshot(3, 30), Message::Stop]);
         let mailbox = Mailbox::new(Duration::from_millis(1));
         let started = Instant::now();
         assert_eq!([mailbox.take(), mailbox.take()], [Message::Overdue; 2]);

@@ -138,7 +138,7 @@ impl RuleManager {
         let files: Vec<_> = files.into_iter().collect();
         let mut rules = self.evaluator.rules();
         rules.replace(files);
-        self.evaluator.adopt(&mut rules);
+        self.evaluator.configure_history(&mut rules);
         drop(rules);
         self.evaluator.changed();
     }

@@ -16,7 +16,7 @@ tachometer_engine::labels! {
 
 tachometer_engine::bundle! {
     /// Metrics of a rule manager.
-    pub(super) struct Manager("tachometer_rule_") {
+    pub(super) struct ManagerMetrics("tachometer_rule_") {
         "Rules":
         /// Rule evaluations.
         evaluations: Counter = "evaluations_total";
@@ -39,16 +39,16 @@ tachometer_engine::bundle! {
         /// timestamp.
         dropped: Gauge = "dropped_samples";
         /// Failed attempts to write or read the rule state.
-        pub(super) unsaved: Counter = "state_failures_total";
+        pub(super) state_failures: Counter = "state_failures_total";
     }
 }
 
 /// Returns the declarations of this crate's own metrics.
 pub fn declarations() -> Vec<Bundle> {
-    vec![Manager::declaration()]
+    vec![ManagerMetrics::declaration()]
 }
 
-impl Manager {
+impl ManagerMetrics {
     /// Updates the metrics after `evaluations` rules were evaluated.
     pub(super) fn evaluated(
         &self,

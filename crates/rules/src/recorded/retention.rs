@@ -32,20 +32,20 @@ pub(crate) fn selectors(groups: &[GroupState], mut each: impl FnMut(&[Matcher], 
 }
 
 impl RecordedTable {
-    /// Declares that a history stores the float samples too, so that only the rules of `groups`
-    /// need them.
+    /// Declares that a history stores the float samples too, so the table need only keep those that
+    /// the rules of `groups` read.
     #[cfg(feature = "history")]
     pub(crate) fn share_with_history(&mut self, groups: &[GroupState]) {
         let mut reach = Reach::default();
         selectors(groups, |matchers, back_ms| {
-            let known = match matchers.iter().find_map(Matcher::metric) {
+            let longest = match matchers.iter().find_map(Matcher::metric) {
                 Some(name) => reach.by_name.entry(name.to_owned()).or_default(),
                 None => &mut reach.unnamed,
             };
-            *known = back_ms.max(*known);
+            *longest = back_ms.max(*longest);
         });
         for (labels, series) in self.series.iter_mut() {
-            series.reach_ms = reach.of_series(labels);
+            series.reach_ms = reach.for_series(labels);
         }
         (self.reach, self.is_in_history) = (reach, true);
     }
@@ -94,15 +94,17 @@ impl RecordedTable {
 }
 
 impl RecordedSeries {
-    /// Drops all samples before `oldest_ms`, and those that a query from `from_ms` on does not
-    /// need; for a float series, from `floats_ms` on. Returns the bytes of the remaining samples
-    /// and the time of the first, or `None` if nothing remains.
+    /// Drops all samples before `oldest_ms`, and those that a query starting at `from_ms` does not
+    /// need. A float series uses `floats_ms` instead of `from_ms`. Returns the bytes of the
+    /// remaining samples and the time of the first, or `None` if nothing remains.
     fn trim(&mut self, oldest_ms: i64, from_ms: i64, floats_ms: i64) -> Option<(usize, i64)> {
         let samples = &mut self.samples;
-        let histogram = [samples.back()?, samples.front()?].map(|one| one.1.as_histogram());
-        let histogram_bytes = histogram.into_iter().flatten().map(|one| one.bytes()).max();
+        let histogram =
+            [samples.back()?, samples.front()?].map(|(_, sample)| sample.as_histogram());
+        let histogram_bytes =
+            histogram.into_iter().flatten().map(|histogram| histogram.bytes()).max();
         let from_ms = if histogram_bytes.is_some() { from_ms } else { floats_ms };
-        // The last sample before that time is still the series' value, unless it ends the series.
+        // The last sample before `from_ms` is still the series' value, unless it ends the series.
         while let Some((time, sample)) = samples.front() {
             let is_replaced = samples.get(1).is_some_and(|(next, _)| *next < from_ms);
             let is_end = *time < from_ms && sample.as_float().is_some_and(is_stale);

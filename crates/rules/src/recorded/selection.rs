@@ -44,9 +44,10 @@ impl Union {
     fn new(base: Shape, table: &RecordedTable, selected: &[usize]) -> Union {
         let entry = |&position: &usize| (table.series.labels(position), position as u32);
         let mut recorded: Map<_, _> = selected.iter().map(entry).collect();
-        let below = base.iter().zip(0..);
-        let mut all: Vec<(&Labels, _)> =
-            below.map(|(labels, index)| (labels, [Some(index), recorded.remove(labels)])).collect();
+        let base_series = base.iter().zip(0..);
+        let mut all: Vec<(&Labels, _)> = base_series
+            .map(|(labels, index)| (labels, [Some(index), recorded.remove(labels)]))
+            .collect();
         all.extend(recorded.into_iter().map(|(labels, index)| (labels, [None, Some(index)])));
         all.sort_by(|a, b| a.0.cmp(b.0));
         let indices = all.iter().map(|(_, indices)| *indices).collect();
@@ -81,15 +82,15 @@ impl Selection for OverlaySelection {
         if !self.select() {
             return self.base.latest(from_ms, to_ms, each);
         }
-        let mut below = Vec::with_capacity(self.selected.len());
-        let mut push = |index, time_ms, value| below.push((index, (time_ms, value)));
+        let mut base_samples = Vec::with_capacity(self.selected.len());
+        let mut push = |index, time_ms, value| base_samples.push((index, (time_ms, value)));
         let base = self.base.latest(from_ms, to_ms, &mut push)?.shape;
         self.union.take_if(|union| !Arc::ptr_eq(&union.base, &base));
         let table = self.recorded.read();
         let union = self.union.get_or_insert_with(|| Union::new(base, &table, &self.selected));
-        let (mut below, mut has_data) = (below.into_iter().peekable(), false);
+        let (mut base_samples, mut has_data) = (base_samples.into_iter().peekable(), false);
         for (&[in_base, in_recorded], index) in union.indices.iter().zip(0..) {
-            let stored = below.next_if(|(index, _)| Some(*index) == in_base);
+            let stored = base_samples.next_if(|(index, _)| Some(*index) == in_base);
             // A recorded sample takes precedence over the source's, which is older.
             let recorded = in_recorded.and_then(|position| {
                 table.prefetch_after(position as usize);

@@ -11,12 +11,12 @@ use tachometer_support::limits::MAX_RECORDED_SERIES;
 #[derive(Debug)]
 pub(super) struct RecordedSeries {
     pub(super) samples: VecDeque<(i64, Sample)>,
-    /// How far back rules read it, in milliseconds.
+    /// How far back rules read the series, in milliseconds.
     pub(super) reach_ms: i64,
 }
 
 impl RecordedSeries {
-    /// Returns its last sample at or before `to_ms`, which may be a staleness marker.
+    /// Returns the last sample at or before `to_ms`, which may be a staleness marker.
     #[inline]
     pub(super) fn last_until(&self, to_ms: i64) -> Option<&(i64, Sample)> {
         let samples = &self.samples;
@@ -35,7 +35,7 @@ pub(super) struct Reach {
 }
 
 impl Reach {
-    pub(super) fn of_series(&self, labels: &Labels) -> i64 {
+    pub(super) fn for_series(&self, labels: &Labels) -> i64 {
         self.by_name.get(name_of(labels)).copied().unwrap_or(0).max(self.unnamed)
     }
 }
@@ -52,7 +52,8 @@ struct Metric {
 #[derive(Debug, Default)]
 pub(crate) struct RecordedTable {
     pub(super) series: LabelMap<RecordedSeries>,
-    /// Nearly all queries select one name, and usually one that no rule records.
+    /// An index by metric name. Nearly all queries select one name, and usually one that no rule
+    /// records.
     by_name: HashMap<Box<str>, Metric, RandomState>,
     /// How often a series was added, moved or removed.
     version: u64,
@@ -76,7 +77,8 @@ impl RecordedTable {
         let named = name.and_then(|name| self.by_name.get(name));
         let named = named.into_iter().flat_map(|metric| metric.positions.iter().copied());
         let all = 0..if name.is_none() { self.series.len() } else { 0 };
-        let others = matchers.iter().filter(move |one| name.is_none() || one.metric() != name);
+        let others =
+            matchers.iter().filter(move |matcher| name.is_none() || matcher.metric() != name);
         named.chain(all).filter(move |&position| {
             others.clone().all(|matcher| matcher.matches(self.series.labels(position)))
         })
@@ -112,7 +114,7 @@ impl RecordedTable {
         samples.push_back((time_ms, sample));
     }
 
-    /// Requests the samples of a series that is soon visited after the one at `position`. Series are
+    /// Prefetches the samples of a series a few places after `position`. Series are
     /// usually visited in the order of their positions.
     #[inline]
     pub(super) fn prefetch_after(&self, position: usize) {
@@ -128,7 +130,7 @@ impl RecordedTable {
         if self.is_full || self.series.len() >= MAX_RECORDED_SERIES {
             return None;
         }
-        let reach_ms = self.reach.of_series(labels);
+        let reach_ms = self.reach.for_series(labels);
         let series = RecordedSeries { samples: VecDeque::new(), reach_ms };
         let position = self.series.push(labels.clone(), series);
         self.add_to_index(position);

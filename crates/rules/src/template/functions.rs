@@ -101,7 +101,7 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
             Ok(Value::Args(named.collect()))
         }
         "now" => Ok(Value::Float(data.now_ms as f64 / 1e3)),
-        "toTime" => number(&args[0]).and_then(time::of_seconds).map(Value::Time),
+        "toTime" => number(&args[0]).and_then(time::from_seconds).map(Value::Time),
         "toDuration" => number(&args[0]).map(|seconds| Value::Span((seconds * 1e9) as i64, true)),
         "urlQueryEscape" => Ok(Value::Text(escape_url_query(text(0)?))),
         "title" => Ok(Value::Text(title(text(0)?))),

@@ -45,7 +45,7 @@ pub(super) fn humanize(name: &str, value: f64) -> Result<String, String> {
             }
         }
         // `humanizeTimestamp`
-        _ => time::format_default(time::of_seconds(value)?),
+        _ => time::format_default(time::from_seconds(value)?),
     })
 }
 

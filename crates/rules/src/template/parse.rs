@@ -396,10 +396,10 @@ impl<'a> Parser<'a> {
             c => return self.fail(format!("unexpected {c:?} in an action")),
         };
         let mut fields = Vec::new();
-        let mut place = at;
+        let mut report_at = at;
         while self.rest().strip_prefix('.').is_some_and(|after| after.starts_with(is_name_start)) {
-            if self.at > at && place == at {
-                place = self.at;
+            if self.at > at && report_at == at {
+                report_at = self.at;
             }
             self.at += 1;
             fields.push(self.word().to_owned());
@@ -407,7 +407,7 @@ impl<'a> Parser<'a> {
         if matches!(kind, ArgKind::Constant(_)) && !fields.is_empty() {
             return self.fail("a constant has no fields");
         }
-        Ok(Arg { kind, fields, at, end: self.at, place })
+        Ok(Arg { kind, fields, at, end: self.at, report_at })
     }
 
     /// Parses a Go number literal.

@@ -20,7 +20,7 @@ enum Flow {
 /// An error and its position.
 pub(crate) struct Failure {
     /// The byte offset for the reported line and column.
-    place: usize,
+    report_at: usize,
     /// The start of the text that the error quotes.
     at: usize,
     end: usize,
@@ -35,7 +35,7 @@ pub(crate) struct Failure {
 impl Failure {
     /// Creates an error that is reported at the start of its span.
     fn new(at: usize, end: usize, reason: String) -> Failure {
-        Failure { place: at, at, end, reason, within: None, is_call: false }
+        Failure { report_at: at, at, end, reason, within: None, is_call: false }
     }
 
     /// Creates an error at an argument or, for a parenthesized pipeline, at its last argument.
@@ -45,7 +45,7 @@ impl Failure {
         {
             return Failure::at_arg(last, reason);
         }
-        Failure { place: arg.place, ..Failure::new(arg.at, arg.end, reason) }
+        Failure { report_at: arg.report_at, ..Failure::new(arg.at, arg.end, reason) }
     }
 }
 
@@ -72,12 +72,12 @@ pub(crate) fn run(template: &Template, data: &Data<'_>) -> Result<String, String
     let mut run = Run { template, data, depth: 0, variables, out: String::new(), steps: 0 };
     match run.items(&template.items, &Value::Root) {
         Ok(_) => Ok(run.out),
-        Err(Failure { place, at, end, reason, within, is_call }) => {
-            let before = template.text.get(..place).unwrap_or_default();
+        Err(Failure { report_at, at, end, reason, within, is_call }) => {
+            let before = template.text.get(..report_at).unwrap_or_default();
             let line = before.matches('\n').count() + 1;
             let column = match before.rfind('\n') {
-                Some(newline) => place - newline - 1,
-                None => place + PREFIX.len(),
+                Some(newline) => report_at - newline - 1,
+                None => report_at + PREFIX.len(),
             };
             let (name, node) = (data.name, template.text.get(at..end).unwrap_or_default());
             let node = if is_call { format!("{{{{template {node}}}}}") } else { node.to_owned() };

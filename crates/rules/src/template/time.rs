@@ -142,7 +142,7 @@ pub(crate) fn format_duration(ns: i64) -> String {
 
 /// Converts seconds since the Unix epoch to nanoseconds, truncated to milliseconds as in
 /// Prometheus.
-pub(crate) fn of_seconds(seconds: f64) -> Result<i64, String> {
+pub(crate) fn from_seconds(seconds: f64) -> Result<i64, String> {
     let ns = seconds * 1e9;
     match ns {
         _ if !ns.is_finite() => Err("value is NaN or Inf".to_owned()),

@@ -46,7 +46,7 @@ pub(crate) struct Arg {
     pub(crate) at: usize,
     pub(crate) end: usize,
     /// The position that Go reports in errors: that of the field after the first word.
-    pub(crate) place: usize,
+    pub(crate) report_at: usize,
 }
 
 #[derive(Clone, Debug)]

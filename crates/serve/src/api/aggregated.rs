@@ -18,7 +18,7 @@ use super::write::{number, response_too_large};
 use super::{ApiError, Form, excerpt, times};
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write as _;
-use tachometer_query::current::take;
+use tachometer_query::current::charge;
 use tachometer_query::number::{quantile_of_sorted, sort};
 use tachometer_query::{
     Content, Distribution, Labels, Layout, QueryError, Series, Source, is_stale,
@@ -77,7 +77,7 @@ pub(super) fn render(
             (labels.bytes() + name.len() + size_of::<Group>(), groups.len());
         let group = groups.entry((name.to_owned(), labels)).or_default();
         reader.add(group, &*series, is_counter(name))?;
-        request.take((groups.len() - previous_size) * bytes)?;
+        request.charge((groups.len() - previous_size) * bytes)?;
     }
     let mut out = String::new();
     let groups: Vec<_> =
@@ -129,8 +129,8 @@ impl Reader<'_> {
             samples_read += increase.delta.buckets().len() + 1;
             group.histogram.add(&increase.delta);
         }
-        self.request.take(group.bytes().saturating_sub(previous_size))?;
-        self.request.read(samples_read)?;
+        self.request.charge(group.bytes().saturating_sub(previous_size))?;
+        self.request.count_samples(samples_read)?;
         self.request.check()
     }
 }
@@ -202,7 +202,7 @@ fn write_metric(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<
             }
         }
     }
-    take(out.capacity() - previous_size)
+    charge(out.capacity() - previous_size)
 }
 
 /// Formats labels for the text format. An empty set has no braces.

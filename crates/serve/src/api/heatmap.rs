@@ -21,7 +21,7 @@ use super::write::{JsonResult, number, seconds, to_json};
 use super::{Api, ApiError, Data, Form};
 use crate::json::{Json, Value, list, object};
 use std::collections::BTreeMap;
-use tachometer_query::current::take;
+use tachometer_query::current::charge;
 use tachometer_query::{
     Answer, Bucket, Context, Distribution, InstantSample, Labels, QueryError, Sample,
 };
@@ -121,7 +121,7 @@ fn add_bucket(
     let old_capacity = bounds.capacity();
     bounds.push((*bound, value));
     // A new list also adds a map entry, of about 96 bytes.
-    take(
+    charge(
         (bounds.capacity() - old_capacity) * size_of::<(f64, f64)>()
             + if old_capacity == 0 { 96 } else { 0 },
     )

@@ -181,7 +181,7 @@ impl Api {
                     &context.with_settings(settings),
                 );
                 // Only the text remains allocated, whether or not the evaluation succeeded.
-                request.forgive(before, text.len());
+                request.recover(before, text.len());
                 raw(text)
             }))
         };

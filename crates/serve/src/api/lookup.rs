@@ -24,7 +24,7 @@ impl Api {
                     retained += series.labels().bytes() + SET_ENTRY_BYTES;
                 }
             }
-            request.settle(bytes_before, retained)?;
+            request.release_since(bytes_before, retained)?;
         }
         warn_if_truncated(all.len(), limit);
         Ok(to_json(list(all.iter().take(limit)))?)
@@ -50,7 +50,7 @@ impl Api {
                 let bytes = text.len() + SET_ENTRY_BYTES;
                 retained += if all.insert(text) { bytes } else { 0 };
             }
-            request.settle(bytes_before, retained)?;
+            request.release_since(bytes_before, retained)?;
         }
         warn_if_truncated(all.len(), limit);
         Ok(to_json(list(all.iter().take(limit).map(|name| &**name)))?)

@@ -276,7 +276,7 @@ impl QueryHandler for Api {
         let _entered = current::enter(&context);
         let (expanded, _) = request.without_waiting(|| self.expand_windows(call, form));
         let expanded = expanded?;
-        request.forgive(0, 0);
+        request.recover(0, 0);
         let form = expanded.as_ref().unwrap_or(form);
         if call.endpoint == Endpoint::Aggregated {
             let text = aggregated::render(&*self.source, &request, self.now(), form)?;
@@ -317,7 +317,7 @@ impl QueryHandler for Api {
                 (Body::Text(text), bytes)
             }
         };
-        let reservation = Some(Arc::new(request.keep(bytes)?));
+        let reservation = Some(Arc::new(request.reserve_response(bytes)?));
         let head = Reply::text(Code::Ok, "application/json", String::new());
         Ok(Reply { reservation, body, ..head })
     }

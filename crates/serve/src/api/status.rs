@@ -78,7 +78,7 @@ impl Api {
         for pair in series.iter().flat_map(|series| series.labels().iter()) {
             *pairs.entry(pair).or_default() += 1;
         }
-        request.settle(before, pairs.len() * SET_ENTRY_BYTES)?;
+        request.release_since(before, pairs.len() * SET_ENTRY_BYTES)?;
         // For each label name, the number of values and their total length.
         let mut labels: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for (name, value) in pairs.keys() {

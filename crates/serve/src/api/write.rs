@@ -1,7 +1,7 @@
 //! Serializes values in Prometheus's JSON, with sample values as strings and times in seconds.
 
 use crate::json::{Json, Value, list, object};
-use tachometer_query::current::{self, take};
+use tachometer_query::current::{self, charge};
 pub(super) use tachometer_query::number::write_number as plain;
 pub(super) use tachometer_query::number::{number, points, seconds};
 use tachometer_query::{Bucket, Distribution, Labels, Metadata, QueryError};
@@ -12,10 +12,10 @@ pub(super) type JsonResult = Result<String, QueryError>;
 /// Serializes `value`, unless it exceeds the response limit or the request's memory limit. The text
 /// may use only half of the available memory, because a growing buffer can use twice its length.
 pub(super) fn to_json(value: impl Value) -> JsonResult {
-    let available = current::request().map_or(usize::MAX, |request| request.left());
+    let available = current::request().map_or(usize::MAX, |request| request.bytes_left());
     let Json { text, is_truncated, .. } =
         Json::with_limit(MAX_HTTP_ANSWER_BYTES.min(available / 2), value);
-    take(if is_truncated { 2 * text.len() } else { text.capacity() })?;
+    charge(if is_truncated { 2 * text.len() } else { text.capacity() })?;
     if is_truncated { Err(response_too_large(MAX_HTTP_ANSWER_BYTES)) } else { Ok(text) }
 }
 
