@@ -35,6 +35,7 @@ impl Silence {
 #[derive(Debug, Default)]
 pub(crate) struct Silences {
     pub(crate) all: Vec<(u64, Silence)>,
+    /// The last ID that was assigned.
     pub(crate) next: u64,
 }
 

@@ -4,7 +4,7 @@ use super::RuleManager;
 use super::conditions::Conditions;
 use super::evaluator::Evaluator;
 use super::mailbox::Mailbox;
-use super::own::Manager;
+use super::own::ManagerMetrics;
 use super::state_file::{SavedState, StateFile};
 use crate::evaluate::millis;
 use crate::{RuleFile, RuleObserver, RuleSettings, Rules};
@@ -126,7 +126,7 @@ impl RuleManagerBuilder {
                     .to_owned(),
             });
         }
-        self.begin(engine, Arc::new(history.clone()), Some(history.clone()))
+        self.start_with(engine, Arc::new(history.clone()), Some(history.clone()))
     }
 
     /// Like [`start`](Self::start), but evaluates rules against series that do not come from this
@@ -144,10 +144,10 @@ impl RuleManagerBuilder {
         engine: &Engine,
         source: Arc<dyn Source>,
     ) -> Result<RuleManager, Error> {
-        self.begin(engine, source, None)
+        self.start_with(engine, source, None)
     }
 
-    fn begin(
+    fn start_with(
         self,
         engine: &Engine,
         source: Arc<dyn Source>,
@@ -159,7 +159,7 @@ impl RuleManagerBuilder {
             ));
         }
         let handle = engine.handle();
-        let metrics = register_own_metrics(engine.registry(), Manager::register)?;
+        let metrics = register_own_metrics(engine.registry(), ManagerMetrics::register)?;
         let mut rules = Rules::new(self.files, self.settings);
         rules.registry = Some(engine.registry().downgrade());
         let now_ms = millis(handle.now().unix);
@@ -174,7 +174,7 @@ impl RuleManagerBuilder {
                 if let Some(metrics) = &metrics
                     && (damaged.is_some() || !is_written)
                 {
-                    metrics.unsaved.inc();
+                    metrics.state_failures.inc();
                 }
                 file.found = SavedState { restored, damaged };
                 Some(file)
@@ -196,7 +196,7 @@ impl RuleManagerBuilder {
             priority: Mutex::default(),
             state,
         });
-        evaluator.adopt(&mut evaluator.rules());
+        evaluator.configure_history(&mut evaluator.rules());
         let thread = if handle.is_manual() {
             Worker::without_thread()
         } else {

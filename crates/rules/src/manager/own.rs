@@ -1,5 +1,5 @@
-//! The manager's self-monitoring metrics, which are registered if the engine has those enabled.
-//! Where Prometheus has an equivalent, they use its name with the prefix `tachometer`.
+//! The manager's self-monitoring metrics, which are registered if the engine has self-monitoring
+//! enabled. Where Prometheus has an equivalent, they use its name with the prefix `tachometer`.
 
 use crate::{AlertState, Evaluation, Rules};
 use std::time::Duration;
@@ -16,7 +16,7 @@ tachometer_engine::labels! {
 
 tachometer_engine::bundle! {
     /// Metrics of a rule manager.
-    pub(super) struct Manager("tachometer_rule_") {
+    pub(super) struct ManagerMetrics("tachometer_rule_") {
         "Rules":
         /// Rule evaluations.
         evaluations: Counter = "evaluations_total";
@@ -39,31 +39,31 @@ tachometer_engine::bundle! {
         /// timestamp.
         dropped: Gauge = "dropped_samples";
         /// Failed attempts to write or read the rule state.
-        pub(super) unsaved: Counter = "state_failures_total";
+        pub(super) state_failures: Counter = "state_failures_total";
     }
 }
 
 /// Returns the declarations of this crate's own metrics.
 pub fn declarations() -> Vec<Bundle> {
-    vec![Manager::declaration()]
+    vec![ManagerMetrics::declaration()]
 }
 
-impl Manager {
+impl ManagerMetrics {
     /// Updates the metrics after `evaluations` rules were evaluated.
     pub(super) fn evaluated(
         &self,
         evaluation: &Evaluation,
         rules: &Rules,
         evaluations: u64,
-        took: Duration,
+        elapsed: Duration,
     ) {
         self.evaluations.add(evaluations);
         self.failures.add(evaluation.failures);
-        self.duration.record_duration(took);
+        self.duration.record_duration(elapsed);
         self.alerts.at(Active::Pending).set(rules.count(AlertState::Pending) as f64);
         self.alerts.at(Active::Firing).set(rules.count(AlertState::Firing) as f64);
-        let rules_of = rules.groups.iter().flat_map(|group| &group.rules);
-        self.left_out.set(rules_of.map(|state| state.left_out).sum::<usize>() as f64);
+        let rule_states = rules.groups.iter().flat_map(|group| &group.rules);
+        self.left_out.set(rule_states.map(|state| state.left_out).sum::<usize>() as f64);
         self.dropped.set(rules.dropped() as f64);
     }
 }
