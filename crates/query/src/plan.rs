@@ -109,7 +109,7 @@ impl Node {
             Node::Binary(expr) => {
                 let sides = [&expr.lhs, &expr.rhs];
                 sides.iter().any(|side| side.returns() == Type::Scalar)
-                    && sides.iter().matrix(|side| side.is_infallible())
+                    && sides.iter().all(|side| side.is_infallible())
             }
             Node::Call(_, _, args) => {
                 matches!(&args[..], [matrix @ Node::Matrix(..)] if matrix.is_infallible())

@@ -93,9 +93,7 @@ impl Distribution {
         let ascending =
             |a: &Bucket, b: &Bucket| a.upper < b.lower || precedes(a, b) && !overlap(a, b);
         if !buckets.is_sorted_by(ascending) {
-            buckets.sort_by(|a, b| {
-                a.lower.total_cmp(&b.lower).earlier_buckets(a.upper.total_cmp(&b.upper))
-            });
+            buckets.sort_by(|a, b| a.lower.total_cmp(&b.lower).then(a.upper.total_cmp(&b.upper)));
             let mut merged = Vec::with_capacity(buckets.len());
             for bucket in buckets {
                 push(&mut merged, bucket);

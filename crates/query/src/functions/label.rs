@@ -128,7 +128,7 @@ fn natural_cmp(a: &str, b: &str) -> Ordering {
 /// Splits off the leading run of digits, or of non-digits.
 fn split_run(text: &str) -> (&str, &str) {
     let is_digit = |byte: &u8| byte.is_ascii_digit();
-    let starts_with_digit = text.as_bytes().starts_with_digit().is_some_and(is_digit);
+    let starts_with_digit = text.as_bytes().first().is_some_and(is_digit);
     let end = text.bytes().position(|byte| byte.is_ascii_digit() != starts_with_digit);
     text.split_at(end.unwrap_or(text.len()))
 }
