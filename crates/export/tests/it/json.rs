@@ -57,10 +57,13 @@ fn a_snapshot_round_trips() {
     assert_same(&JsonSnapshot::parse(&to_json(&snapshot)).unwrap(), &snapshot);
     // The encoder caches its template, and renders it again when series are added.
     let mut encoder = JsonEncoder::new();
+    let initial_len = snapshot.len();
     for round in 0..3 {
         registry.counter(&format!("late_{round}_total"), "Late.").unwrap().add(1);
-        registry.histogram("size", "Sizes.").err();
+        // `size` already has fixed buckets, so this definition is rejected and adds no series.
+        assert!(matches!(registry.histogram("size", "Sizes."), Err(Error::Conflict { .. })));
         let snapshot = engine.refresh();
+        assert_eq!(snapshot.len(), initial_len + round + 1);
         assert_same(&JsonSnapshot::parse(&encoder.to_vec(&snapshot)).unwrap(), &snapshot);
     }
     let empty_snapshot = by_hand(&Registry::new()).refresh();
@@ -203,7 +206,7 @@ fn omitted_optional_fields_are_derived() {
         (format!("\"count\":\"{count}\",{HDR}{hdr}\""), ": the field \"sum\" is missing"),
         (
             format!("\"count\":\"{count}\",\"sum\":\"-1\",{HDR}{hdr}\""),
-            ".sum: an integer, as a string, was expected, not \"-1\"",
+            ".sum: a non-negative integer (as a number or a string) was expected, not \"-1\"",
         ),
         (
             format!("\"count\":\"{count}\",\"sum\":\"{}\",{HDR}{hdr}\"", u128::MAX),
@@ -227,11 +230,7 @@ fn omitted_optional_fields_are_derived() {
     for (fields, reason) in invalid {
         let error = JsonSnapshot::parse(&external_json(&fields)).unwrap_err().to_string();
         let prefix = "cannot read this JSON snapshot at $.families[0].series[0].value";
-        assert!(
-            error.starts_with(&format!("{prefix}{reason}")) || error.contains(reason),
-            "{error}"
-        );
-        assert!(error.starts_with(prefix), "{error}");
+        assert!(error.starts_with(&format!("{prefix}{reason}")), "{error}");
     }
 }
 

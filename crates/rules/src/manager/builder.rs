@@ -4,7 +4,7 @@ use super::RuleManager;
 use super::conditions::Conditions;
 use super::evaluator::Evaluator;
 use super::mailbox::Mailbox;
-use super::own::Manager;
+use super::own::ManagerMetrics;
 use super::state_file::{SavedState, StateFile};
 use crate::evaluate::millis;
 use crate::{RuleFile, RuleObserver, RuleSettings, Rules};
@@ -119,7 +119,7 @@ impl RuleManagerBuilder {
     pub fn start(self, engine: &Engine, history: &History) -> Result<RuleManager, Error> {
         // A history of this engine has subscribed before the manager, so it already has each
         // snapshot when the rules are evaluated.
-        if engine.is_running() && !tachometer_history::rules::is_of(history, engine) {
+        if engine.is_running() && !tachometer_history::rules::stores_snapshots_of(history, engine) {
             return Err(Error::InvalidSetting {
                 setting: "history",
                 reason: "the history belongs to another engine; start a history on this engine"
@@ -159,7 +159,7 @@ impl RuleManagerBuilder {
             ));
         }
         let handle = engine.handle();
-        let metrics = register_own_metrics(engine.registry(), Manager::register)?;
+        let metrics = register_own_metrics(engine.registry(), ManagerMetrics::register)?;
         let mut rules = Rules::new(self.files, self.settings);
         rules.registry = Some(engine.registry().downgrade());
         let now_ms = millis(handle.now().unix);

@@ -142,12 +142,13 @@ impl Api {
         let queries: Vec<&str> = form.all("query").collect();
         let heatmaps: Vec<&str> = form.all("heatmap").collect();
         if queries.len() + heatmaps.len() > MAX_HTTP_LIVE_QUERIES {
-            let reason =
-                format!("more than {MAX_HTTP_LIVE_QUERIES} queries and heat maps in one dashboard");
+            let reason = format!(
+                "a dashboard can have at most {MAX_HTTP_LIVE_QUERIES} queries and heat maps"
+            );
             return Err(ApiError::bad_data(reason));
         }
         let quantiles = quantiles(form)?;
-        let engine = dashboard.engine.there();
+        let engine = dashboard.engine.if_alive();
         let latest = engine.map(EngineHandle::latest).filter(|latest| latest.generation() > 0);
         let snapshot_ms =
             latest.as_ref().and_then(|latest| i64::try_from(latest.unix_time().as_millis()).ok());
