@@ -4,7 +4,7 @@ use super::RuleManager;
 use super::conditions::Conditions;
 use super::evaluator::Evaluator;
 use super::mailbox::Mailbox;
-use super::own::ManagerMetrics;
+use super::own::Manager;
 use super::state_file::{SavedState, StateFile};
 use crate::evaluate::millis;
 use crate::{RuleFile, RuleObserver, RuleSettings, Rules};
@@ -159,7 +159,7 @@ impl RuleManagerBuilder {
             ));
         }
         let handle = engine.handle();
-        let metrics = register_own_metrics(engine.registry(), ManagerMetrics::register)?;
+        let metrics = register_own_metrics(engine.registry(), Manager::register)?;
         let mut rules = Rules::new(self.files, self.settings);
         rules.registry = Some(engine.registry().downgrade());
         let now_ms = millis(handle.now().unix);

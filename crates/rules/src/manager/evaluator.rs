@@ -4,7 +4,7 @@
 use super::clock::EvaluationClock;
 use super::conditions::Conditions;
 use super::mailbox::{Mailbox, Message};
-use super::own::ManagerMetrics;
+use super::own::Manager;
 use super::state_file::StateFile;
 use crate::engine::GroupState;
 use crate::evaluate::millis;
@@ -64,7 +64,7 @@ pub struct Evaluator {
     /// The time of the last snapshot, and the monotonic time at which it arrived.
     pub(super) last: Mutex<Option<(i64, Duration)>>,
     /// None if the engine does not record its own metrics.
-    pub(super) metrics: Option<ManagerMetrics>,
+    pub(super) metrics: Option<Manager>,
     pub(super) state: Option<StateFile>,
     pub(super) conditions: Conditions,
     pub(super) priority: Mutex<Option<Priority>>,
@@ -143,7 +143,7 @@ impl Evaluator {
             .map_err(spawn_error)
     }
 
-    fn count(&self, counter: fn(&ManagerMetrics) -> &Counter) {
+    fn count(&self, counter: fn(&Manager) -> &Counter) {
         if let Some(metrics) = &self.metrics {
             counter(metrics).inc();
         }

@@ -16,7 +16,7 @@ tachometer_engine::labels! {
 
 tachometer_engine::bundle! {
     /// Metrics of a rule manager.
-    pub(super) struct ManagerMetrics("tachometer_rule_") {
+    pub(super) struct Manager("tachometer_rule_") {
         "Rules":
         /// Rule evaluations.
         evaluations: Counter = "evaluations_total";
@@ -45,10 +45,10 @@ tachometer_engine::bundle! {
 
 /// Returns the declarations of this crate's own metrics.
 pub fn declarations() -> Vec<Bundle> {
-    vec![ManagerMetrics::declaration()]
+    vec![Manager::declaration()]
 }
 
-impl ManagerMetrics {
+impl Manager {
     /// Updates the metrics after `evaluations` rules were evaluated.
     pub(super) fn evaluated(
         &self,
