@@ -4,11 +4,25 @@
 //! appended to a *bin* that adjacent series share. A row mostly lists series in order, so that
 //! writes memory sequentially, and a whole bin fits in the CPU's cache when it is sorted by series.
 
+use tachometer_engine::columns::prefetch;
+
 /// The number of series that share a bin.
 const BIN_SERIES: usize = u64::BITS as usize;
 /// A bin is full once it has this many changes, or this many bytes of encoded gains.
 const BIN_CHANGES: usize = 128 * BIN_SERIES;
 const BIN_GAIN_BYTES: usize = 256 << 10;
+
+/// How far ahead of the end of a list its memory is requested. The CPU cannot follow that many
+/// lists by itself.
+const AHEAD_BYTES: usize = 256;
+
+/// Requests the memory to which `list` will soon grow.
+#[inline]
+fn prefetch_spare<T>(list: &mut Vec<T>) {
+    if let Some(spare) = list.spare_capacity_mut().get(AHEAD_BYTES / size_of::<T>()) {
+        prefetch::value(spare);
+    }
+}
 
 /// The change of a series in one row of the open block.
 #[derive(Clone, Copy, Debug, Default)]
@@ -69,6 +83,7 @@ impl Pending {
         let (bin, series) = (&mut self.bins[id as usize / BIN_SERIES], id as usize % BIN_SERIES);
         bin.series |= 1 << series;
         bin.changes.push(Change { value: value.to_ne_bytes(), row, series: series as u8 });
+        prefetch_spare(&mut bin.changes);
         self.bytes += size_of::<Change>();
         bin.changes.len() >= BIN_CHANGES
     }
@@ -79,6 +94,7 @@ impl Pending {
         let gains = &mut self.bins[id as usize / BIN_SERIES].gains;
         let offset = gains.len();
         gains.extend_from_slice(gain);
+        prefetch_spare(gains);
         self.bytes += gain.len();
         self.push_scalar(id, row, offset as u64) || offset >= BIN_GAIN_BYTES
     }
@@ -87,6 +103,10 @@ impl Pending {
     /// order of their rows, and the encoded gains.
     pub(super) fn drain(&mut self, id: u32, mut each: impl FnMut(u32, &[Change], &[u8])) {
         let bin = &mut self.bins[id as usize / BIN_SERIES];
+        // The gains are read in another order than they were written.
+        for part in bin.gains.chunks(AHEAD_BYTES) {
+            prefetch::slice(part);
+        }
         // A counting sort, after which `next` has the end of each series' changes.
         let mut next = [0; BIN_SERIES];
         for change in &bin.changes {

@@ -103,6 +103,7 @@ impl<'a> Replay<'a> {
             self.tier = tier;
         }
         let begins_segment = ids.is_empty();
+        self.store.expect_series(row.named.len());
         for named in &row.named {
             let definition = &row.definitions[named.definition];
             ids.push(self.resolver.resolve(self.store, named, definition, payload)?);

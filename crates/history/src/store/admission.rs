@@ -156,6 +156,15 @@ impl Store {
         (has_changed || has_capacity) && self.admission.refused > 0
     }
 
+    /// Prepares an empty store for `count` series, because growing its map hashes all labels again.
+    pub(crate) fn expect_series(&mut self, count: usize) {
+        if self.by_key.is_empty() {
+            // Leave half for their labels.
+            let most = self.series_limit(false) / (2 * Series::shared_cost(self.tiers.len()));
+            self.by_key.reserve(count.min(most));
+        }
+    }
+
     /// Adds a series that is in no layout if it fits, and returns its ID or [`REFUSED`].
     pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
         let cost = Series::shared_cost(self.tiers.len()) + key.label_bytes();
