@@ -51,6 +51,13 @@ struct Bin {
     gains: Vec<u8>,
 }
 
+impl Bin {
+    #[inline]
+    fn allocated_bytes(&self) -> usize {
+        self.changes.capacity() * size_of::<Change>() + self.gains.capacity()
+    }
+}
+
 /// The changes that have been read, but are not in their columns yet.
 #[derive(Debug, Default)]
 pub(super) struct Pending {
@@ -66,7 +73,7 @@ impl Pending {
         self.bins.resize_with(series.div_ceil(BIN_SERIES), Bin::default);
     }
 
-    /// The size of all changes.
+    /// The memory that all bins have allocated.
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -81,10 +88,11 @@ impl Pending {
     #[inline]
     pub(super) fn push_scalar(&mut self, id: u32, row: u16, value: u64) -> bool {
         let (bin, series) = (&mut self.bins[id as usize / BIN_SERIES], id as usize % BIN_SERIES);
+        let before = bin.allocated_bytes();
         bin.series |= 1 << series;
         bin.changes.push(Change { value: value.to_ne_bytes(), row, series: series as u8 });
         prefetch_spare(&mut bin.changes);
-        self.bytes += size_of::<Change>();
+        self.bytes += bin.allocated_bytes() - before;
         bin.changes.len() >= BIN_CHANGES
     }
 
@@ -92,17 +100,19 @@ impl Pending {
     #[inline]
     pub(super) fn push_gain(&mut self, id: u32, row: u16, gain: &[u8]) -> bool {
         let gains = &mut self.bins[id as usize / BIN_SERIES].gains;
-        let offset = gains.len();
+        let (offset, capacity) = (gains.len(), gains.capacity());
         gains.extend_from_slice(gain);
         prefetch_spare(gains);
-        self.bytes += gain.len();
+        self.bytes += gains.capacity() - capacity;
         self.push_scalar(id, row, offset as u64) || offset >= BIN_GAIN_BYTES
     }
 
     /// Empties the bin of `id`. Calls `each` with the ID of every series in it, its changes in the
     /// order of their rows, and the encoded gains.
     pub(super) fn drain(&mut self, id: u32, mut each: impl FnMut(u32, &[Change], &[u8])) {
-        let bin = &mut self.bins[id as usize / BIN_SERIES];
+        // The bin's memory is freed, because its series may never change again.
+        let bin = std::mem::take(&mut self.bins[id as usize / BIN_SERIES]);
+        self.bytes -= bin.allocated_bytes();
         // The gains are read in another order than they were written.
         for part in bin.gains.chunks(AHEAD_BYTES) {
             prefetch::slice(part);
@@ -127,9 +137,29 @@ impl Pending {
             }
             start = end;
         }
-        self.bytes -= size_of_val(&bin.changes[..]) + bin.gains.len();
-        bin.series = 0;
-        bin.changes.clear();
-        bin.gains.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_allocated_memory_is_counted_and_freed_by_draining() {
+        let allocated =
+            |pending: &Pending| pending.bins.iter().map(Bin::allocated_bytes).sum::<usize>();
+        let mut pending = Pending::default();
+        pending.grow(4 * BIN_SERIES);
+        for id in (0..4).map(|bin| bin * BIN_SERIES as u32) {
+            for row in 0..100 {
+                pending.push_scalar(id, row, row.into());
+                pending.push_gain(id + 1, row, &[1, 2, 3]);
+                assert_eq!(pending.bytes(), allocated(&pending));
+            }
+            let mut drained = Vec::new();
+            pending.drain(id, |id, changes, _| drained.push((id, changes.len())));
+            assert_eq!(drained, [(id, 100), (id + 1, 100)]);
+            assert_eq!((pending.bytes(), allocated(&pending)), (0, 0));
+        }
     }
 }

@@ -328,6 +328,10 @@ impl<'a> Replay<'a> {
         }
         self.pending = Pending::default();
         if let Some(time) = self.last[self.tier] {
+            // Only closed blocks can be dropped to meet the limit.
+            if self.store.tiers[self.tier].is_full(self.store.max_bytes) {
+                self.store.close(self.tier);
+            }
             self.store.settle(time);
             self.store.enforce_limit_on_rows(time);
         }

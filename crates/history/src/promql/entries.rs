@@ -62,8 +62,8 @@ impl Entry {
 pub(super) struct Version {
     /// How many series the store has inserted and removed.
     pub(super) series: (u64, u64),
-    /// The ID of the layout, and how often a recorded series has started or ended. `None` without a
-    /// layout, because loading a log also starts and ends series.
+    /// The ID of the layout, and how often a series has started or ended within a layout. `None`
+    /// without a layout, because loading a log also starts and ends series.
     pub(super) presence: Option<(u64, u64)>,
 }
 
@@ -71,7 +71,7 @@ impl Store {
     pub(super) fn version(&self) -> Version {
         Version {
             series: (self.admission.inserted, self.admission.removed),
-            presence: (self.layout.id > 0).then_some((self.layout.id, self.recorded.changes)),
+            presence: (self.layout.id > 0).then_some((self.layout.id, self.admission.transitions)),
         }
     }
 

@@ -19,8 +19,6 @@ use tachometer_support::limits::HISTORY_GAP;
 #[derive(Debug, Default)]
 pub(crate) struct RecordedSeries {
     entries: LabelMap<Entry>,
-    /// How often a series has started or ended.
-    pub(super) changes: u64,
     /// The number of series that were refused for lack of capacity.
     pub(crate) refused: usize,
     /// The memory that the stored series use, excluding their rows.
@@ -131,7 +129,7 @@ impl Store {
         // If the application has a series with the same key, that series takes precedence.
         if let Some(series) = series.filter(|series| !series.in_layout) {
             if !std::mem::replace(&mut series.live, true) {
-                self.recorded.changes += 1;
+                self.admission.transitions += 1;
                 self.restart(id, Origin::New);
             }
             self.set_value(id, value.to_bits());
@@ -156,7 +154,7 @@ impl Store {
     fn end_recorded(&mut self, labels: &Labels) {
         let Some(position) = self.recorded.entries.find(labels) else { return };
         let entry = self.recorded.entries.swap_remove(position);
-        self.recorded.changes += 1;
+        self.admission.transitions += 1;
         self.recorded.bytes -= entry.bytes.unwrap_or(0) as usize;
         self.recorded.refused -= usize::from(entry.bytes.is_none());
         self.admission.has_ended = true;

@@ -41,6 +41,8 @@ pub(crate) struct Admission {
     pub(crate) inserted: u64,
     /// The number of series that were ever removed.
     pub(crate) removed: u64,
+    /// How often a series has become live, or a recorded series has ended.
+    pub(crate) transitions: u64,
     /// Whether series may have ended since their memory was last checked.
     pub(crate) has_ended: bool,
     /// A reduced memory limit for series that no rule reads, set after some were evicted to make

@@ -283,6 +283,7 @@ impl Store {
     fn mark_in_layout(&mut self, id: u32, layout_series: &SeriesLayout) {
         if let Some(series) = &mut self.series[id as usize] {
             (series.live, series.in_layout) = (true, true);
+            self.admission.transitions += 1;
             series.starts_at_zero = layout_series.starts_at_zero();
             series.key.is_summary_sum = layout_series.is_summary_sum();
             self.include(id);
