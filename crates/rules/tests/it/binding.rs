@@ -347,8 +347,15 @@ fn rules_that_read_recorded_series_match_the_general_evaluator() {
         host.work();
         host.snapshot();
         assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
-        for (query, samples) in stored.iter_mut().zip(&mut samples) {
-            *samples += compare(&host, query, &Settings::default()).unwrap_or(0);
+        // `compare` reads only rows, which do not have the values that were just recorded.
+        let inputs = Inputs { source: &host.history, bind: &host.history, on_read: &|_| {} };
+        for ((query, bindings), samples) in stored.iter_mut().zip(&mut samples) {
+            let bound = bindings.instant(query, inputs, host.now_ms, &settings.query);
+            let general = query.instant(&host.history, host.now_ms, &settings.query);
+            assert_eq!(format!("{bound:?}"), format!("{general:?}"), "{query:?} at {second}");
+            if let Ok(Answer::Vector(vector)) = bound {
+                *samples += vector.len();
+            }
         }
     }
     assert!(samples.iter().all(|samples| *samples > 100), "{samples:?}");
