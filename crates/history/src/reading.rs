@@ -19,7 +19,7 @@ use tachometer_engine::HistogramSnapshot;
 #[cfg(feature = "promql")]
 use tachometer_query::current::skipped_ms;
 
-/// Rows of one reading, shared by all of its series.
+/// The rows of a time range, shared by all series that are read from it.
 #[derive(Clone, Debug)]
 pub(crate) struct Rows {
     pub(crate) parts: Arc<[Part]>,
@@ -38,7 +38,7 @@ pub(crate) struct SeriesData {
     #[cfg(feature = "promql")]
     pub(crate) serial: u64,
     pub(crate) rows: Rows,
-    /// One for each part of the rows.
+    /// The series' column in each part of `rows`, or `None` where it has no data.
     columns: Box<[Option<Chunk>]>,
     /// A histogram's cumulative value in the last row, if that is the newest row of its tier.
     latest: Option<Arc<HistogramSnapshot>>,

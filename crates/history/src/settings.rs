@@ -96,15 +96,15 @@ impl HistoryBuilder {
     /// A full or read-only disk is not an error. The history continues in memory, and starts
     /// writing as soon as it can.
     pub fn start(self, engine: &Engine) -> Result<History, Error> {
-        let tiers = self.checked()?;
+        let tiers = self.validated_tiers()?;
         let claim = Claim::new(Kept::History, self.max_bytes);
         let store = Store::new(&tiers, claim.limit());
         #[cfg(feature = "promql")]
         request_scrape_times(engine.registry());
         let (handle, run) = (engine.handle(), registry_id(engine.registry()));
         let directory = self.directory.as_deref().map(Directory::open).transpose()?;
-        let found = directory.as_ref().and_then(|directory| directory.as_ref().ok());
-        let same_run = found.is_some_and(|found| found.run() == Some(run));
+        let open_directory = directory.as_ref().and_then(|directory| directory.as_ref().ok());
+        let same_run = open_directory.is_some_and(|directory| directory.run() == Some(run));
         let conditions = Conditions::new(&handle);
         if let Some(Err(reason)) = &directory {
             conditions.report_open_failure(reason);
@@ -136,7 +136,7 @@ impl HistoryBuilder {
             let mut store = shared.owner.lock();
             store.begin(&start);
             let (engine, items) = (handle.clone(), Vec::new());
-            store.backlog = found.map(|_| Backlog { engine, start, items });
+            store.backlog = open_directory.map(|_| Backlog { engine, start, items });
         });
         if let Some((path, directory)) = self.directory.zip(directory) {
             let queue = Arc::new(Queue::new(shared.owner.lock().tiers.len()));
@@ -202,7 +202,7 @@ impl HistoryBuilder {
     }
 
     /// Validates the settings, and returns the step and span of each tier in milliseconds.
-    fn checked(&self) -> Result<Vec<(i64, i64)>, Error> {
+    fn validated_tiers(&self) -> Result<Vec<(i64, i64)>, Error> {
         let check = |is_valid: bool, setting, reason: String| {
             if is_valid { Ok(()) } else { Err(Error::InvalidSetting { setting, reason }) }
         };
@@ -247,5 +247,5 @@ impl HistoryBuilder {
 /// Returns the error that [`HistoryBuilder::start`] would return for a setting that is out of
 /// range.
 pub fn check(builder: &HistoryBuilder) -> Result<(), Error> {
-    builder.checked().map(drop)
+    builder.validated_tiers().map(drop)
 }

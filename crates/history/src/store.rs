@@ -66,7 +66,7 @@ pub(crate) struct Counts {
     pub(crate) refused: u64,
 }
 
-/// The time from which the first snapshot's series count.
+/// The time at which the series of the first snapshot were zero.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum StartTime {
     /// At the engine's start, whose time is taken from the first snapshot.
@@ -87,7 +87,7 @@ pub(crate) struct Store {
     /// The time of the last snapshot.
     last_unix: Duration,
     pub(crate) admission: Admission,
-    /// The time from which the first snapshot's series count, if it is known.
+    /// The time at which the series of the first snapshot were zero, if it is known.
     pub(crate) start_time: Option<StartTime>,
     /// The earliest time from which the finest tier is complete for every series, if some series
     /// have lost earlier rows.
@@ -100,7 +100,7 @@ pub(crate) struct Store {
     /// Series that are absent from the last snapshot, and whose final value some tier has yet to
     /// store.
     pub(crate) ending: Vec<u32>,
-    /// Series that rules record, which no layout has.
+    /// Series that rules record. They are not part of any layout.
     #[cfg(feature = "promql")]
     pub(crate) recorded: RecordedSeries,
     /// Whether the store has ever had a [`SCRAPE_TIME`](tachometer_engine::external::SCRAPE_TIME)
@@ -115,7 +115,7 @@ pub(crate) struct Store {
     pub(crate) resumed_origin: Origin,
     /// Whether the last snapshot includes updates from before the history started. Every tier needs
     /// it as a baseline.
-    is_base: bool,
+    is_baseline: bool,
     /// The time of the last row loaded from a log.
     pub(crate) replayed: Option<i64>,
     /// The backlog, while the persisted history is loading.
@@ -125,7 +125,7 @@ pub(crate) struct Store {
     pub(crate) max_bytes: usize,
     /// The fixed memory cost of all stored series, in bytes.
     pub(crate) fixed_bytes: usize,
-    /// Bytes of the definitions of series that the engine does not have.
+    /// The size in bytes of the definitions of series that are not in the engine's layout.
     pub(crate) definition_bytes: usize,
     /// The memory used by columns, in bytes.
     pub(crate) column_bytes: usize,
@@ -158,8 +158,8 @@ impl Store {
             self.start_time = first.map(|(_, series)| StartTime::At(millis(series.created())));
         }
         let readmits = self.should_readmit();
-        let is_new = readmits || columns.layout.id != self.layout.id;
-        let relayout = is_new.then(|| self.plan_relayout(&columns.layout, readmits));
+        let needs_relayout = readmits || columns.layout.id != self.layout.id;
+        let relayout = needs_relayout.then(|| self.plan_relayout(&columns.layout, readmits));
         let ids = relayout.as_ref().map_or(&self.ids, |relayout| &relayout.ids);
         let mut changed = self.changed_scalars(ids, snapshot);
         let is_reset = |&index: &u32| {
@@ -167,13 +167,13 @@ impl Store {
         };
         let has_reset = relayout.as_ref().is_some_and(|relayout| self.has_restart(relayout))
             || changed.iter().any(is_reset);
-        let is_base = std::mem::replace(&mut self.is_base, origin == Origin::Unknown);
+        let is_baseline = std::mem::replace(&mut self.is_baseline, origin == Origin::Unknown);
         let mut skips_packing = false;
         for tier in 1..self.tiers.len() {
             let Some(last) = last else { break };
             let step_ended = self.tiers[tier].step_of(last) != self.tiers[tier].step_of(time);
             if self.tiers[tier].stored_generation < self.counts.generations
-                && (step_ended || has_reset || is_base)
+                && (step_ended || has_reset || is_baseline)
             {
                 self.counts.early_rows += u64::from(!step_ended && has_reset);
                 skips_packing |= !self.push_row(tier, last, &Gains::default())
@@ -183,7 +183,7 @@ impl Store {
         self.counts.generations += 1;
         self.first_origin = Origin::New;
         if let Some(relayout) = relayout {
-            // Adopting the layout can give these an ID, or reset their values.
+            // Adopting the layout can assign an ID to an added series, or reset its value.
             changed.extend(relayout.added_scalars());
             self.adopt(&columns.layout, relayout, origin);
         }
@@ -218,19 +218,19 @@ impl Store {
         all.filter(|(pair, _)| differs(*pair)).map(|(_, index)| index).collect()
     }
 
-    /// Whether a series is a counter that falls to `value`, which is a reset.
+    /// Whether the series is a counter and `value` is below its current value.
     fn is_reset(&self, id: u32, value: u64) -> bool {
         let last = self.values[id as usize];
         match self.classes[id as usize] {
             Class::Counter => value < last,
-            // A series that has no value yet has zero here.
+            // `last` is zero if the series has no value yet.
             Class::FloatCounter => last != 0 && f64::from_bits(value) < f64::from_bits(last),
             _ => false,
         }
     }
 
-    /// Makes the values of a snapshot the current ones. `changed` has at least the indices of the
-    /// scalars that differ.
+    /// Makes the values of a snapshot the current ones. `changed` must include the index of every
+    /// scalar that changed.
     fn set_current_values(&mut self, snapshot: &Snapshot, changed: &[u32]) {
         let columns = snapshot.columns();
         for &index in changed {
@@ -243,17 +243,17 @@ impl Store {
             }
             self.set_value(id, value);
         }
-        self.take_histograms(&columns.histograms);
+        self.set_current_histograms(&columns.histograms);
     }
 
     /// Makes the histograms of a snapshot the current ones.
-    fn take_histograms(&mut self, histograms: &[Arc<HistogramSnapshot>]) {
+    fn set_current_histograms(&mut self, histograms: &[Arc<HistogramSnapshot>]) {
         let address = |at: usize| Arc::as_ptr(&histograms[at]).addr() as u64;
         let differs = |&(at, id): &(usize, u32)| {
             self.values.get(id as usize).is_some_and(|last| *last != address(at))
         };
         let all = self.ids.histograms.iter().copied().take(histograms.len()).enumerate();
-        // Updating a reference count waits for its cache miss, so request a batch of them first.
+        // Updating a reference count waits for its cache miss, so prefetch the counts in batches.
         for batch in Vec::from_iter(all.filter(differs)).chunks(BATCH) {
             for &(at, id) in batch {
                 prefetch::reference_counts(&histograms[at]);

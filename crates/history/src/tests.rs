@@ -28,7 +28,7 @@ impl Fixture {
         Fixture { registry, clock, engine }
     }
 
-    /// A metric with a label `index`.
+    /// A metric whose label `at` has the value `index`.
     fn metric(&self, name: &str, index: usize) -> MetricBuilder<'_> {
         self.registry.metric(name, "Of a test.").label("at", index.to_string())
     }
@@ -48,8 +48,8 @@ impl Fixture {
     }
 }
 
-/// Fills a store with short-lived series, and with `gauge_count` permanent gauges that keep changing.
-fn run(max_bytes: usize, count: u64, gauge_count: usize) -> Store {
+/// Fills a store with short-lived series, and `gauge_count` permanent gauges that keep changing.
+fn fill_store(max_bytes: usize, count: u64, gauge_count: usize) -> Store {
     let fixture = Fixture::new();
     let counters: Family<Counter, 1> = fixture.expiring("work_total", 7).family(["key"]).unwrap();
     let sizes: Family<Histogram, 1> = fixture.expiring("size", 7).family(["key"]).unwrap();
@@ -78,11 +78,11 @@ fn run(max_bytes: usize, count: u64, gauge_count: usize) -> Store {
 
 #[test]
 fn byte_accounting_matches_a_recount() {
-    let aging = run(64 << 20, 6_700, 0);
+    let aging = fill_store(64 << 20, 6_700, 0);
     assert!(aging.counts.expired > 0);
     assert_eq!((aging.counts.displaced, aging.counts.refused), (0, 0));
     assert_eq!(aging.packing.len(), 0, "all columns are compressed");
-    let full = run(40 << 10, 3_000, 0);
+    let full = fill_store(40 << 10, 3_000, 0);
     assert!(full.counts.displaced > 0);
     assert_eq!(full.counts.refused, 0);
 }
@@ -90,9 +90,9 @@ fn byte_accounting_matches_a_recount() {
 #[test]
 fn byte_accounting_matches_a_recount_while_rows_are_staged() {
     // One limit leaves only open blocks to drop; the other may also leave closed ones.
-    let displaced = [88, 104].map(|kib| run(kib << 10, 1_500, 40).counts.displaced);
+    let displaced = [88, 104].map(|kib| fill_store(kib << 10, 1_500, 40).counts.displaced);
     assert!(displaced[0] > 0);
-    let store = run(64 << 20, 1_500, 40);
+    let store = fill_store(64 << 20, 1_500, 40);
     assert!(store.tiers.iter().any(|tier| tier.staged.slots() > 0), "some rows are staged");
     assert!(store.counts.expired > 0);
 }
@@ -266,7 +266,7 @@ fn scalars_are_correct_after_the_block_of_their_staged_rows_is_dropped() {
         }
         fixture.append(&mut store);
     }
-    // The limit falls just as the block has closed.
+    // Lower the limit right after the block has closed.
     store.max_bytes = store.bytes() - 1;
     store.enforce_memory_limit();
     assert_eq!(store.kept(), None);
@@ -308,7 +308,7 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
     }
     let history = History::builder().directory(&path).open().unwrap();
     std::fs::remove_dir_all(&path).unwrap();
-    // The first row of each process is the value from which it counts.
+    // The first row of each process is only a baseline.
     let window = history.window("work_total", &[], Duration::from_secs(300)).unwrap();
     assert_eq!(window.increase().unwrap(), 2 * 100 + 2);
 }

@@ -8,11 +8,11 @@ use tachometer_engine::{Definition, HistogramSnapshot, Precision};
 #[cfg(feature = "promql")]
 use tachometer_query::{Bucket, Distribution, explicit_distribution};
 
-/// Converts an increase to the distribution that queries see, in the exported unit. `counted`
+/// Converts an increase to the distribution that queries see, in the exported unit. `populated`
 /// yields the ordinal and count of each populated bucket.
 #[cfg(feature = "promql")]
 pub(crate) fn distribution(
-    counted: impl Iterator<Item = (usize, u64)>,
+    populated: impl Iterator<Item = (usize, u64)>,
     sum: u128,
     definition: &Definition,
 ) -> Distribution {
@@ -23,12 +23,12 @@ pub(crate) fn distribution(
         Bucket { lower, upper, count: bucket_count as f64 }
     };
     if let Some(buckets) = explicit::buckets(definition) {
-        let Split { counts, detail } = Split::new(counted, buckets);
+        let Split { counts, detail } = Split::new(populated, buckets);
         let (bounds, detail) =
             (definition.buckets.bounds(definition.unit), detail.into_iter().map(bucket));
         return explicit_distribution(bounds, &counts, explicit::float(sum), detail.collect());
     }
-    let buckets: Vec<Bucket> = counted.map(bucket).collect();
+    let buckets: Vec<Bucket> = populated.map(bucket).collect();
     let sum = if count == 0 { 0.0 } else { sum as f64 / divisor };
     Distribution::new(count as f64, sum, buckets)
 }
@@ -64,11 +64,11 @@ impl Total {
         self.sum = self.sum.wrapping_sub(gain.sum);
     }
 
-    /// Like [`Total::add`].
+    /// Like [`Total::add`], but reads the encoded form directly.
     #[inline]
     pub(crate) fn add_short(&mut self, gain: &ShortGain<'_>) {
         let first = gain.first.0 as usize;
-        // No gap is longer than this.
+        // Each remaining bucket is at most 128 ordinals after the previous one.
         self.grow(first + 1 + 128 * gain.rest.len());
         let (counts, mut ordinal) = (self.counts.as_mut_slice(), first);
         counts[first] = counts[first].wrapping_add(gain.first.1);
@@ -80,7 +80,7 @@ impl Total {
         self.sum = self.sum.wrapping_add(gain.sum.into());
     }
 
-    /// Makes room for ordinals below `end`.
+    /// Grows `counts` to hold the ordinals below `end`.
     #[inline]
     fn grow(&mut self, end: usize) {
         if self.counts.len() < end {
@@ -106,7 +106,7 @@ impl Total {
     }
 
     /// Returns the ordinal and count of each populated bucket.
-    fn counted(&self) -> impl Iterator<Item = (usize, u64)> {
+    fn populated(&self) -> impl Iterator<Item = (usize, u64)> {
         const GROUP_SIZE: usize = 16;
         // Nearly all buckets are empty, so they are skipped in groups.
         let groups = (self.used.start..)
@@ -123,7 +123,7 @@ impl Total {
         let mut buckets = Vec::new();
         // `collect` would advance the nested iterators one item at a time, which is several times
         // slower.
-        self.counted().for_each(|(ordinal, count)| buckets.push((ordinal as u32, count)));
+        self.populated().for_each(|(ordinal, count)| buckets.push((ordinal as u32, count)));
         Gain { buckets, sum: self.sum }
     }
 
@@ -142,7 +142,7 @@ impl Total {
     /// See [`distribution`].
     #[cfg(feature = "promql")]
     pub(crate) fn distribution(&self, definition: &Definition) -> Distribution {
-        distribution(self.counted(), self.sum, definition)
+        distribution(self.populated(), self.sum, definition)
     }
 
     /// Converts the total from the definition `from` to a histogram of the definition `to`. Values
@@ -157,7 +157,7 @@ impl Total {
                 (self.sum / u128::from(from_divisor), self.sum % u128::from(from_divisor));
             let rest = rest * u128::from(to_divisor) / u128::from(from_divisor);
             let sums = Sums::Total(whole.saturating_mul(to_divisor.into()).saturating_add(rest));
-            let buckets = &convert_buckets(self.counted().collect(), from, to);
+            let buckets = &convert_buckets(self.populated().collect(), from, to);
             let (precision, unit) = (to.precision, to.unit);
             return Parts { precision, unit, buckets, sums, extremes: None }.assemble();
         };
@@ -168,7 +168,7 @@ impl Total {
             Some(buckets) => {
                 let [from_bounds, bounds] =
                     [from, to].map(|definition| definition.buckets.bounds(definition.unit));
-                let split = Split::new(self.counted(), buckets);
+                let split = Split::new(self.populated(), buckets);
                 for (upper, count) in from_bounds.iter().chain([&f64::INFINITY]).zip(split.counts) {
                     add(bounds.partition_point(|bound| bound < upper), count);
                 }
@@ -178,11 +178,11 @@ impl Total {
                 // As in a scrape, a bound counts the whole HDR bucket that it is in.
                 let bounds = recorded_bounds(&Definition { unit: from.unit, ..to.clone() });
                 let negative = to.buckets.bounds(to.unit).partition_point(|bound| *bound < 0.0);
-                for (ordinal, count) in self.counted() {
+                for (ordinal, count) in self.populated() {
                     let (low, _) = ends(from.precision, ordinal);
                     add(bounds.partition_point(|bound| *bound < low).max(negative), count);
                 }
-                (self.counted().collect(), self.sum as f64 / from_divisor as f64)
+                (self.populated().collect(), self.sum as f64 / from_divisor as f64)
             }
         };
         // A range without values has a sum of 0, even if the cumulative sum has become NaN.
@@ -194,7 +194,7 @@ impl Total {
     pub(crate) fn histogram(&self, definition: &Definition) -> HistogramSnapshot {
         match explicit::buckets(definition) {
             Some(buckets) => {
-                Split::new(self.counted(), buckets).histogram(definition, explicit::float(self.sum))
+                Split::new(self.populated(), buckets).histogram(definition, explicit::float(self.sum))
             }
             None => self.converted(definition, definition),
         }

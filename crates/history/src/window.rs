@@ -40,7 +40,7 @@ fn continues(earlier: Kind, last: Kind) -> bool {
 }
 
 impl Window {
-    /// A window of those `series` that continue in a metric whose last definition is `definition`.
+    /// Creates a window of the `series` whose kind is compatible with the latest `definition`.
     pub(crate) fn new(
         mut definition: Arc<Definition>,
         rows: Rows,
@@ -164,9 +164,9 @@ impl Window {
     }
 
     /// Returns the counter's increase over the window, summed across all series. A series that was
-    /// reset counts from zero. What an external series counted while it could not be read is
-    /// included if the window starts before that interruption, and the process has not restarted
-    /// since.
+    /// reset counts from zero. The increase of an external series while its source could not be
+    /// read is included if the window starts before that interruption, and the process has not
+    /// restarted since.
     ///
     /// For a float counter this is the whole part of [`Window::float_increase`].
     ///

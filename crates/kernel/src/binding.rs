@@ -15,8 +15,8 @@ use crate::sync::{AtomicU32, Ordering};
 /// The bits below this hold the slot. A route with any flag set is greater than every gate, so it
 /// fails the fast paths.
 const SLOT_END: u32 = 1 << 22;
-/// The slot is a sink, which all refused metrics share. The slots after it do not belong to the
-/// handle.
+/// The slot is a sink, which all refused metrics share. A handle that normally uses several
+/// adjacent slots must then use only this one.
 const SINK: u32 = SLOT_END;
 /// The next use must take the slow path; see [`Binding::divert`].
 const DIVERTED: u32 = 1 << 23;

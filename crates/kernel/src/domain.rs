@@ -70,7 +70,7 @@ pub(crate) fn domain() -> &'static Domain {
     DOMAIN.get().expect("the execution has begun")
 }
 
-/// Gives the execution of a model an empty domain.
+/// Installs an empty domain for one execution of a loom model.
 #[cfg(tachometer_loom)]
 pub(crate) fn begin() {
     DOMAIN.set(Some(crate::storage::modelled::keep(empty_domain!())));
@@ -84,7 +84,7 @@ impl Domain {
         unsafe { self.shared.load(Ordering::Acquire).as_ref() }
     }
 
-    /// The shared storage, created now if necessary. Registrations call this one at a time.
+    /// The shared storage, created now if necessary. Calls must not be concurrent.
     pub(crate) fn create_shared(&self) -> Option<&'static Shared> {
         self.shared().or_else(|| {
             let shared = sizes::shared_plans().find_map(Shared::create)?;
@@ -124,7 +124,7 @@ impl Domain {
     /// pools, given that all histograms together can need `worst_bytes` of each pool.
     ///
     /// Returns `false` if the shared storage cannot be opened. A shard that cannot be opened uses
-    /// the shared banks instead. Registrations call this one at a time.
+    /// the shared banks instead. Calls must not be concurrent.
     pub(crate) fn open_slots(&self, shared: &Shared, needed: Extent, worst_bytes: usize) -> bool {
         // Sizes grow by a quarter, so that a million series do not need a million system calls.
         let grow = |open: usize, needed: usize, step: usize| match needed <= open {
@@ -181,7 +181,7 @@ pub(crate) fn busy_pool_bytes(histograms: usize) -> usize {
     BUSY_HISTOGRAM_BYTES * histograms.min(MANY_HISTOGRAMS)
 }
 
-/// Counts one event.
+/// Increments a statistic.
 pub fn count(statistic: Statistic) {
     if let Some(shared) = domain().shared() {
         shared.count(statistic, 1);

@@ -5,7 +5,7 @@ use crate::sync::{AtomicU64, Ordering};
 
 /// The cut is closing the gates or keeps them closed, so no gate may open.
 const CLOSING: u64 = 1;
-/// The cut has flipped and has not read the gauges yet, or may flip again.
+/// The cut has flipped, and either has not read the gauges yet or may flip again.
 const CUTTING: u64 = 2;
 const NUMBER_SHIFT: u32 = 2;
 

@@ -85,7 +85,7 @@ pub(super) fn load_directory(
         encoders[tier].remember(id, start_time, is_start_unknown)
     });
     for segment in files.iter_mut().flat_map(|tier| &mut tier.segments) {
-        segment.last = store.axis.recorded(segment.last);
+        segment.last = store.axis.without_gaps(segment.last);
     }
     load_report.time = start.elapsed();
     let writer = Writer {

@@ -345,7 +345,7 @@ impl<'a> Replay<'a> {
             let state = self.states[0].get(series.id as usize);
             (series.live, series.last_seen) = (false, state.map_or(0, |state| state.end));
         }
-        store.forget();
+        store.remove_expired_series();
     }
 
     /// Restores the store to its state after the last snapshot, so that more can be appended. Calls

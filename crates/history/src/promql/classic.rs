@@ -128,7 +128,7 @@ pub(super) fn with_bounds(
     }
 }
 
-/// The last time range that was read, and its rows.
+/// The most recently read time range in milliseconds, and its rows.
 type CachedRows = ((i64, i64), Arc<[Row]>);
 
 /// A histogram whose parts are read together.
@@ -136,7 +136,7 @@ struct Histogram {
     histogram: QuerySeries,
     /// The bounds in the recorded unit. Empty unless buckets are selected.
     bounds: Box<[u64]>,
-    /// How many of the bounds are below zero, and therefore below every HDR bucket.
+    /// The number of bounds that are below zero, and therefore below every HDR bucket.
     negative_bounds: usize,
     cached_rows: Mutex<Option<CachedRows>>,
 }
@@ -185,12 +185,12 @@ impl Histogram {
         {
             return rows.clone();
         }
-        let (mut rows, mut has_capacity) = (Vec::new(), true);
+        let (mut rows, mut is_within_limit) = (Vec::new(), true);
         let add = |cumulative: &mut Cumulative, gain: &Gain| self.add(cumulative, gain);
         self.histogram.each((from_ms, to_ms), add, |time, cumulative| {
             // A query that exceeds its memory limit fails later, when it accounts for its result.
-            if has_capacity {
-                has_capacity = charge(size_of::<Row>() + size_of_val(&*cumulative.counts)).is_ok();
+            if is_within_limit {
+                is_within_limit = charge(size_of::<Row>() + size_of_val(&*cumulative.counts)).is_ok();
                 rows.push(Row { time, cumulative: Some(cumulative.clone()) });
             }
         });

@@ -14,14 +14,14 @@ use tachometer_engine::columns::is_counter;
 use tachometer_query::Ends;
 use tachometer_query::current::counts_from_zero;
 
-/// The number of series whose columns are prefetched together, unless they did not change.
+/// The number of series whose columns are prefetched together. Unchanged series are skipped.
 const BATCH: usize = 64;
 
 impl Store {
     /// Returns the time of the latest snapshot, if it is in the window and its values are the
     /// current ones.
     pub(super) fn current_time(&self, (from_ms, to_ms): (i64, i64)) -> Option<i64> {
-        // The values of an earlier process are only in columns.
+        // Without a layout, the rows were loaded from disk, and there are no current values.
         self.axis.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
     }
 
@@ -90,7 +90,7 @@ impl Store {
 pub(super) struct Window<'a> {
     store: &'a Store,
     parts: Vec<(&'a Part, Range<usize>)>,
-    /// Set if the zeros from which counters start count as samples.
+    /// The window's rows, if the query treats the initial zero of a counter as a sample.
     pub(super) zeros: Option<&'a Rows>,
     /// Set if the window has rows, and they are in the finest tier.
     pub(super) extent: Option<Extent>,
@@ -151,8 +151,8 @@ impl<'a> Window<'a> {
         // A full store drops the older rows of some series.
         let trimmed = store.trimmed.map_or(i64::MIN, |time| store.axis.to_reader_time(time));
         let complete = self.extent.clone().filter(|extent| trimmed <= extent.first_ms);
-        // Returns the extent if a series has had its current value since before the window. The
-        // current value of a recorded series is not in a row yet.
+        // Returns the extent if a series has had its current value since before the window. Series
+        // that rules record are excluded, because their current value is not in a row yet.
         let constant_extent = |entry: &Entry| {
             let staged = &store.tiers[0].staged;
             let extent = complete.as_ref().filter(|_| entry.in_layout)?;
@@ -185,7 +185,7 @@ impl<'a> Window<'a> {
         Some(previous.is_some())
     }
 
-    /// Finds the stretches of the window in which a series has no break.
+    /// Sets `self.stretches` to the runs of rows in which `series` is present and is not reset.
     pub(super) fn find(&mut self, series: &'a Series) {
         let tiers = &self.store.tiers;
         let parts = self.parts.iter().filter_map(|(part, rows)| {

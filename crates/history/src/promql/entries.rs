@@ -2,7 +2,7 @@
 //!
 //! Reading thousands of series mostly waits for memory. An [`Entry`] holds enough information to
 //! read the current value of a series from the store's dense tables, without loading the
-//! [`Series`]. If its columns are needed, [`Store::prefetch_columns`] overlaps the cache misses of many series.
+//! [`Series`]. If columns must be read, [`Store::prefetch_columns`] overlaps the cache misses of many series.
 
 use crate::store::Store;
 use crate::store::series::Series;
@@ -17,8 +17,8 @@ const PREFETCHED_BYTES: usize = 96;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Entry {
     pub(super) id: u32,
-    /// The ID of a series with the same definition. Most entries of a selection share it, so it
-    /// stays in the CPU's cache.
+    /// The ID of a series with the same definition. Most entries of a selection share one
+    /// prototype, which therefore stays in the CPU's cache.
     pub(super) prototype: u32,
     /// The index of the series' labels. A series whose definition changed has several entries.
     pub(super) index: u32,

@@ -85,7 +85,7 @@ impl Interests {
         self.all.is_empty()
     }
 
-    /// See [`Store::reach`].
+    /// Returns the longest lookback, in milliseconds, of the selectors that match a series, or 0.
     pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
         self.all.iter().map(|interest| interest.reach(definition, labels)).max().unwrap_or(0)
     }
@@ -102,7 +102,7 @@ impl Interests {
         self.all.iter().any(|interest| interest.by_name.contains_key(name))
     }
 
-    /// The same interests, for another store.
+    /// Returns a copy that is marked as changed, so that a new store applies it to its series.
     pub(crate) fn for_another_store(&self) -> Interests {
         Interests { has_changed: true, ..self.clone() }
     }

@@ -19,7 +19,7 @@ use tachometer_support::limits::HISTORY_GAP;
 #[derive(Debug, Default)]
 pub(crate) struct RecordedSeries {
     entries: LabelMap<Entry>,
-    /// How often a series has started or ended.
+    /// The number of times that any of these series has started or ended.
     pub(super) changes: u64,
     /// The number of series that were refused for lack of capacity.
     pub(crate) refused: usize,
@@ -168,12 +168,12 @@ impl Store {
         }
     }
 
-    /// Ends the series that rules no longer record. Called before appending a row at `time`; `last`
+    /// Ends the series that rules no longer record. Called before appending a row at `time`; `previous_row_ms`
     /// is the time of the previous row.
-    pub(crate) fn end_stale_recorded(&mut self, last: Option<i64>, time: i64) {
+    pub(crate) fn end_stale_recorded(&mut self, previous_row_ms: Option<i64>, time: i64) {
         let lookback = HISTORY_GAP.as_millis() as i64;
         let is_expired = |entry: &Entry| {
-            entry.snapshot_ms != last
+            entry.snapshot_ms != previous_row_ms
                 && entry.snapshot_ms.is_none_or(|snapshot_ms| time - snapshot_ms > lookback)
         };
         let all = self.recorded.entries.iter_mut();

@@ -1,4 +1,4 @@
-//! Gives the samples of scraped series the times of their scrapes.
+//! Assigns each sample of a scraped series the time of its scrape.
 //!
 //! The store has one row per snapshot, so a scrape appears in any number of rows, some time after
 //! it happened. Each source also has a [`SCRAPE_TIME`] series that changes together with its other
@@ -96,7 +96,7 @@ pub(super) struct Scrapes {
 }
 
 impl Scrapes {
-    /// `clock` has the scrape time in each row of `reading`.
+    /// Derives the samples from the rows of `reading`. `clock` holds the scrape time of each row.
     fn new(reading: &SeriesData, clock: &[Option<i64>]) -> Scrapes {
         let (mut scrapes, mut clock) = (Scrapes::default(), clock.iter().copied());
         // The previous row: its time, its scrape, and whether it had the series.
@@ -125,10 +125,10 @@ impl Scrapes {
         scrapes
     }
 
-    /// Returns the timestamp for a row's sample: the time of its `new` scrape, or the row's time if
-    /// there is none or a clock change has put the scrape out of order.
-    fn assign_time(&mut self, new: Option<i64>, row: i64) -> i64 {
-        let Some(time) = new.filter(|time| *time <= row) else { return row };
+    /// Returns the timestamp for a row's sample: `new_scrape`, or the row's time if the row has no
+    /// new scrape or a clock change has put the scrape out of order.
+    fn assign_time(&mut self, new_scrape: Option<i64>, row: i64) -> i64 {
+        let Some(time) = new_scrape.filter(|time| *time <= row) else { return row };
         let earlier = self.points.partition_point(|point| point.time < time);
         if self.points[earlier..].iter().any(|point| point.is_scrape) {
             return row;

@@ -1,4 +1,4 @@
-//! A cache of the series and labels that each metric name has.
+//! Caches the series and their labels by metric name.
 //!
 //! Rules and dashboards select the same names with each snapshot, and searching all series takes
 //! longer than reading the matches. When series are added or removed, the cache is updated instead
@@ -213,7 +213,7 @@ fn share_for(is_for_rules: bool) -> fn(Shares) -> usize {
     if is_for_rules { |shares| shares.rules } else { |shares| shares.others }
 }
 
-/// Searches all series.
+/// Returns the series that satisfy `matchers`, by scanning the whole store.
 fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a Series> {
     let (name_matchers, others): (Vec<_>, Vec<_>) =
         matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
@@ -225,7 +225,7 @@ fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a 
     })
 }
 
-/// Labels that several series share, so that they can be compared by address.
+/// Interns labels, so that series share them and can compare them by address.
 #[derive(Debug, Default)]
 struct LabelInterner {
     /// By name, and then by value.

@@ -41,7 +41,7 @@ pub(super) struct SlidingWindow {
     /// The block and position of the next row to leave the window, and of the next row to enter it.
     cursors: [(u32, Cursor); 2],
     /// The end of the last window whose counts exceeded the capacity of [`Buckets`]. The counts are
-    /// not computed again until all of its rows have left the window.
+    /// not computed again until the window has moved past that row.
     overflow_end: u64,
 }
 

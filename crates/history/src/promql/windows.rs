@@ -37,8 +37,9 @@ struct Cache {
 #[derive(Debug)]
 struct Window {
     rows: Vec<RowRange>,
-    /// Some buckets may be empty.
+    /// The total gain. Unlike other gains, it may contain empty buckets.
     gained: Gain,
+    /// The end time, in milliseconds.
     to: i64,
 }
 

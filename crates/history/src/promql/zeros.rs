@@ -18,7 +18,7 @@ impl Series {
 }
 
 impl Key {
-    /// Whether a series whose first value has these `bits` has already changed from zero.
+    /// Whether a zero sample must precede the first value, `bits`, because that value is not zero.
     pub(crate) fn needs_zero(&self, bits: u64) -> bool {
         let first = self.number(bits);
         first > 0.0 || self.is_summary_sum && first < 0.0
@@ -39,8 +39,8 @@ impl Rows {
             });
         let zero = previous.map(|time| time + 1).or(self.start)?.min(first - 1);
         // Rows that are a millisecond apart leave no time between a series' end and its restart.
-        let is_free = stretch.before.as_ref().is_none_or(|before| before.time < zero);
-        (is_free && zero > self.after).then_some(zero)
+        let is_after_previous_sample = stretch.before.as_ref().is_none_or(|before| before.time < zero);
+        (is_after_previous_sample && zero > self.after).then_some(zero)
     }
 }
 

@@ -28,7 +28,7 @@ impl SeriesData {
         };
         let gained = self.gaps(after).filter_map(|(last, first)| {
             let (last, first) = (contents(last)?, contents(first)?);
-            // If a count fell, the difference is the whole histogram.
+            // After a reset, `since` returns all of `first`, which the filter rejects.
             first
                 .since(&last)
                 .ok()
@@ -67,8 +67,8 @@ impl SeriesData {
         self.latest.as_deref().filter(|_| *last == time)
     }
 
-    /// Returns a histogram's cumulative count at `time`, when the series must be present. May stop
-    /// early and return a partial count once that is nonzero and at least `enough`.
+    /// Returns a histogram's cumulative count at `time`. The series must be present at that time.
+    /// May stop early and return a partial count once that is nonzero and at least `enough`.
     #[cfg(feature = "promql")]
     pub(crate) fn count_at(&self, time: i64, enough: u64) -> u64 {
         let Some((part, chunk, run, row)) = self.locate(time) else { return 0 };

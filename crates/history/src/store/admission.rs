@@ -1,6 +1,6 @@
 //! Decides which series to store when they do not all fit.
 //!
-//! Series may use two thirds of the memory limit, excluding their rows. Ended series are evicted
+//! Series, excluding their rows, may use two thirds of the memory limit. Ended series are evicted
 //! first, followed by those that no rule reads. Refused series are admitted as soon as there is
 //! capacity again. The series of alerts have an additional reserve.
 
@@ -50,7 +50,7 @@ pub(crate) struct Admission {
     retry_at: u64,
 }
 
-/// The most valuable series that an eviction may remove.
+/// The highest class of series that an eviction may remove. Each includes the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Eviction {
     /// Series that have ended and are outside the range of every rule.
@@ -215,8 +215,8 @@ impl Store {
         }
     }
 
-    /// Counts a series' labels if the history owns them. Those of a live series belong to the
-    /// engine's layout.
+    /// Sets whether a series' labels count toward the history's memory. The labels of a live series
+    /// belong to the engine's layout, and do not count.
     pub(crate) fn set_owns_labels(&mut self, id: u32, owns_labels: bool) {
         let series = self.series[id as usize].as_mut();
         if let Some(series) = series.filter(|series| series.owns_labels != owns_labels) {
@@ -254,8 +254,8 @@ impl Store {
         let (now, step) = (self.counts.generations, self.tiers[0].step as u64);
         let rank = |series: &Series| {
             let is_in_range = now.saturating_sub(series.last_seen) * step < u64::from(series.reach);
-            // Histograms have the largest rows. Removing the latest series first keeps whole
-            // metrics.
+            // Histograms have the largest rows. Removing the newest series first keeps older
+            // metrics complete.
             let live = (!series.key.is_histogram(), u64::MAX - series.serial);
             match (series.live, series.reach) {
                 (false, _) if !is_in_range => (Eviction::Ended, 0, (false, series.last_seen)),

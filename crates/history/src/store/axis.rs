@@ -53,11 +53,11 @@ impl Axis {
         let now = millis(moment.unix);
         let time = match self.last {
             Some((last, time)) if now <= time => {
-                let passed = millis(moment.elapsed.saturating_sub(last.elapsed));
+                let elapsed_ms = millis(moment.elapsed.saturating_sub(last.elapsed));
                 // Keep the shift exactly constant while both clocks advance normally.
-                let expected = time + 1..=time + passed + TOLERANCE;
+                let expected = time + 1..=time + elapsed_ms + TOLERANCE;
                 let next = now + self.ahead;
-                if expected.contains(&next) { next } else { time + passed.max(1) }
+                if expected.contains(&next) { next } else { time + elapsed_ms.max(1) }
             }
             _ => now,
         };
@@ -71,7 +71,7 @@ impl Axis {
         time
     }
 
-    /// Continues at `now` from another process's last snapshot, which is at `time`.
+    /// Resumes the axis at the moment `now`, after another process's last snapshot at `time`.
     pub(crate) fn resume(&mut self, now: Moment, time: i64) {
         self.last = Some((now, time));
     }
@@ -103,7 +103,7 @@ impl Axis {
     }
 
     /// Returns `time` minus the gaps before it, which is the basis for the age of rows.
-    pub(crate) fn recorded(&self, time: i64) -> i64 {
+    pub(crate) fn without_gaps(&self, time: i64) -> i64 {
         let next = self.gaps.partition_point(|gap| gap.to <= time);
         let before = next.checked_sub(1).map_or(0, |last| self.gaps[last].excluded);
         let within = self.gaps.get(next).map_or(time, |gap| gap.from + self.step);

@@ -82,10 +82,10 @@ impl Store {
     /// Looks up the series of `layout` in the store. If `readmits` is set, refused series are tried
     /// again.
     pub(super) fn plan_relayout<'a>(&self, layout: &'a Layout, readmits: bool) -> Relayout<'a> {
-        // The series that were removed may free memory for refused series.
-        let is_complete = !readmits && self.admission.refused == 0;
+        // Removed series may free memory for refused ones, so any refusal forces a full lookup.
+        let can_apply_changes = !readmits && self.admission.refused == 0;
         let changes = layout.changes.as_ref().filter(|changes| changes.since == self.layout.id);
-        let mut relayout = match changes.filter(|_| is_complete) {
+        let mut relayout = match changes.filter(|_| can_apply_changes) {
             Some(changes) => self.find_changed(layout, changes),
             None => self.find_all(layout),
         };
@@ -188,8 +188,8 @@ impl Store {
             }
         }
         // A series can move to another key: a histogram's first duration changes its unit, and a
-        // series loses the engine's labels while another series has them. Its earlier values stay
-        // under the old key.
+        // series loses the engine's labels while another series of its metric sets those labels
+        // explicitly. Its earlier values stay under the old key.
         removed.retain(|&id| self.get(id).is_some_and(|series| !series.live));
         let had_values = self.had_values(&removed);
         for (id, entry) in restarted {
@@ -340,7 +340,7 @@ impl Store {
         self.admission.refuses_rule_inputs = refuses_rule_inputs;
     }
 
-    /// Whether each of these series was above zero when it ended.
+    /// Returns, by identity, whether each of these series was nonzero when it ended.
     fn had_values(&self, ids: &[u32]) -> HashMap<Identity, bool, foldhash::fast::RandomState> {
         let has_values = |series: &Series| match &series.histogram {
             Some(last) => !last.is_empty(),

@@ -45,8 +45,8 @@ impl Store {
     /// Drops the blocks that are too old at `now`.
     pub(crate) fn expire(&mut self, now: i64) {
         for tier in 0..self.tiers.len() {
-            let cutoff = self.axis.recorded(now).saturating_sub(self.tiers[tier].span);
-            let is_expired = |last| self.axis.recorded(last) < cutoff;
+            let cutoff = self.axis.without_gaps(now).saturating_sub(self.tiers[tier].span);
+            let is_expired = |last| self.axis.without_gaps(last) < cutoff;
             while self.tiers[tier].first_closed().is_some_and(is_expired) {
                 self.tiers[tier].drop_oldest();
                 self.tiers[tier].aging.1 = self.series.len();
@@ -56,8 +56,8 @@ impl Store {
         }
     }
 
-    /// Does all expiry and compression that is due at `now`, instead of one snapshot's share. For a
-    /// store that is being loaded.
+    /// Does all expiry and compression that is due at `now`, instead of one snapshot's share. Used
+    /// while the store is being loaded.
     pub(crate) fn settle(&mut self, now: i64) {
         self.expire(now);
         for tier in 0..self.tiers.len() {
@@ -96,7 +96,8 @@ impl Store {
         }
     }
 
-    /// Like [`Store::enforce_memory_limit`], but keeps all series and their IDs. For a store that is being loaded.
+    /// Like [`Store::enforce_memory_limit`], but keeps all series and their IDs. Used while the
+    /// store is being loaded.
     pub(crate) fn enforce_limit_on_rows(&mut self, now: i64) {
         if !self.fits() {
             self.drop_rows(now);
@@ -129,7 +130,7 @@ impl Store {
         }
     }
 
-    /// Takes steps 1 to 3 of the [module](self).
+    /// Performs steps 1 to 3 in the [module documentation](self).
     fn drop_rows(&mut self, now: i64) {
         let read_from = self.longest_reach().map(|reach| now - reach.max(SHORTEST_RETENTION));
         let has_rules = read_from.is_some();
@@ -144,7 +145,7 @@ impl Store {
             } else if let Some(tier) = (1..self.tiers.len()).rfind(has_rows) {
                 self.log_pending(tier, now);
                 self.clear_tier(tier);
-                self.forget();
+                self.remove_expired_series();
             } else if has_rules
                 && (self.trim(now) || self.shed(self.fixed_bytes / 8 * 7, Eviction::Unread))
             {
@@ -184,8 +185,8 @@ impl Store {
         }
     }
 
-    /// Drops the chunks of each series in the finest tier that no rule reads. Returns `true` if
-    /// there were any.
+    /// Drops the finest tier's chunks that are older than any rule reads from their series. Returns
+    /// `true` if there were any.
     fn trim(&mut self, now: i64) -> bool {
         let tier = &self.tiers[0];
         let mut size_change = SizeChange::default();
@@ -201,8 +202,8 @@ impl Store {
         size_change.chunks < 0
     }
 
-    /// Drops the chunks before a tier's oldest block from up to `max_series` series. Returns the number
-    /// of chunks dropped.
+    /// Visits up to `max_series` series and drops their chunks before the tier's oldest block.
+    /// Returns the number of chunks dropped.
     fn drop_expired_chunks(&mut self, tier: usize, max_series: usize) -> u64 {
         let (mut next, remaining) = self.tiers[tier].aging;
         if remaining == 0 {
@@ -227,7 +228,7 @@ impl Store {
         let is_done = max_series >= remaining;
         self.apply_size_change(size_change);
         if is_done {
-            self.forget();
+            self.remove_expired_series();
         }
         dropped as u64
     }
@@ -243,8 +244,8 @@ impl Store {
         self.packing.retain(|packing| packing.next < self.series.len());
     }
 
-    /// Does about `max_work` units of work on the next column of `self.packing[at]`. Returns the work
-    /// done.
+    /// Does about `max_work` units of work on the next column of `self.packing[index]`. Returns the
+    /// work done.
     fn pack_next(&mut self, index: usize, max_work: usize) -> usize {
         self.catch_up(self.packing[index].tier, self.packing[index].next as u32);
         let Store { tiers, series, packing, .. } = self;
@@ -316,11 +317,11 @@ impl Store {
         // No tier is waiting to store the final values of ended series any more.
         self.release_ended();
         (self.column_bytes, self.chunks) = (0, 0);
-        self.forget();
+        self.remove_expired_series();
     }
 
     /// Removes series that have no rows and will get no more.
-    pub(crate) fn forget(&mut self) {
+    pub(crate) fn remove_expired_series(&mut self) {
         let stored_generation =
             self.tiers.iter().map(|tier| tier.stored_generation).min().unwrap_or_default();
         for id in 0..self.series.len() as u32 {

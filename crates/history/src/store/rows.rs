@@ -17,11 +17,11 @@ use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
 /// snapshots apart. If such a tier cannot hold them, compression is skipped for that snapshot.
 pub(super) const MIN_HOLD_INTERVAL: u64 = 8;
 
-/// Held histograms are added to their columns before the next row.
+// Held histograms must reach their columns before the next row.
 const _: () = assert!(MIN_HOLD_INTERVAL >= HISTORY_HELD_GENERATIONS.0 as u64);
 
-/// Staged rows take at most the memory limit divided by this number, unless there are only
-/// [`MIN_STAGED_ROWS`].
+/// Staged rows take at most the memory limit divided by this number, but [`MIN_STAGED_ROWS`] rows
+/// are always allowed.
 const STAGED_DIVISOR: usize = 16;
 const MIN_STAGED_ROWS: usize = 2;
 
@@ -74,7 +74,7 @@ impl Store {
         }
         let slowest = self.tiers[tier].slowest.take_pending();
         if let Some(log) = &mut self.log {
-            log.end(tier, self.axis.recorded(time), &slowest);
+            log.end(tier, self.axis.without_gaps(time), &slowest);
         }
         self.keep_slowest(tier, time, slowest);
         self.end_row(tier);
@@ -117,8 +117,8 @@ impl Store {
         now.map(|now| staged.hold(id, now.clone())).is_some()
     }
 
-    /// Adds the current value of a series directly to its column and to the log. It follows the
-    /// tier from then on.
+    /// Adds the current value of a series directly to its column and to the log. The series follows
+    /// the tier from then on.
     fn push_series(&mut self, tier_index: usize, row: RowPosition, id: u32, precomputed: &Gains) {
         self.catch_up(tier_index, id);
         let Store { series, tiers, gain, log, .. } = self;
@@ -212,9 +212,9 @@ impl Store {
             series.tracks[tier].head.prefetch();
         }
         let staged = &self.tiers[tier].staged;
-        let histograms = all.filter(|one| one.class == Class::Histogram).flat_map(|one| {
-            let next = staged.held(one.id).or(one.histogram.as_ref());
-            next.into_iter().chain(&one.tracks[tier].last_histogram)
+        let histograms = all.filter(|series| series.class == Class::Histogram).flat_map(|series| {
+            let next = staged.held(series.id).or(series.histogram.as_ref());
+            next.into_iter().chain(&series.tracks[tier].last_histogram)
         });
         for histogram in histograms.clone() {
             prefetch::shared(histogram);
@@ -256,9 +256,9 @@ impl Store {
         self.tiers[tier].staged.drop_slots();
     }
 
-    /// Adds up to `most` held histograms to their columns.
-    pub(super) fn add_held(&mut self, tier: usize, most: usize) {
-        for ids in Vec::from_iter(self.tiers[tier].staged.held_ids().take(most)).chunks(BATCH) {
+    /// Adds up to `max_count` held histograms to their columns.
+    pub(super) fn add_held(&mut self, tier: usize, max_count: usize) {
+        for ids in Vec::from_iter(self.tiers[tier].staged.held_ids().take(max_count)).chunks(BATCH) {
             self.prefetch(tier, ids.iter().copied(), true);
             for &id in ids {
                 self.catch_up(tier, id);

@@ -61,14 +61,14 @@ impl Key {
         self.number(bits) / self.definition.unit.divisor() as f64
     }
 
-    /// The memory that its labels take.
+    /// Returns the size of the labels, in bytes.
     pub(crate) fn label_bytes(&self) -> usize {
         let label_size =
             |(name, value): &(String, String)| 48 + 2 * ALLOCATION + name.len() + value.len();
         ALLOCATION + self.labels.iter().map(label_size).sum::<usize>()
     }
 
-    /// The memory that its definition takes, which the series of a metric share.
+    /// Returns the size of the definition, in bytes. All series of a metric share it.
     pub(crate) fn definition_bytes(&self) -> usize {
         let Definition { name, help, .. } = &*self.definition;
         size_of::<Definition>() + SHARED + 2 * ALLOCATION + name.len() + help.len()
@@ -90,7 +90,7 @@ pub(crate) struct Series {
     pub(crate) reach: u32,
     /// Whether the history keeps its labels alive, because the engine does not have the series.
     pub(crate) owns_labels: bool,
-    /// Whether it is known to be zero when it starts, unlike a scraped series.
+    /// Whether the series is known to start at zero. A scraped series is not.
     #[cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries need it"))]
     pub(crate) starts_at_zero: bool,
     /// Whether the series has resumed with its cumulative total after an interruption, so that the
@@ -98,7 +98,7 @@ pub(crate) struct Series {
     pub(crate) has_resumed: bool,
     #[cfg(feature = "promql")]
     pub(crate) clock: crate::promql::scrapes::Clock,
-    /// Whether the engine's last layout has it, unlike a series that rules record.
+    /// Whether the series is in the engine's last layout. A series that rules record is not.
     pub(crate) in_layout: bool,
     pub(crate) class: Class,
     pub(crate) identity: Identity,
@@ -107,8 +107,9 @@ pub(crate) struct Series {
     /// The generation of the last snapshot that contained the series. Valid once it is no longer
     /// live.
     pub(crate) last_seen: u64,
-    /// The current value of a histogram, and its index in the snapshot in which it last changed.
+    /// The current value of a histogram.
     pub(crate) histogram: Option<Arc<HistogramSnapshot>>,
+    /// The histogram's index in the snapshot in which it last changed.
     pub(crate) source: u32,
     pub(crate) tracks: Box<[Track]>,
 }
@@ -143,14 +144,15 @@ impl Series {
 
     /// The memory that a series takes apart from its rows and labels.
     pub(crate) fn shared_cost(tiers: usize) -> usize {
-        // The map may be half empty. The tables by ID are nearly full.
+        // The hash map may be half empty. The tables indexed by ID have an eighth of spare
+        // capacity.
         let map = 2 * (size_of::<(Key, u32)>() + 1);
         let value = size_of::<u64>() + size_of::<Class>();
         let tables = size_of::<Option<Series>>() + value + (1 + tiers) * size_of::<u32>();
         map + tables * 9 / 8 + ALLOCATION + tiers * size_of::<Track>()
     }
 
-    /// The memory that it takes apart from its rows.
+    /// Returns the size of the series in bytes, excluding its rows.
     pub(crate) fn cost(&self) -> usize {
         let labels = if self.owns_labels { self.key.label_bytes() } else { 0 };
         Series::shared_cost(self.tracks.len()) + labels

@@ -94,8 +94,8 @@ impl Store {
             tier.slowest.bytes += bytes_of(&operation);
             tier.slowest.kept.push_back((time, operation));
         }
-        let oldest = axis.recorded(time).saturating_sub(tier.span);
-        tier.slowest.drop_while(|time, bytes| bytes > limit || axis.recorded(time) < oldest);
+        let oldest = axis.without_gaps(time).saturating_sub(tier.span);
+        tier.slowest.drop_while(|time, bytes| bytes > limit || axis.without_gaps(time) < oldest);
     }
 
     /// Returns the operations that overlap `from..=to`, slowest first.

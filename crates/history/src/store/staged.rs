@@ -7,7 +7,7 @@
 //! - A series that does not change is *idle*. Nothing is stored for it, because its missing rows
 //!   repeat its last value.
 //! - A scalar that changes gets a *slot*. The last [`HISTORY_STAGED_ROWS`] rows of all slots are
-//!   kept side by side, and with each row a part of the slots is flushed to the columns. A slot
+//!   kept side by side, and each new row flushes a fraction of the slots to the columns. A slot
 //!   whose value did not change since its last flush is released.
 //! - The histograms of a coarser tier's last row are *held*, and compared with their previous rows
 //!   over several snapshots.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// A block closes early once it takes an eighth of the memory limit, because only closed blocks can
-/// be dropped one at a time. It then has at least this many rows and bytes.
+/// be dropped one at a time. These are the minimum rows and bytes of such a block.
 const SHORTEST_BLOCK: (usize, isize) = (60, 1 << 20);
 const _: () = assert!(SHORTEST_BLOCK.0 > crate::limits::HISTORY_STAGED_ROWS);
 
@@ -28,7 +28,7 @@ pub(crate) struct Tier {
     /// Closed blocks.
     blocks: VecDeque<ClosedBlock>,
     /// The size of the closed blocks, in bytes.
-    packed: usize,
+    closed_bytes: usize,
     /// The number of the oldest closed block.
     pub(crate) first_block: u32,
     /// Times of the open block's rows.
@@ -86,7 +86,7 @@ impl ClosedBlock {
 /// The position of a row.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RowPosition {
-    /// How many rows of its tier came before it.
+    /// The number of earlier rows in the tier.
     pub(crate) number: u64,
     pub(crate) block: u32,
     pub(crate) index: u16,
@@ -206,9 +206,9 @@ impl Tier {
         let number = self.open_block();
         let start = self.rows - self.open.len() as u64;
         self.open_bytes = 0;
-        self.packed += size_of::<ClosedBlock>() + ALLOCATION;
+        self.closed_bytes += size_of::<ClosedBlock>() + ALLOCATION;
         self.blocks.push_back(ClosedBlock::new(start, &std::mem::take(&mut self.open)));
-        self.packed += self.blocks.back().map_or(0, |closed| closed.times.len());
+        self.closed_bytes += self.blocks.back().map_or(0, |closed| closed.times.len());
         number
     }
 
@@ -219,7 +219,7 @@ impl Tier {
 
     pub(crate) fn drop_oldest(&mut self) {
         if let Some(closed) = self.blocks.pop_front() {
-            self.packed -= size_of::<ClosedBlock>() + ALLOCATION + closed.times.len();
+            self.closed_bytes -= size_of::<ClosedBlock>() + ALLOCATION + closed.times.len();
             self.first_block += 1;
         }
     }
@@ -227,7 +227,7 @@ impl Tier {
     pub(crate) fn clear(&mut self) {
         self.first_block = self.open_block() + 1;
         self.blocks.clear();
-        (self.packed, self.open_bytes) = (0, 0);
+        (self.closed_bytes, self.open_bytes) = (0, 0);
         self.open = Vec::new();
         self.staged.clear();
         self.slowest.drop_while(|_, _| true);
@@ -237,7 +237,7 @@ impl Tier {
     /// Returns the size in bytes of the times, the staged rows and the slowest operations.
     pub(crate) fn heap(&self) -> usize {
         let spare_bytes = (self.blocks.capacity() - self.blocks.len()) * size_of::<ClosedBlock>();
-        self.packed
+        self.closed_bytes
             + 8 * self.open.capacity()
             + spare_bytes
             + self.staged.heap()

@@ -23,9 +23,9 @@ pub(crate) struct SizeChange {
 }
 
 impl SizeChange {
-    pub(crate) fn add(&mut self, more: SizeChange) {
-        self.bytes += more.bytes;
-        self.chunks += more.chunks;
+    pub(crate) fn add(&mut self, other: SizeChange) {
+        self.bytes += other.bytes;
+        self.chunks += other.chunks;
     }
 }
 
@@ -249,8 +249,8 @@ impl Track {
         size_change
     }
 
-    /// Adds a row in which a histogram has the value `now`, and gained `gain`. `stagger` spreads
-    /// the work of many series.
+    /// Adds a row in which a histogram has the value `now`, and gained `gain`. `stagger` differs
+    /// between series, so that they compact their columns in different rows.
     pub(super) fn push_histogram(
         &mut self,
         (tier, row): (&Tier, RowPosition),
@@ -290,8 +290,8 @@ impl Track {
         })
     }
 
-    /// Sets `gain` to what a histogram gained in a row with this origin. Returns the origin, which
-    /// is new if counts fell.
+    /// Sets `gain` to what a histogram gained in a row with this origin. Returns the row's actual
+    /// origin, which is [`Origin::New`] if a count decreased.
     ///
     /// `precomputed` has the gains that the engine computed, and the histogram's index in them.
     pub(super) fn gained(
@@ -318,7 +318,8 @@ impl Track {
                         return Origin::New;
                     }
                     Some(_) if is_monotonic => {}
-                    // Only the detail was lost. That is not a reset, but a gain cannot express it.
+                    // Only the HDR buckets decreased, not the explicit ones. That is not a reset,
+                    // but a gain cannot express it.
                     Some(_) => {
                         gain.clear();
                         return Origin::Unknown;
@@ -331,7 +332,7 @@ impl Track {
         origin
     }
 
-    /// Replaces the histogram of its last row, and returns the change in bytes.
+    /// Replaces the histogram of the last row, and returns the change in bytes.
     pub(crate) fn set_last_histogram(
         &mut self,
         last_histogram: Option<Arc<HistogramSnapshot>>,
@@ -347,7 +348,7 @@ impl Track {
             + self.last_histogram.as_deref().filter(|_| self.is_coarse).map_or(0, histogram_bytes)
     }
 
-    /// The memory of all its columns.
+    /// The memory of all columns, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let chunks: usize = self.chunks.iter().map(Chunk::heap).sum();
         self.heap() + chunks + self.list_bytes()

@@ -49,7 +49,8 @@ impl PendingRows<'_> {
 }
 
 impl Series {
-    /// The column of a block in `tier`, whose index is `tier_index`. It lacks the row of a held histogram.
+    /// The column of a block in `tier`, whose index is `tier_index`. The view excludes the row of a
+    /// held histogram.
     pub(crate) fn view<'a>(
         &'a self,
         tier_index: usize,

@@ -1,5 +1,5 @@
-//! History follows a histogram of seconds across its first duration, which changes the unit of its
-//! snapshots.
+//! The history of a histogram whose unit changes from seconds to nanoseconds when it first records
+//! a duration.
 
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Sample, Settings};
@@ -58,8 +58,8 @@ fn earlier_integers_are_not_counted_twice() {
 fn stored_durations_keep_their_length_after_a_restart() {
     let folder = test_support::http::tools::folder("history-durations");
     let quarter = Duration::from_millis(250);
-    for (began, should_record) in [(1_700_000_000, true), (1_700_000_020, false)] {
-        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(began)));
+    for (start_seconds, should_record) in [(1_700_000_000, true), (1_700_000_020, false)] {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(start_seconds)));
         let engine = by_hand_with(&registry, &clock);
         let names = ["wait_seconds", "wait_ms"];
         let waits = names.map(|name| registry.histogram(name, "Wait.").unwrap());
@@ -75,9 +75,9 @@ fn stored_durations_keep_their_length_after_a_restart() {
         for (name, sum) in names.into_iter().zip([2.5, 2_500.0]) {
             let window = history.window(name, &[], Duration::from_secs(60)).unwrap();
             let all = window.histogram().unwrap();
-            assert_eq!((all.count(), all.sum_exported()), (10, sum), "{name} at {began}");
+            assert_eq!((all.count(), all.sum_exported()), (10, sum), "{name} at {start_seconds}");
             let median = all.quantile_duration(0.5).unwrap();
-            assert!(median.abs_diff(quarter) < quarter / 100, "{name} at {began}: {median:?}");
+            assert!(median.abs_diff(quarter) < quarter / 100, "{name} at {start_seconds}: {median:?}");
         }
         history.sync(PATIENCE).unwrap();
     }

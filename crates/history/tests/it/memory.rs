@@ -123,7 +123,7 @@ fn a_day_of_history_stays_within_the_size_per_series() {
             |metric| metric.counter().unwrap(),
             |series: &Counter, random| series.add((1_000.0 + 32.0 * random.normal()) as u64),
         );
-        assert!(counter <= 12 << 10, "{counter} bytes a counter");
+        assert!(counter <= 12 << 10, "{counter} bytes per counter");
         eprintln!("counter {counter}");
         let gauge = bytes_per_series_after_a_day(
             20,
@@ -133,7 +133,7 @@ fn a_day_of_history_stays_within_the_size_per_series() {
             },
         );
         eprintln!("gauge {gauge}");
-        assert!(gauge <= 12 << 10, "{gauge} bytes a noisy gauge");
+        assert!(gauge <= 12 << 10, "{gauge} bytes per noisy gauge");
         let histogram = bytes_per_series_after_a_day(
             10,
             |metric| metric.unit(Unit::Nanoseconds).histogram().unwrap(),
@@ -145,7 +145,7 @@ fn a_day_of_history_stays_within_the_size_per_series() {
         );
         // At the peak, a block awaits compression and one of the ten columns is being compressed,
         // which needs extra memory.
-        assert!(histogram <= 106 << 10, "{histogram} bytes a histogram of ten latencies in 15 s");
+        assert!(histogram <= 106 << 10, "{histogram} bytes per histogram of ten latencies in 15 s");
     });
 }
 

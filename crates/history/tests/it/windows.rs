@@ -6,6 +6,6 @@ mod expiry;
 mod latest;
 mod model;
 mod queried;
-mod rules;
+mod guarantees;
 mod sliding;
 mod starts;

@@ -152,10 +152,10 @@ fn indices(position: u32, shift: u32) -> std::ops::Range<u64> {
     if position == 0 { 0..2 } else { 1 << (position - shift)..2 << (position - shift) }
 }
 
-/// Returns the maximum number of bytes that one histogram can use in a shared pool.
+/// Returns the maximum number of bytes that one histogram can occupy in a shared pool.
 pub(crate) fn worst_case_bytes(shape: Shape) -> usize {
     if cfg!(tachometer_loom) {
-        // A model sizes its pools for the values that it records.
+        // A loom model sizes its pools for the values that it records.
         return POOL_UNIT;
     }
     let counts = |position: usize| 1usize << position.clamp(1, shape.half_bits() as usize);

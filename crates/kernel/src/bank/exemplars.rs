@@ -10,7 +10,7 @@ use crate::storage::Cells;
 // The offsets of the fields of a list entry.
 const NEXT: usize = 0;
 const VALUE: usize = 8;
-/// Two words, which are zero once the cut has taken the exemplar.
+/// The two words of the trace ID. The cut zeroes them when it takes the exemplar.
 const TRACE: usize = 16;
 const SPAN: usize = 32;
 const ENTRY_BYTES: usize = 40;

@@ -19,7 +19,7 @@ const SLOT_BITS: u32 = 20;
 /// Marks the first word of a long entry. The next two words are the value and its weight.
 const LONG: u64 = 1 << (SLOT_BITS - 1);
 
-/// Appends a short entry. Returns `false` if the value is too large for one, or if the head has
+/// Appends a short entry. Returns `false` if the value does not fit in it, or if the head has
 /// reached [`JOURNAL_END`].
 #[inline(always)]
 pub(crate) fn try_append(bank: Cells, slot: usize, value: u64) -> bool {
@@ -34,7 +34,7 @@ pub(crate) fn try_append(bank: Cells, slot: usize, value: u64) -> bool {
     true
 }
 
-/// Appends any entry. Returns `false` if the ring is full.
+/// Appends a short or a long entry. Returns `false` if the ring is full.
 pub(crate) fn append(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
     let is_short = n == 1 && value >> (u64::BITS - SLOT_BITS) == 0;
     let (short, long) = ([value << SLOT_BITS | slot as u64], [LONG | slot as u64, value, n]);

@@ -49,7 +49,8 @@ pub(crate) struct Pool<'a> {
 }
 
 impl Pool<'_> {
-    /// Allocates zeroed bytes from the open part of the pool, and returns the link to them.
+    /// Allocates zeroed bytes from the open (accessible) part of the pool, and returns the link to
+    /// them.
     pub(super) fn allocate(self, bytes: usize) -> Option<u64> {
         let (bytes, open) = (bytes.next_multiple_of(POOL_UNIT) as u64, self.arena.pool() as u64);
         let grow = |used| Some(used + bytes).filter(|end| *end <= open);

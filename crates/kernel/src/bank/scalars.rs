@@ -1,4 +1,5 @@
-//! Counter deltas, and the dirty marks that select the lines of scalars that the cut reads.
+//! Counter deltas, and dirty marks. The cut reads only the marked *lines*, which are groups of
+//! [`LINE`] adjacent scalars.
 
 use super::ReadMode;
 use crate::floats;

@@ -3,10 +3,10 @@
 
 use std::collections::VecDeque;
 
-/// An engine updates the values of its second-to-last snapshot, and other engines may have cut
-/// since then.
+/// The number of cuts whose changes are kept. An engine needs the changes since its second-to-last
+/// snapshot, and other engines may have made cuts in between.
 const REMEMBERED_CUTS: usize = 8;
-/// If more scalars change in one cut, reading all of them is as fast.
+/// The maximum number of changes tracked per cut. Beyond it, reading all scalars is just as fast.
 const MAX_CHANGES: usize = 1 << 16;
 
 /// The slots that changed in each cut, oldest first. `None` means more than [`MAX_CHANGES`].

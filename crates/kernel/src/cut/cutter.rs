@@ -164,7 +164,8 @@ impl Cutter {
                     (false, _) => {
                         torn_rounds >= MAX_ROUNDS || torn_rounds >= MIN_TORN_ROUNDS && !has_time
                     }
-                    // A group that is deferred in a later round was opened after this cut began.
+                    // After the first round, a deferred group must have been opened after this cut
+                    // began, so the cut may leave it out.
                     (true, 1..) => rounds >= MAX_ROUNDS || rounds > 1 && !has_time,
                     (true, 0) => true,
                 };
@@ -354,8 +355,8 @@ impl Cutter {
         self.journal_bytes as f64 / JOURNAL_BYTES as f64
     }
 
-    /// Returns how often a cut has discarded a thread's dense buckets, because they were too large
-    /// or too rarely used to be faster than the thread's journal.
+    /// Returns the number of times that a cut has discarded a thread's dense buckets, because they
+    /// were too large or too rarely used to be faster than the thread's journal.
     pub fn discarded_pools(&self) -> u64 {
         self.discarded_pools
     }
@@ -405,10 +406,10 @@ impl Cutter {
     }
 }
 
-/// Closes the gates of the banks of `epoch` and of earlier epochs. The cut must already have
-/// announced closing.
+/// Closes the gates of the banks of `epoch` and of earlier epochs. The epoch word must already be
+/// marked as closing.
 fn close_all_gates(epoch: u64, cut: &mut Cut) {
-    // Pairs with the fence in `Local::enter`; see claim 1.
+    // Pairs with the fence in `Local::enter`; see claim 1 in the crate documentation.
     fence(Ordering::SeqCst);
     let close = |bank: &StampedBank| {
         if !is_weak(Site::CloseGates) {

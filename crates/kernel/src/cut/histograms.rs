@@ -71,7 +71,7 @@ impl Histograms {
         self.counts_mut(slot, extremes, usize::MAX).make_mut()
     }
 
-    /// Ends a cut.
+    /// Ends a cut, so that later changes get a new version.
     pub(super) fn finish_cut(&mut self) {
         self.version += 1;
     }
@@ -145,7 +145,7 @@ impl Histograms {
     /// Reads the buckets of a pool. Draining also takes its exemplars. Returns the number of blocks
     /// and of values.
     ///
-    /// Peeking comes last in a cut, after [`Histograms::flush`].
+    /// A cut may peek only after its last call of [`Histograms::flush`].
     pub(super) fn read_pool(&mut self, pool: Pool<'_>, read_mode: ReadMode) -> (u64, u64) {
         let mut scratch = std::mem::take(&mut self.scratch);
         let read = buckets::read(pool, read_mode, &mut scratch, |block| {

@@ -115,8 +115,8 @@ impl Cutter {
         self.scalars.merge(from, to);
     }
 
-    /// The [scalars](Cutter::scalar) in `slots`, without those at the end that have never been
-    /// updated.
+    /// Returns the [scalars](Cutter::scalar) in `slots`. Trailing slots that have never been
+    /// updated may be omitted.
     pub fn scalars(&self, slots: Range<usize>) -> &[u64] {
         self.scalars.values(slots)
     }

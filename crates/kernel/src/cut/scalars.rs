@@ -153,7 +153,7 @@ impl Scalars {
         self.set_drained(to, add(to, self.drained(to), self.value(from)));
     }
 
-    /// The total of a counter or float cell, without what is still in a bank.
+    /// The total of a counter or float cell, excluding the deltas that are still in a bank.
     fn drained(&self, slot: usize) -> u64 {
         let provisional = self.provisional.iter().filter(|(other, _)| *other == slot);
         provisional.fold(self.value(slot), |total, (_, delta)| total.wrapping_sub(*delta))

@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 /// A bank is idle after this many cuts without use. A busy thread uses each of its banks in every
 /// other cut.
 const IDLE_CUTS: u64 = 2;
-/// The size of the start of a live thread's journal, which is too small to be worth releasing.
+/// A live thread keeps this many bytes at the start of its journal. Releasing so little would not
+/// pay off.
 const KEPT_JOURNAL_BYTES: usize = 16 << 10;
 
 #[derive(Debug)]

@@ -15,6 +15,7 @@ use crate::sync::{Ordering, relax};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// The number of polls before the cut starts to sleep between them.
 const SPINS: u32 = 64;
 const SHORTEST_SLEEP: Duration = Duration::from_micros(20);
 const LONGEST_SLEEP: Duration = Duration::from_millis(1);
@@ -119,8 +120,7 @@ impl Waiter {
 
     /// Waits until every thread has left `banks` and every guest has left `epoch`, or is stuck.
     ///
-    /// Calls `on_long_wait` before each further sleep once it has slept for more than
-    /// [`LONGEST_SLEEP`].
+    /// Calls `on_long_wait` before each sleep once the sleeps have grown to [`LONGEST_SLEEP`].
     pub(super) fn wait(
         &mut self,
         banks: &[StampedBank],
@@ -138,8 +138,8 @@ impl Waiter {
             if cfg!(tachometer_loom) && timeout.is_zero() {
                 break;
             }
-            // A model has no clock. It waits forever or not at all, and a wait counts as long from
-            // its third poll.
+            // A loom model has no clock. It waits forever or not at all, and a wait counts as long
+            // from its third poll.
             if sleep == LONGEST_SLEEP || cfg!(tachometer_loom) && spins == 2 {
                 on_long_wait();
             }

@@ -36,7 +36,7 @@ impl Cell for u16 {}
 impl Cell for u32 {}
 impl Cell for u64 {}
 
-/// The counts of the buckets of one octave.
+/// The bucket counts of one octave, which is a power-of-two range of values.
 #[derive(Clone, Copy, Debug)]
 pub enum Cells<'a> {
     /// 8-bit counts.

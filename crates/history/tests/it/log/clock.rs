@@ -5,7 +5,7 @@ use crate::log::fixture::{Run, START, TempDir, builder, points, seconds};
 use tachometer::History;
 use test_support::loopback::PATIENCE;
 
-const DAYS: u64 = 2 * 86_400;
+const TWO_DAYS: u64 = 2 * 86_400;
 
 /// The counter's increase over the last `span` seconds.
 fn increase_over(history: &History, span: u64) -> u64 {
@@ -19,18 +19,18 @@ fn rows_survive_a_long_gap() {
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(3_300);
     let kept = history.kept().unwrap();
-    assert_eq!(kept, (seconds(START + 4), seconds(START + 3_300)), "from the first step on");
+    assert_eq!(kept, (seconds(START + 4), seconds(START + 3_300)), "the oldest row ends the first step");
     // Both clocks advance, as when the machine is suspended.
-    run.clock.advance(seconds(DAYS));
+    run.clock.advance(seconds(TWO_DAYS));
     run.steps(100);
     history.sync(PATIENCE).unwrap();
-    assert_eq!(history.kept().unwrap(), (kept.0, kept.1 + seconds(DAYS + 100)));
-    assert_eq!(increase_over(&history, 2 * DAYS), 3_400 * 3_401 / 2);
+    assert_eq!(history.kept().unwrap(), (kept.0, kept.1 + seconds(TWO_DAYS + 100)));
+    assert_eq!(increase_over(&history, 2 * TWO_DAYS), 3_400 * 3_401 / 2);
     drop((history, run));
-    let run = Run::begin(2 * DAYS);
+    let run = Run::begin(2 * TWO_DAYS);
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     assert_eq!(history.kept().unwrap().0, kept.0);
-    assert_eq!(increase_over(&history, 3 * DAYS), 3_400 * 3_401 / 2);
+    assert_eq!(increase_over(&history, 3 * TWO_DAYS), 3_400 * 3_401 / 2);
 }
 
 #[test]
@@ -39,11 +39,11 @@ fn rows_age_by_recorded_time_only() {
     let mut run = Run::begin(0);
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(1_300);
-    run.clock.advance(seconds(DAYS));
+    run.clock.advance(seconds(TWO_DAYS));
     run.steps(5_000);
     history.sync(PATIENCE).unwrap();
     let oldest = history.kept().unwrap().0.as_secs();
-    assert!(oldest > START + DAYS, "the log keeps an hour plus a block of twenty minutes");
+    assert!(oldest > START + TWO_DAYS, "the log keeps an hour plus a block of twenty minutes");
     assert!(history.persistence().unwrap().deleted_segments > 0);
 }
 
@@ -58,7 +58,7 @@ fn rows_with_future_timestamps_are_kept_and_do_not_hide_new_rows() {
     };
     drop(run(0, 50));
     // This process's clock is ahead.
-    drop(run(DAYS, 3));
+    drop(run(TWO_DAYS, 3));
     let levels = |seconds: std::ops::RangeInclusive<u64>, first: u64| {
         seconds.map(move |second| (second, 10.0 * (second - first) as f64))
     };
@@ -76,9 +76,9 @@ fn rows_with_future_timestamps_are_kept_and_do_not_hide_new_rows() {
     assert_eq!(increase_over(&history, 10), 55);
     assert_eq!(increase_over(&history, 1_000), 50 * 51 / 2 + 6 + 210 + 55);
     drop((history, _run));
-    let (history, _run) = run(2 * DAYS, 10);
-    assert_eq!(history.kept().unwrap().1, seconds(START + 2 * DAYS + 10));
-    assert_eq!(increase_over(&history, 3 * DAYS), 50 * 51 / 2 + 6 + 210 + 55 + 55);
+    let (history, _run) = run(2 * TWO_DAYS, 10);
+    assert_eq!(history.kept().unwrap().1, seconds(START + 2 * TWO_DAYS + 10));
+    assert_eq!(increase_over(&history, 3 * TWO_DAYS), 50 * 51 / 2 + 6 + 210 + 55 + 55);
 }
 
 #[test]

@@ -84,7 +84,7 @@ fn an_undamaged_log_has_all_rows() {
 #[test]
 fn truncation_at_any_byte_keeps_the_earlier_rows() {
     let files: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
-    for (at, file_bytes) in files.iter().enumerate().filter(|file_bytes| is_finest(file_bytes.1)) {
+    for (at, file_bytes) in files.iter().enumerate().filter(|(_, bytes)| is_finest(bytes)) {
         let run = 60
             * (file_bytes != files.iter().find(|file_bytes| is_finest(file_bytes)).unwrap()) as u64;
         let ends = ends(file_bytes);
@@ -213,7 +213,7 @@ fn damage_is_reported_with_its_offset_and_torn_files_are_repaired() {
         (check(&history, "torn"), history.damage().to_vec())
     };
     let (row_seconds, damage) = open();
-    // The coarse tier has the tenth second.
+    // Ignore the later row that only the coarse tier contains.
     assert_eq!(
         row_seconds.iter().copied().filter(|at| *at <= 7).collect::<Vec<_>>(),
         [1, 2, 3, 4, 5, 6, 7]

@@ -17,13 +17,13 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     let metric = |at: usize| registry.metric("level", "Level.").label("at", at.to_string());
     let levels: Vec<Gauge> = (0..100).map(|at| metric(at).gauge().unwrap()).collect();
     let limit = MIN_HISTORY_DISK_BYTES;
-    let tiers = || {
+    let history_builder = || {
         let builder = History::builder().directory(dir.log()).disk_bytes(limit);
         builder.tier(seconds(1), seconds(200)).tier(seconds(5), seconds(100_000))
     };
-    let history = tiers().start(&engine).unwrap();
+    let history = history_builder().start(&engine).unwrap();
     let mut random = Random::new(3);
-    let disk = || segments(&dir.log()).iter().map(|segment| segment.1.len() as u64).sum::<u64>();
+    let bytes_on_disk = || segments(&dir.log()).iter().map(|segment| segment.1.len() as u64).sum::<u64>();
     for generation in 0..3_000 {
         for level in &levels {
             level.set(f64::from_bits(random.next() >> 2));
@@ -32,13 +32,13 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
         engine.refresh();
         if generation % 50 == 0 {
             flush(&history);
-            assert!(disk() <= limit, "{} bytes", disk());
+            assert!(bytes_on_disk() <= limit, "{} bytes", bytes_on_disk());
         }
     }
     flush(&history);
     let persistence = history.persistence().unwrap();
     assert!(persistence.deleted_segments > 0 && persistence.bytes <= limit, "{persistence:?}");
-    assert_eq!((persistence.bytes, persistence.segments), (disk(), segments(&dir.log()).len()));
+    assert_eq!((persistence.bytes, persistence.segments), (bytes_on_disk(), segments(&dir.log()).len()));
     let problems = engine.handle().degradations();
     assert!(
         problems.iter().any(|problem| problem.what.contains("retention on disk")),
@@ -50,14 +50,14 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     drop((history, engine));
     let registry = Registry::new();
     let engine = test_support::by_hand_with(&registry, &clock);
-    let history = tiers().start(&engine).unwrap();
+    let history = history_builder().start(&engine).unwrap();
     let (from, to) = history.kept().unwrap();
     assert!(to - from < seconds(3_000), "the oldest steps are gone");
     let after_restart = history.window("level", &[("at", "7")], seconds(60)).unwrap();
     let after_restart = after_restart.series().next().unwrap().points();
     assert!(
         after_restart.len() >= 30 && before_restart.ends_with(&after_restart),
-        "the newest are there: {after_restart:?}"
+        "the newest points are retained: {after_restart:?}"
     );
 }
 
@@ -139,7 +139,7 @@ fn the_history_survives_write_errors() {
         assert_eq!(
             window.increase().unwrap() as f64,
             before_restart.last().unwrap().1,
-            "over the gap"
+            "the increase spans the gap"
         );
     });
 }

@@ -17,8 +17,8 @@ const TIERS: [&[(u64, u64)]; 3] =
 /// The state of the series in one snapshot.
 #[derive(Clone, Debug, Default)]
 struct Row {
-    /// All values of the histogram since it started. The counter has their magnitudes, apart from
-    /// NaN.
+    /// All values of the histogram since it started. The counter is the sum of their absolute
+    /// values, excluding NaN.
     values: Vec<f64>,
     /// The number of `values` that were recorded since the previous snapshot.
     added: usize,
@@ -26,7 +26,7 @@ struct Row {
     counter: f64,
 }
 
-/// The rows by second. The series do not exist in the seconds that are missing.
+/// The rows by second. A second without a row is one in which the series do not exist.
 type Model = BTreeMap<u64, Row>;
 
 fn random_value(random: &mut Random, is_unusual: bool) -> f64 {
@@ -57,7 +57,7 @@ fn run(seed: u64, first: u64, dir: &TempDir, model: &mut Model) -> History {
         if let Some(row) = &mut row {
             row.added = 0;
         }
-        // A window's first row is only its start, so it gets no values.
+        // A window's first row is only a baseline, so record nothing in the first rows of a run.
         for _ in 0..random.below(4) * u64::from(second > first + 2 && !is_removed) {
             let (value, row) = (random_value(&mut random, is_unusual), row.get_or_insert_default());
             let amount = if value.is_nan() { 0.0 } else { value.abs() };
@@ -110,7 +110,7 @@ fn assert_near(found: f64, expected: f64, context: &str) {
     assert!(is_near || found.is_nan() && expected.is_nan(), "{context}: {found}, not {expected}");
 }
 
-/// Every stored sample is exactly that of its snapshot.
+/// Asserts that every stored sample equals the value in its snapshot.
 fn check_samples(history: &History, model: &Model, bounds: &[f64], from: u64) {
     let check = |name: &str, le: Option<f64>, expected: &dyn Fn(&Row) -> f64| {
         let le = le.map(canonical_bound).unwrap_or_default();
@@ -139,7 +139,8 @@ fn check_samples(history: &History, model: &Model, bounds: &[f64], from: u64) {
     }
 }
 
-/// Returns whether the window has values, all of which are in HDR buckets.
+/// Compares a window with the model. Returns `true` if it is not empty and all of its values are in
+/// HDR buckets.
 fn check_window(history: &History, model: &Model, bounds: &[f64], from: u64, to: u64) -> bool {
     let window = |name| history.between(name, &[], seconds(START + from), seconds(START + to));
     let (Ok(sizes), Ok(work)) = (window("size"), window("work_total")) else {
@@ -187,7 +188,8 @@ fn interpolated(values: &[f64], bounds: &[f64], q: f64) -> f64 {
     }
 }
 
-/// Checks `rate` over the 20 rows up to `to`, if the series has the first of them.
+/// Checks `rate` over the 20 rows up to `to`, if the series already existed before the first of
+/// them.
 fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
     let values = recorded(model, to - 19, to);
     if !model.contains_key(&(to - 20)) || !model.contains_key(&(to - 19)) || values.is_empty() {
@@ -209,7 +211,7 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
         let mean = values.iter().sum::<f64>() / values.len() as f64;
         assert_near(evaluate("histogram_avg(rate(size[20s]))"), mean, &context);
     }
-    // No rank is a whole number, where the result could be on either side of empty buckets.
+    // These quantiles avoid whole ranks, whose result could be on either side of empty buckets.
     for q in [0.101, 0.503, 0.997] {
         let found = evaluate(&format!("histogram_quantile({q}, sum(rate(size[20s])))"));
         if values.iter().all(|value| *value >= 0.0) {

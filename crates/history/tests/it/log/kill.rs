@@ -32,7 +32,7 @@ fn level(gauge: usize, generation: u64) -> f64 {
     (generation * 7_919 + gauge as u64 * 104_729) as f64
 }
 
-/// Appends snapshots forever, and prints the number of each flushed one.
+/// Appends snapshots forever, and prints the latest generation after each flush.
 fn append(directory: &Path, run: u64) {
     let registry = Registry::new();
     let work = registry.counter("work_total", "Work.").unwrap();

@@ -34,7 +34,7 @@ fn samples(history: &History, name: &str) -> Vec<(Labels, Vec<(u64, f64)>)> {
 }
 
 #[test]
-fn a_histogram_has_its_own_counts_after_snapshots_that_the_history_missed() {
+fn cumulative_counts_are_correct_after_snapshots_that_the_history_missed() {
     let dir = TempDir::new();
     let mut run = Run::begin(0);
     let history = builder(&dir.log()).start(&run.engine).unwrap();
@@ -123,7 +123,7 @@ impl Random {
 struct Published {
     value: u64,
     created: Duration,
-    /// The sum of its increases since the test began.
+    /// The sum of the series' increases since the test began.
     total: u64,
 }
 

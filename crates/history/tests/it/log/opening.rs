@@ -62,12 +62,12 @@ fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
     assert_eq!(new_seconds(&history), (4_001..=4_010).collect::<Vec<_>>());
     drop((history, run));
 
-    // Neither the start nor a snapshot waits for the load. The load may win that race, but not
-    // every time.
-    let mut began = 5_000;
+    // Neither the start nor a snapshot waits for the load. Loading may finish first by chance, so
+    // retry until a snapshot precedes it.
+    let mut start_second = 5_000;
     test_support::loopback::wait_until("a snapshot while the history is loading", || {
-        began += 10;
-        let mut run = Run::begin(began);
+        start_second += 10;
+        let mut run = Run::begin(start_second);
         let history = builder(&dir.log()).start(&run.engine).unwrap();
         run.step();
         history.loaded(std::time::Duration::ZERO).is_err()

@@ -71,12 +71,12 @@ fn a_record_truncated_by_a_kill_is_not_reported_as_damage() {
 #[test]
 fn a_directory_without_a_history_is_refused() {
     let dir = TempDir::new();
-    let refusal = |path: &Path| match History::builder().directory(path).open() {
+    let open_error = |path: &Path| match History::builder().directory(path).open() {
         Err(error) => error.to_string(),
         Ok(_) => panic!("{} was opened", path.display()),
     };
-    assert!(refusal(&dir.0).contains("contains no history"));
-    assert!(refusal(&dir.log()).contains("read the history in"), "{}", refusal(&dir.log()));
+    assert!(open_error(&dir.0).contains("contains no history"));
+    assert!(open_error(&dir.log()).contains("read the history in"), "{}", open_error(&dir.log()));
     assert!(!dir.log().exists());
     assert!(matches!(History::builder().open(), Err(Error::InvalidSetting { .. })));
 }

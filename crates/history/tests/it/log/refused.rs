@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use tachometer::History;
 
-fn refusal(directory: &Path) -> String {
+fn start_error(directory: &Path) -> String {
     let run = Run::begin(0);
     builder(directory).start(&run.engine).unwrap_err().to_string()
 }
@@ -16,12 +16,12 @@ fn a_directory_has_one_history() {
     let mut run = Run::begin(0);
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.step();
-    let error = refusal(&dir.log());
+    let error = start_error(&dir.log());
     let holder = format!("process {}", std::process::id());
     assert!(error.contains(&holder) && error.contains("its own directory"), "{error}");
     let clone = history.clone();
     drop(history);
-    assert!(refusal(&dir.log()).contains("keeps its history there"));
+    assert!(start_error(&dir.log()).contains("keeps its history there"));
     drop(clone);
     let other = Run::begin(10);
     let history = builder(&dir.log()).start(&other.engine).unwrap();
@@ -33,11 +33,11 @@ fn unrelated_files_are_rejected_and_left_unchanged() {
     let dir = TempDir::new();
     let file = dir.0.join("notes.txt");
     std::fs::write(&file, "mine").unwrap();
-    let error = refusal(&dir.0);
+    let error = start_error(&dir.0);
     assert!(error.contains("contains other files and no history"), "{error}");
-    let error = refusal(&file);
+    let error = start_error(&file);
     assert!(error.contains("notes.txt"), "{error}");
-    let error = refusal(&dir.0.join("no/such/folder"));
+    let error = start_error(&dir.0.join("no/such/folder"));
     assert!(error.contains("create the parent directory first"), "{error}");
     assert_eq!(std::fs::read_dir(&dir.0).unwrap().count(), 1);
     let run = Run::begin(0);
@@ -59,7 +59,7 @@ fn a_later_format_version_is_rejected_and_left_unchanged() {
     crc.update(&bytes[..12]);
     bytes[12..16].copy_from_slice(&crc.sum().to_le_bytes());
     std::fs::write(&path, &bytes).unwrap();
-    let error = refusal(&dir.log());
+    let error = start_error(&dir.log());
     assert!(error.contains("version 4") && error.contains("upgrade the program"), "{error}");
     assert_eq!(std::fs::read(&path).unwrap(), bytes);
 }
@@ -79,12 +79,12 @@ fn files_are_private_and_unreadable_ones_are_an_error() {
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o0)).unwrap();
     // Root may read everything.
     if std::fs::File::open(&path).is_err() {
-        let error = refusal(&dir.log());
+        let error = start_error(&dir.log());
         assert!(error.contains("user that this process runs as"), "{error}");
     } else {
         std::fs::remove_file(&path).unwrap();
         std::fs::create_dir(&path).unwrap();
-        let error = refusal(&dir.log());
+        let error = start_error(&dir.log());
         assert!(error.contains("cannot read the history segment"), "{error}");
     }
 }

@@ -257,7 +257,7 @@ fn many_series_are_loaded_as_they_were_recorded() {
     let history = builder().start(&engine).unwrap();
     for second in 1..=300 {
         for (level, at) in levels.iter().zip(0..) {
-            // The first ones change in every row, and the others ever more rarely.
+            // The first 130 gauges change in every row, and the others at increasing intervals.
             let period = if at < 130 { 1 } else { (at - 129) * 13 };
             level.set((second / period * (at + 7) % 1_009) as f64 / 4.0);
         }

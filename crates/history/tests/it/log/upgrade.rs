@@ -1,4 +1,4 @@
-//! A directory of format 1 continues with the kinds of series that format 2 adds.
+//! Series that were stored in format 1 continue as the metric kinds that format 2 adds.
 
 use crate::log::fixture::{START, TempDir, seconds, segments};
 use std::path::Path;
@@ -9,7 +9,7 @@ use test_support::by_hand_with;
 /// Seconds 1 to 40 of `tests/released/7362652c/programs/kinds.rs`.
 const RELEASED: &str = "../../tests/released/7362652c/data/kinds/history";
 
-/// The values of all series of a query, at a second.
+/// Evaluates a query `second` seconds after [`START`], and returns the value of each series.
 fn evaluate(history: &History, text: &str, second: u64) -> Vec<f64> {
     let time = (START + second) as i64 * 1_000;
     match Query::parse(text).unwrap().instant(history, time, &Settings::default()) {
@@ -154,7 +154,7 @@ fn the_mean_of_a_summary_is_correct_from_its_first_value() {
 }
 
 #[test]
-fn a_window_over_a_change_of_bounds_has_the_bounds_of_both() {
+fn a_window_over_a_change_of_bounds_keeps_only_the_shared_bounds() {
     let dir = TempDir::new();
     let run = |first, bounds: &[f64]| {
         let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first)));

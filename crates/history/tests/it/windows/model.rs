@@ -59,7 +59,7 @@ fn phase(restarts: u32) -> impl Strategy<Value = Phase> {
 
 /// The updates in one snapshot.
 #[derive(Debug, Default)]
-struct Recorded {
+struct SnapshotUpdates {
     time: u64,
     counts: HashMap<&'static str, u64>,
     values: HashMap<&'static str, Vec<u64>>,
@@ -82,7 +82,7 @@ struct Fixture {
     clock: ManualClock,
     settings: HistoryBuilder,
     process: Option<Process>,
-    all: Vec<Recorded>,
+    all: Vec<SnapshotUpdates>,
 }
 
 impl Process {
@@ -123,8 +123,8 @@ impl Fixture {
             Event::Wall(by) => {
                 let wall = self.clock.now().unix.as_millis() as u64;
                 let wall = Duration::from_millis(wall.saturating_add_signed(by));
-                // Beyond `CLOCK_SLEW`, the engine steps back and readers see shifted times, which
-                // this model lacks.
+                // Stay within `CLOCK_SLEW`. Beyond it, the engine's time steps back and readers see
+                // shifted times, which this model does not simulate.
                 let time = self.process().engine.snapshot().unix_time();
                 self.clock
                     .set_wall(wall.max(time.max(Duration::from_millis(START)) - CLOCK_SLEW / 2));
@@ -146,7 +146,7 @@ impl Fixture {
                 self.process().history.flush(Duration::from_secs(60)).unwrap();
             }
             let process = self.process.as_ref().unwrap();
-            let mut now = Recorded::default();
+            let mut now = SnapshotUpdates::default();
             for _ in 0..random.below(phase.records + 1) {
                 let key = KEYS[random.below(3) as usize];
                 let value = random.below(1 << 40) >> random.below(40);
@@ -184,7 +184,7 @@ impl Fixture {
         }
     }
 
-    fn between(&self, from: u64, to: u64) -> impl Iterator<Item = &Recorded> {
+    fn between(&self, from: u64, to: u64) -> impl Iterator<Item = &SnapshotUpdates> {
         self.all.iter().filter(move |row| from < row.time && row.time <= to)
     }
 
@@ -203,9 +203,9 @@ impl Fixture {
         all
     }
 
-    /// The times from which a window may count. This is its lower bound or, if the history does not
-    /// reach the window's start, any snapshot in the step that ends at that bound, because a series
-    /// that starts there counts from zero.
+    /// Returns the valid baselines of a window. A baseline is the window's lower bound or, if the
+    /// history does not reach the window's start, any snapshot in the step that ends at that bound,
+    /// because a series that starts there counts from zero.
     fn possible_starts(&self, low: u64, from: u64) -> impl Iterator<Item = u64> {
         let step = self.between(low.saturating_sub(60_001), low).map(|row| row.time - 1);
         std::iter::once(low).chain(step.filter(move |_| low > from))

@@ -93,7 +93,7 @@ pub fn check(
         };
         prop_assert_eq!(found.samples, all.len() as u64);
         prop_assert_eq!((found.first_ms, found.last_ms), (all[0].0, all[all.len() - 1].0));
-        // Windows of equal length, each of which is computed from a cached one.
+        // These windows have equal lengths, so each is computed from the cached previous window.
         let shifted = [0, 1, 2, 3, 8, 9, 4].map(|part| from + part * (to - from) / 16);
         let shifted = shifted.map(|start| series.increase(start, start + (to - from) / 2));
         for found in shifted.into_iter().flatten().chain([found]) {

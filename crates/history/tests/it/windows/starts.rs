@@ -35,8 +35,8 @@ impl Fixture {
         }
     }
 
-    /// The only value of a query now, rounded to six digits. An instant and a range query must
-    /// agree on it.
+    /// Evaluates a query at the current time, and returns its single value rounded to six decimals.
+    /// Asserts that an instant query and a range query agree.
     fn evaluate(&self, history: &History, text: &str) -> Option<f64> {
         let (query, settings) = (Query::parse(text).unwrap(), Settings::default());
         let now = self.clock.now().unix.as_millis() as i64;
@@ -53,7 +53,7 @@ impl Fixture {
 }
 
 #[test]
-fn a_new_member_counts_until_it_leaves_the_window() {
+fn a_first_increment_counts_until_it_leaves_the_window() {
     let fixture = Fixture::new();
     let errors = fixture.registry.metric("errors_total", "Errors.").family::<Counter, 1>(["kind"]);
     let (errors, history) = (errors.unwrap(), fixture.history());
