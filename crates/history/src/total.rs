@@ -193,9 +193,8 @@ impl Total {
     /// Converts the total to a histogram, whose minimum and maximum are derived from its buckets.
     pub(crate) fn histogram(&self, definition: &Definition) -> HistogramSnapshot {
         match explicit::buckets(definition) {
-            Some(buckets) => {
-                Split::new(self.populated(), buckets).histogram(definition, explicit::float(self.sum))
-            }
+            Some(buckets) => Split::new(self.populated(), buckets)
+                .histogram(definition, explicit::float(self.sum)),
             None => self.converted(definition, definition),
         }
     }

@@ -58,7 +58,8 @@ impl Lease {
         (word & ENDED == 0).then_some(word & !REVOKED)
     }
 
-    /// Begins to take the slot back. The next flip publishes the revocation.
+    /// Revokes the lease, as the first step of reclaiming the slot. The next flip publishes the
+    /// revocation.
     pub fn revoke(&self) {
         if !is_weak(Site::Lease) {
             self.0.fetch_or(REVOKED, Ordering::Relaxed);

@@ -52,11 +52,11 @@
 //! flipped. If the epoch is unchanged, the group lies in one epoch from its start to its end, and
 //! claim 3 applies. Otherwise the cut flips again. A staged group is a single update at its close.
 //!
-//! The flips end because a group that opens during a cut is staged, and so cannot be torn by the
-//! next flip. There are three exceptions: the group of a guest, a group that exceeds the capacity
-//! of `staging`, and an addition to a gauge that another thread saves at the moment of the flip. If
-//! flips keep tearing groups, the cut is incomplete. The flips that only look for a gap do not
-//! count towards the limit on torn flips.
+//! The cut stops flipping eventually, because a group that opens during a cut is staged, and so
+//! cannot be torn by the next flip. There are three exceptions: the group of a guest, a group that
+//! exceeds the capacity of `staging`, and an addition to a gauge that another thread saves at the
+//! moment of the flip. If flips keep tearing groups, the cut is incomplete. Flips that only look
+//! for a gap between groups (claim 6) do not count towards the limit on torn flips.
 //!
 //! *Claim 6: if no group was [deferred](cut::Cut::deferred), a cut that contains an update also
 //! contains every group that sent a message which led to that update.* No group was open across the

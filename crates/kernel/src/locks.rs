@@ -58,7 +58,7 @@ pub fn setup() -> Held<'static, Slots> {
     SETUP.lock()
 }
 
-/// Makes a cut, and returns the slots that it has freed to [`setup`].
+/// Makes a cut, and recycles the slots that it frees.
 pub fn cut(cutter: &mut Cutter, timeout: Duration) -> Cut {
     let cut = cutter.cut(timeout);
     // Recycle in small batches, so that a registration does not have to wait for all of them.
@@ -70,7 +70,7 @@ pub fn cut(cutter: &mut Cutter, timeout: Duration) -> Cut {
 }
 
 /// Frees retired slots now, for a registration that found no free slot. Returns `false` if none
-/// were retired.
+/// were retired or the cut was incomplete.
 pub fn reclaim(timeout: Duration) -> bool {
     let mut cutter = cutter();
     cutter.has_retired() && cut(&mut cutter, timeout).is_complete()
@@ -82,7 +82,7 @@ pub fn reclaim(timeout: Duration) -> bool {
 /// Does nothing if the calling thread holds one of these locks.
 pub fn reclaim_if_due() {
     const MAX_RETIRED: usize = 1 << 10;
-    // Short, because the caller may have a group open. The next call frees what this one could not.
+    // Short, because the caller may have a group open. The next call frees whatever remains.
     const TIMEOUT: Duration = Duration::from_millis(1);
     let Some(_busy) = Busy::begin() else { return };
     let retired = RETIRED.lock();
@@ -134,11 +134,11 @@ extern "C" fn prepare() {
 
 extern "C" fn release() {
     if PREPARE_DEPTH.replace(PREPARE_DEPTH.get() - 1) == 1 {
-        outer_locks().for_each(|lock| lock.let_go());
-        RETIRED.let_go();
-        SETUP.let_go();
-        CUTTER.let_go();
-        EXTERNAL.let_go();
+        outer_locks().for_each(|lock| lock.unlock());
+        RETIRED.unlock();
+        SETUP.unlock();
+        CUTTER.unlock();
+        EXTERNAL.unlock();
     }
 }
 

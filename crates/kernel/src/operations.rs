@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Each slot is one word. [`Table::begin`] claims a free slot by swapping its start time in, and
-//! the [`Ticket`] that it returns is the only right to free that slot again. An operation that
+//! the [`Ticket`] that it returns is required to free that slot again. An operation that
 //! finds no free slot is only counted.
 //!
 //! # Correctness
@@ -24,9 +24,9 @@
 //! - An operation that begins or ends during a reading may or may not be counted. Each start time
 //!   that is read belongs to an operation that was open at some moment of the reading.
 //!
-//! A slot publishes nothing but its own value, so every access is relaxed. `begin` makes at most
-//! one attempt per slot and one more, so it is wait-free. The models are in
-//! `loom-tests/tests/models/operations.rs`.
+//! A slot publishes nothing but its own value, so every access is relaxed. `begin` makes one
+//! attempt on its preferred slot and then at most one per slot, so it is wait-free. The models are
+//! in `loom-tests/tests/models/operations.rs`.
 
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{AtomicU64, AtomicUsize, Ordering};
@@ -41,7 +41,7 @@ pub struct Table {
     untimed: AtomicUsize,
 }
 
-/// The right to end one operation. It holds the operation's slot, or an out-of-range index if no
+/// The token that ends one operation. It holds the operation's slot, or an out-of-range index if no
 /// slot was assigned.
 #[derive(Debug)]
 pub struct Ticket(usize);

@@ -6,9 +6,9 @@
 
 use std::sync::Arc;
 
-/// A number of histograms whose memory fits in the CPU's cache.
+/// The number of histograms to prefetch at once. Their memory fits in the CPU's cache.
 pub const BATCH: usize = 16;
-/// The CPU prefetches the rest of a longer range by itself.
+/// The maximum number of bytes prefetched from one range. The CPU prefetches the rest by itself.
 const MAX_BYTES: usize = 1 << 10;
 const LINE_BYTES: usize = 64;
 

@@ -22,7 +22,8 @@ pub(crate) static RETIRED: ForkLock<Retired> = ForkLock::new(Retired::new());
 #[cfg(tachometer_loom)]
 pub(crate) static RETIRED: PerModel = PerModel;
 
-/// A list for each model. Loom does not see its lock, so a model retires on the thread that cuts.
+/// A separate list for each loom model. Loom does not see the list's lock, so a model must retire
+/// only on the thread that cuts.
 #[cfg(tachometer_loom)]
 pub(crate) struct PerModel;
 

@@ -42,8 +42,9 @@ pub(crate) struct Shard {
     pub(crate) staging: Staging,
 }
 
-// SAFETY: `staging` is used by the owner, and by the cut as far as the state of the loan allows.
-// Both ownership and the loan pass with release and acquire. The rest is immutable or atomic.
+// SAFETY: `staging` is used by the owner, and by the cut only while the state of the large log's
+// loan allows it. Both ownership and the loan pass with release and acquire. The rest is immutable
+// or atomic.
 unsafe impl Sync for Shard {}
 
 impl Shard {

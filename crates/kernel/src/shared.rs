@@ -32,7 +32,7 @@ use crate::sync::weaken::{Site, is_weak, order};
 use crate::sync::{AtomicU64, Ordering, fence};
 use crate::update::GaugeChange;
 
-/// Something that the core counts for the whole process.
+/// A process-wide count of exceptional events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statistic {
     /// Updates that went to a shared bank.
@@ -49,7 +49,7 @@ pub enum Statistic {
 /// bits is saved as `UNSAVED + 1`: another NaN, or the next integer.
 const UNSAVED: u64 = 0x7FF8_7461_6368_6F6D;
 
-/// The number of version counters, which lines share.
+/// The number of version counters. Several lines of scalars can share one.
 const VERSIONS: usize = 4_096;
 
 fn encode(bits: u64) -> u64 {
@@ -143,7 +143,7 @@ impl Shared {
         if slot < self.arena.scalars() { self.gauges.load(8 * slot) } else { 0 }
     }
 
-    /// The total of an open counter without what is still in banks, for
+    /// The total of an open counter, excluding the deltas that are still in banks. Read by
     /// [`latest`](crate::cut::latest).
     #[inline]
     pub(crate) fn total(&self, slot: usize) -> &AtomicU64 {

@@ -99,7 +99,7 @@ pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
     let share_of = |limit: usize| (limit / 8).clamp(8 * SMALL_BYTES, SHARED_ARENA_BYTES);
     let largest = address_space_limit().map_or(SHARED_ARENA_BYTES, share_of);
     let largest_shard = arena_bytes();
-    // The storage has more than twice the arrays of a shard.
+    // The shared storage has more than twice as many arrays as a shard.
     let capacity = move |bytes: usize| capacity(largest_shard.min(bytes / 2));
     let sizes = std::iter::successors(Some(largest), |bytes| Some(bytes / 4));
     let plans = sizes.map(move |bytes| Plan::within(bytes, capacity(bytes), Shared::COLUMNS));

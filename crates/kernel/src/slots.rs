@@ -125,9 +125,9 @@ impl Slots {
         self.allot(Class::Scalar, len).inspect(|range| floats::set(range.slot, true))
     }
 
-    /// Allocates `len` neighbouring counters for a caller that can do without them. The last
-    /// quarter of the slots is reserved for other callers. With `has_float`, the first is a *float
-    /// cell*: it holds the bits of an `f64`, and takes float additions only.
+    /// Allocates `len` neighbouring counters for a caller that has a fallback if the allocation
+    /// fails. The last quarter of the slots is reserved for other callers. With `has_float`, the
+    /// first is a *float cell*: it holds the bits of an `f64`, and takes float additions only.
     ///
     /// The calling thread is not [prepared](Slots::prepare_for).
     pub fn allot_sums(&mut self, len: usize, has_float: bool) -> Option<Range> {

@@ -118,8 +118,8 @@ impl Staging {
         self.loan.store(KEPT_CUTS, Ordering::Release);
     }
 
-    /// Counts a cut, and frees the large log if it has been idle for long enough. Only the cut
-    /// calls this.
+    /// Advances the idle countdown by one cut, and frees the large log if it has been idle for long
+    /// enough. Only the cut calls this.
     pub(crate) fn trim(&self) {
         // The portable back end cannot free the log, so the shard keeps it.
         if cfg!(tachometer_portable) {

@@ -1,5 +1,5 @@
-//! A hash table that updates read without a lock, an allocation or a store. It finds the series of
-//! a family by their labels.
+//! A hash table that a recording thread can read without a lock, an allocation or a store. It finds
+//! the series of a family by their labels.
 //!
 //! It uses open addressing and is at most a quarter full, because each further probe costs a
 //! mispredicted branch and a cache line.
@@ -56,7 +56,7 @@ impl<V> Table<V> {
         unsafe { self.array.load(Ordering::Acquire).as_ref() }.map_or(&[], |array| array)
     }
 
-    /// The entries. The caller holds the mutex.
+    /// Returns the entries. The caller must hold the mutex.
     fn entries(&self) -> impl Iterator<Item = *mut V> {
         let all = self.array().iter().map(|element| element.load(Ordering::Relaxed));
         all.filter(|entry| entry.addr() > tombstone::<V>().addr())

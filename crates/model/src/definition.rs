@@ -107,8 +107,8 @@ pub fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
     }
 }
 
-/// Returns the definition of a float histogram with the default precision. Its unit is that of its
-/// HDR buckets.
+/// Returns the definition of a float histogram with the default precision. The unit is
+/// [`detail_unit`].
 pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition {
     let (unit, buckets) = (detail_unit(name, bounds), Buckets::computed(bounds));
     Definition { buckets, ..Definition::new(name, help, Kind::FloatHistogram, unit) }
@@ -124,8 +124,8 @@ pub fn is_summary(definition: &Definition) -> bool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Unit {
-    /// No unit, or one given only by the name; exported as recorded.
-    /// Durations are converted to the unit of time that the name ends in.
+    /// No unit, or one given only by the name; values are exported unchanged. A recorded `Duration`
+    /// is first converted to the unit that the name ends in, such as `_milliseconds`.
     None,
     /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`. A histogram's
     /// name may also omit the unit.
@@ -349,7 +349,8 @@ impl fmt::Display for Definition {
 }
 
 impl Definition {
-    /// Whether this is a histogram of nanoseconds whose name implies no unit other than seconds.
+    /// Whether the name may omit `_seconds`. A nanosecond histogram may, unless its name ends in
+    /// another unit.
     fn may_omit_unit_suffix(&self) -> bool {
         let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
         let suffix = stem.rsplit('_').next().unwrap_or_default();
@@ -376,7 +377,8 @@ pub trait DefinitionExt {
     /// Returns the sample names that the metric exports, which no other metric may use.
     fn claims(&self) -> impl Iterator<Item = String> + '_;
 
-    /// Converts an exported value to a snapshot's bits. Integer counters use their recorded unit.
+    /// Converts an exported value to the `u64` that a snapshot stores: the count in the recorded
+    /// unit for an integer counter, and otherwise the bits of the `f64`.
     fn bits_of(&self, exported: f64) -> u64;
 }
 
@@ -475,7 +477,7 @@ pub(crate) fn to_recorded_unit(bound: f64, unit: Unit) -> u64 {
 
 const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
 
-/// Checks the bounds of the float histogram `name`, which may be negative.
+/// Checks the bounds of the float histogram `name`. Negative bounds are allowed.
 pub fn check_float_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
     Buckets::check_float_bounds(bounds, name, MAX_BUCKETS)
 }

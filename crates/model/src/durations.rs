@@ -27,15 +27,15 @@ const TIME_UNITS: [(&[&str], u128); 6] = [
     (&["days"], 86_400 * NANOS_PER_SECOND),
 ];
 
-/// How a duration is converted for a histogram, and which slot stores it. It is one byte, so that
-/// it fits in the tag of a handle's route.
+/// How a duration is converted for a histogram, and which slot stores it. The scale is one byte, so
+/// that it fits in the tag of a handle's route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DurationScale(pub u8);
 
 impl DurationScale {
     /// Durations are stored as nanoseconds, with all other values.
     pub const NANOSECONDS: DurationScale = DurationScale(0);
-    /// The unit is not a unit of time.
+    /// The histogram's unit is bytes or a ratio, so recording a duration logs a warning.
     const MISMATCH: DurationScale = DurationScale(Self::UNIT_MASK);
     /// The bits that hold an index in [`TIME_UNITS`].
     const UNIT_MASK: u8 = 0b111;

@@ -90,8 +90,8 @@ impl Labels {
         self.iter().cloned().collect()
     }
 
-    /// Returns the labels as a slice. If this requires a copy, it is made in `buffer`, reusing its
-    /// allocations.
+    /// Returns the labels as a slice. A union is first copied into `buffer`, whose allocations are
+    /// reused.
     pub fn in_buffer<'a>(&'a self, buffer: &'a mut Vec<Pair>) -> &'a [Pair] {
         if let Node::List(all) = &*self.0 {
             return all;

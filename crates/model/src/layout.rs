@@ -35,14 +35,14 @@ pub enum ValueSource {
     Pair(usize),
     /// A float histogram.
     Buckets {
-        /// The first of its slots.
+        /// The histogram's first slot.
         slot: usize,
         /// The slot of the HDR histogram that refines its buckets.
         detail: u32,
     },
     /// A gauge whose slot holds an integer.
     Integer {
-        /// Its slot.
+        /// The gauge's slot.
         slot: usize,
         /// Whether the bits are an `i64` rather than a `u64`.
         is_signed: bool,
@@ -222,7 +222,7 @@ pub struct SeriesLayout {
     pub registration_id: u64,
     /// [`SeriesLayout::created`] in nanoseconds. All engine clocks count 64-bit nanoseconds.
     pub created_ns: u64,
-    /// Index among the snapshot's scalars, or among its histograms.
+    /// The index of the series' value among the snapshot's scalars, or among its histograms.
     pub value: usize,
 }
 

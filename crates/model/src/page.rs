@@ -43,7 +43,8 @@ pub enum Role {
 pub struct ExternalSeries {
     /// The page that holds the value.
     pub page: Arc<Page>,
-    /// Replaces `page` if the series has ended while that page is still being updated.
+    /// A frozen copy of `page`, which takes its place if the series ends while `page` is still
+    /// being updated.
     pub last_page: OnceBox<Page>,
     /// The scalar bits or the histogram version that the latest snapshot read, or [`UNREAD`].
     pub read: AtomicU64,
@@ -71,7 +72,7 @@ pub struct Page {
     is_scraped: bool,
 }
 
-/// The contents of a page. Neither list may be shorter than in the contents that it replaces.
+/// The contents of a page. An update must not shorten either list.
 #[derive(Clone, Debug, Default)]
 pub struct Values {
     /// The values of counters and gauges, in the exported unit.
@@ -83,7 +84,7 @@ pub struct Values {
 /// The last value of a counter or histogram before its series was interrupted, for example by a
 /// failed scrape.
 ///
-/// The series that resumes it includes this value, so a reader that has already counted the value
+/// The resumed series includes this value, so a reader that has already counted the value
 /// must subtract it.
 #[derive(Clone, Debug)]
 pub enum Baseline {
@@ -163,8 +164,8 @@ impl ExternalSeries {
         self.read.load(Ordering::Relaxed) != UNREAD
     }
 
-    /// If no snapshot has read the current value, preserves it against later changes to the page
-    /// and returns `true`.
+    /// If no snapshot has read the current value, freezes that value so that later updates of the
+    /// page do not affect it, and returns `true`.
     pub fn freeze_if_unread(&self) -> bool {
         let values = self.page.values();
         let is_unread = self.read.load(Ordering::Relaxed) != self.fingerprint_in(&values);

@@ -166,7 +166,8 @@ struct BundleWatch {
 struct BundleReloader {
     registry: Registry,
     rules: Arc<RuleManager>,
-    /// Locked during a reload, so that the last reload has the latest bundles.
+    /// Locked during a reload, so that concurrent reloads cannot overwrite newer rules with older
+    /// ones.
     mode: Mutex<Mode>,
 }
 
@@ -223,8 +224,8 @@ impl BundleReloader {
 }
 
 impl BundleWatch {
-    /// Reloads the rules if the bundles have changed. With `in_background`, a new thread does so,
-    /// and the caller does not wait for an evaluation in progress.
+    /// Reloads the rules if the bundles have changed. With `in_background`, the reload runs on a
+    /// new thread, so that the caller does not wait for an evaluation in progress.
     fn reload_if_changed(&self, in_background: bool) {
         let mut last = self.last_registrations.lock();
         let current = registrations(&self.reloader.registry);

@@ -96,8 +96,8 @@ impl MonitorBuilder {
     /// Sets the listener's address, such as `0.0.0.0:9464` or `unix:/run/node.sock`. The default is
     /// `127.0.0.1:9464`.
     ///
-    /// An address in the configuration file or the environment takes precedence over this one. This
-    /// one takes precedence over the address in [`config`](Self::config).
+    /// An address in the configuration file or the environment overrides `address`, which in turn
+    /// overrides the address in [`config`](Self::config).
     pub fn listen(mut self, address: impl ToString) -> Self {
         self.address = Some(address.to_string());
         self
@@ -191,8 +191,8 @@ impl MonitorBuilder {
     ///
     /// # Errors
     /// Returns an error if the configuration is invalid or needs a Cargo feature that is disabled,
-    /// if a section comes too late to take effect, if the registry already has a running engine, or
-    /// if a component cannot start, for example because the address is in use.
+    /// if a process-wide section is applied too late to take effect, if the registry already has a
+    /// running engine, or if a component cannot start, for example because the address is in use.
     pub fn start(self) -> Result<Monitor, StartError> {
         let mut monitor = self.start_without_listener()?;
         monitor.listen(|listener| listener)?;
@@ -308,8 +308,8 @@ fn check_features(config: &Config) -> Result<(), StartError> {
     Err(in_section(section)(Error::InvalidSetting { setting: feature, reason }))
 }
 
-/// Applies the sections that outlive the monitor. Defaults are skipped, because they would undo
-/// the application's own settings.
+/// Applies the process-wide sections, which outlive the monitor. Sections with default values are
+/// skipped, because they would undo the application's own settings.
 fn apply_to_process(
     config: &Config,
     shared: &SharedConfig,

@@ -22,8 +22,8 @@ impl BundleRules {
 
     /// Returns the rules of the bundles in `registry`.
     ///
-    /// The series of an unregistered bundle are absent on purpose, so its alerts on their absence
-    /// are left out.
+    /// The series of an unregistered bundle are absent on purpose, so the bundle's alerts for
+    /// absent data are omitted.
     pub(crate) fn files(&mut self, registry: &Registry) -> Vec<RuleFile> {
         let bundles = registry.bundles();
         let files = bundles.iter().filter_map(|bundle| {

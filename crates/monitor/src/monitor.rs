@@ -19,8 +19,8 @@ use tachometer_serve::{Listener, ListenerBuilder};
 use tachometer_support::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_support::worker::{Mailbox, Worker};
 
-/// A monitor that is dropped within this time of its start was probably not meant to stop, if the
-/// process is still running this long afterwards.
+/// A drop within this time of the start is probably a mistake. It is reported after the same delay,
+/// if the process is still running.
 const EARLY_DROP: Duration = Duration::from_secs(1);
 
 /// An engine with its history, rules, notifications, health, listener, sources and push targets.
@@ -44,7 +44,7 @@ pub struct Monitor {
     pub(crate) clock: Option<ManualClock>,
     /// When [`MonitorBuilder::start`] succeeded, unless the clock is manual.
     pub(crate) started: Option<Instant>,
-    /// The result of [`Monitor::stop`].
+    /// The result of the first call of [`Monitor::stop`].
     pub(crate) flushed: OnceLock<bool>,
 }
 

@@ -60,7 +60,8 @@ struct Fingerprints {
 }
 
 impl FileWatch {
-    /// Starts watching. `loaded` must have been taken before `rules` read the files.
+    /// Starts watching. The fingerprint `loaded` must have been computed before `rules` read the
+    /// files.
     pub(crate) fn start(
         config: &RulesConfig,
         loaded: Fingerprint,

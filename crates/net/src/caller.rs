@@ -1,6 +1,6 @@
 //! A thread that repeatedly calls application code, such as a source's poll or a health check.
 //!
-//! That code may be slow or never return. With its own thread it blocks no other call, and the
+//! That code may be slow or never return. On a dedicated thread, it blocks no other call, and the
 //! owner detaches the thread instead of waiting for it.
 
 use std::time::{Duration, Instant};

@@ -22,8 +22,8 @@ fn hostname() -> String {
     std::env::var("COMPUTERNAME").unwrap_or_default()
 }
 
-/// Adds the `instance` label to `labels`, unless it is already in `labels` or `engine_labels`. No
-/// other label is a substitute, because several processes may share its value.
+/// Adds the `instance` label to `labels`, unless it is already in `labels` or `engine_labels`.
+/// Other labels do not make it redundant, because several processes may share their values.
 pub fn add_instance(labels: &mut Vec<(String, String)>, engine_labels: &[(String, String)]) {
     if !labels.iter().chain(engine_labels).any(|(name, _)| name == INSTANCE) {
         labels.push((INSTANCE.to_owned(), instance()));

@@ -68,7 +68,8 @@ impl<T: Clone> Reloading<T> {
         if let Some(since) = state.unsettled_since {
             let is_settled = now().duration_since(since) > TIMESTAMP_RESOLUTION;
             self.reload(&mut state);
-            // A failure, such as running out of descriptors, can end without a change to the files.
+            // Keep retrying after a failure: its cause, such as running out of descriptors, can
+            // disappear without a change to the files.
             if is_settled && !state.has_failed {
                 state.unsettled_since = None;
             }
@@ -161,7 +162,7 @@ mod tests {
     use std::fs;
     use test_support::process::stderr_of;
 
-    /// A new directory that contains the file `token`, and a value that follows that file.
+    /// A new directory that contains the file `token`, and a value that reloads from that file.
     fn token_file(name: &str) -> (PathBuf, Reloading<String>) {
         let directory = std::env::temp_dir().join(format!("reload-{name}-{}", std::process::id()));
         fs::create_dir_all(&directory).unwrap();

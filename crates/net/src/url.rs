@@ -20,7 +20,7 @@ pub struct Authority {
 /// An `http://` or `https://` URL.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Url {
-    /// Whether it is `https://`.
+    /// Whether the scheme is `https://`.
     pub encrypted: bool,
     /// The host and port.
     pub authority: Authority,

@@ -121,9 +121,9 @@ impl NotifierBuilder {
     /// that name. An empty value omits a label that would be added by default.
     ///
     /// By default, alerts get the engine's [labels](tachometer_engine::EngineBuilder::label) and an
-    /// `instance` label with the hostname and process ID. Without it, Alertmanager would merge the
-    /// alerts of different processes, and one process could resolve the alert of another. Omit
-    /// `instance` only if that is intended, as for two monitors of the same targets.
+    /// `instance` label with the hostname and process ID. Without `instance`, Alertmanager would
+    /// merge the alerts of different processes, and one process could resolve the alert of another.
+    /// Omit `instance` only if that is intended, as for two monitors of the same targets.
     pub fn external_label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         let name = name.into();
         self.labels.retain(|label| label.0 != name);

@@ -49,7 +49,8 @@ impl Callback {
         }
     }
 
-    /// Reports blocked calls to `engine`, unless its clock is manual and so cannot time them.
+    /// Reports blocked calls to `engine`, unless the engine's clock is manual and so cannot measure
+    /// how long a call takes.
     pub(super) fn with_watchdog(mut self, name: &str, engine: &EngineHandle) -> Callback {
         self.watchdog = (!engine.is_manual()).then(|| {
             let recovery = format!("handler {name:?}: the callback is no longer blocked");

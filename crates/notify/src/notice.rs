@@ -8,8 +8,9 @@ use tachometer_rules::{Alert, AlertState};
 
 /// A state change of one alert, as passed to handlers.
 ///
-/// If an alert starts firing while silenced, it is reported when the silence ends, with that time.
-/// If an alert is firing when its rule is removed, it is reported as inactive.
+/// If an alert starts firing while silenced, it is reported when the silence ends, and `time_ms` is
+/// the end of the silence. If an alert is firing when its rule is removed, it is reported as
+/// inactive.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Notice {

@@ -73,8 +73,9 @@ impl Notification {
         }
     }
 
-    /// Returns the alerts that only this notification reports, and whether each is firing. Alerts
-    /// for Alertmanager are excluded, because they are resent periodically.
+    /// Returns the alerts that would never be reported if this notification were dropped, and
+    /// whether each is firing. Alerts for Alertmanager are excluded, because they are resent
+    /// periodically.
     fn one_shot_alerts(&self) -> Vec<(&Labels, bool)> {
         match self {
             Notification::Alert(_) => Vec::new(),
@@ -202,7 +203,8 @@ impl Queue {
         self.state.wake();
     }
 
-    /// Takes the firing alerts whose notifications were dropped, once the queue has drained.
+    /// Takes the firing alerts whose notifications were dropped. Returns none until the queue is
+    /// empty.
     pub(super) fn take_missed(&self) -> HashSet<Labels> {
         let mut state = self.state.lock();
         if state.entries.is_empty() { std::mem::take(&mut state.missed) } else { HashSet::new() }

@@ -24,7 +24,8 @@ pub(super) struct Subscriptions {
     pub(super) groups: bool,
     /// Whether any handler needs pending alerts.
     pub(super) pending: bool,
-    /// The external labels that apply unless the rules' settings have others of the same name.
+    /// The default external labels. A label of the same name in the rules' settings takes
+    /// precedence.
     pub(super) labels: Labels,
 }
 
@@ -141,9 +142,9 @@ impl Tracker {
         due
     }
 
-    /// Removes the alerts that are absent from this evaluation. An absent alert that was reported
-    /// as firing has lost its rule. It is reported as inactive rather than resolved, because its
-    /// condition may still hold.
+    /// Removes the alerts that are absent from this evaluation. If an absent alert was reported as
+    /// firing, its rule must have been removed. The alert is then reported as inactive rather than
+    /// resolved, because its condition may still hold.
     fn remove_absent(&mut self, now_ms: i64, rules: &Rules, due: &mut DueNotifications) {
         self.alerts.retain(|rule_id, alerts| {
             alerts.retain(|_, tracked| {

@@ -32,8 +32,8 @@ pub(super) enum Outcome {
         message: String,
         retry_after: Option<Duration>,
     },
-    /// A permanent failure. With `split`, the entries of a batch are retried one at a time, because
-    /// the others may be valid even if one is not.
+    /// A permanent failure. With `split`, the entries of a batch are retried one at a time, so that
+    /// one invalid entry does not cause the whole batch to be dropped.
     Refused {
         message: String,
         split: bool,

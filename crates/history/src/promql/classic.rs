@@ -190,7 +190,8 @@ impl Histogram {
         self.histogram.each((from_ms, to_ms), add, |time, cumulative| {
             // A query that exceeds its memory limit fails later, when it accounts for its result.
             if is_within_limit {
-                is_within_limit = charge(size_of::<Row>() + size_of_val(&*cumulative.counts)).is_ok();
+                is_within_limit =
+                    charge(size_of::<Row>() + size_of_val(&*cumulative.counts)).is_ok();
                 rows.push(Row { time, cumulative: Some(cumulative.clone()) });
             }
         });

@@ -39,7 +39,8 @@ impl Rows {
             });
         let zero = previous.map(|time| time + 1).or(self.start)?.min(first - 1);
         // Rows that are a millisecond apart leave no time between a series' end and its restart.
-        let is_after_previous_sample = stretch.before.as_ref().is_none_or(|before| before.time < zero);
+        let is_after_previous_sample =
+            stretch.before.as_ref().is_none_or(|before| before.time < zero);
         (is_after_previous_sample && zero > self.after).then_some(zero)
     }
 }

@@ -258,7 +258,8 @@ impl Store {
 
     /// Adds up to `max_count` held histograms to their columns.
     pub(super) fn add_held(&mut self, tier: usize, max_count: usize) {
-        for ids in Vec::from_iter(self.tiers[tier].staged.held_ids().take(max_count)).chunks(BATCH) {
+        for ids in Vec::from_iter(self.tiers[tier].staged.held_ids().take(max_count)).chunks(BATCH)
+        {
             self.prefetch(tier, ids.iter().copied(), true);
             for &id in ids {
                 self.catch_up(tier, id);

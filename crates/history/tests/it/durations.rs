@@ -59,7 +59,8 @@ fn stored_durations_keep_their_length_after_a_restart() {
     let folder = test_support::http::tools::folder("history-durations");
     let quarter = Duration::from_millis(250);
     for (start_seconds, should_record) in [(1_700_000_000, true), (1_700_000_020, false)] {
-        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(start_seconds)));
+        let (registry, clock) =
+            (Registry::new(), ManualClock::at(Duration::from_secs(start_seconds)));
         let engine = by_hand_with(&registry, &clock);
         let names = ["wait_seconds", "wait_ms"];
         let waits = names.map(|name| registry.histogram(name, "Wait.").unwrap());
@@ -77,7 +78,10 @@ fn stored_durations_keep_their_length_after_a_restart() {
             let all = window.histogram().unwrap();
             assert_eq!((all.count(), all.sum_exported()), (10, sum), "{name} at {start_seconds}");
             let median = all.quantile_duration(0.5).unwrap();
-            assert!(median.abs_diff(quarter) < quarter / 100, "{name} at {start_seconds}: {median:?}");
+            assert!(
+                median.abs_diff(quarter) < quarter / 100,
+                "{name} at {start_seconds}: {median:?}"
+            );
         }
         history.sync(PATIENCE).unwrap();
     }

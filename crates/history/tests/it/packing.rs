@@ -100,7 +100,10 @@ fn regular_numbers_compress_well() {
     let all = |number: &dyn Fn(u64) -> u64| (0..240).map(number).collect::<Vec<_>>();
     assert!(round_trip_numbers(&all(&|at| 7 + 15_000 * at), false) < 12);
     let page_multiples = all(&|at| ((at * at % 16 * 4096) as f64).to_bits());
-    assert!(round_trip_numbers(&page_multiples, true) <= 240 / 2 + 12, "16 distinct values take 4 bits each");
+    assert!(
+        round_trip_numbers(&page_multiples, true) <= 240 / 2 + 12,
+        "16 distinct values take 4 bits each"
+    );
     let steps = |at: u64| (0..=at).map(|at| at * at % 31).sum::<u64>() + 1_000_000 - 15 * at;
     let walk = all(&|at| ((steps(at) * 4096) as f64).to_bits());
     assert!(round_trip_numbers(&walk, true) <= 240 * 6 / 8 + 16, "steps of a few pages");

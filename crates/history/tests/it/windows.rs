@@ -3,9 +3,9 @@
 
 mod classic;
 mod expiry;
+mod guarantees;
 mod latest;
 mod model;
 mod queried;
-mod guarantees;
 mod sliding;
 mod starts;

@@ -58,7 +58,7 @@ pub struct Octave<'a> {
     pub count: u64,
     /// The sum of the values.
     pub sum: u128,
-    /// The counts of all its buckets.
+    /// The counts of all buckets in the octave.
     pub cells: Cells<'a>,
 }
 
@@ -104,7 +104,8 @@ impl Counts {
         self.entries.capacity() * size_of::<Entry>() + self.cells.heap()
     }
 
-    /// What [`Counts::heap`] would be with 64 bits for every bucket.
+    /// Returns the size in bytes that [`Counts::heap`] would report if every bucket were 64 bits
+    /// wide.
     pub fn widest_heap(&self) -> usize {
         self.entries.capacity() * size_of::<Entry>() + self.cells.len() * size_of::<u64>()
     }
@@ -201,7 +202,8 @@ impl Counts {
         self.entries.binary_search_by_key(&octave, |entry| entry.octave.into())
     }
 
-    /// Adds counts, by bucket index, and their `sum` to an octave. At least one count is not zero.
+    /// Adds `(bucket index, count)` pairs and the `sum` of their values to an octave. At least one
+    /// count must be nonzero.
     ///
     /// The total count saturates, so the caller must follow up with [`Counts::limit`].
     #[inline]

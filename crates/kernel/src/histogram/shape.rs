@@ -43,7 +43,7 @@ impl Shape {
         self.linear_max as u64
     }
 
-    /// The number of octaves that the 64-bit range has.
+    /// The number of octaves needed to cover all `u64` values.
     #[inline]
     pub const fn octaves(self) -> usize {
         if cfg!(tachometer_loom) { 2 } else { (64 - self.half_bits) as usize }

@@ -32,6 +32,8 @@ pub struct SharedCounts {
     merged: OnceLock<Box<Counts>>,
 }
 
+/// The buckets and the log that handles share.
+///
 /// All accesses are relaxed. An entry is written once, by the handle that claimed it, and is read
 /// only through that handle and its later clones, which another thread can obtain only by
 /// synchronizing.
@@ -257,8 +259,9 @@ impl SharedCounts {
 
 /// Returns the limit of a lineage's first log, which begins with `values` and has `len` entries.
 ///
-/// The buckets exist twice during the snapshot in which their log fills up. Limits that depend on
-/// the values keep histograms with equal rates from doing that in the same snapshot.
+/// When a log fills up, its buckets are copied, which doubles their memory for one snapshot.
+/// Deriving the limit from the values keeps histograms with equal rates from all being copied in
+/// the same snapshot.
 fn first_limit(values: &[u64], len: usize) -> usize {
     let mix = |hash: u64, value: &u64| (hash ^ value).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     let hash = values.iter().fold(0, mix) >> 32;

@@ -51,7 +51,7 @@ fn cpu_time(get: GetTimes, handle: HANDLE) -> Duration {
 /// Reads a clock that cannot be adjusted. On Linux it includes the time that the machine was
 /// suspended.
 ///
-/// It can go back when the process is moved to another machine.
+/// The clock can jump backwards when the process is moved to another machine.
 pub fn uptime() -> Duration {
     #[cfg(all(any(target_os = "linux", target_os = "android"), not(miri)))]
     if let Some(time) = read(libc::CLOCK_BOOTTIME) {

@@ -50,7 +50,7 @@ mod system {
         unsafe { libc::madvise(base.as_ptr().add(start).cast(), bytes, libc::MADV_DONTNEED) };
     }
 
-    /// Spares `fork` the work of copying a range, which the child must [`reset`] before it uses it.
+    /// Spares `fork` the work of copying a range, which the child must [`reset`] before use.
     ///
     /// # Safety
     /// As for [`open`].
@@ -112,7 +112,7 @@ mod system {
     }
 }
 
-/// The same functions, with the same contracts.
+/// The Windows implementation. Its functions have the same contracts as those for Unix.
 #[cfg(windows)]
 mod system {
     use std::ops::Range;

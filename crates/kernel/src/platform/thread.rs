@@ -13,8 +13,8 @@ pub const HAS_THREADS: bool = !cfg!(any(target_family = "wasm", madsim));
 /// Starts a background thread that blocks asynchronous signals, so that they go to the
 /// application's threads.
 ///
-/// The thread inherits its mask from the caller, so there is no moment at which it could take a
-/// signal.
+/// The signals are blocked before the spawn, so the new thread inherits the mask and can never
+/// receive one.
 pub fn spawn<T: Send + 'static>(
     name: &str,
     run: impl FnOnce() -> T + Send + 'static,

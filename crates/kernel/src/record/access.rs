@@ -76,7 +76,8 @@ impl Access {
     /// Begins an update inside the thread's open group, whose state is `state`.
     fn join(active: ActiveBank, state: u64) -> Access {
         active.bank.store(STATE, UPDATING);
-        // A cut that gives up on this group still lets series expire, unless it sees this store.
+        // A cut that gives up on this group must see this store. Otherwise it would count as
+        // settled, and could expire the series that this update uses.
         barrier::light_in_any_mode();
         let gates = [SCALAR_GATE, HISTOGRAM_GATE].map(|gate| active.bank.load(gate) as usize);
         if usable_slots(active.shard) != (Extent { scalars: gates[0], histograms: gates[1] }) {
@@ -145,8 +146,8 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Writes the staged updates of `from`. `is_commit` is set if the group is closing, in which
-    /// case no later step checks whether the writes straddle a flip.
+    /// Writes the staged updates of `from`. `is_commit` must be set if the group is closing, in
+    /// which case no later step checks whether the writes straddle a flip.
     pub(super) fn write_staged(self, from: ActiveBank, is_commit: bool) {
         from.shard.staging.drain(|update| self.write(update, is_commit));
     }

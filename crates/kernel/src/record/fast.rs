@@ -83,7 +83,8 @@ pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
     true
 }
 
-/// Like [`try_observe`], and also records `whole` in the histogram `detail`, in the same update.
+/// Like [`try_observe`], but the same update also records `whole`, the value as an integer, in the
+/// HDR histogram in the slot `detail`.
 #[inline(always)]
 pub fn try_observe_in_detail(slot: u32, offset: u16, value: f64, detail: u32, whole: u64) -> bool {
     let Some((bank, detail)) = enter::<HISTOGRAM_GATE>(detail) else { return false };
@@ -134,7 +135,8 @@ fn try_record_fast(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
         || n == 1 && journal::try_append(bank, slot, value)
 }
 
-/// An `extern "C"` function cannot unwind, so a caller need not keep its group in memory.
+/// The slow path of [`record`]. It is `extern "C"` so that it cannot unwind, which lets a caller
+/// keep its group in registers.
 #[cold]
 #[inline(never)]
 extern "C" fn record_slow(slot: usize, value: u64, n: u64, state: u64) {
@@ -142,7 +144,7 @@ extern "C" fn record_slow(slot: usize, value: u64, n: u64, state: u64) {
     leave(current_bank(), state);
 }
 
-/// Makes any update in the current bank, which the thread has entered.
+/// Applies an update of any kind to the current bank, which the thread has entered.
 fn write(update: Update) {
     if let Some(active) = LOCAL.with(|local| local.active()) {
         Target { active: Some(active), epoch: active.epoch() }.write(update, false);

@@ -64,8 +64,8 @@ impl Group {
         is_open
     }
 
-    /// A signal handler joins the group and may add to the same counter, so it must not run between
-    /// a load and a store.
+    /// Adds to a counter. A signal handler joins the group and may add to the same counter, so the
+    /// handler must not run between the load and the store.
     #[inline(always)]
     fn add(&self, slot: usize, n: u64) {
         #[cfg(all(target_arch = "x86_64", not(any(tachometer_portable, tachometer_loom))))]
@@ -126,8 +126,7 @@ impl Group {
     }
 }
 
-// These functions are `extern "C"` and cannot unwind, so a caller need not keep its group in
-// memory.
+// These functions are `extern "C"` and cannot unwind, so a caller can keep its group in registers.
 
 #[cold]
 #[inline(never)]

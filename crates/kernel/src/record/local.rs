@@ -268,7 +268,7 @@ pub fn sampling_word(slot: u32) -> Option<&'static AtomicU64> {
     (slot < shard.arena.histograms()).then(|| shard.sampling.word(8 * slot))
 }
 
-/// The state of a thread, which a model prepares before it spawns the thread.
+/// The state of a thread, which a loom model prepares before it spawns the thread.
 #[cfg(tachometer_loom)]
 #[derive(Debug)]
 pub struct ThreadState(Local);

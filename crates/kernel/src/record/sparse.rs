@@ -3,8 +3,8 @@
 //!
 //! They go to the shared bank of the thread's epoch, with an atomic addition. The thread enters its
 //! own bank as for any update, and the cut drains a shared bank only after it has waited for all
-//! threads of that epoch. So the protocol's claims hold for them. A slot can take both kinds of
-//! update at once, because the cut adds up all banks.
+//! threads of that epoch. So the protocol's claims hold for them. A slot can receive both sparse
+//! and regular updates, because the cut adds up all banks.
 
 use super::access::{Access, Exit, Target};
 use super::fast::Entry;

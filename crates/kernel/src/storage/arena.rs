@@ -1,4 +1,4 @@
-//! A reservation with two banks, and how much of it is open.
+//! A reservation of address space with two banks, which tracks how much of it is open (writable).
 //!
 //! Memory is opened before anything can refer to it, so an update never needs a system call to
 //! access it. The parts of an arena only grow, and opening is idempotent, so several threads may
@@ -43,8 +43,8 @@ impl Plan {
         self.column(self.columns.scalars + self.columns.histograms)
     }
 
-    /// The bytes between the last link and the journal. A bank has its journal at a fixed offset,
-    /// whatever its capacity.
+    /// The unused bytes between the last link to a histogram's head and the journal. A bank has its
+    /// journal at a fixed offset, whatever its capacity.
     pub(crate) const fn gap(self) -> usize {
         JOURNAL.saturating_sub(self.gap_start()) / ALIGNMENT * ALIGNMENT
     }

@@ -126,7 +126,8 @@ impl Cells {
         }
     }
 
-    /// Whether the gate at offset `GATE` is above zero, like [`Cells::gate_admits`].
+    /// Whether the gate at offset `GATE` is above zero. Uses assembly for the same reason as
+    /// [`Cells::gate_admits`].
     #[cfg(target_arch = "x86_64")]
     #[inline(always)]
     pub(crate) fn is_open<const GATE: usize>(self) -> bool {
@@ -144,7 +145,8 @@ impl Cells {
         true
     }
 
-    /// Whether the bank's state is zero, like [`Cells::gate_admits`].
+    /// Whether the bank's state is zero. Uses assembly for the same reason as
+    /// [`Cells::gate_admits`].
     #[cfg(target_arch = "x86_64")]
     #[inline(always)]
     pub(crate) fn is_idle(self) -> bool {

@@ -27,7 +27,8 @@ impl Cells {
         self.word(offset).load(Ordering::Relaxed)
     }
 
-    /// A relaxed load of a word that no other thread writes now. A model fails if one does.
+    /// A relaxed load of a word that no other thread writes now. A loom model fails if there is a
+    /// concurrent write.
     #[inline(always)]
     pub(crate) fn load_stable(self, offset: usize) -> u64 {
         if cfg!(tachometer_loom) { self.read_own(offset) } else { self.load(offset) }

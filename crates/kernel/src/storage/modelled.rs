@@ -64,7 +64,7 @@ impl Cells {
         &self.0[offset / 8]
     }
 
-    /// Fails the model if a store races with it.
+    /// Loads a word, and fails the model if a store races with the load.
     pub(crate) fn read_own(self, offset: usize) -> u64 {
         // SAFETY: loom only simulates the load, and reports any race.
         unsafe { self.word(offset).unsync_load() }

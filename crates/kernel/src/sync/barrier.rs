@@ -8,8 +8,8 @@
 //! Without `membarrier` the process is in [`Mode::Fence`]: gates never open, and every update
 //! passes a real fence.
 //!
-//! Loom runs a model of `membarrier`. The stress tests cover what that leaves out: the system and
-//! the compiler.
+//! Loom checks only a model of `membarrier`. The stress tests cover the real system call and the
+//! compiler.
 
 #[cfg(tachometer_loom)]
 pub(crate) mod modelled;
@@ -77,9 +77,9 @@ pub(crate) fn light_in_any_mode() {
 
 /// The heavy half of the barrier, which the cut calls after it has closed all gates.
 ///
-/// Returns `false`, once, if `membarrier` has stopped working, for example because a sandbox now
-/// forbids it. The process is then in [`Mode::Fence`], and the updates that passed a gate earlier
-/// have had [`STORE_BUFFER_DELAY`] to become visible.
+/// Returns `false` the first time that `membarrier` is found to have stopped working, for example
+/// because a sandbox now forbids it. The process is then in [`Mode::Fence`], and the updates that
+/// passed a gate earlier have had [`STORE_BUFFER_DELAY`] to become visible.
 pub(crate) fn heavy() -> bool {
     if is_weak(Site::HeavyBarrier) {
         return true;

@@ -10,11 +10,11 @@ use std::sync::Mutex;
 
 /// The operations that the fork handlers need on a lock, independent of the type that it guards.
 pub trait AcrossForks: Sync {
-    /// Takes the lock and keeps it until the same thread calls [`AcrossForks::let_go`].
+    /// Takes the lock and keeps it until the same thread calls [`AcrossForks::unlock`].
     fn hold(&'static self);
 
     /// Releases the lock that [`AcrossForks::hold`] took.
-    fn let_go(&'static self);
+    fn unlock(&'static self);
 }
 
 /// A mutex that the fork handlers can hold.
@@ -24,7 +24,7 @@ pub struct ForkLock<T: 'static> {
     held: UnsafeCell<Option<Held<'static, T>>>,
 }
 
-// SAFETY: `held` is accessed only by `hold` and `let_go`, both while the forking thread holds
+// SAFETY: `held` is accessed only by `hold` and `unlock`, both while the forking thread holds
 // `inner`.
 unsafe impl<T: Send> Sync for ForkLock<T> {}
 
@@ -47,7 +47,7 @@ impl<T: Send> AcrossForks for ForkLock<T> {
         unsafe { *self.held.get() = Some(guard) };
     }
 
-    fn let_go(&'static self) {
+    fn unlock(&'static self) {
         // SAFETY: the calling thread has held the lock since `hold`.
         drop(unsafe { (*self.held.get()).take() });
     }

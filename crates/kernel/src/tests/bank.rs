@@ -109,7 +109,7 @@ fn counts(pool: Pool<'_>, shape: Shape, read_mode: ReadMode) -> (Counts, (u64, u
 }
 
 #[test]
-fn buckets_equal_their_values_at_each_precision() {
+fn dense_buckets_match_reference_counts_at_each_precision() {
     let mut random = Random(1);
     for shape in [1, 2, 3].map(Shape::new) {
         for record in [buckets::record, buckets::record_shared] {

@@ -144,10 +144,10 @@ fn the_shared_pool_opens_on_demand_and_counts_what_it_loses() {
 // Released pages read as zero, which is how the following tests detect a release.
 
 #[test]
-fn an_idle_bank_returns_its_histogram_storage() {
+fn an_idle_bank_releases_its_histogram_storage() {
     in_new_process(|| {
         let slot = histogram();
-        let (kept, returned) = (JOURNAL + (16 << 10) - 8, JOURNAL + JOURNAL_BYTES - (64 << 10));
+        let (kept, released) = (JOURNAL + (16 << 10) - 8, JOURNAL + JOURNAL_BYTES - (64 << 10));
         let pool = own_shard().arena.plan.pool_start() + (128 << 10);
         // Each case has the number of journal values, the number of pool values, and whether the
         // bank is then trimmed.
@@ -158,13 +158,13 @@ fn an_idle_bank_returns_its_histogram_storage() {
             with_full_journal(|| _ = update(Update::Record { slot, value: 1, n }));
             let bank = own_bank();
             cut();
-            [kept, returned, pool].into_iter().for_each(|offset| bank.store(offset, 1));
+            [kept, released, pool].into_iter().for_each(|offset| bank.store(offset, 1));
             cut();
-            assert_eq!([kept, returned, pool].map(|offset| bank.load(offset)), [1; 3]);
+            assert_eq!([kept, released, pool].map(|offset| bank.load(offset)), [1; 3]);
             cut();
             let expected = u64::from(!is_trimmed);
             assert_eq!(
-                [kept, returned, pool].map(|offset| bank.take(offset)),
+                [kept, released, pool].map(|offset| bank.take(offset)),
                 [1, expected, expected]
             );
             assert_eq!((bank.load(POOL_USED), own_bank()), (0, bank));
@@ -198,7 +198,7 @@ fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
 }
 
 #[test]
-fn the_bank_of_an_ended_thread_is_returned_whole() {
+fn the_whole_bank_of_an_exited_thread_is_released() {
     in_new_process(|| {
         let slot = allot(Class::Histogram(1), 8_192) + 8_000;
         Worker::new().run(move || {
@@ -218,12 +218,12 @@ fn the_bank_of_an_ended_thread_is_returned_whole() {
 }
 
 #[test]
-fn a_shared_pool_is_returned_after_an_epoch_that_did_not_use_it() {
+fn a_shared_pool_is_released_after_an_epoch_that_did_not_use_it() {
     in_new_process(|| {
         let (slot, guest) = (allot(Class::Histogram(3), 1), Worker::guest());
         let pool = domain().shared().unwrap().pool(epoch());
         let far = pool.arena.plan.pool_start() + (256 << 10);
-        for (is_used, is_returned) in
+        for (is_used, is_released) in
             [(false, false), (true, false), (true, false), (false, true), (false, false)]
         {
             if is_used {
@@ -232,7 +232,7 @@ fn a_shared_pool_is_returned_after_an_epoch_that_did_not_use_it() {
             pool.bank.store(far, 1);
             cut();
             cut();
-            assert_eq!((pool.used(), pool.bank.take(far) == 0), (0, is_returned));
+            assert_eq!((pool.used(), pool.bank.take(far) == 0), (0, is_released));
         }
     });
 }

@@ -1,5 +1,5 @@
-//! Tests of the recording core. Those that use the state of the process use [`in_new_process`], and
-//! drive [`Worker`]s step by step.
+//! Tests of the recording core. Tests that depend on process-wide state run through
+//! [`in_new_process`], and drive [`Worker`]s step by step.
 
 mod bank;
 mod gauges;
@@ -94,7 +94,7 @@ impl Worker {
         Worker { steps: Some(steps), thread: Some(thread) }
     }
 
-    /// A worker that was refused a shard, and stays without one for its next thousand updates.
+    /// Creates a worker that is refused a shard. It does not retry for the next 1,024 updates.
     fn guest() -> Worker {
         let (worker, limit) = (Worker::new(), sizes::max_shards());
         assert!(domain().shards.iter().all(Shard::is_owned));

@@ -5,8 +5,9 @@ use crate::histogram::{Counts, Extremes, Shape};
 use crate::record::Entry;
 use crate::sync::barrier;
 
-/// Applies `updates` by one of the paths that an application can take: 0 is a handle, 1 the general
-/// path, 2 an `Entry`, 3 a group, 4 nested groups, and any other a handle with a full journal.
+/// Applies `updates` by one of the paths that an application can take: `path` 0 is a handle, 1 the
+/// general path, 2 an `Entry`, 3 a group, 4 nested groups, and any other value a handle with a full
+/// journal.
 fn apply_by_path(path: usize, updates: &[Update]) {
     let apply_each = || {
         for &one in updates {
@@ -34,7 +35,8 @@ fn apply_by_path(path: usize, updates: &[Update]) {
 
 fn compare_with_totals(seed: u64) {
     let mut random = Random(seed);
-    // Counters and gauges alternate. Both they and the histograms span several lines and bins.
+    // Counters and gauges alternate. The scalars span several lines, and the histograms several
+    // bins.
     let first = allot(Class::Scalar, 140);
     let scalars = [0, 1, 6, 7, 62, 63, 138, 139].map(|at| first + at);
     let histograms = [1, 2, 3].map(|figures| allot(Class::Histogram(figures), 50) + 49);

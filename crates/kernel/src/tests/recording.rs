@@ -288,7 +288,8 @@ fn a_small_shard_uses_the_shared_bank_for_later_histograms() {
 fn the_state_of_the_closed_bank_is_ignored() {
     in_new_process(|| {
         let slot = scalar();
-        // Threads that have not entered a bank share this one, and can leave any state in it.
+        // Threads that have not entered a bank share the closed bank, and can leave any state in
+        // it.
         Cells::closed().store(STATE, UPDATING);
         add(slot, 1);
         assert_eq!((cut().read, total(slot)), (1, 1));

@@ -8,8 +8,8 @@ thread_local! {
     static HANDLER: RefCell<Option<Box<dyn FnMut()>>> = const { RefCell::new(None) };
 }
 
-/// Runs `body`, and `handler` in a signal handler after each of its instructions. `body` must not
-/// allocate.
+/// Runs `body`, and calls `handler` from a signal handler after each instruction of `body`. `body`
+/// must not allocate.
 fn single_step(body: impl FnOnce(), handler: impl FnMut() + 'static) {
     extern "C" fn on_trap(_: libc::c_int) {
         HANDLER.with_borrow_mut(|handler| handler.as_mut().unwrap()());

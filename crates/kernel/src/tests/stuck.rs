@@ -108,7 +108,8 @@ fn a_stuck_guest_keeps_later_cuts_from_settling() {
         guest.run(open);
         assert!(!cut().is_settled());
         guest.run(move || add(slot, 1));
-        // This group ends the next cut after one flip, which does not wait for the guest's parity.
+        // With a group open on this thread, the next cut stops after one flip. That flip waits only
+        // for guests of the other epoch parity, so it does not see the stuck guest.
         open();
         assert!(!cut().is_settled());
         assert_eq!((total(slot), epoch()), (1, 3));

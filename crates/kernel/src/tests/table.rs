@@ -5,7 +5,7 @@ use std::sync::Arc;
 struct Key(usize);
 
 impl Hashed for Key {
-    /// Collides often, also at the end of the array.
+    /// A poor hash, so that keys often collide and probes wrap around the end of the array.
     fn hash(&self) -> u64 {
         (self.0 as u64 / 3 * 5).wrapping_sub(11)
     }

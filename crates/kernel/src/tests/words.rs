@@ -1,4 +1,4 @@
-//! The protocols that fit in one word, and the publisher.
+//! Tests of the single-word protocols (epoch, guests, lease, route), the publisher and `Busy`.
 
 use super::{FOREVER, in_new_process};
 use crate::binding::{Binding, Route};

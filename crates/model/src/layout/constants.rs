@@ -16,7 +16,7 @@ pub struct Constants<'a> {
 }
 
 impl<'a> Constants<'a> {
-    /// Prepares to add the labels `constant`.
+    /// Creates an instance that adds the labels in `constant`.
     pub fn new(constant: &'a Labels) -> Self {
         Constants { constant, extended: HashMap::default(), has_collisions: false }
     }

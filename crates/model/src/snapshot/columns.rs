@@ -34,11 +34,11 @@ pub struct Columns {
     pub extremes: Vec<Extremes>,
     /// The latest exemplars that are known, by histogram.
     pub exemplars: Vec<Option<Arc<[Exemplar]>>>,
-    /// Empty unless the engine has subscribers.
+    /// Each histogram's gain since the previous snapshot. Empty unless the engine has subscribers.
     pub gains: Gains,
-    /// Empty in a published snapshot.
+    /// Allocations to reuse while the snapshot is built. Empty in a published snapshot.
     pub spare_rows: SpareRows,
-    /// Shared by all snapshots of an engine.
+    /// The parts of histograms that encoders use. Shared by all snapshots of an engine.
     pub demand: Arc<Demand>,
 }
 
@@ -186,7 +186,7 @@ impl Columns {
         if self.histograms.len() > newer.histograms.len() || self.turn == 0 {
             *self = Columns::with_capacity_for(newer.layout.clone());
         }
-        self.follow_layout(newer);
+        self.copy_layout_from(newer);
         let mut changed = Vec::new();
         for at in 0..self.histograms.len() {
             let is_same = self.versions[at] == newer.versions[at]
@@ -215,7 +215,7 @@ impl Columns {
     }
 
     /// Copies the layout from `newer`, and at least the scalars of added and removed series.
-    fn follow_layout(&mut self, newer: &Columns) {
+    fn copy_layout_from(&mut self, newer: &Columns) {
         let old = std::mem::replace(&mut self.layout, newer.layout.clone());
         match &newer.layout.changes {
             _ if self.turn > 0 && old.id == newer.layout.id => {}

@@ -5,7 +5,7 @@
 //! delivery has succeeded or failed, the reader calls [`Cursor::commit`] or [`Cursor::rollback`].
 //! After a rollback, the next difference covers the lost interval too.
 //!
-//! Series are followed by their identity, not by their labels, so a series that is removed and
+//! Series are matched by their identity, not by their labels, so a series that is removed and
 //! registered again starts from zero. A series that resumes an interrupted one starts from the
 //! value that the interrupted one had reached.
 
@@ -30,7 +30,7 @@ use std::time::Duration;
 pub struct Cursor {
     tracked: Tracked,
     committed: State,
-    /// Valid if `has_staged`. Otherwise only its memory is reused.
+    /// Valid only if `has_staged` is set. Otherwise it is kept for its allocations.
     staged: State,
     has_staged: bool,
     matching: Matching,
@@ -273,8 +273,8 @@ impl<'a> Diff<'a> {
         CounterIncrease::new(earlier, now, earlier == Some(now))
     }
 
-    /// Returns the increase of a counter of floats. It is unchanged for as long as its value is
-    /// NaN.
+    /// Returns the increase of a counter of floats. The counter is reported as unchanged while its
+    /// value is NaN.
     #[inline]
     pub fn float_counter(self, at: usize) -> CounterIncrease<f64> {
         let (earlier, now) = self.scalars(at);

@@ -124,7 +124,8 @@ fn append_values(shape: Shape, values: impl Iterator<Item = u64>, buckets: &mut 
 #[derive(Debug, Default)]
 pub struct Gains {
     /// One word for each bucket that rose, with the ordinal in its upper half and the increase in
-    /// its lower half. An increase that does not fit is zero there, and follows in two more words.
+    /// its lower half. If the increase does not fit in 16 bits, the lower half is zero and the next
+    /// two words hold the increase.
     words: Vec<u32>,
     entries: Vec<GainEntry>,
     /// The buckets of the histogram that is being added.
@@ -196,7 +197,8 @@ impl Gains {
     }
 }
 
-/// Empties `list`, and reallocates it only if its capacity does not suit about `len` elements.
+/// Empties `list`, and reallocates it if its capacity is too small or much too large for about
+/// `len` elements.
 fn clear_for<T>(list: &mut Vec<T>, len: usize) {
     list.clear();
     if !(len + len / 16..=len + len / 2).contains(&list.capacity()) {

@@ -31,8 +31,8 @@ pub struct HdrInterval {
     /// A tag that distinguishes the series of one log. It must not contain commas, spaces or line
     /// breaks.
     pub tag: Option<String>,
-    /// The start of the interval. It is relative to the Unix epoch if the log has a start or base
-    /// time, and otherwise as logged.
+    /// The start of the interval. It is the time since the Unix epoch if the log has a start or
+    /// base time, and otherwise the timestamp as it was logged.
     pub start: Duration,
     /// The length of the interval.
     pub duration: Duration,
@@ -179,7 +179,8 @@ impl<'a> Line<'a> {
     }
 }
 
-/// Removes surrounding quotes and spaces, and the byte order mark of an appended file.
+/// Removes surrounding quotes and spaces, and any byte order mark that was left by concatenating
+/// files.
 fn unquote(text: &str) -> &str {
     text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | '\u{feff}'))
 }

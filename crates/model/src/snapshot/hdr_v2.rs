@@ -81,7 +81,7 @@ fn write_payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     // Two bytes suffice for most counts, so the buffer rarely grows when counts do.
     out.reserve(HEADER_LEN + 2 * histogram.cells().stored_buckets());
     out.extend_from_slice(&COOKIE.to_be_bytes());
-    // The length, which is not known yet, and an offset that is always zero.
+    // A placeholder for the length, and the index offset, which is always zero.
     out.extend_from_slice(&[0; 8]);
     out.extend_from_slice(&u32::from(histogram.precision().figures()).to_be_bytes());
     out.extend_from_slice(&1u64.to_be_bytes());

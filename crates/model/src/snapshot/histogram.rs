@@ -113,9 +113,9 @@ impl HistogramSnapshot {
 
     /// Returns the sum of all values, in the recorded unit.
     ///
-    /// The sum is exact as long as fewer than 2⁶⁴⁻ᵇ values that need more than `b` bits at the
-    /// histogram's precision are recorded between two snapshots: for example, 500 million durations
-    /// of an hour in nanoseconds. Beyond that, the result is a lower bound.
+    /// The sum is exact as long as the number of values recorded between two snapshots, times the
+    /// width of their buckets, is below 2⁶⁴. This allows, for example, 500 million durations of an
+    /// hour in nanoseconds. Beyond that, the result is a lower bound.
     ///
     /// The sum of a float histogram is rounded, and a negative sum is returned as zero; use
     /// [`HistogramSnapshot::sum_exported`] instead.
@@ -277,10 +277,10 @@ pub trait HistogramExt {
     /// `false`.
     fn has_detail(&self) -> bool;
 
-    /// Returns the HDR buckets alone.
+    /// Returns a copy that has only the HDR buckets.
     fn detail(&self) -> HistogramSnapshot;
 
-    /// Returns the HDR buckets. They lack values unless the histogram [has
+    /// Returns the HDR buckets. They omit some values unless the histogram [has
     /// detail](HistogramExt::has_detail).
     fn cells(&self) -> HistogramCells<'_>;
 
@@ -290,7 +290,7 @@ pub trait HistogramExt {
     /// Returns the bounds from [`HistogramExt::set_exported_bounds`], or the default ones.
     fn exported_bounds(&self) -> crate::Buckets;
 
-    /// Sets the unit of time that [`Unit::Billionths`] subdivides from the metric's `name`.
+    /// Infers from the metric's `name` which unit of time [`Unit::Billionths`] subdivides.
     fn set_time_unit(&mut self, name: &str);
 
     /// Converts the histogram to `unit`. Returns `None` unless it is in whole units and `unit` is

@@ -76,10 +76,10 @@ impl Snapshot {
         self.moment.elapsed
     }
 
-    /// Whether this is a consistent cut. If not, [`Snapshot::moving_shards`] threads were stuck
-    /// inside an update or a group for longer than the cut timeout ([`Snapshot::stragglers`] names
-    /// them). The snapshot still has every finished update, but it may have part of an unfinished
-    /// one, so values may disagree.
+    /// Whether this is a consistent cut. If not, some threads were stuck inside an update or a
+    /// group for longer than the cut timeout. [`Snapshot::moving_shards`] counts them, and
+    /// [`Snapshot::stragglers`] names them. The snapshot still has every finished update, but it
+    /// may have part of an unfinished one, so values may disagree.
     pub fn is_complete(&self) -> bool {
         self.moving == 0
     }
@@ -88,9 +88,10 @@ impl Snapshot {
     /// nearly always zero.
     ///
     /// If it is zero, a complete snapshot that contains the effect of a message also contains the
-    /// group that sent the message. A zero requires a moment when no group is open. The engine
-    /// waits for such a moment until the cut timeout, and may not find one if some thread is nearly
-    /// always inside a group. To avoid depending on this, send messages after closing the group.
+    /// group that sent the message. The number is zero only if there was a moment when no group was
+    /// open. The engine waits for such a moment until the cut timeout, and may not find one if some
+    /// thread is nearly always inside a group. To avoid depending on this, send messages after
+    /// closing the group.
     pub fn deferred_groups(&self) -> usize {
         self.deferred
     }

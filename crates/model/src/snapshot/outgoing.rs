@@ -226,8 +226,8 @@ fn is_internal_counter(definition: &Definition) -> bool {
     definition.kind == Kind::Counter && definition.name.starts_with("tachometer_")
 }
 
-/// Removes the series of an internal counter that are still zero, except those that were registered
-/// on their own. Series that were registered together share a registration ID.
+/// Removes the series of an internal counter that are still zero and were registered in a batch,
+/// which gives them the same registration ID.
 fn remove_zero_series(family: &mut FamilyDraft, scalars: &[u64]) {
     let mut registration_sizes: BTreeMap<u64, usize> = BTreeMap::new();
     for member in &family.series {

@@ -21,8 +21,8 @@ pub struct Straggler {
     pub since: Duration,
 }
 
-/// Returns the stragglers of a cut made at `now`, oldest first. `before` are those of the previous
-/// cut.
+/// Returns the stragglers of a cut made at `now`, oldest first. `before` holds the stragglers of
+/// the previous cut.
 pub fn stragglers_of(cut: &Cut, now: Duration, before: &[Straggler]) -> Vec<Straggler> {
     let threads = cut.threads.iter().take(cut.moving);
     let mut all: Vec<_> = threads

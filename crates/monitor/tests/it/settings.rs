@@ -91,7 +91,7 @@ fn the_operator_overrides_the_address_and_labels_in_code() {
     assert!(metrics.contains("service=\"code\"") && metrics.contains("zone=\"file\""), "{metrics}");
 
     monitor = manual(&Registry::new()).0.start().unwrap();
-    assert!(monitor.listen(|listener| listener).is_err(), "it is listening already");
+    assert!(monitor.listen(|listener| listener).is_err(), "the listener is already running");
 }
 
 #[test]

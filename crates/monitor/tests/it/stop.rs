@@ -9,12 +9,12 @@ use tachometer::notify::Callback;
 use tachometer::rules::{Evaluation, RuleFile, RuleObserver, Rules};
 use tachometer::{History, Monitor, Registry};
 
-/// The group is not due again within the test.
+/// The interval of a year ensures that the group is not evaluated on schedule during the test.
 const RULES: &str =
     "groups: [{name: g, interval: 1y, rules: [{alert: LogCorrupt, expr: log_corrupt > 0}]}]";
 
-/// An observer that delays any evaluation with a transition until `finish` is called, or for a
-/// short time at most.
+/// An observer that delays any evaluation with a transition until `finish` is called or 50 ms have
+/// passed.
 struct SlowObserver {
     finish: Sender<()>,
     finished: Mutex<Receiver<()>>,

@@ -150,7 +150,8 @@ impl Dialer {
         Err(Failure::new(FailureKind::Connect, format!("cannot connect to {peer}{last_error}")))
     }
 
-    /// Replaces the sender that is dropped as soon as the next TCP connection is established.
+    /// Holds `sender` until the next TCP connection is established. Dropping it then wakes the
+    /// receiver. Any earlier sender is dropped now.
     pub fn drop_on_connect(&self, sender: Option<mpsc::Sender<()>>) {
         *self.on_connect.lock() = sender;
     }

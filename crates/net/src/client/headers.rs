@@ -22,7 +22,8 @@ struct Value {
 }
 
 impl Headers {
-    /// Validates `headers` and reads their files. `redactor` has the other secrets of a request.
+    /// Validates `headers` and reads their files. `redactor` holds the request's secrets that are
+    /// not in headers.
     ///
     /// # Errors
     /// Returns an error if a name or value is invalid, or a file cannot be read.

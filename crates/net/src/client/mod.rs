@@ -34,7 +34,7 @@ use tachometer_support::limits::{
 use transport::{NoResolver, Route};
 use ureq::{Agent, Body};
 
-/// The headers that a client which reuses connections must control.
+/// The headers that cannot be configured if the client reuses connections.
 const RESERVED_HEADERS: [&str; 5] =
     ["content-length", "transfer-encoding", "connection", "host", "accept-encoding"];
 

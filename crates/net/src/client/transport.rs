@@ -99,7 +99,7 @@ impl Resolver for NoResolver {
 trait ByteStream: Write + Send + Sync {
     fn socket(&mut self) -> &mut Socket;
 
-    /// Reads, even if writing has failed.
+    /// Reads without first flushing pending output, so that it works even if a write has failed.
     fn receive(&mut self, buffer: &mut [u8]) -> io::Result<usize>;
 }
 
@@ -143,8 +143,9 @@ pub(super) struct Connection {
     /// The text to insert before the request's path, because a proxy needs the absolute URL.
     origin: Option<String>,
     is_reusable: bool,
-    /// A server may reject a request and close the connection before it has read the body. The
-    /// rest of the request is then discarded, so that the response can still be read.
+    /// Whether a write has failed. A server may reject a request and close the connection before it
+    /// has read the body. The rest of the request is then discarded, so that the response can still
+    /// be read.
     has_write_failed: bool,
 }
 

@@ -150,7 +150,8 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         match self.webpki.verify_server_cert(certificate, intermediates, name, ocsp, now) {
-            // The validity period is checked before this error can occur; the name is not.
+            // webpki has already checked the validity period when it returns this error, but not
+            // the name.
             Err(error) if is_ca_used_as_end_entity(&error) && self.listed.contains(certificate) => {
                 verify_server_name(&certificate.try_into()?, name)?;
                 Ok(ServerCertVerified::assertion())

@@ -181,12 +181,12 @@ fn alerts_are_resent_to_alertmanager_after_the_delay() {
 
 /// Parses an RFC 3339 time as Unix milliseconds.
 pub fn parse_time_ms(text: &str) -> i64 {
-    (seconds(text) * 1_000.0).round() as i64
+    (parse_time_seconds(text) * 1_000.0).round() as i64
 }
 
 /// Parses a time such as `2026-11-21T16:47:01.250Z` as Unix seconds. It counts the days directly,
 /// to be independent of the library's algorithm.
-fn seconds(text: &str) -> f64 {
+fn parse_time_seconds(text: &str) -> f64 {
     let number = |from: usize, to: usize| text[from..to].parse::<u32>().unwrap();
     assert!(text.ends_with('Z'), "{text}");
     let is_leap_year = |year: u32| {

@@ -19,7 +19,11 @@ fn rows_survive_a_long_gap() {
     let history = builder(&dir.log()).start(&run.engine).unwrap();
     run.steps(3_300);
     let kept = history.kept().unwrap();
-    assert_eq!(kept, (seconds(START + 4), seconds(START + 3_300)), "the oldest row ends the first step");
+    assert_eq!(
+        kept,
+        (seconds(START + 4), seconds(START + 3_300)),
+        "the oldest row ends the first step"
+    );
     // Both clocks advance, as when the machine is suspended.
     run.clock.advance(seconds(TWO_DAYS));
     run.steps(100);

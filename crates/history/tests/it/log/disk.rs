@@ -23,7 +23,8 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     };
     let history = history_builder().start(&engine).unwrap();
     let mut random = Random::new(3);
-    let bytes_on_disk = || segments(&dir.log()).iter().map(|segment| segment.1.len() as u64).sum::<u64>();
+    let bytes_on_disk =
+        || segments(&dir.log()).iter().map(|segment| segment.1.len() as u64).sum::<u64>();
     for generation in 0..3_000 {
         for level in &levels {
             level.set(f64::from_bits(random.next() >> 2));
@@ -38,7 +39,10 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     flush(&history);
     let persistence = history.persistence().unwrap();
     assert!(persistence.deleted_segments > 0 && persistence.bytes <= limit, "{persistence:?}");
-    assert_eq!((persistence.bytes, persistence.segments), (bytes_on_disk(), segments(&dir.log()).len()));
+    assert_eq!(
+        (persistence.bytes, persistence.segments),
+        (bytes_on_disk(), segments(&dir.log()).len())
+    );
     let problems = engine.handle().degradations();
     assert!(
         problems.iter().any(|problem| problem.what.contains("retention on disk")),

@@ -134,15 +134,15 @@ fn record_in_place<T: Cell>(
     stopped_at.unwrap_or(values.len())
 }
 
-/// The number in `least..=least + slack` that is nearest to `sum` modulo 2⁶⁴.
+/// Returns the number in `min_sum..=min_sum + slack` that is nearest to `sum` modulo 2⁶⁴.
 fn recover_sum(sum: u64, min_sum: u128, slack: u64) -> u128 {
     let above = sum.wrapping_sub(min_sum as u64);
     let is_behind = above.wrapping_neg() < above.saturating_sub(slack);
     min_sum.saturating_add(if is_behind { 0 } else { above.min(slack).into() })
 }
 
-/// Moves extremes into the `first` and the `last` bucket. An extreme that is missing becomes the
-/// lower bound of its bucket.
+/// Clamps the minimum to the bounds of the `first` bucket, and the maximum to those of the `last`.
+/// An extreme that is missing becomes the lower bound of its bucket.
 fn fit_extremes(extremes: Extremes, first: (u64, u64), last: (u64, u64)) -> Extremes {
     let min = Some(!extremes.not_min).filter(|min| (first.0..=first.1).contains(min));
     let min = min.filter(|_| !extremes.is_empty()).unwrap_or(first.0);

@@ -130,7 +130,7 @@ fn adding_nothing_changes_nothing() {
 }
 
 #[test]
-fn blocks_equal_their_values() {
+fn adding_blocks_matches_recording_their_values() {
     let mut random = Random(1);
     let blocks = [(0, 2), (64, 64), (256, 128), (1 << 40, 128), (3 << 62, 64), (1 << 63, 128)];
     let (mut counts, mut model) = (Counts::new(SHAPE), Vec::new());

@@ -1,8 +1,8 @@
 //! `membarrier` under loom.
 //!
-//! Each thread has a word. The light half exchanges the thread's own word, and the heavy half
-//! exchanges all of them. So a light half is ordered before or after each heavy half, but not with
-//! a fence or with the light half of another thread.
+//! Each thread has a word. The light half swaps the thread's own word, and the heavy half swaps all
+//! of them. So a light half is ordered before or after each heavy half, but not with a fence or
+//! with the light half of another thread.
 
 use crate::storage::modelled::keep;
 use crate::sync::{AtomicU32, Ordering, fence};

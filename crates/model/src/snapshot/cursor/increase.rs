@@ -52,7 +52,7 @@ impl HistogramIncrease {
         self.octaves.iter().map(|(octave, cells)| (*octave, &self.cells[cells.clone()]))
     }
 
-    /// Sets this to all values of `now`.
+    /// Sets the increase to all values of `now`.
     pub fn set_whole(&mut self, now: &HistogramSnapshot) {
         self.clear_detail();
         for (octave, cells) in now.cells().octaves() {
@@ -65,8 +65,8 @@ impl HistogramIncrease {
             .extend_from_slice(now.explicit().map_or(&[], |explicit| explicit.cumulative()));
     }
 
-    /// Sets this to the values recorded since `earlier`, or to all values of `now` if the histogram
-    /// is new or was reset.
+    /// Sets the increase to the values recorded since `earlier`, or to all values of `now` if the
+    /// histogram is new or was reset.
     pub(super) fn set(
         &mut self,
         now: &HistogramSnapshot,
@@ -87,7 +87,7 @@ impl HistogramIncrease {
         }
     }
 
-    /// Returns `false` if the histogram was reset.
+    /// Sets the increase to `now` minus `earlier`. Returns `false` if the histogram was reset.
     fn subtract(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
         // The histogram's unit changes when it records its first duration.
         let rescaled = earlier.to_billionths(now.unit());

@@ -20,8 +20,8 @@ use std::sync::Arc;
 pub struct Ended {
     /// The series' position in the earlier layout.
     pub position: Position,
-    /// Whether another series of the same type has taken its name and labels. To a receiver, that
-    /// is the same series.
+    /// Whether another series of the same type has taken its name and labels. A receiver cannot
+    /// distinguish the two series.
     pub is_replaced: bool,
     /// Whether the series still exists, with different constant labels or another definition.
     pub is_renamed: bool,

@@ -11,8 +11,7 @@ impl HistogramSnapshot {
     ///
     /// The units must be equal, or have the same [divisor](Unit::divisor) while one of them is
     /// dimensionless. For example, [`Unit::None`] is compatible with [`Unit::Bytes`], but not with
-    /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and
-    /// takes that of `other`, so it can serve as an accumulator.
+    /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and adopts the unit of `other`, so it can serve as an accumulator.
     ///
     /// If all values are in HDR buckets, the result keeps its [explicit
     /// buckets](HistogramSnapshot::explicit) only if both histograms have the same bounds. If some
@@ -22,7 +21,7 @@ impl HistogramSnapshot {
     ///
     /// # Errors
     /// Returns [`Error::ShapeMismatch`] if the precisions differ, and [`Error::UnitMismatch`] if
-    /// the units do. `self` is then unchanged.
+    /// the units are incompatible. `self` is then unchanged.
     pub fn merge(&mut self, other: &HistogramSnapshot) -> Result<(), Error> {
         // A histogram of seconds switches to nanoseconds when it records its first duration.
         match (self.unit, other.unit) {

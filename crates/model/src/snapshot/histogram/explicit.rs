@@ -78,7 +78,7 @@ impl ExplicitBuckets {
         Some(low + (high - low) * fraction)
     }
 
-    /// The number of values in each bucket. The last is that of `+Inf`.
+    /// The number of values in each bucket. The last bucket is `+Inf`.
     fn per_bucket(&self) -> impl Iterator<Item = u64> {
         let mut below = 0;
         let all = self.cumulative.iter().copied().chain([self.count]);

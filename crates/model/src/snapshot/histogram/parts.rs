@@ -67,7 +67,7 @@ impl<'a> HistogramCells<'a> {
         })
     }
 
-    /// The bytes in the histogram's three allocations, if every bucket took 64 bits.
+    /// Returns the size in bytes that the histogram's allocations would have with 64-bit buckets.
     pub fn widest_heap(self) -> usize {
         SHARED_COUNTS_BYTES + self.0.widest_heap()
     }
@@ -108,8 +108,8 @@ pub fn octaves_of(precision: Precision, buckets: &[(usize, u64)]) -> usize {
     buckets.chunk_by(|a, b| octave(a.0) == octave(b.0)).count()
 }
 
-/// Splits `total` into a sum for each octave, staying as close as possible to the range that the
-/// octave's count allows.
+/// Splits `total` into a sum for each octave. As far as possible, each sum is consistent with the
+/// octave's count and bounds.
 fn distribute_sum(counts: &Counts, total: u128) -> Vec<u128> {
     let shape = counts.shape();
     let mut rest = total;
