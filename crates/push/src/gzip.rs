@@ -13,8 +13,8 @@ pub(super) fn compress(payload: &mut Payload) {
     if payload.headers.iter().any(|header| header.0.eq_ignore_ascii_case("Content-Encoding")) {
         return;
     }
-    // Higher levels take several times as long to save a few percent, because every level finds the
-    // repetition that makes up most of a payload.
+    // The fastest level already finds the repetition that makes up most of a payload. Higher levels
+    // take several times as long and save only a few percent.
     let mut encoder =
         GzEncoder::new(Vec::with_capacity(payload.body.len() / 8), Compression::fast());
     let compressed = encoder.write_all(&payload.body).and_then(|()| encoder.finish());

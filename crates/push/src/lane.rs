@@ -38,18 +38,18 @@ pub(super) struct Lane {
     backoff: Backoff,
     /// When to prepare the next snapshot. `None` after the final one.
     due: Option<Instant>,
-    /// A snapshot to prepare once the earlier payloads are settled.
+    /// A snapshot to prepare once the earlier payloads are settled, that is, delivered or dropped.
     deferred: Option<DueSnapshot>,
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
     final_snapshot: Option<DueSnapshot>,
-    /// Set if only the worst groups are exported.
+    /// Selects and sums the series if only the worst groups are exported, and is `None` otherwise.
     sums: Option<LabelSums>,
     outgoing: Outgoing,
     /// Ended series to include in the next payloads.
     ended: RemovedSeries,
     /// The maximum number of series in `ended`. It grows to the size of the largest snapshot.
     ended_limit: usize,
-    /// The position of the last prepared snapshot. It is reset when a payload is lost.
+    /// The gauge values in the last prepared snapshot. The cursor is reset when a payload is lost.
     sent_cursor: Cursor,
     /// Ended series in payloads that await a response, with one entry per prepared snapshot.
     ended_in_flight: VecDeque<RemovedSeries>,
@@ -176,8 +176,8 @@ impl Lane {
         self.prepare_deferred();
     }
 
-    /// Prepares the deferred snapshot and the final payloads, once the payloads that they wait for
-    /// are settled.
+    /// Prepares the deferred snapshot and the final payloads, unless earlier payloads must be
+    /// settled first.
     fn prepare_deferred(&mut self) {
         if !self.spool.has_local_entries()
             && let Some(deferred) = self.deferred.take()
@@ -284,7 +284,7 @@ impl Lane {
         }
     }
 
-    /// Ends the attempt in progress.
+    /// Ends the attempt in progress and applies its `outcome`.
     pub(super) fn settle(&mut self, outcome: Outcome, now: Instant) {
         if let (Some(started), Some(metrics)) = (self.attempt_started.take(), &self.metrics) {
             metrics.duration.record_duration(started.elapsed());

@@ -6,8 +6,8 @@ use std::net::Shutdown;
 use tachometer_net::client::{Deadline, Dialer, Failure, FailureKind};
 use tachometer_support::limits::MAX_PUSH_RESPONSE_BYTES;
 
-/// Writes `lines` and waits for the peer to close its side, which confirms that it has read them. A
-/// peer that closes with unread lines resets the connection instead.
+/// Writes `lines` and waits for the peer to close its side, which confirms that the peer has read
+/// all lines. A peer that closes with unread lines resets the connection instead.
 pub(super) fn send(dialer: &Dialer, lines: &[u8], deadline: Deadline) -> Result<Outcome, Failure> {
     let mut socket = dialer.connect(deadline)?;
     let written = socket.write_all(lines);

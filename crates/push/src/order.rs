@@ -33,8 +33,8 @@ impl ConnectOrder {
 }
 
 impl Ticket {
-    /// Waits for this request's turn, for no longer than its own `timeout`. Dropping the result
-    /// starts the next request.
+    /// Waits for this request's turn, for no longer than its own `timeout`. Dropping the returned
+    /// sender lets the next request start.
     pub(super) fn wait(self, timeout: Duration) -> Sender<()> {
         if let Some(previous) = self.previous {
             let _ = previous.recv_timeout(timeout.min(MAX_WAIT));

@@ -266,7 +266,8 @@ impl<E: Encoder> Page<E> {
         }
     }
 
-    /// Splits the output for a receiver that reads each line on its own.
+    /// Allows the output to be split into several payloads, for a receiver that parses each line
+    /// independently.
     pub(super) fn split_at_lines(self) -> Page<E> {
         Page { splits_at_lines: true, ..self }
     }

@@ -1,4 +1,5 @@
-//! Delivers one target's payloads on a dedicated thread, so that a slow server delays no other.
+//! Delivers one target's payloads on a dedicated thread, so that a slow server delays no other
+//! target.
 
 use super::checked::{Destination, Route};
 #[cfg(feature = "grpc")]

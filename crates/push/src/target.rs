@@ -394,7 +394,8 @@ impl Target {
 }
 
 impl Address {
-    /// Validates the address and its connection settings. Also returns the query of a URL.
+    /// Validates the address and its connection settings. Returns the route and the URL's query
+    /// string, which is empty if there is none.
     fn route(&self, http: &settings::Settings) -> Result<(Route, String), Error> {
         let invalid = |setting| move |reason| Error::InvalidSetting { setting, reason };
         let address = |text: &str| {
@@ -439,7 +440,7 @@ impl Address {
     }
 }
 
-/// Validates headers without reading their files.
+/// Validates headers. Values that come from files are not read or checked.
 pub(super) fn check_headers(headers: &[Header], url_kind: &UrlKind) -> Result<(), Error> {
     const RESERVED: [&str; 4] = ["content-length", "transfer-encoding", "connection", "host"];
     for header in headers {

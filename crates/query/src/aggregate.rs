@@ -84,7 +84,7 @@ pub(crate) fn invalid_quantile_message(q: f64) -> String {
     format!("quantile value should be between 0 and 1, got {}", number_text(q))
 }
 
-/// The annotation that adding a sample causes, if any.
+/// The warning or info annotation, if any, that results from adding a sample to an accumulator.
 pub(crate) enum Annotation {
     None,
     /// A histogram was ignored because the aggregation only takes floats.
@@ -415,7 +415,8 @@ fn count_values(
             let index = match indices.get(&labels) {
                 Some(index) => *index,
                 None => {
-                    // The constant covers the entries in both tables and the first B-tree node.
+                    // The constant covers the entries in `counts` and `indices`, and the first
+                    // B-tree node.
                     evaluation.request.charge(labels.bytes() + 384)?;
                     counts.push((labels.clone(), BTreeMap::new()));
                     indices.insert(labels, counts.len() - 1);

@@ -15,7 +15,8 @@ use std::sync::Arc;
 
 pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Value> {
     let lhs = evaluation.eval(&expr.lhs)?;
-    // The right side may produce annotations, even if it cannot change the result.
+    // Skip the right side if it cannot change the result, unless its annotations are being
+    // collected.
     if matches!(&lhs, Value::Vector(vector) if vector.is_empty())
         && !evaluation.notes.is_collecting()
         && expr.skips_rhs_if_empty()
@@ -203,8 +204,8 @@ fn with_scalar(
     Ok(vector)
 }
 
-/// Assigns a signature to each distinct set of matching labels. Returns the signature of each
-/// series on both sides, and the number of signatures.
+/// Assigns a number, called a signature, to each distinct set of matching labels. Returns the
+/// signature of each series on both sides, and the number of signatures.
 fn signatures(
     request: &Request,
     sides: [&[StepSeries]; 2],
@@ -261,7 +262,7 @@ fn set_operation(
         (without_points(&lhs), without_points(if expr.op == Op::Or { &rhs } else { &[] }));
     let (mut left_cursor, mut right_cursor) = (StepCursor::new(&lhs), StepCursor::new(&rhs));
     let (mut left_points, mut right_points) = (Vec::new(), Vec::new());
-    // The last step at which a signature was seen, plus one.
+    // For each signature, the last step (plus one) at which it was seen.
     let mut seen = vec![0usize; count];
     for step in 0..evaluation.steps.count {
         left_cursor.points_at(step, &mut left_points);
@@ -456,7 +457,7 @@ impl Matches<'_> {
         many: Option<usize>,
         one: Option<usize>,
     ) -> Result<usize> {
-        // A pair is matched at most once per step.
+        // A pair is matched at most once per step, so a single-step query does not need `by_pair`.
         let has_multiple_steps = evaluation.steps.count > 1;
         if has_multiple_steps && let Some(index) = self.by_pair.get(&(many, one)) {
             return Ok(*index);

@@ -7,7 +7,8 @@ const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
 /// The Gregorian calendar repeats every 400 years, including the days of the week.
 const CYCLE_MS: i64 = 146_097 * 86_400_000;
 
-/// Returns the year of a time, and the same date and time in an equivalent year.
+/// Returns the year of a time, and its date and time shifted by a multiple of 400 years into jiff's
+/// range.
 ///
 /// The year is separate because PromQL accepts times beyond jiff's range of ±9999 years.
 pub(crate) fn civil(time_ms: i64) -> (i64, DateTime) {

@@ -30,7 +30,7 @@ pub(crate) struct Scope {
 }
 
 impl Scope {
-    /// The scope is empty while the thread's destructors run.
+    /// Returns this thread's scope, or an empty one while the thread's destructors run.
     pub(crate) fn current() -> Scope {
         read(Scope::clone)
     }
@@ -101,9 +101,10 @@ pub fn counts_from_zero() -> bool {
     read(|scope| scope.from_zero)
 }
 
-/// While a slice of the steps is evaluated to estimate the query's size, returns the milliseconds
-/// from the start of the query to the start of the slice. A source with several resolutions must
-/// choose the same one as for the whole query.
+/// Returns the milliseconds from the start of the query to the first step being evaluated.
+///
+/// This is nonzero only while a slice of the steps is evaluated to estimate the query's size. A
+/// source with several resolutions must choose the same one for a slice as for the whole query.
 pub fn skipped_ms() -> i64 {
     read(|scope| scope.skipped_ms)
 }

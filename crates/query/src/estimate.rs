@@ -11,11 +11,12 @@ use super::plan::{Needs, Node};
 use super::request::ResponseLimit;
 use super::value::{Steps, Value};
 
-/// The memory that an expression may use without an estimate.
+/// The memory that an expression may use before its size must be estimated.
 const UNESTIMATED_BYTES: usize = 32 << 20;
 /// The target memory use of one slice.
 const SLICE_BYTES: usize = 8 << 20;
-/// The minimum memory use of a slice whose size is extrapolated to the remaining steps.
+/// A slice must use at least this much memory for its size to be extrapolated to the remaining
+/// steps.
 const REPRESENTATIVE_BYTES: usize = 1 << 20;
 /// The number of steps in the first slice.
 const FIRST_SLICE_STEPS: usize = 16;
@@ -143,8 +144,8 @@ impl Evaluation<'_> {
         while end > OVERLAP {
             let overlap = self.measure(node, (end, OVERLAP), response, usize::MAX)?;
             let (overlap, peak) = overlap.unwrap_or_default();
-            // Every slice pays the fixed cost, so the cost of its steps should be at least as
-            // large.
+            // Every slice has the fixed cost `peak`, so its steps should use at least that much
+            // memory too.
             let target = SLICE_BYTES.max(peak);
             let cap = UNESTIMATED_BYTES.max(peak + target);
             let slice = loop {

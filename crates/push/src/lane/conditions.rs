@@ -6,7 +6,7 @@ use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
 
 pub(super) struct Conditions {
-    /// The start of each message.
+    /// The prefix of each message, which names the target.
     target: String,
     delivery: Condition,
     loss: Condition,

@@ -51,7 +51,7 @@ impl Target {
     /// `OTEL_EXPORTER_OTLP_INSECURE` is `true`.
     ///
     /// `OTEL_SDK_DISABLED=true` and `OTEL_METRICS_EXPORTER=none` turn off a target that takes its
-    /// endpoint from the environment. The pusher logs that, and leaves the target out.
+    /// endpoint from the environment. The pusher then logs a message and omits the target.
     ///
     /// All OTLP targets take their defaults from these variables. Methods of `Target` override
     /// them:
@@ -144,8 +144,8 @@ impl Target {
     }
 }
 
-/// Returns the variable that has the receiver's URL, if any, and the URL. The metrics-specific
-/// variable holds a full URL, so it changes `url_kind`.
+/// Returns the name of the variable that sets the receiver's URL, if one does, and the URL. The
+/// metrics-specific variable holds a full URL, so it changes `url_kind`.
 fn endpoint(url_kind: &mut UrlKind) -> (Option<String>, String) {
     let is_http = matches!(url_kind, UrlKind::Endpoint(_));
     let name = exporter_variable("ENDPOINT");

@@ -67,8 +67,8 @@ impl OtlpProtocol {
 
 impl Protocol for OtlpProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
-        // A snapshot without metrics produces no request. Explicit buckets can take several times
-        // as many bytes as exponential ones.
+        // A snapshot without metrics produces no request. The limit applies before the conversion
+        // to explicit buckets, which can take several times as many bytes as exponential ones.
         let limit = MAX_OTLP_REQUEST_BYTES / if self.is_explicit { 16 } else { 1 };
         let bodies = self.requests.encode(snapshot, limit);
         self.bounds.update(snapshot);

@@ -63,7 +63,8 @@ impl SpoolFile {
         Ok(())
     }
 
-    /// Records that a payload is settled. On failure, the record is written with the next one.
+    /// Records that a payload is settled. If the write fails, it is retried together with the next
+    /// record.
     pub(super) fn append_settled(&mut self, number: u64) -> io::Result<()> {
         record::settled(number, &mut self.unwritten);
         self.log.append(&self.unwritten)?;

@@ -32,7 +32,7 @@ pub(super) struct Entry {
     pub(super) part: Option<Part>,
     /// How many times the protocol has replaced the payload.
     pub(super) replaced: u8,
-    /// The size in the file, which also counts as the size in memory.
+    /// The size of the entry's record in the file, which is also used as its size in memory.
     bytes: usize,
     is_written: bool,
 }

@@ -99,7 +99,8 @@ fn nothing_is_lost_while_a_token_and_a_certificate_rotate() {
     std::fs::copy(&new.certificate, &ca).unwrap();
     wait_for_delivery(9);
 
-    // Halfway through the next rotation, the files are unusable.
+    // Halfway through the next rotation, the files are unusable, so the previous values stay in
+    // use.
     std::fs::remove_file(&token).unwrap();
     std::fs::write(&ca, "").unwrap();
     push_three();
@@ -144,7 +145,8 @@ fn listener_reloads_its_certificate_and_secrets() {
     assert_eq!((accepts(&new, "two"), accepts(&new, "one")), ([true; 2], [false; 2]));
 }
 
-/// Creates a certificate as `openssl req -x509` does by default, which marks it as an authority.
+/// Creates a certificate as `openssl req -x509` does by default, which marks it as a certificate
+/// authority.
 fn self_signed(folder: &Path, name: &str, subject: &str) -> Identity {
     let [certificate, key] =
         ["crt", "key"].map(|extension| folder.join(format!("{name}.{extension}")));

@@ -81,7 +81,7 @@ fn background_snapshots_arrive_at_most_once_and_include_the_final_one() {
             });
         }
     });
-    // The pusher keeps neither the engine alive nor the registry claimed.
+    // The pusher does not keep the engine alive, so a second engine can use the registry.
     drop(first);
     let second = engine();
     count.add(1_000);

@@ -1,4 +1,4 @@
-//! The `OTEL_*` variables that select a target's protocol and endpoint, or turn it off.
+//! Tests of the `OTEL_*` variables that select a target's protocol and endpoint, or turn it off.
 
 use crate::grpc_server::{Reply, Server};
 use crate::node::{Node, start, with_short_delays};

@@ -52,9 +52,9 @@ fn requests_to_influxdb_are_as_documented() {
     assert!(requests[1].body.contains(&line(",instance=n1", 2)), "{}", requests[1].body);
 }
 
-/// Models what all StatsD servers store (the tests of `StatsdEncoder` cover their differences): the
-/// sum of each counter by name and tags, and the number of values of each histogram. Also tracks
-/// the longest datagram.
+/// The totals that any StatsD server would store: the sum of each counter by name and tags, and the
+/// number of values of each histogram. Also tracks the length of the longest datagram. The tests of
+/// `StatsdEncoder` cover the differences between servers.
 #[derive(Debug, Default)]
 struct StatsdTotals {
     counters: BTreeMap<String, u64>,
@@ -82,11 +82,11 @@ impl StatsdTotals {
         }
     }
 
-    /// Receives datagrams until `enough` returns `true`.
-    fn receive_until(&mut self, socket: &UdpSocket, enough: impl Fn(&StatsdTotals) -> bool) {
+    /// Receives datagrams until `is_done` returns `true`.
+    fn receive_until(&mut self, socket: &UdpSocket, is_done: impl Fn(&StatsdTotals) -> bool) {
         socket.set_read_timeout(Some(fake::PATIENCE)).unwrap();
         let mut datagram = [0; 65_536];
-        while !enough(self) {
+        while !is_done(self) {
             let len = socket.recv(&mut datagram).expect("a datagram in time");
             self.add(&datagram[..len]);
         }

@@ -8,7 +8,8 @@ use test_support::push::fake::wait_until;
 
 pub const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
 pub const SHORT_DELAY: Duration = Duration::from_millis(10);
-/// A timeout that a hung server reaches and a responsive one must not, even on a busy machine.
+/// A timeout for tests with hung servers. It is long enough for a responsive server on a busy
+/// machine.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// An engine that takes snapshots only on request, and a counter.

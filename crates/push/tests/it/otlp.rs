@@ -216,7 +216,7 @@ fn final_values_of_expired_series_arrive_once() {
         let peers: Family<Counter, 1> = peers.family(["peer"]).unwrap();
         let released = Arc::new(AtomicBool::new(false));
         let is_released = released.clone();
-        // The first response is delayed for ten lifetimes of a series.
+        // The first response is delayed while series are created and expire ten times.
         let server = Fake::answering("127.0.0.1:0", move |number, stream| {
             wait_until("the release", || number > 0 || is_released.load(Ordering::SeqCst));
             say(stream, OK);

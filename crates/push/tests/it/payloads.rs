@@ -133,7 +133,7 @@ fn large_snapshots_are_split_at_lines() {
     }
 }
 
-/// The data point of the histogram `size`, unless it is exponential.
+/// Returns the data point of the histogram `size`, or `None` if the histogram is exponential.
 fn explicit_point(request: &Request) -> Option<HistogramDataPoint> {
     let mut body = request.bytes.clone();
     if request.header("content-encoding").is_some() {

@@ -105,7 +105,7 @@ fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
             say(stream, if number == 1 { "HTTP/1.1 400 Bad\r\n\r\n" } else { OK });
         });
         let pusher = start(&node, with_short_delays(new_target(server.url())));
-        // The second request is rejected, so the third also includes its 4.
+        // The second request is rejected, so its increase of 4 is included in the third.
         for (number, (added, expected)) in
             [(3, "3"), (4, "4"), (5, "9"), (6, "6")].into_iter().enumerate()
         {
@@ -219,7 +219,7 @@ fn a_protocol_can_offer_an_older_version_once() {
     assert_eq!((pusher.status()[0].sent, node.dropped("t", "refused")), (2, 1));
 }
 
-/// A protocol that panics in every second call. The number counts the calls.
+/// A protocol that panics in every second call. The second field counts the calls.
 #[derive(Debug)]
 struct PanickingProtocol(Page<TextEncoder>, u32);
 

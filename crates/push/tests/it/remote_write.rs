@@ -43,7 +43,7 @@ fn commits(request: &protobuf::Request) -> Vec<(Option<u64>, u64)> {
     values.collect()
 }
 
-/// The labels of `idle_total` series that a request ends.
+/// Returns the `key` label of each `idle_total` series that has a staleness marker in `request`.
 fn ended(request: &protobuf::Request) -> BTreeSet<String> {
     let series = request.series.iter().filter(|series| series.name() == "idle_total");
     let ended = series.filter(|series| series.samples[0].0.to_bits() == STALENESS_MARKER);
@@ -179,10 +179,10 @@ fn instance_label_is_added_unless_overridden() {
         assert!(pusher.stop().is_complete());
         let instance =
             decode(&server.requests()[0]).1.series[0].label("instance").map(str::to_owned);
-        let is_right = instance.as_deref().map_or(expected.is_none(), |instance| {
+        let is_expected = instance.as_deref().map_or(expected.is_none(), |instance| {
             expected.is_some_and(|expected| instance.ends_with(expected))
         });
-        assert!(is_right, "{instance:?} for {expected:?}");
+        assert!(is_expected, "{instance:?} for {expected:?}");
     }
 }
 
@@ -234,7 +234,7 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     drop(server);
 
     // Two series expire while the receiver is down. The payload with their markers is dropped, and
-    // one of the two returns.
+    // one of the two series is then recreated.
     let advance = |keys: &[&str], seconds: u64| {
         for key in keys {
             idle.at([key]).inc();

@@ -7,7 +7,8 @@ use tachometer::limits::MAX_PUSH_RESPONSE_HEAD_BYTES;
 use tachometer::push::TargetStatus;
 use test_support::push::fake::{Fake, PATIENCE, say, wait_until};
 
-/// The target's status after the server has sent `response` to every attempt of one payload.
+/// Pushes one payload to a server that always sends `response`. Returns the target's status after
+/// the first success or error.
 fn status_after(response: &str, target: impl FnOnce(String) -> Target) -> TargetStatus {
     let (node, response) = (Node::new(), response.to_owned());
     let server = Fake::answering("127.0.0.1:0", move |_, stream| say(stream, &response));
@@ -17,7 +18,7 @@ fn status_after(response: &str, target: impl FnOnce(String) -> Target) -> Target
         pusher.status()[0].sent > 0 || pusher.status()[0].last_error.is_some()
     });
     let status = pusher.status().remove(0);
-    // The final flush would otherwise keep retrying.
+    // Drop in the background, because the final flush keeps retrying and would block the test.
     std::thread::spawn(move || drop((pusher, node, server)));
     status
 }

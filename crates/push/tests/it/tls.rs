@@ -96,7 +96,7 @@ fn victoria_metrics_accepts_pushes_over_tls() {
     let expected = format!("\"values\":[{}]", expected.join(","));
     wait_until("the samples", || {
         get("/internal/force_flush");
-        // One block of samples for each start of the server.
+        // The export has one block of samples for each start of the server.
         let values = stored().replace("],\"timestamps", "\n").replace("\"values\":[", "\n");
         let values: Vec<&str> =
             values.lines().filter(|line| line.starts_with(|c: char| c.is_ascii_digit())).collect();
@@ -162,7 +162,7 @@ fn client_certificate_is_presented_to_a_pushgateway() {
     let _ = std::fs::remove_dir_all(folder);
 }
 
-/// Starts a tachometer listener, which rejects pushes with an HTTP status.
+/// Starts a tachometer listener, which completes the TLS handshake and rejects pushes with 405.
 fn listener(node: &Node, identity: &Identity) -> (Listener, SocketAddr) {
     let builder = Listener::builder().tls_pem_files(&identity.certificate, &identity.key);
     let listener = builder.bind(&node.engine, "127.0.0.1:0").unwrap();

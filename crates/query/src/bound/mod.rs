@@ -27,8 +27,8 @@ use crate::value::{Sample, Steps};
 use mapping::Mapping;
 use std::fmt;
 
-/// The maximum number of evaluations for which a node falls back to the general evaluator before
-/// bound evaluation is retried.
+/// The maximum number of consecutive evaluations in which a node uses the general evaluator before
+/// its bindings are tried again.
 const MAX_BACKOFF: u32 = 63;
 
 /// The series that a bound query reads.

@@ -52,7 +52,7 @@ impl Run<'_> {
         let (groups, request) = (&mut state.results, &self.general.request);
         groups.update_with_shape(request, &[&vector.shape], |name| expr.grouping.keeps(name))?;
         request.charge(groups.count * size_of::<(u32, Accumulator)>())?;
-        // A sum is the usual aggregation, and needs far less memory than an `Accumulator`.
+        // `sum` is the most common aggregation, and a `Sum` is far smaller than an `Accumulator`.
         let samples = if expr.op == AggregateOp::Sum {
             let sums = groups.accumulate(&vector.samples, Sum::default, Sum::add);
             sums.into_iter().map(|(group, sum)| (group, sum.total())).collect()

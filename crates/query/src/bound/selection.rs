@@ -6,8 +6,9 @@ use crate::source::{Ends, Series};
 use std::fmt;
 use std::sync::Arc;
 
-/// The number of buckets that [`Counts::quantile`] adds between comparisons.
-const SUMMED_BUCKETS: usize = 16;
+/// The number of buckets that [`Counts::quantile`] sums before it compares the sum with the target
+/// rank.
+const BUCKETS_PER_BLOCK: usize = 16;
 
 /// A list of distinct label sets. Shapes are compared by pointer, so a new allocation invalidates
 /// everything that was computed from the labels.
@@ -114,14 +115,14 @@ impl Counts<'_> {
         let scaled = |index: usize| f64::from(self.buckets[index]) * factor;
         let total = self.total as f64 * factor;
         let (target_rank, mut cumulative) = (total * q, scaled(index));
-        // The counts must be added in order, but the sum never decreases, so it need not be
-        // compared after each of them.
-        for block in self.buckets[index + 1..=last].chunks_exact(SUMMED_BUCKETS) {
+        // The counts must be added in order to get the same rounding. The sum never decreases, so
+        // it is enough to compare it once per block.
+        for block in self.buckets[index + 1..=last].chunks_exact(BUCKETS_PER_BLOCK) {
             let sum = block.iter().fold(cumulative, |sum, count| sum + f64::from(*count) * factor);
             if sum >= target_rank {
                 break;
             }
-            (index, cumulative) = (index + SUMMED_BUCKETS, sum);
+            (index, cumulative) = (index + BUCKETS_PER_BLOCK, sum);
         }
         while cumulative < target_rank && index < last {
             index += 1;

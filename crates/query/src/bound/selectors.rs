@@ -40,7 +40,8 @@ impl Run<'_> {
         Some((selection, span, settings.oldest(to_ms, *range_ms)))
     }
 
-    /// Counts the `read` samples against the query's limit, and builds the result.
+    /// Builds the result. `read` is the number of samples read, which counts towards the query's
+    /// limit.
     fn finish(
         &mut self,
         state: &mut State,

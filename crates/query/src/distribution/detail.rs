@@ -2,8 +2,9 @@
 //! buckets that may cover only some of the values.
 //!
 //! Arithmetic applies to both views. The result exposes the fine view if that covers all values,
-//! and otherwise the explicit view. A range can therefore be precise even if the histograms at its
-//! ends are not, and a sum with a coarse histogram is exactly the sum of the explicit buckets.
+//! and otherwise the explicit view. The increase over a time range can therefore have fine buckets
+//! even if the first and last histograms do not. A sum that includes a histogram without fine
+//! buckets is exactly the sum of the explicit buckets.
 
 use super::{Bucket, Distribution, Fit, Layout};
 use std::borrow::Cow;
@@ -37,7 +38,7 @@ impl Distribution {
         }
     }
 
-    /// The explicit view, if there are two.
+    /// Returns the explicit view, or `None` if the distribution has only one view.
     pub(super) fn explicit(&self) -> Option<&Distribution> {
         let hidden = self.hidden.as_deref()?;
         Some(if self.layout == Layout::Free { hidden } else { self })
@@ -66,8 +67,8 @@ impl Distribution {
             || self.shared_bounds(other).is_some()
     }
 
-    /// The explicit view. An HDR histogram is counted at `bounds` as in a scrape, where a bound
-    /// includes the whole HDR bucket that contains it.
+    /// Returns the explicit view. An HDR histogram has none, so it is converted to buckets with
+    /// these `bounds`. As in a scrape, a bound includes the whole HDR bucket that contains it.
     pub(super) fn at_bounds(&self, bounds: &Arc<[f64]>) -> Cow<'_, Distribution> {
         if self.layout != Layout::Free || self.hidden.is_some() {
             return Cow::Borrowed(self.explicit().unwrap_or(self));
@@ -97,8 +98,8 @@ impl Distribution {
         if self.layout == Layout::Free { Fit::Compatible } else { fit }
     }
 
-    /// Limits the number of values below `value`, which the fine buckets estimate as `rank`, to
-    /// what the explicit buckets allow.
+    /// Clamps `rank` to the range that the explicit buckets allow. `rank` is the number of
+    /// observations below `value`, as estimated from the fine buckets.
     pub(super) fn exact_rank(&self, value: f64, rank: f64) -> f64 {
         let Some(explicit) = self.hidden.as_deref().filter(|_| self.layout == Layout::Free) else {
             return rank;

@@ -81,7 +81,8 @@ impl Distribution {
     /// dropped.
     pub fn new(count: f64, sum: f64, mut buckets: Vec<Bucket>) -> Self {
         let is_kept = |bucket: &Bucket| (bucket.lower <= bucket.upper) & (bucket.count != 0.0);
-        // Sources usually pass buckets that need no work, which one pass without branches confirms.
+        // Sources usually pass sorted, disjoint, non-empty buckets. One branch-free pass checks for
+        // this.
         let (is_clean, _) =
             buckets.iter().fold((true, f64::NEG_INFINITY), |(is_clean, end), bucket| {
                 (is_clean & is_kept(bucket) & (end < bucket.lower), bucket.upper)

@@ -16,8 +16,8 @@ pub(crate) struct HistogramSum {
     is_gauge: bool,
     /// Present if the result is the mean.
     mean: Option<Scaling>,
-    /// Once a float histogram is added, this total replaces the others, because both views of such
-    /// a histogram must be summed.
+    /// The total once a float histogram has been added. It replaces `count`, `sum` and `buckets`,
+    /// because both views of such a histogram must be summed.
     with_views: Option<Box<Distribution>>,
 }
 

@@ -3,7 +3,8 @@
 use super::{Bucket, Distribution, Layout};
 
 impl Distribution {
-    /// Returns the observations below `threshold`, or those above it.
+    /// Returns the observations below `threshold` if `keeps_below` is set, and otherwise those
+    /// above it.
     ///
     /// As in Prometheus 3.14, the sum is estimated from the buckets that remain. If no bucket loses
     /// anything, the exact count and sum are kept.
@@ -49,8 +50,8 @@ impl Distribution {
             (false, false) => lower,
             // A first bucket with a positive upper bound is taken to start at zero.
             (true, false) if threshold >= 0.0 => 0.0,
-            // Other unbounded buckets cannot be interpolated. They remain whole, at the threshold,
-            // if their unbounded side is kept.
+            // Other unbounded buckets cannot be interpolated. If their unbounded side is kept, all
+            // their observations remain and are assumed to equal the threshold.
             (true, false) if keeps_below && upper <= 0.0 => return (1.0, threshold),
             (false, true) if !keeps_below => return (1.0, threshold),
             _ => return (0.0, 0.0),

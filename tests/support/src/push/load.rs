@@ -62,7 +62,7 @@ impl Load {
 
     /// Pushes the whole load to `target`, whose server `start` starts. `samples` queries the
     /// receiver by metric name and peer, which may be empty.
-    pub fn arrives(
+    pub fn assert_delivered_across_restart(
         &self,
         target: Target,
         start: impl Fn() -> Real,

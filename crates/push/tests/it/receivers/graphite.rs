@@ -26,7 +26,7 @@ fn graphite_stores_the_recorded_values() {
         })
     };
     let target = Target::graphite(carbon.address.to_string());
-    let _server = load.arrives(target, || carbon.start(), samples);
+    let _server = load.assert_delivered_across_restart(target, || carbon.start(), samples);
     for (quantile, expected) in [("p50", 0.05), ("p90", 0.09), ("p99", 0.099), ("max", 0.1)] {
         let is_near = |found: &(f64, u64)| (found.0 - expected).abs() <= 0.01 * expected;
         // Each quantile has its own file, and the files are written at different times.

@@ -41,7 +41,7 @@ fn influxdb_stores_the_recorded_values() {
     let load = Load::new();
     // The database name needs URL encoding.
     let target = Target::influx(format!("http://{address}"), "a&b");
-    let _server = load.arrives(target, start, |name, peer| {
+    let _server = load.assert_delivered_across_restart(target, start, |name, peer| {
         // A histogram is one measurement with several fields.
         let parts = ["count", "sum"].map(|part| (part, name.strip_suffix(&format!("_{part}"))));
         let part = parts.into_iter().find_map(|(part, name)| Some((part, name?)));

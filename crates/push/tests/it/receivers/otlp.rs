@@ -30,7 +30,7 @@ fn collector_receives_the_recorded_values_over_grpc() {
 fn assert_collector_receives_all(variant: &str, target: impl Fn(&Collector) -> Target) {
     let collector = Collector::new(variant);
     let load = Load::new();
-    let _running = load.arrives(
+    let _running = load.assert_delivered_across_restart(
         target(&collector),
         || collector.start(),
         |name, peer| {

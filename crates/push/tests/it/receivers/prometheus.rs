@@ -57,13 +57,18 @@ fn assert_prometheus_stores_all(features: &[&str]) {
         pairs.as_array().into_iter().flatten().map(pair).collect()
     };
     let load = Load::new();
-    // This Prometheus version reads a 2.0 request as an empty 1.0 request, so the target falls
-    // back.
+    // This Prometheus version reads a 2.0 request as an empty 1.0 request, so the target falls back
+    // to 1.0.
     let target = Target::remote_write(format!("http://{address}/api/v1/write"));
-    let _server = load.arrives(target.version(RemoteWriteVersion::V2), start, samples);
+    let _server = load.assert_delivered_across_restart(
+        target.version(RemoteWriteVersion::V2),
+        start,
+        samples,
+    );
 
     let last = load.steps.time(SNAPSHOTS);
-    // The bounds of a bucket differ by a factor of at most 1.1 if native, and 2.5 if classic.
+    // The bounds of a native bucket differ by a factor of at most 1.1, and those of a classic
+    // bucket by at most 2.5.
     let (series, factor) =
         if is_native { (histogram.to_owned(), 1.1) } else { (format!("{histogram}_bucket"), 2.5) };
     for (quantile, expected) in [(0.5, 0.05), (0.99, 0.099)] {

@@ -62,8 +62,9 @@ fn assert_victoria_metrics_stores_all(
     let start = || Real::start("victoria-metrics", &[&listen, &data], address, "/health");
     let load = Load::new();
     let target = target(&format!("http://{address}"));
-    let _server =
-        load.arrives(target, start, |name, peer| samples(address, &stored_name(name), peer));
+    let _server = load.assert_delivered_across_restart(target, start, |name, peer| {
+        samples(address, &stored_name(name), peer)
+    });
     let (query, factor) = median;
     let found = promql(address, query, load.steps.time(SNAPSHOTS)).unwrap();
     assert!((0.05 / factor..0.05 * factor).contains(&found), "{found}");
