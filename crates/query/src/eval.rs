@@ -46,10 +46,11 @@ pub(crate) struct Evaluation<'a> {
     /// Accounts for the memory and samples that the evaluation uses.
     pub(crate) request: Rc<Request>,
     pub(crate) sizing: Sizing,
-    /// The most memory that was in use at the end of a node, and the most points in its result.
+    /// The peak memory and the peak result size, each measured after evaluating a node.
     pub(crate) peak_bytes: usize,
     pub(crate) peak_points: usize,
     pub(crate) deadline: Duration,
+    /// The units of work done so far; see [`Evaluation::count_work`].
     pub(crate) work: u64,
 }
 
@@ -158,8 +159,8 @@ impl<'a> Evaluation<'a> {
         self.request.check_until(self.deadline, self.settings.time_limit)
     }
 
-    /// Fails if `value` has too many points. Releases the memory counted since the total was
-    /// `bytes_before`, except for that of `value`.
+    /// Fails if `value` has too many points. Releases the memory of intermediate results, so that
+    /// the request is charged `bytes_before` plus the size of `value`.
     fn account_for(&mut self, bytes_before: usize, value: Value) -> Result<Value> {
         let (points, bytes) = match &value {
             Value::Scalar(values) => (values.len(), values.capacity() * size_of::<f64>()),

@@ -131,8 +131,8 @@ pub struct Labels {
     hash: u64,
 }
 
-/// Where the [metadata labels](is_metadata) are in a set. Most operations drop them, and this saves
-/// a search.
+/// Where the [metadata labels](is_metadata) are in a set. Most operations drop these labels, so
+/// their position is cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum MetadataPosition {
     None,
@@ -316,8 +316,8 @@ impl Labels {
         }
     }
 
-    /// Returns `true` if dropping the name is known to remove the same labels from both sets, which
-    /// then keep their order and stay distinct.
+    /// Returns `true` if dropping the name is known to remove the same labels from both sets. In
+    /// that case, dropping the name does not change how the sets compare.
     pub(crate) fn has_same_metadata(&self, other: &Labels) -> bool {
         match (self.metadata, other.metadata) {
             (MetadataPosition::None, MetadataPosition::None) => true,

@@ -42,7 +42,7 @@ impl MatchOp {
 /// use tachometer::query::{Labels, MatchOp, Matcher};
 /// let matcher = Matcher::new("path", MatchOp::Regex, "/api/.*")?;
 /// assert!(matcher.matches(&Labels::new([("path", "/api/query")])));
-/// assert!(!matcher.matches(&Labels::new([("path", "/old/api/query")])), "it is anchored");
+/// assert!(!matcher.matches(&Labels::new([("path", "/old/api/query")])), "patterns are anchored");
 /// # Ok::<(), tachometer::query::QueryError>(())
 /// ```
 #[derive(Clone)]

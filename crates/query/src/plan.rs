@@ -168,6 +168,7 @@ impl Node {
         }
     }
 
+    /// Returns the operator and the number that the expression's values are compared with.
     pub(crate) fn threshold(&self) -> Option<(&'static str, f64)> {
         let Node::Binary(binary) = self.bare() else { return None };
         let Binary { op, lhs, rhs, return_bool, .. } = &**binary;
@@ -293,8 +294,8 @@ pub struct Binary {
 }
 
 impl Binary {
-    /// Returns `true` if an empty left operand makes the result empty, and the right one cannot
-    /// fail.
+    /// Returns `true` if the right operand need not be evaluated when the left one is empty: the
+    /// result is then empty, and skipping the right operand cannot hide an error.
     pub(crate) fn skips_rhs_if_empty(&self) -> bool {
         matches!(self.op, Op::And | Op::Unless) && self.rhs.is_infallible()
     }
@@ -408,7 +409,7 @@ const AGGREGATE_OPS: [(&str, AggregateOp); 14] = [
 pub(crate) enum Needs {
     #[default]
     All,
-    /// Only whether they exist. Each histogram is replaced by its count.
+    /// Only the existence of histograms matters. Each histogram is replaced by its count.
     Presence,
     /// Histograms are skipped.
     FloatsOnly,

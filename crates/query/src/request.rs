@@ -40,7 +40,7 @@ pub struct Request {
     response: RefCell<Option<ResponseLimit>>,
     /// The request's share of the memory budget for all requests.
     room: RefCell<Room>,
-    /// The largest size requested from `room`. It never shrinks.
+    /// The most bytes reserved in `room` so far. The reservation never shrinks.
     reserved: Cell<usize>,
     /// Whether a memory limit was exceeded, so that the data read may be incomplete.
     is_exhausted: Cell<bool>,
@@ -109,7 +109,8 @@ impl Request {
         (read(), self.is_incomplete.take() == Some(true))
     }
 
-    /// Returns `true` during [`Request::without_waiting`], and then marks the result as incomplete.
+    /// Returns `true` if called during [`Request::without_waiting`]. In that case, it also marks
+    /// the result as incomplete.
     pub(crate) fn skips_waiting(&self) -> bool {
         let skips = self.is_incomplete.get().is_some();
         self.is_incomplete.set(skips.then_some(true));
@@ -143,7 +144,8 @@ impl Request {
         self.release_since(self.bytes(), bytes)
     }
 
-    /// Releases the memory counted since [`Request::bytes`] was `before`, except for `kept` bytes.
+    /// Releases the memory charged since [`Request::bytes`] returned `before`, except for `kept`
+    /// bytes.
     #[inline]
     pub fn release_since(&self, before: usize, kept: usize) -> Result<()> {
         let bytes = before.saturating_add(kept);
@@ -205,7 +207,7 @@ impl Request {
         self.samples.get()
     }
 
-    /// Returns to an earlier count of bytes and samples, to repeat the work since then.
+    /// Restores earlier byte and sample counts, so that repeated work is not counted twice.
     pub(crate) fn rewind(&self, bytes: usize, samples: u64) {
         self.bytes.set(bytes);
         self.samples.set(samples);

@@ -23,8 +23,8 @@ impl Evaluation<'_> {
     /// Calls `make` for each of `series` and returns the parts that have points.
     ///
     /// If the result is likely to be large, the remaining parts are first made and discarded one at
-    /// a time, to find out whether they fit. A large query is then slower, but a refused one does
-    /// not grow the process to the request's limit.
+    /// a time, to find out whether they fit. This slows down large queries, but a query that is
+    /// refused never allocates memory up to the request's limit.
     pub(crate) fn collect<S, P: Part>(
         &mut self,
         series: &[S],

@@ -96,8 +96,8 @@ impl Evaluation<'_> {
         })
     }
 
-    /// Counts the samples read from one series, and their memory since the total was
-    /// `bytes_before`.
+    /// Counts the samples read from one series, and sets the request's memory use to `bytes_before`
+    /// plus their size.
     pub(crate) fn count_loaded(
         &mut self,
         bytes_before: usize,

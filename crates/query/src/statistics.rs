@@ -11,8 +11,8 @@ use super::functions::number::{Mean, Sum};
 /// A time in milliseconds and a value.
 pub type TimedValue = (i64, f64);
 
-/// Computes the simple moving average: for each sample, the mean of the samples in the `window_ms`
-/// that ends with it.
+/// Computes the simple moving average: for each sample, the mean over a window of `window_ms` that
+/// ends at that sample.
 ///
 /// This takes time linear in the number of samples, unless some are infinite or NaN. The windows of
 /// the first samples contain fewer samples.

@@ -80,8 +80,8 @@ impl LogFile {
     /// Syncs the file to disk, so that it survives a power failure.
     ///
     /// # Errors
-    /// Returns the operating system's error. The system does not retry the failed writes, so the
-    /// file counts as synced afterwards.
+    /// Returns the operating system's error. The operating system does not retry failed writes, so
+    /// syncing again would not help, and the file is marked as synced anyway.
     pub fn sync(&mut self) -> io::Result<()> {
         if std::mem::replace(&mut self.is_synced, true) { Ok(()) } else { self.file.sync_data() }
     }

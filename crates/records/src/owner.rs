@@ -96,7 +96,8 @@ pub struct WriteStatus {
 static TRACKERS: Mutex<Vec<Weak<WriteStatus>>> = Mutex::new(Vec::new());
 
 impl WriteStatus {
-    /// Tracks the file at `path`, in which `part` of `engine` stores `what`.
+    /// Tracks the file at `path`. `what` describes its contents, and failures are reported under
+    /// `part` of `engine`.
     pub fn new(
         what: &'static str,
         path: &Path,

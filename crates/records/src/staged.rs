@@ -145,7 +145,8 @@ fn resolve_destination(path: &Path) -> io::Result<Option<PathBuf>> {
             Err(error) => return Err(error),
         }
         let directory = path.parent().unwrap_or(Path::new(""));
-        // A link in /proc/PID/fd stands for an open file, which would not see a replacement.
+        // A link in /proc/PID/fd refers to an open descriptor, which would still point to the old
+        // file after a rename.
         if directory.canonicalize().is_ok_and(|real| real.starts_with("/proc")) {
             return Ok(None);
         }

@@ -175,10 +175,11 @@ pub(crate) fn advance(
 }
 
 /// Drops the oldest resolved alerts if there are more than [`MAX_RULE_ALERTS`].
-fn prune_resolved(active: &mut BTreeMap<Labels, Alert>) {
-    let mut ends: Vec<_> = active.values().filter_map(|alert| alert.resolved_at_ms).collect();
-    if let Some(surplus) = ends.len().checked_sub(MAX_RULE_ALERTS + 1) {
-        let (_, last, _) = ends.select_nth_unstable(surplus);
-        active.retain(|_, alert| alert.resolved_at_ms.is_none_or(|end| end > *last));
+fn prune_resolved(alerts: &mut BTreeMap<Labels, Alert>) {
+    let mut resolved_times: Vec<_> =
+        alerts.values().filter_map(|alert| alert.resolved_at_ms).collect();
+    if let Some(surplus) = resolved_times.len().checked_sub(MAX_RULE_ALERTS + 1) {
+        let (_, cutoff_ms, _) = resolved_times.select_nth_unstable(surplus);
+        alerts.retain(|_, alert| alert.resolved_at_ms.is_none_or(|end| end > *cutoff_ms));
     }
 }

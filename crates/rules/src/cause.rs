@@ -4,14 +4,17 @@
 //! but the faulty one. [`causes`] therefore attributes each alert by its peer labels.
 //!
 //! - An alert with one of the [`ACCUSED`] labels accuses that node. If the accuser is accused too,
-//!   the one that takes part in more accusations is at fault.
+//!   whichever of the two is involved in more accusations is at fault.
 //! - A node's consensus or network alert about itself is a complaint. It is attributed to the
 //!   group's only faulty node, if there is one, and never to the node that complains.
-//! - An alert about a whole process, with only an `instance` label, absorbs the other alerts of
-//!   that process. The alerts of a process that a fleet cannot reach are stale, and accuse no node.
-//! - A pending alert can join a firing one, but does not change which node is named for it.
+//! - If there is an alert about a whole process, with only an `instance` label, the other alerts of
+//!   that process are grouped with it. The alerts of a process that a fleet cannot reach are stale,
+//!   and accuse no node.
+//! - A pending alert can share a cause with a firing alert, but does not affect which node is
+//!   blamed for the firing alert.
 //! - A node that has lost its quorum and accuses several peers is cut off, and is the cause of its
-//!   own alerts. Peers do not count if another node accuses them, or if a fleet cannot reach them.
+//!   own alerts. This ignores peers that another node also accuses, and peers that a fleet cannot
+//!   reach.
 //!
 //! These rules apply within each consensus group. The results are then merged across groups, so
 //! that a node has one cause however many groups it belongs to.
@@ -319,8 +322,8 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     let accusations_for = |report: &Report<'_>| if report.is_firing { &firing } else { &all };
     let blamed: Vec<Option<Node<'_>>> =
         reports.iter().map(|report| accusations_for(report).blamed(report)).collect();
-    // The number of nodes in each group that raise an alert about themselves, without being
-    // accused.
+    // For each group and alert name, the number of nodes that raise the alert about themselves
+    // without being accused.
     let own_reports = reports.iter().zip(&blamed).filter_map(|(report, node)| {
         node.filter(|node| !accusations_for(report).is_culprit(*node))
             .map(|node| (report.kind(), node))
@@ -343,12 +346,12 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
             Some(node) => directory.process_of(node),
             None => own_process,
         };
-        let has_process_alert = |process: &&str| {
+        let has_whole_process_alert = |process: &&str| {
             is_firing_by_process
                 .get(process)
                 .is_some_and(|is_firing| *is_firing || !report.is_firing)
         };
-        match (process.filter(has_process_alert), blamed[index]) {
+        match (process.filter(has_whole_process_alert), blamed[index]) {
             (Some(process), _) => Key::Process(process),
             (None, Some(node))
                 if accusations_for(report).is_culprit(node) || reporters[&report.kind()] == 1 =>

@@ -84,7 +84,7 @@ pub struct Evaluation {
 }
 
 impl Evaluation {
-    /// Adds a change of an alert, given its group and rule.
+    /// Appends the transition of `alert` from the state `from` to its current state.
     pub(crate) fn changed(
         &mut self,
         time_ms: i64,
@@ -147,19 +147,20 @@ pub struct RuleState {
     pub status: RuleStatus,
     /// The metrics that the rule reads.
     pub metrics: MetricCheck,
-    /// Set if the rule reads further back than the history reaches.
+    /// A warning, if the rule reads further back than the history's retention.
     pub beyond_retention: Option<Arc<str>>,
 }
 
 impl RuleState {
-    /// Returns the reason why the rule may never have a result, although it does not fail.
+    /// Returns a warning about a problem that does not fail the rule, but may keep it from having a
+    /// result.
     pub fn note(&self) -> Option<&str> {
         self.metrics.note.as_deref().or(self.beyond_retention.as_deref())
     }
 }
 
-/// A group and the state of its rules. Cloning is cheap, so readers that must not wait for an
-/// evaluation use a clone from the previous one.
+/// A group and the state of its rules. Cloning is cheap, so readers that must not block use a clone
+/// that was made after the previous evaluation.
 #[derive(Clone, Debug)]
 pub struct GroupState {
     /// The name of the group's file.
@@ -276,7 +277,8 @@ impl Rules {
         removed.report(now_ms, silences, &mut out);
         let clock = settings.query.clock.clone();
         let elapsed = || clock.elapsed();
-        // The series of rules that are failing, or that depend on a failing rule.
+        // `missing` holds the output series of rules that are failing, or that depend on a failing
+        // rule.
         let rules = groups.iter().flat_map(|state| state.group.rules.iter().zip(&state.rules));
         let failing = rules.filter(|(_, state)| state.status.last_error.is_some());
         let mut missing: HashSet<Labels> = failing.map(|(rule, _)| rule.known_labels()).collect();

@@ -57,7 +57,8 @@ impl Context<'_> {
         samples_of(binding.lock().instant(&rule.query, inputs, self.at_ms, &self.settings.query))
     }
 
-    /// Evaluates a recording rule. `output_labels` has the series of its previous evaluation.
+    /// Evaluates a recording rule. `output_labels` caches the label sets from its previous
+    /// evaluation.
     pub(crate) fn record(
         &self,
         rule: &Rule,
@@ -97,14 +98,14 @@ impl Context<'_> {
         let lookback_ms = millis(self.settings.query.lookback);
         let is_missing =
             |alert: &Alert| alert.is_active() && !current_alerts.contains_key(&alert.labels);
-        // A remote server that evaluates the query itself still has the data from before this
-        // process started.
-        let is_after_restart = !self.source.evaluates()
+        // Restored alerts are held until there is enough data again. That is unnecessary if a
+        // remote server evaluates the query, because it still has the data from before the restart.
+        let is_in_restart_hold = !self.source.evaluates()
             && self.restored_ms.is_some_and(|at| {
                 (0..restart_hold_ms(&rule.query, lookback_ms))
                     .contains(&self.at_ms.saturating_sub(at).max(0))
             });
-        let present_series = (is_after_restart && active.values().any(is_missing)).then(|| {
+        let present_series = (is_in_restart_hold && active.values().any(is_missing)).then(|| {
             PresentSeries::of(active.values(), &rule.query, self.source, (self.at_ms, lookback_ms))
         });
         let has_cleared = |alert: &Alert| {

@@ -61,7 +61,7 @@ pub struct Rule {
     pub(crate) formatted: String,
     pub(crate) labels: Vec<(String, Template)>,
     pub(crate) is_alert: bool,
-    /// This and the following fields apply only to alerting rules.
+    /// The `for` duration. This and the following fields apply only to alerting rules.
     pub(crate) wait: Duration,
     pub(crate) keep_firing: Duration,
     pub(crate) annotations: Vec<(String, Template)>,

@@ -1,9 +1,9 @@
 //! Finds rules that read metrics that do not exist. A misspelt name is not an error in PromQL: the
 //! rule returns nothing, and appears healthy forever.
 //!
-//! A metric exists if it has series, if a rule records it, or if this process has registered it,
-//! because it has no series before its first update. A metric that `or`, `unless` or `absent` makes
-//! optional is not reported.
+//! A metric exists if it has series, if a rule records it, or if this process has registered it.
+//! Registration counts because a metric has no series before its first update. A metric that `or`,
+//! `unless` or `absent` makes optional is not reported.
 
 use super::engine::Rules;
 use super::evaluate::{ALERTS, ALERTS_FOR_STATE, millis};

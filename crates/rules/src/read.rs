@@ -87,8 +87,8 @@ impl Reader<'_> {
         }
     }
 
-    /// The length of the names of the current group and rule, which each error and each rule
-    /// repeats.
+    /// The combined length of the current group and rule names, which are copied into each error
+    /// and each rule.
     fn names_bytes(&self) -> usize {
         let names = self.group.iter().chain(self.rule.iter().map(|(_, name)| name));
         names.map(String::len).sum()
@@ -110,8 +110,8 @@ impl Reader<'_> {
         });
     }
 
-    /// Unwraps `parsed`. A null node yields the default; any other mismatch also reports that
-    /// `expected` was expected.
+    /// Unwraps `parsed`. Returns the default for a null node. If `parsed` is `None`, reports that
+    /// `what` must be `expected`, and also returns the default.
     fn expect<T: Default>(
         &mut self,
         node: &Node,

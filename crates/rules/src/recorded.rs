@@ -27,7 +27,7 @@ struct QuerySeries {
 }
 
 impl QuerySeries {
-    fn each(&self, from_ms: i64, to_ms: i64, mut visit: impl FnMut(i64, &Sample)) {
+    fn for_each_sample(&self, from_ms: i64, to_ms: i64, mut visit: impl FnMut(i64, &Sample)) {
         let table = self.recorded.read();
         let Some(series) = table.series.get(&self.labels) else { return };
         let first = series.samples.partition_point(|(time, _)| *time < from_ms);
@@ -48,13 +48,13 @@ impl Series for QuerySeries {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        self.each(from_ms, to_ms, |time, sample| {
+        self.for_each_sample(from_ms, to_ms, |time, sample| {
             out.extend(sample.as_float().map(|value| (time, value)));
         });
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        self.each(from_ms, to_ms, |time, sample| {
+        self.for_each_sample(from_ms, to_ms, |time, sample| {
             out.extend(sample.as_histogram().map(|histogram| (time, histogram.clone())));
         });
     }
@@ -79,7 +79,7 @@ impl Recorded {
 /// against.
 ///
 /// If both have a series with the same labels, because the application stores recorded samples, the
-/// recorded samples continue that series.
+/// result has the source's samples followed by the recorded samples.
 pub type Overlay<'a> = Layers<&'a Recorded, &'a dyn Source>;
 
 /// The generic form of [`Overlay`], which can either borrow or own its layers.
@@ -166,8 +166,8 @@ where
         if recorded.is_empty() {
             return Ok(Some(latest));
         }
-        // Where both have a series, the recorded samples continue those of the source. Replacing
-        // them in place keeps them sorted.
+        // If both layers have a series, the recorded sample is the newer one. Replacing the
+        // source's sample in place keeps the list sorted.
         latest.retain_mut(|sample| match recorded.remove(&sample.labels) {
             Some(series) => match series.last_until(to_ms) {
                 Some(last) => {

@@ -12,7 +12,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::mem;
 use tachometer_query::Labels;
 
-/// Alerts and series of removed rules, until the next evaluation.
+/// The alerts and series of removed rules, which the next evaluation ends.
 #[derive(Debug, Default)]
 pub(crate) struct RemovedRules {
     /// The pending and firing alerts, each with the names of its group and rule.
@@ -78,7 +78,7 @@ impl Rules {
     /// let mut rules = Rules::new([file(rule)?], RuleSettings::default());
     /// rules.evaluate(1_000, &history);
     /// rules.replace([file(&rule.replace("vector(1)", "vector(2)"))?]);
-    /// assert!(rules.evaluate(2_000, &history).transitions.is_empty(), "it fires as it did");
+    /// assert!(rules.evaluate(2_000, &history).transitions.is_empty(), "the alert keeps firing");
     /// rules.replace([]);
     /// assert_eq!(rules.evaluate(3_000, &history).transitions[0].to, AlertState::Resolved);
     /// # Ok::<(), Box<dyn std::error::Error>>(())

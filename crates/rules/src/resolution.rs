@@ -18,8 +18,8 @@ pub(crate) fn reads_any(query: &Query, all: &HashSet<Labels>) -> bool {
         && query.any_selector(|matchers, _| all.iter().any(|series| selects(matchers, series)))
 }
 
-/// How long a rule's alerts are held after a restart: until its windows are full, but at most as
-/// long as a saved state is valid.
+/// How long a rule's alerts are held after a restart: until its windows are full, but no longer
+/// than [`RULE_OUTAGE_TOLERANCE`].
 pub(crate) fn restart_hold_ms(query: &Query, lookback_ms: i64) -> i64 {
     let mut longest = 0;
     query.any_selector(|_, back_ms| {
@@ -33,7 +33,8 @@ pub(crate) fn restart_hold_ms(query: &Query, lookback_ms: i64) -> i64 {
 /// labels' names.
 type ByLabelNames = HashMap<Vec<String>, HashSet<Labels>>;
 
-/// For each selector of a query, the series that exist now and existed for most of its lookback.
+/// For each selector of a query, the series that exist now and already existed in the middle of the
+/// selector's range.
 pub(crate) struct PresentSeries(Vec<ByLabelNames>);
 
 impl PresentSeries {

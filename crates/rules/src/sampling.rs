@@ -8,11 +8,11 @@ use tachometer_query::syntax::{Inspect, Node, Op, Selector};
 
 /// The sampling interval that rules are assumed to be written for.
 const ASSUMED_INTERVAL: Duration = Duration::from_secs(1);
-/// Longer intervals are treated as this one, so that adapted durations stay valid.
+/// Longer intervals are clamped to this value, so that adapted durations stay valid.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(86_400);
 /// A range spans this many intervals, so that it has two samples even if one is late or missing.
 const RANGE_INTERVALS: i64 = 4;
-/// A sample is stale after this many intervals, so that one may be missing.
+/// A sample is stale after this many intervals, which tolerates one missing sample.
 const STALE_INTERVALS: i64 = 3;
 
 impl RuleFile {

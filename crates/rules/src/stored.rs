@@ -62,10 +62,10 @@ pub fn stored_alerts(source: &dyn Source, time_ms: i64) -> Result<Vec<StoredAler
     Ok(read(ALERTS)?.into_iter().filter_map(alert).collect())
 }
 
-/// Returns a file whose rules have exactly `alerts`, whatever their expressions return.
+/// Returns a file whose rules report exactly `alerts`, regardless of what their expressions return.
 ///
-/// Each alert gets the first alerting rule of its name in `definitions`, and is omitted if no rule
-/// matches.
+/// Each alert is assigned to the first alerting rule with the same name in `definitions`, and is
+/// omitted if there is none.
 pub fn showing(name: &str, alerts: &[StoredAlert], definitions: &[RuleFile]) -> RuleFile {
     let all = definitions.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
     let mut names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();

@@ -89,7 +89,8 @@ fn write_line(out: &mut String, indent: &str, key: &str, value: &str) {
     let _ = writeln!(out, "{indent}{key}: {value}");
 }
 
-/// Formats a duration. This cannot fail, because it has already been parsed or formatted once.
+/// Formats a duration. This cannot fail, because the duration was validated when the rule was
+/// built.
 fn format_duration(duration: Duration) -> String {
     duration::format(duration).unwrap_or_default()
 }
@@ -124,7 +125,7 @@ fn scalar(text: &str) -> String {
     out
 }
 
-/// Whether no YAML parser would read the unquoted text as anything but a string.
+/// Returns `true` if every YAML parser reads the unquoted text as a string.
 fn is_plain(text: &str) -> bool {
     const RESERVED_WORDS: [&str; 9] = ["true", "false", "yes", "no", "on", "off", "null", "y", "n"];
     text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')

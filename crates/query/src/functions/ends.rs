@@ -62,8 +62,8 @@ fn interpolate<V: SampleValue>(
     value
 }
 
-/// Returns the change from the window's start to its end. `samples` includes those around the
-/// window.
+/// Returns the change from the window's start to its end. `samples` includes the samples just
+/// outside the window.
 fn change<V: SampleValue>(
     samples: &[(i64, V)],
     span: Span,
@@ -85,11 +85,11 @@ fn change<V: SampleValue>(
         _ => samples[previous].1.clone(),
     };
     let start = value(from_ms, first);
-    let stop_index = if samples[last].0 <= to_ms { last } else { last.saturating_sub(1) };
-    let stop = if samples[stop_index].0 >= to_ms {
-        samples[stop_index].1.clone()
+    let end_index = if samples[last].0 <= to_ms { last } else { last.saturating_sub(1) };
+    let stop = if samples[end_index].0 >= to_ms {
+        samples[end_index].1.clone()
     } else {
-        value(to_ms, stop_index)
+        value(to_ms, end_index)
     };
     let mut result = stop.clone();
     result.add(&start, -1.0);

@@ -204,8 +204,8 @@ pub(crate) fn fraction(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result
     histograms.map_to_floats(evaluation, native, classic, at)
 }
 
-/// Sorts buckets, merges those with equal bounds, and makes the counts monotonic, which they may
-/// not be after a non-atomic scrape.
+/// Sorts buckets, merges buckets with equal bounds, and makes the counts monotonic. A non-atomic
+/// scrape can produce counts that decrease.
 ///
 /// Returns the total, and whether a count was corrected by more than rounding error. The total is
 /// `None` if there is no `+Inf` bucket or no observation.

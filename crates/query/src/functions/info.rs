@@ -42,7 +42,7 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
                 Some(series.labels.clone())
             } else {
                 let found = infos.get(&(point.step, target(&series.labels)));
-                enriched(&series.labels, found.map_or(&[], Vec::as_slice), &label_matchers)?
+                with_info_labels(&series.labels, found.map_or(&[], Vec::as_slice), &label_matchers)?
             };
             let Some(labels) = labels else { continue };
             evaluation.push(vector.entry(labels).or_default(), point.step as usize, point.value)?;
@@ -113,7 +113,7 @@ fn load_infos(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<In
 
 /// Adds the info labels that `label_matchers` selects. Returns `None` if `label_matchers` requires
 /// a label and there is no info series.
-fn enriched(
+fn with_info_labels(
     labels: &Labels,
     infos: &[(Labels, f64)],
     label_matchers: &[Matcher],

@@ -41,8 +41,8 @@ const NAMES: &str = "abs absent absent_over_time acos acosh asin asinh atan atan
     stddev_over_time stdvar_over_time step sum_over_time tan tanh time timestamp ts_of_first_over_time ts_of_last_over_time \
     ts_of_max_over_time ts_of_min_over_time vector year";
 
-/// The functions that require the experimental dialect. Prometheus has more experimental functions,
-/// but earlier releases of this crate allowed those unconditionally.
+/// The functions that require the experimental dialect. Other functions that are experimental in
+/// Prometheus are always allowed, for compatibility with earlier releases of this crate.
 const EXPERIMENTAL: [&str; 10] = [
     "end",
     "histogram_quantiles",
@@ -164,8 +164,8 @@ impl Function {
             "sort_desc" => vector(&[Vector], |e, args| sorted(e, args, true)),
             "sort_by_label" => by_label(|e, args| label::sorted(e, args, false)),
             "sort_by_label_desc" => by_label(|e, args| label::sorted(e, args, true)),
-            // Start times are not recorded, so the result is empty, as in Prometheus without that
-            // feature.
+            // Start times are not recorded, so the result is empty, as in a Prometheus that does
+            // not store them.
             "start_timestamp" => vector(&[Vector], |_, _| Ok(Vec::new())),
             "time" => nullary(|e, _| Ok(e.steps.seconds().collect())),
             "timestamp" => vector(&[Vector], timestamp),

@@ -86,7 +86,7 @@ pub(crate) fn quantile(q: f64, values: &mut [f64]) -> f64 {
 
 /// Sorts values in ascending order, with NaNs of either sign first.
 pub fn sort(values: &mut [f64]) {
-    // Equal values are identical to the bit, so the sort need not be stable.
+    // Values that compare equal have the same bits, so the sort need not be stable.
     if values.iter().any(|value| value.is_nan()) {
         values.sort_unstable_by(|a, b| b.is_nan().cmp(&a.is_nan()).then(a.total_cmp(b)));
     } else {
@@ -125,8 +125,9 @@ pub fn write_number(out: &mut String, value: f64) {
     let _ = match value {
         f64::INFINITY => write!(out, "+Inf"),
         f64::NEG_INFINITY => write!(out, "-Inf"),
-        // Most values are integers, which are much faster to format. From 2^53 on, the float's
-        // shortest form has fewer significant digits, and zero must keep its sign.
+        // Most values are integers, which are much faster to format. Zero is excluded because it
+        // must keep its sign, and values from 2^53 on because their shortest form has fewer
+        // significant digits than the integer.
         _ if whole as f64 == value && whole != 0 && whole.unsigned_abs() < 1 << 53 => {
             out.push_str(itoa::Buffer::new().format(whole));
             Ok(())

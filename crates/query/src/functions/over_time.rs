@@ -25,8 +25,8 @@ pub(crate) fn last(window: &Window<'_>) -> Option<(i64, Sample)> {
     pick_sample(window.floats.last(), window.histograms.last(), Ordering::Greater)
 }
 
-/// Chooses the histogram if there is no float, or if its time compares to the float's as `order`.
-/// Otherwise chooses the float.
+/// Returns the earlier (`Ordering::Less`) or later (`Ordering::Greater`) of a float and a histogram
+/// sample. The float wins a tie.
 pub(crate) fn pick_sample(
     float: Option<&(i64, f64)>,
     histogram: Option<&(i64, Arc<Distribution>)>,
@@ -79,7 +79,7 @@ pub(crate) fn avg(window: &Window<'_>) -> Option<Sample> {
     Some(Sample::Float(mean.mean()))
 }
 
-/// Returns the minimum or maximum, which is NaN only if all values are.
+/// Returns the minimum or maximum, which is NaN only if all values are NaN.
 pub(crate) fn extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) -> Option<Sample> {
     let values = window.floats.iter().map(|(_, value)| *value);
     let best = |best: f64, value: f64| {

@@ -1,5 +1,5 @@
-//! Functions of range vectors: their table in [`named`], and the window that slides over each
-//! series.
+//! Evaluates functions of range vectors by sliding a window over each series. [`named`] is the
+//! table of these functions.
 
 use super::super::current::Scope;
 use super::super::distribution::Distribution;
@@ -303,16 +303,17 @@ fn eval_from_ends(
     {
         return Ok(None);
     }
+    // If this holds, dropping the metric name cannot create duplicate series.
     let stays_distinct = all.is_sorted_by(|(a, _), (b, _)| a.has_same_metadata(b) && a < b);
     if !stays_distinct {
         sort_by_labels(&mut all, |(labels, _)| labels);
     }
-    let (mut vector, is_annotated) =
+    let (mut vector, collects_annotations) =
         (Vec::with_capacity(all.len()), evaluation.notes.is_collecting());
     for (labels, ends) in all {
         evaluation.count_samples(ends.samples as usize)?;
         if let Some(value) = eval_ends(&ends, span) {
-            if is_annotated {
+            if collects_annotations {
                 function.check_counter_name(evaluation.notes, &labels, position);
             }
             let points = Points::from_buf([Point::float(0, value)]);

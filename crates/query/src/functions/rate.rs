@@ -127,7 +127,8 @@ fn change(ends: &Ends, span: Span, is_counter: bool, scale: f64) -> Option<f64> 
 ///
 /// Each end is extended to the window's boundary if that is not much more than one sample interval
 /// away, and otherwise by half an interval. The start is not extended past the time at which a
-/// counter was zero, which is `to_zero` times the sampled period before the first sample.
+/// counter was zero. `to_zero` is the distance from that time to the first sample, as a multiple of
+/// the sampled period.
 fn extrapolation_factor(
     span: Span,
     first: i64,

@@ -34,6 +34,7 @@ impl Parser<'_> {
 
     fn checked_ms(&self, at: usize, seconds: f64) -> Result<i64, QueryError> {
         let ms = (seconds * 1000.0).round();
+        // A duration computed from placeholders is checked when the query is parsed again.
         if self.uses_step_or_range && self.times.is_none() {
             return Ok(ms as i64);
         }

@@ -18,7 +18,8 @@ use tachometer_support::limits::MAX_QUERY_DEPTH;
 pub(crate) use token::position;
 use token::{Kind, Token, invalid, tokens};
 
-/// The longest duration, in milliseconds. At about 1,000 years, sums of several cannot overflow.
+/// The longest duration, in milliseconds. It is about 1,000 years, so adding several durations
+/// cannot overflow.
 const MAX_DURATION_MS: u64 = 32_000_000_000_000;
 
 /// The precedence of `^`. It binds tighter than a unary sign, which has the precedence of `*`.
@@ -85,7 +86,7 @@ struct Parser<'a> {
     language: Language,
     /// The step and range of the evaluation, in seconds.
     times: Option<(f64, f64)>,
-    /// Whether a duration has used `times`.
+    /// Whether any duration so far contains `step()` or `range()`.
     uses_step_or_range: bool,
     /// Whether the parser is in the arguments of `info()`, where a selector may match every series.
     is_in_info: bool,

@@ -117,7 +117,7 @@ fn from_evaluator(answer: Answer) -> Normalized {
                 };
                 let before =
                     by_labels.entry(key(&sample.labels)).or_default().insert(sample.time_ms, point);
-                assert!(before.is_none(), "{} comes twice", sample.labels);
+                assert!(before.is_none(), "{} occurs twice", sample.labels);
             }
             "vector"
         }
@@ -173,7 +173,7 @@ fn difference(ours: &Normalized, theirs: &Normalized, ordered: bool) -> Option<S
             }
         }
         if let Some((time, point)) = evaluated.iter().find(|(time, _)| !points.contains_key(time)) {
-            return Some(format!("{labels} at {time}: {point:?}, not nothing"));
+            return Some(format!("{labels} at {time}: {point:?} is unexpected"));
         }
     }
     if let Some(labels) =

@@ -11,7 +11,10 @@ pub const DIFFERENT: &[(&str, &str)] = &[
     ("temperature[5]", "durations without a unit are seconds, as in Prometheus 3"),
     ("ln(constant{kind=\"tiny\"})", "Prometheus computes wrong logarithms of subnormal numbers"),
     ("stddev by (room) (temperature)", "Prometheus returns 0 for a single NaN or infinity"),
-    ("temperature atan2 3", "Prometheus keeps the name after this operator only"),
+    (
+        "temperature atan2 3",
+        "Prometheus keeps the metric name for atan2, unlike for other arithmetic operators",
+    ),
     (
         "last_over_time(native_seconds[10m])",
         "the only range functions of histograms in Prometheus are rate, increase and delta",

@@ -135,7 +135,7 @@ fn samples_points_steps_and_labels_are_limited() {
 
 /// A query that is large enough to be estimated is refused only if it does not fit.
 #[test]
-fn an_estimate_accepts_what_fits() {
+fn an_estimated_query_is_refused_only_if_it_exceeds_a_limit() {
     const SERIES: usize = 150;
     const STEPS: i64 = 10_000;
     let mut memory = Memory::default();

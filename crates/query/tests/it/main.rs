@@ -96,7 +96,8 @@ fn generated_queries_are_answered_as_by_prometheus() {
     let count = std::env::var("TACHOMETER_PROMQL_QUERIES").ok();
     let count = count.map_or(2_000, |count| count.parse().expect("a number of queries"));
     let queries = (0..count).map(|index| {
-        let query = strategy.new_tree(&mut runner).expect("nothing is filtered").current();
+        let query =
+            strategy.new_tree(&mut runner).expect("the strategy generates a query").current();
         (query, QUERY_TIMES[index % QUERY_TIMES.len()])
     });
     let queries: Vec<_> = queries.collect();

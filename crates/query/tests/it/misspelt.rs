@@ -48,7 +48,8 @@ fn the_manual_lists_all_functions() {
     own_process(|| {
         Language { experimental: true, ..Language::default() }.apply();
         let manual = include_str!("../../../../docs/promql.md");
-        let (table, _) = manual.split_once("| aggregations").expect("functions, then the rest");
+        let (table, _) =
+            manual.split_once("| aggregations").expect("the table has a row for aggregations");
         let words = table.split('`').skip(1).step_by(2);
         let is_name = |word: &&str| {
             word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')

@@ -109,7 +109,7 @@ fn range_functions_apply_to_histograms() {
 #[test]
 fn histograms_are_added_and_scaled() {
     let sum = distribution(&[(0.0, 1.0, 3.0), (1.0, 4.0, 10.0)], 21.0);
-    assert_eq!(histogram("h + on () other"), sum, "buckets that overlap become one");
+    assert_eq!(histogram("h + on () other"), sum, "overlapping buckets are merged");
     assert_eq!(histogram("sum({__name__=~\"h|other\"})"), sum);
     assert_eq!(histogram("h - h"), distribution(&[], 0.0));
     assert_eq!(histogram("h * 2"), distribution(&[(0.0, 1.0, 6.0), (1.0, 4.0, 12.0)], 30.0));
@@ -120,7 +120,7 @@ fn histograms_are_added_and_scaled() {
         histogram("avg({__name__=~\"h|other\"})"),
         histogram("sum({__name__=~\"h|other\"}) / 2")
     );
-    for nothing in [
+    for empty_query in [
         "h + 1",
         "2 / h",
         "h * h",
@@ -131,7 +131,7 @@ fn histograms_are_added_and_scaled() {
         "sqrt(h)",
         "sort(h)",
     ] {
-        assert_eq!(evaluate(nothing), [], "{nothing}");
+        assert_eq!(evaluate(empty_query), [], "{empty_query}");
     }
     assert_eq!(number("count({job=\"a\"})"), 2.0);
     assert!(number("vector(scalar(h))").is_nan());
@@ -193,9 +193,10 @@ fn first_timestamp_and_mad_over_time_follow_prometheus_3() {
     );
     assert_eq!(evaluate("ts_of_first_over_time(h[20s])"), unnamed(40.0));
     assert_eq!(evaluate("ts_of_last_over_time(h[20s])"), unnamed(60.0));
-    for nothing in ["mad_over_time(h[1m])", "ts_of_min_over_time(h[1m])", "first_over_time(w[5s])"]
+    for empty_query in
+        ["mad_over_time(h[1m])", "ts_of_min_over_time(h[1m])", "first_over_time(w[5s])"]
     {
-        assert_eq!(evaluate(nothing), [], "{nothing}");
+        assert_eq!(evaluate(empty_query), [], "{empty_query}");
     }
     let first = distribution(&[(0.0, 1.0, 6.0), (1.0, 4.0, 12.0)], 30.0);
     assert_eq!(histogram("first_over_time(h[20s])"), first);
@@ -232,7 +233,7 @@ fn series_are_sorted_by_labels_and_limited() {
     assert_eq!(hosts("sort_by_label(up, \"zone\")"), by_all);
     assert_eq!(hosts("limitk(2, up)").len(), 2);
     assert_eq!(hosts("sort_by_label(limitk by (zone) (1, up), \"zone\")"), ["n02", "n10", "m", ""]);
-    assert_eq!(hosts("limitk(20, up)").len(), 7, "with the histogram");
+    assert_eq!(hosts("limitk(20, up)").len(), 7, "the histogram series is included");
     assert_eq!(hosts("limitk(0, up)").len() + hosts("limitk(-1, up)").len(), 0);
     for invalid in ["limitk(NaN, up)", "limitk(1e19, up)"] {
         let query = Query::parse(invalid).unwrap();

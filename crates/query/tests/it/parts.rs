@@ -112,7 +112,7 @@ fn a_decrease_in_any_bucket_is_a_reset() {
     assert!(distribution(&[(0.0, 1.0, 1.0), (1.0, 2.0, 3.0)]).is_reset_of(&before));
     assert!(
         !distribution(&[(0.0, 2.0, 5.0)]).is_reset_of(&before),
-        "a coarser layout lost nothing"
+        "a coarser layout with the same counts is not a reset"
     );
 }
 
@@ -242,7 +242,7 @@ fn only_valid_durations_are_parsed() {
 
 #[test]
 fn string_literals_are_parsed_as_in_go() {
-    for (written, read) in [
+    for (literal, expected) in [
         (r#""a'b" rest"#, "a'b"),
         (r#"'a"b\'' rest"#, "a\"b'"),
         ("`a\\d\n\"` rest", "a\\d\n\""),
@@ -251,8 +251,8 @@ fn string_literals_are_parsed_as_in_go() {
             "\u{7}\u{8}\t\n\u{b}\u{c}\r\\AAé😀éé",
         ),
     ] {
-        let (text, length) = quoted(written).unwrap();
-        assert_eq!((&*text, &written[length..]), (read, " rest"));
+        let (text, length) = quoted(literal).unwrap();
+        assert_eq!((&*text, &literal[length..]), (expected, " rest"));
     }
     for bad in [
         "",
@@ -394,9 +394,9 @@ fn without_removes_any_subset_of_labels() {
     let names = ["a", "b", "c", "d", "e"];
     let labels = Labels::new(names.map(|name| (name, "1")).into_iter().chain([(METRIC_NAME, "x")]));
     let source = FixedSource(vec![InstantSample { labels, time_ms: 0, value: Sample::Float(1.0) }]);
-    for left_out in 0..1 << names.len() {
+    for dropped_mask in 0..1 << names.len() {
         let (dropped, kept): (Vec<_>, Vec<_>) =
-            (0..names.len()).partition(|at| left_out >> at & 1 == 1);
+            (0..names.len()).partition(|at| dropped_mask >> at & 1 == 1);
         let dropped: Vec<_> = dropped.into_iter().map(|at| names[at]).collect();
         let samples = source.instant_vector(&format!("sum without ({}) (x)", dropped.join(",")));
         assert_eq!(samples[0].labels, Labels::new(kept.into_iter().map(|at| (names[at], "1"))));

@@ -46,10 +46,10 @@ fn to_native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Optio
     }
     let sum = |labels: &Labels, index: usize| {
         let name = format!("{}_sum", labels.metric().unwrap_or_default());
-        let named =
+        let sum_labels =
             labels.iter().filter(|(key, _)| *key != METRIC_NAME).chain([(METRIC_NAME, &*name)]);
-        let named = Labels::new(named);
-        let found = series.iter().find(|(labels, _)| *labels == named)?;
+        let sum_labels = Labels::new(sum_labels);
+        let found = series.iter().find(|(labels, _)| *labels == sum_labels)?;
         found.1.get(index)?.as_ref()?.as_float()
     };
     let converted = all.into_iter().map(|(labels, mut buckets)| {
@@ -59,14 +59,15 @@ fn to_native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Optio
             buckets.iter().map(|(bound, _)| *bound).filter(|bound| bound.is_finite()).collect();
         let longest = buckets.iter().map(|(_, values)| values.len()).max().unwrap_or(0);
         let values = (0..longest).map(|index| {
-            let below = buckets.iter().map(|(_, values)| values.get(index)?.as_ref()?.as_float());
-            let below: Vec<f64> = below.collect::<Option<_>>()?;
-            let counts = below.iter().scan(0.0, |before, now| {
+            let cumulative =
+                buckets.iter().map(|(_, values)| values.get(index)?.as_ref()?.as_float());
+            let cumulative: Vec<f64> = cumulative.collect::<Option<_>>()?;
+            let counts = cumulative.iter().scan(0.0, |before, now| {
                 let count = now - *before;
                 *before = *now;
                 Some(count)
             });
-            let (total, counts): (f64, Vec<f64>) = (*below.last()?, counts.collect());
+            let (total, counts): (f64, Vec<f64>) = (*cumulative.last()?, counts.collect());
             let sum = sum(&labels, index).unwrap_or(0.0);
             let converted = Distribution::custom(total, sum, bounds.clone(), counts);
             Some(Sample::Histogram(converted.into()))
@@ -280,7 +281,7 @@ fn questions_are_answered_as_by_prometheus_3() {
         ];
         for (name, text) in own_files {
             let (count, failures) = run_file(text);
-            assert!(count > 20, "{name} has {count} questions");
+            assert!(count > 20, "{name} has only {count} cases");
             assert!(
                 failures.is_empty(),
                 "{name}, {} of {count}:\n{}",

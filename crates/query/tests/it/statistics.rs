@@ -23,7 +23,7 @@ fn moving_averages_recover_from_old_values() {
     let means: Vec<_> = simple_moving_average(&huge, 2).into_iter().map(|(_, m)| m).collect();
     assert_eq!(means, [f64::MAX, f64::MAX, f64::MAX / 2.0, 2.0]);
     let means = exponential_moving_average(&[(0, 0.0), (10_000, 1.0)], 1);
-    assert_eq!(means[1].1, 1.0, "after many half-lives nothing of the old is left");
+    assert_eq!(means[1].1, 1.0, "an old sample has no weight after many half-lives");
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn add_combinations(all: &mut Vec<String>) {
         "sum by (job) (http_requests_total)[5m:15s]",
         "max_over_time(queue_length[2m])[10m:40s]",
     ];
-    let over_ranges = [
+    let range_functions = [
         "rate",
         "increase",
         "delta",
@@ -60,7 +60,7 @@ fn add_combinations(all: &mut Vec<String>) {
         "absent_over_time",
     ];
     for range in ranges {
-        all.extend(over_ranges.map(|function| format!("{function}({range})")));
+        all.extend(range_functions.map(|function| format!("{function}({range})")));
         if !range.contains('@') {
             all.push(format!("predict_linear({range}, 600)"));
         }
@@ -104,8 +104,9 @@ fn add_combinations(all: &mut Vec<String>) {
     ];
     for vector in vectors {
         // Logarithms of subnormal numbers are a known difference; see `different`.
-        let exact = |function: &&str| vector != "constant" || !["ln", "log10"].contains(function);
-        let maths = maths.into_iter().filter(exact);
+        let is_comparable =
+            |function: &&str| vector != "constant" || !["ln", "log10"].contains(function);
+        let maths = maths.into_iter().filter(is_comparable);
         all.extend(maths.map(|function| format!("{function}({vector})")));
         all.extend(
             ["1", "0.5", "7", "0", "-2", "NaN", "Inf"].map(|to| format!("round({vector}, {to})")),
@@ -142,13 +143,13 @@ fn add_combinations(all: &mut Vec<String>) {
             all.push(format!("{function}({vector})"));
         }
     }
-    aggregations(all);
-    operators(all);
-    matchers(all);
-    histograms(all);
+    add_aggregations(all);
+    add_operators(all);
+    add_matchers(all);
+    add_histograms(all);
 }
 
-fn aggregations(all: &mut Vec<String>) {
+fn add_aggregations(all: &mut Vec<String>) {
     let groupings = [
         "",
         "by (job)",
@@ -195,7 +196,7 @@ fn aggregations(all: &mut Vec<String>) {
     all.push("bottomk(2, temperature{room=~\"kitchen|none|cellar\"})".to_owned());
 }
 
-fn operators(all: &mut Vec<String>) {
+fn add_operators(all: &mut Vec<String>) {
     let arithmetic = ["+", "-", "*", "/", "%", "^", "atan2"];
     let comparisons = ["==", "!=", ">", "<", ">=", "<="];
     let sets = ["and", "or", "unless"];
@@ -301,7 +302,7 @@ fn operators(all: &mut Vec<String>) {
     }
 }
 
-fn matchers(all: &mut Vec<String>) {
+fn add_matchers(all: &mut Vec<String>) {
     for matcher in [
         "job=\"api\"",
         "job!=\"api\"",
@@ -348,7 +349,7 @@ fn matchers(all: &mut Vec<String>) {
     }
 }
 
-fn histograms(all: &mut Vec<String>) {
+fn add_histograms(all: &mut Vec<String>) {
     for q in ["-0.1", "0", "0.1", "0.5", "0.9", "0.99", "1", "1.5", "NaN", "scalar(vector(0.5))"] {
         all.push(format!("histogram_quantile({q}, latency_seconds_bucket)"));
         all.push(format!("histogram_quantile({q}, rate(latency_seconds_bucket[5m]))"));

@@ -19,7 +19,7 @@ pub(crate) fn private_file_options() -> OpenOptions {
 /// Creates a directory that only this user can read.
 ///
 /// # Errors
-/// Returns the operating system's error, also if the directory exists.
+/// Returns the operating system's error. It is an error if the directory exists.
 pub fn create_private_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)
 }

@@ -22,13 +22,13 @@ pub(crate) fn private_file_options() -> OpenOptions {
 /// Creates a directory.
 ///
 /// # Errors
-/// Returns the operating system's error, also if the directory exists.
+/// Returns the operating system's error. It is an error if the directory exists.
 pub fn create_private_directory(path: &Path) -> io::Result<()> {
     fs::create_dir(path)
 }
 
-/// Checks that `directory` exists. The file system journals changes to directories, and
-/// applications do not sync them.
+/// Checks that `directory` exists. Nothing needs to be synced, because the file system journals
+/// changes to directories.
 ///
 /// # Errors
 /// Returns the operating system's error.

@@ -18,7 +18,7 @@ fn a_file_has_one_owner_and_a_stale_lock_file_is_ignored() {
     std::fs::copy(directory.join("state.lock"), directory.join("copy.lock")).unwrap();
     drop((WriteLock::acquire(&directory.join("copy")).unwrap(), owner));
     drop(WriteLock::acquire(&file).unwrap());
-    assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 0, "nothing is left");
+    assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 0, "the lock files are removed");
     std::fs::remove_dir(&directory).unwrap();
 }
 

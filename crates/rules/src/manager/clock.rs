@@ -9,7 +9,7 @@ use tachometer_support::limits::HISTORY_GAP;
 
 #[derive(Debug, Default)]
 pub(super) struct EvaluationClock {
-    /// The time of the last evaluation, while that is ahead of the snapshots.
+    /// The time of the last evaluation, if it is later than the time of the last snapshot.
     ahead_ms: Option<i64>,
 }
 

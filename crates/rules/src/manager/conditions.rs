@@ -9,8 +9,8 @@ use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_support::sync::{Mutex, MutexGuard};
 
-/// Snapshots may be skipped for two intervals, and at least this long, before rules count as late.
-/// Even a burst of scrapes can cause a few to be skipped.
+/// Rules count as late once snapshots have been skipped for two intervals or for this duration,
+/// whichever is longer. A mere burst of scrapes can cause a few snapshots to be skipped.
 const MIN_LATENESS: Duration = Duration::from_secs(2);
 /// A dropped manager is reported after this long, so that a program which is exiting logs nothing.
 const DROP_GRACE: Duration = Duration::from_secs(1);
@@ -71,7 +71,7 @@ impl Conditions {
         }
     }
 
-    /// Reports on rules that were loaded or replaced.
+    /// Reports newly loaded rules that read further back than the history's retention.
     pub(super) fn loaded(&self, rules: &Rules) {
         let effect = "cannot see all of its data";
         report(&self.beyond_retention, rules, effect, |state| state.beyond_retention.as_deref());

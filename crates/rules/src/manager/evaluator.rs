@@ -157,8 +157,8 @@ impl Evaluator {
     /// Takes a snapshot and evaluates all groups for it, waiting at most `limit`. Call this just
     /// before the engine stops.
     ///
-    /// The history stores the results of rules with the next snapshot, so it never stores the
-    /// results for the final snapshot.
+    /// The history stores the results of rules with the next snapshot, so the results for the final
+    /// snapshot are never stored. This extra snapshot lets the final one store the last results.
     pub fn flush(&self, limit: Duration) {
         if !self.engine.is_foreign() {
             self.mailbox.close_soon();
@@ -202,8 +202,8 @@ impl Evaluator {
         }
     }
 
-    /// Returns the engine's time, but at least the time of the last snapshot plus the time elapsed
-    /// since.
+    /// Returns the engine's time or, if that is later, the time of the last snapshot plus the
+    /// monotonic time since then.
     pub(super) fn clock_ms(&self) -> i64 {
         let now = self.engine.now();
         let last = *self.last.lock();
@@ -319,8 +319,8 @@ impl Evaluator {
         }
     }
 
-    /// Writes the state. With a manual clock, does nothing during an evaluation, which writes the
-    /// state when it ends.
+    /// Writes the state. With a manual clock, this does nothing if an evaluation is in progress,
+    /// because that evaluation writes the state when it ends.
     pub(super) fn save(&self) {
         let Some(file) = &self.state else { return };
         let rules = match self.rules.try_lock() {

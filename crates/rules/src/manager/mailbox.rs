@@ -17,7 +17,7 @@ pub(super) struct Mailbox {
 
 #[derive(Debug)]
 struct Inner {
-    /// The number and time of the latest snapshot, until it is taken.
+    /// The generation and time of the latest snapshot, until the rule thread receives it.
     due: Option<(u64, i64)>,
     /// When to evaluate rules if no snapshot arrives. `None` if that time would overflow.
     overdue_at: Option<Instant>,
@@ -32,7 +32,7 @@ struct Inner {
 /// The next task of the rule thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Message {
-    /// The number and time of a snapshot to evaluate.
+    /// The generation and time of a snapshot to evaluate.
     Snapshot(u64, i64),
     /// No snapshot has arrived for too long.
     Overdue,
@@ -140,7 +140,7 @@ mod tests {
         let mailbox = Mailbox::new(Duration::MAX);
         assert!(!mailbox.post(1, 10) && mailbox.post(2, 20));
         assert_eq!(mailbox.take(), Message::Snapshot(2, 20));
-        assert!(!mailbox.post(3, 30), "the last one was taken");
+        assert!(!mailbox.post(3, 30), "the previous snapshot was received");
         assert!(mailbox.stop() && !mailbox.stop() && mailbox.is_stopping());
         assert_eq!([mailbox.take(), mailbox.take()], [Message::Snapshot(3, 30), Message::Stop]);
         let mailbox = Mailbox::new(Duration::from_millis(1));

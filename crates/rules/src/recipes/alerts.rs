@@ -62,7 +62,7 @@ impl AlertConfig {
                 // `check` has ensured that this is whole milliseconds and at most a day.
                 let window = duration::format(MINUTE.max(max * 5)).unwrap_or_default();
                 let expression = for_protocol(
-                    // Over a window that is not full, the rate is too low.
+                    // Require a full window, because the rate would otherwise be too low.
                     &format!("1 / rate($blocks_committed_total[{window}]) and $blocks_committed_total offset {window}"),
                     &p99("$commit_latency_seconds", ""),
                 );

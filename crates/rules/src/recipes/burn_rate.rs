@@ -183,7 +183,8 @@ impl BurnRate {
         Ok(draft)
     }
 
-    /// Returns the usable pairs. An unusable pair is an error if it is a custom one.
+    /// Returns the usable pairs. An unusable default pair is skipped, and an unusable custom pair
+    /// is an error.
     fn pairs(&self) -> Result<Vec<BurnWindows>, SettingError> {
         let budget = 1.0 - self.objective;
         let mut usable = Vec::new();

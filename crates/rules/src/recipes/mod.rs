@@ -110,7 +110,7 @@ impl Recipe {
     pub fn burn_rate(name: impl Into<String>, burn_rate: BurnRate) -> Recipe {
         let name = name.into();
         let draft = burn_rate.draft(&name);
-        // Ratios over hours do not change within seconds, and read many samples.
+        // Ratios over hours change slowly and read many samples, so evaluate them less often.
         Recipe::new(name, draft).interval(Duration::from_secs(15))
     }
 

@@ -63,12 +63,13 @@ impl Subject<'_> {
         }
     }
 
-    /// The expression for its current value, parenthesized if an operand needs that.
+    /// Returns an expression for the subject's current value, in parentheses if it needs them as an
+    /// operand.
     pub(super) fn now(&self) -> String {
         if self.is_operand { self.text.to_owned() } else { format!("({})", self.text) }
     }
 
-    /// The expression for its samples in a window that ends `offset` ago.
+    /// Returns an expression for the subject's samples in a window that ends `offset` ago.
     pub(super) fn range(&self, window: Duration, offset: Duration) -> Result<String, SettingError> {
         let window_text = format_duration(window)?;
         let offset = offset_clause(offset)?;
@@ -80,7 +81,7 @@ impl Subject<'_> {
         Ok(format!("({})[{window_text}:{step}]{offset}", self.text))
     }
 
-    /// The expression for its value `offset` ago.
+    /// Returns an expression for the subject's value `offset` ago.
     pub(super) fn at(&self, offset: Duration) -> Result<String, SettingError> {
         if self.is_selector {
             return Ok(format!("{}{}", self.text, offset_clause(offset)?));

@@ -77,8 +77,8 @@ impl RecordedTable {
             self.prefetch_after(position);
             let label_bytes = self.series.labels(position).len() * size_of::<SharedLabel>();
             let series = &mut self.series[position];
-            let read_ms = now_ms.saturating_sub(series.reach_ms);
-            let floats_ms = if self.trims_floats { read_ms.max(from_ms) } else { from_ms };
+            let oldest_read_ms = now_ms.saturating_sub(series.reach_ms);
+            let floats_ms = if self.trims_floats { oldest_read_ms.max(from_ms) } else { from_ms };
             let Some((size, first)) = series.trim(oldest_ms, from_ms, floats_ms) else {
                 empty.push(position);
                 continue;

@@ -24,7 +24,7 @@ struct Frame<'a> {
     /// The number of variables in scope before the structure, and at the start of its body.
     variables: (usize, usize),
     /// Whether this is an `else if` or `else with`, which shares the enclosing frame's `end`.
-    chained: bool,
+    is_chained: bool,
 }
 
 /// Templates by name.
@@ -191,12 +191,12 @@ impl<'a> Parser<'a> {
         // Only `$` is in scope within a defined template.
         let defines = Some((name, mem::replace(&mut self.variables, vec![String::new()])));
         let before = mem::take(&mut self.items);
-        let (then, variables, chained) = (None, (1, 1), false);
-        self.frames.push(Frame { word, pipe, defines, before, then, variables, chained });
+        let (then, variables, is_chained) = (None, (1, 1), false);
+        self.frames.push(Frame { word, pipe, defines, before, then, variables, is_chained });
         Ok(())
     }
 
-    fn begin(&mut self, word: &'a str, chained: bool) -> Result<(), String> {
+    fn begin(&mut self, word: &'a str, is_chained: bool) -> Result<(), String> {
         self.check_depth()?;
         let before = self.variables.len();
         self.skip_spaces();
@@ -209,7 +209,7 @@ impl<'a> Parser<'a> {
         }
         let variables = (before, self.variables.len());
         let (before, defines, then) = (mem::take(&mut self.items), None, None);
-        self.frames.push(Frame { word, pipe, defines, before, then, variables, chained });
+        self.frames.push(Frame { word, pipe, defines, before, then, variables, is_chained });
         Ok(())
     }
 
@@ -258,7 +258,7 @@ impl<'a> Parser<'a> {
             };
             self.items.push(item(frame.pipe, then, otherwise));
             self.variables.truncate(frame.variables.0);
-            if !frame.chained {
+            if !frame.is_chained {
                 return Ok(());
             }
         }

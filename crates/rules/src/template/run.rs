@@ -154,7 +154,8 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    /// Expands another template, whose only input is its `.`.
+    /// Expands another template. It sees only the value of `pipe`, as `.`, and none of the caller's
+    /// variables.
     fn call(&mut self, name: &str, pipe: &Pipe, dot: &Value) -> Result<(), Failure> {
         let template = self.template;
         let name_end = || {
@@ -296,8 +297,8 @@ impl Run<'_> {
             }
             return self.arg(first, dot);
         };
-        // The truth value on which `and` or `or` short-circuits.
-        let decisive = match function.name.as_str() {
+        // `and` stops at the first false argument, and `or` at the first true one.
+        let short_circuit_on = match function.name.as_str() {
             "and" => Some(false),
             "or" => Some(true),
             _ => None,
@@ -305,7 +306,7 @@ impl Run<'_> {
         let mut args = Vec::with_capacity(rest.len() + 1);
         for arg in rest {
             let value = self.arg(arg, dot)?;
-            if decisive == Some(value.is_true()) {
+            if short_circuit_on == Some(value.is_true()) {
                 return Ok(value);
             }
             args.push(value);

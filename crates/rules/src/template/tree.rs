@@ -9,6 +9,7 @@ pub(crate) enum Item {
     Text(String),
     /// A pipeline's value, printed unless it is assigned.
     Print(Pipe),
+    /// The condition, the body and the `else` branch. `With` and `Range` have the same fields.
     If(Pipe, Vec<Item>, Vec<Item>),
     With(Pipe, Vec<Item>, Vec<Item>),
     Range(Pipe, Vec<Item>, Vec<Item>),
@@ -18,8 +19,8 @@ pub(crate) enum Item {
     Continue,
 }
 
-/// A possibly empty pipeline. Each command receives the previous result, and the variables receive
-/// the last.
+/// A possibly empty pipeline. Each command receives the result of the previous one, and the final
+/// result is assigned to `variables`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pipe {
     /// Names without `$`.

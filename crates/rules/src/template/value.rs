@@ -45,7 +45,7 @@ impl From<&Sample> for Value {
 }
 
 impl Value {
-    /// The name of its type in Go.
+    /// Returns the name of the value's type in Go.
     pub(crate) fn type_name(&self) -> &'static str {
         match self {
             Value::Nil => "nil",

@@ -213,7 +213,7 @@ fn each_alert_fires_on_its_fault_and_resolves() {
 }
 
 #[test]
-fn rafts_alerts_fire_on_their_faults() {
+fn raft_alerts_fire_on_their_faults() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
     let peer = raft.peer("2");
@@ -228,9 +228,9 @@ fn rafts_alerts_fire_on_their_faults() {
         committed += new as f64;
         raft.commit_index.set(committed);
         raft.entries_committed.add(new);
-        let slow = if is_faulty { 100 } else { 1 };
-        raft.commit_latency.record_n(5_000_000 * slow, 100);
-        raft.rpc_duration.at(Rpc::AppendEntries).record_n(10_000_000 * slow, 100);
+        let slowdown = if is_faulty { 100 } else { 1 };
+        raft.commit_latency.record_n(5_000_000 * slowdown, 100);
+        raft.rpc_duration.at(Rpc::AppendEntries).record_n(10_000_000 * slowdown, 100);
         // Slow snapshot transfers must not fire an alert.
         raft.rpc_duration.at(Rpc::InstallSnapshot).record_n(5_000_000_000, 1);
         let requests = peer.requests(Rpc::AppendEntries);

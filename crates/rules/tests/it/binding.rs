@@ -110,8 +110,9 @@ fn expression(random: &mut Random, depth: u32) -> String {
         }
         4 => {
             let all = ["timestamp(level)", "{__name__=~'level|jobs_total'}", "wait_seconds_count"];
-            let more = ["rate(wait_seconds[10s])", "topk(2, jobs_total)", "vector(time())"];
-            pick(random, &[all, more].concat()).to_owned()
+            let other_queries =
+                ["rate(wait_seconds[10s])", "topk(2, jobs_total)", "vector(time())"];
+            pick(random, &[all, other_queries].concat()).to_owned()
         }
         5 => format!("{}({})", pick(random, &["abs", "round", "absent", "sort"]), inner(random)),
         6 | 7 => {
@@ -233,7 +234,7 @@ fn limits_apply_to_bound_queries() {
     }
 }
 
-/// Describes the last evaluation of a manager.
+/// An observer that stores the last evaluation as text, for comparison.
 #[derive(Default)]
 struct LastEvaluation(Mutex<String>);
 
@@ -320,8 +321,8 @@ fn a_replaced_expression_is_bound_again() {
     }
 }
 
-/// Recorded series change their positions when others expire, and the history ends and restarts
-/// them without a new layout.
+/// Covers two ways in which a binding can become outdated: recorded series move when others expire,
+/// and the history ends and restarts them without changing its layout.
 #[test]
 fn rules_that_read_recorded_series_match_the_general_evaluator() {
     let mut fixture = Fixture::new(5);

@@ -68,54 +68,54 @@ impl Fixture {
 
 #[test]
 fn series_that_rules_read_replace_others_in_a_full_history() {
-    let host = Fixture::new(256 << 10);
-    let _filler = host.gauges("a_filler", 1_000);
-    let down = host.gauges("z_down", 20);
-    let requests = host.registry.counter("z_requests_total", "Test.").unwrap();
+    let fixture = Fixture::new(256 << 10);
+    let _filler = fixture.gauges("a_filler", 1_000);
+    let down = fixture.gauges("z_down", 20);
+    let requests = fixture.registry.counter("z_requests_total", "Test.").unwrap();
     down[7].set(1.0);
     requests.add(1_000_000);
-    host.run(3);
-    assert_eq!(host.query_value(&host.history, "count(z_down)"), None);
-    let refused = 1_021 - host.history.series();
-    assert!(reports(&host.engine, &format!("cannot fit {refused} series")));
+    fixture.run(3);
+    assert_eq!(fixture.query_value(&fixture.history, "count(z_down)"), None);
+    let refused = 1_021 - fixture.history.series();
+    assert!(reports(&fixture.engine, &format!("cannot fit {refused} series")));
 
     // Rules that are loaded after the history is full.
-    let manager = host.rules("{alert: Down, expr: z_down == 1}");
-    host.run(1);
+    let manager = fixture.rules("{alert: Down, expr: z_down == 1}");
+    fixture.run(1);
     assert_eq!(
-        (firing(&manager), host.query_value(&host.history, "count(z_down)")),
+        (firing(&manager), fixture.query_value(&fixture.history, "count(z_down)")),
         (1, Some(20.0))
     );
 
     // Replaced rules, and a series that appears later.
     manager
         .replace([file("{alert: Rising, expr: 'increase({__name__=~\"z_.*_total\"}[1m]) > 0'}")]);
-    host.run(3);
-    assert_eq!(host.query_value(&host.history, "z_requests_total"), Some(1e6));
+    fixture.run(3);
+    assert_eq!(fixture.query_value(&fixture.history, "z_requests_total"), Some(1e6));
     assert_eq!(
         firing(&manager),
         0,
         "events counted while the series was refused are not an increase"
     );
-    host.registry.metric("z_errors_total", "Test.").label("kind", "io").counter().unwrap().inc();
-    host.run(1);
+    fixture.registry.metric("z_errors_total", "Test.").label("kind", "io").counter().unwrap().inc();
+    fixture.run(1);
     assert_eq!(firing(&manager), 1);
-    assert!(!reports(&host.engine, "cannot fire"));
+    assert!(!reports(&fixture.engine, "cannot fire"));
 }
 
 #[test]
 fn a_full_history_stores_alerts() {
-    let host = Fixture::new(256 << 10);
-    let _filler = host.gauges("a_filler", 1_000);
-    let down = host.gauges("z_down", 20);
-    let _manager = host.rules("{alert: Down, expr: z_down == 1}");
-    host.run(3);
-    assert!(reports(&host.engine, "cannot fit"));
+    let fixture = Fixture::new(256 << 10);
+    let _filler = fixture.gauges("a_filler", 1_000);
+    let down = fixture.gauges("z_down", 20);
+    let _manager = fixture.rules("{alert: Down, expr: z_down == 1}");
+    fixture.run(3);
+    assert!(reports(&fixture.engine, "cannot fit"));
     down[..3].iter().for_each(|gauge| gauge.set(1.0));
-    host.run(3);
+    fixture.run(3);
     for name in ["ALERTS", "ALERTS_FOR_STATE"] {
         assert_eq!(
-            host.query_value(&host.history, &format!("count({name} offset 1ms)")),
+            fixture.query_value(&fixture.history, &format!("count({name} offset 1ms)")),
             Some(3.0)
         );
     }
@@ -123,45 +123,45 @@ fn a_full_history_stores_alerts() {
 
 #[test]
 fn refused_rule_inputs_are_reported() {
-    let host = Fixture::new(64 << 10);
-    let _levels = host.gauges("level", 500);
-    let _manager = host.rules("{alert: High, expr: level > 1}");
-    host.run(1);
-    assert!(reports(&host.engine, "alerts that depend on them cannot fire"));
+    let fixture = Fixture::new(64 << 10);
+    let _levels = fixture.gauges("level", 500);
+    let _manager = fixture.rules("{alert: High, expr: level > 1}");
+    fixture.run(1);
+    assert!(reports(&fixture.engine, "alerts that depend on them cannot fire"));
 }
 
 #[test]
 fn a_full_history_keeps_the_range_that_rules_read() {
     let max_bytes = 256 << 10;
-    let host = Fixture::new(max_bytes);
-    let (noise, level) = (host.gauges("a_noise", 200), host.gauges("z_level", 1));
-    let _manager = host.rules("{alert: High, expr: 'avg_over_time(z_level[5m]) > 1e9'}");
+    let fixture = Fixture::new(max_bytes);
+    let (noise, level) = (fixture.gauges("a_noise", 200), fixture.gauges("z_level", 1));
+    let _manager = fixture.rules("{alert: High, expr: 'avg_over_time(z_level[5m]) > 1e9'}");
     let mut random = Random::new(1);
     for second in 1..=800 {
         noise.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
         level[0].set(f64::from(second));
-        host.run(1);
-        assert!(host.history.bytes() <= max_bytes);
-        let samples = host.query_value(&host.history, "count_over_time(z_level[5m])");
+        fixture.run(1);
+        assert!(fixture.history.bytes() <= max_bytes);
+        let samples = fixture.query_value(&fixture.history, "count_over_time(z_level[5m])");
         assert_eq!(samples, Some(f64::from(second.min(300))));
     }
-    assert!(reports(&host.engine, "retention is shorter"));
+    assert!(reports(&fixture.engine, "retention is shorter"));
 }
 
 #[test]
 fn refusals_are_logged_when_they_start_and_end() {
     let stderr = stderr_of(|| {
-        let host = Fixture::new(64 << 10);
+        let fixture = Fixture::new(64 << 10);
         let brief =
-            host.registry.metric("brief_total", "Test.").expire_after(Duration::from_secs(5));
+            fixture.registry.metric("brief_total", "Test.").expire_after(Duration::from_secs(5));
         let brief = brief.family::<Counter, 1>(["at"]).unwrap();
         (0..300).for_each(|at| brief.at([&at.to_string()]).inc());
-        let _kept = host.gauges("kept", 10);
-        host.run(2);
-        assert!(reports(&host.engine, "cannot fit"));
-        host.run(20);
-        assert!(!reports(&host.engine, "cannot fit"));
-        assert_eq!(host.query_value(&host.history, "count(kept)"), Some(10.0));
+        let _kept = fixture.gauges("kept", 10);
+        fixture.run(2);
+        assert!(reports(&fixture.engine, "cannot fit"));
+        fixture.run(20);
+        assert!(!reports(&fixture.engine, "cannot fit"));
+        assert_eq!(fixture.query_value(&fixture.history, "count(kept)"), Some(10.0));
     });
     let Some(stderr) = stderr else { return };
     let lines = ["cannot fit", "stores all series again"].map(|line| stderr.matches(line).count());
@@ -169,18 +169,18 @@ fn refusals_are_logged_when_they_start_and_end() {
 }
 
 #[test]
-fn alerts_of_ended_series_resolve_and_new_series_find_room() {
-    let host = Fixture::new(256 << 10);
-    let down = host.registry.metric("down", "Test.").expire_after(Duration::from_secs(2));
+fn alerts_of_ended_series_resolve_and_new_series_fit() {
+    let fixture = Fixture::new(256 << 10);
+    let down = fixture.registry.metric("down", "Test.").expire_after(Duration::from_secs(2));
     let down = down.family::<Gauge, 1>(["group"]).unwrap();
-    let manager = host.rules("{alert: Down, expr: down == 1}");
+    let manager = fixture.rules("{alert: Down, expr: down == 1}");
     for round in 0..60 {
         (0..10).for_each(|at| down.handle([&format!("{round}/{at}")]).set(1.0));
-        host.run(1);
+        fixture.run(1);
         assert_eq!(firing(&manager), 10, "round {round}");
-        host.run(7);
+        fixture.run(7);
         assert_eq!(firing(&manager), 0, "round {round}");
-        assert!(host.history.bytes() <= 256 << 10);
+        assert!(fixture.history.bytes() <= 256 << 10);
     }
 }
 
@@ -189,9 +189,9 @@ fn recorded_samples_stay_within_the_budget() {
     own_process(|| {
         let budget = 32 << 20;
         Budget::new().memory(budget).apply().unwrap();
-        let host = Fixture::new(256 << 20);
-        let _depths = host.gauges("depth", 300);
-        let manager = host.rules(
+        let fixture = Fixture::new(256 << 20);
+        let _depths = fixture.gauges("depth", 300);
+        let manager = fixture.rules(
             "{record: 'depth:twice', expr: depth * 2}, \
              {record: 'depth:samples', expr: 'min(count_over_time(depth:twice[30s]))'}",
         );
@@ -199,45 +199,48 @@ fn recorded_samples_stay_within_the_budget() {
             || Memory::now().parts.into_iter().find(|part| part.0 == Kept::History).unwrap().1;
         let mut peak = 0;
         for _ in 0..400 {
-            host.run(1);
+            fixture.run(1);
             assert!(history_budget_bytes() <= budget / 2);
-            peak = peak.max(history_budget_bytes().saturating_sub(host.history.bytes()));
+            peak = peak.max(history_budget_bytes().saturating_sub(fixture.history.bytes()));
         }
         // Without a limit there would be 300 * 400 samples of 24 bytes by now.
         assert!(peak > 1 << 20, "recorded samples count towards the budget: {peak}");
-        assert!(history_budget_bytes() < host.history.bytes() + (1 << 20));
+        assert!(history_budget_bytes() < fixture.history.bytes() + (1 << 20));
         let source = manager.source();
-        assert_eq!(host.query_value(&source, "depth:samples"), Some(30.0));
-        assert_eq!(host.query_value(&source, "min(count_over_time(depth:twice[5m]))"), Some(300.0));
-        assert!(host.engine.handle().degradations().is_empty());
+        assert_eq!(fixture.query_value(&source, "depth:samples"), Some(30.0));
+        assert_eq!(
+            fixture.query_value(&source, "min(count_over_time(depth:twice[5m]))"),
+            Some(300.0)
+        );
+        assert!(fixture.engine.handle().degradations().is_empty());
     });
 }
 
 #[test]
 fn failing_rules_and_alert_limits_are_reported_while_they_last() {
-    let host = Fixture::new(1 << 20);
-    let levels = host.gauges("level", 3);
+    let fixture = Fixture::new(1 << 20);
+    let levels = fixture.gauges("level", 3);
     let text = "groups: [{name: g, limit: 2, rules: [{alert: High, expr: level > 5}]}]";
     let manager = RuleManager::builder().file(RuleFile::parse("rules.yml", text).unwrap());
-    let manager = manager.start(&host.engine, &host.history).unwrap();
+    let manager = manager.start(&fixture.engine, &fixture.history).unwrap();
     levels.iter().for_each(|level| level.set(9.0));
-    host.run(1);
-    assert!(reports(&host.engine, "the rule High cannot be evaluated: exceeded limit of 2"));
+    fixture.run(1);
+    assert!(reports(&fixture.engine, "the rule High cannot be evaluated: exceeded limit of 2"));
     levels[0].set(0.0);
-    host.run(1);
-    assert!(host.engine.handle().degradations().is_empty());
+    fixture.run(1);
+    assert!(fixture.engine.handle().degradations().is_empty());
     manager.replace([file("{record: sum, expr: level + on () level}")]);
-    host.run(1);
-    assert!(reports(&host.engine, "the rule sum cannot be evaluated"));
+    fixture.run(1);
+    assert!(reports(&fixture.engine, "the rule sum cannot be evaluated"));
 }
 
 #[test]
 fn a_dropped_manager_is_reported_unless_it_was_stopped_or_replaced() {
-    let host = Fixture::new(1 << 20);
-    let start = || host.rules("{alert: A, expr: vector(1)}");
+    let fixture = Fixture::new(1 << 20);
+    let start = || fixture.rules("{alert: A, expr: vector(1)}");
     let is_reported = || {
-        host.run(2);
-        reports(&host.engine, "RuleManager was dropped")
+        fixture.run(2);
+        reports(&fixture.engine, "RuleManager was dropped")
     };
     start().stop();
     assert!(!is_reported());
@@ -252,7 +255,7 @@ fn a_dropped_manager_is_reported_unless_it_was_stopped_or_replaced() {
 
 #[test]
 fn rules_that_fall_behind_are_reported() {
-    /// Blocks the first evaluation until the test lets it go on.
+    /// Blocks the first evaluation until the test releases it.
     struct BlockingObserver(Barrier, std::sync::Once);
     impl RuleObserver for BlockingObserver {
         fn evaluated(&self, _: i64, _: &Evaluation, _: &Rules) {

@@ -102,7 +102,7 @@ fn stale_alerts_of_a_dead_leader_accuse_no_node() {
     ];
     let all = ["FleetTargetDown", "RaftFollowerSilent", "RaftFollowerSilent"];
     assert_eq!(causes_of(&alerts), [cause_of("n2", &all)]);
-    // Its accusations count while it is only slow to respond.
+    // The leader's accusations still count if the fleet only reports it as slow.
     let slow =
         [alerts[0], alerts[1], "FleetTargetProblem source=n2 component=fleet severity=warning"];
     let silent = |node| cause_of(node, &["RaftFollowerSilent"]);
@@ -207,7 +207,7 @@ fn a_node_that_is_cut_off_names_itself() {
     assert_eq!(causes_of(&[no_leader, calls[0], calls[1]]), [cause_of("node 2", &names)]);
     let pending = calls.map(|alert| format!("{alert} alertstate=pending"));
     assert_eq!(causes_of(&[no_leader, &pending[0], &pending[1]]), [cause_of("node 2", &names)]);
-    // In the groups that it leads, it only sees silent followers.
+    // In the groups that the node leads, its only alerts are about silent followers.
     let found = causes_across_groups(30, |group| match group % 3 {
         0 => vec!["Silent node=2 follower=1", "Silent node=2 follower=3"],
         _ => vec![no_leader, calls[0], calls[1]],
@@ -222,12 +222,12 @@ fn a_node_with_two_dead_peers_is_not_cut_off_if_it_reaches_others() {
     };
     let both =
         ["NoLeader node=1 component=consensus", "Calls node=1 peer=4", "Calls node=1 peer=5"];
-    let mostly_one =
+    let mostly_one_peer_per_group =
         causes_across_groups(
             9,
             |group| if group == 0 { both.into() } else { vec![both[1 + group % 2]] },
         );
-    assert_eq!(cause_names(mostly_one), ["node 4", "node 5"]);
+    assert_eq!(cause_names(mostly_one_peer_per_group), ["node 4", "node 5"]);
     let confirmed = causes_across_groups(1, |_| {
         [&both[..], &["Calls node=2 peer=4", "Calls node=2 peer=5"]].concat()
     });

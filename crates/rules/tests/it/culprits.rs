@@ -1,5 +1,5 @@
-//! Runs the shipped rules second by second on clusters with one dead node, and checks that it is
-//! named quickly and no other node is.
+//! Runs the shipped rules second by second on clusters with one dead node, and checks that they
+//! blame that node quickly and never blame another.
 
 use crate::lab::Lab;
 use std::ops::Range;
@@ -42,17 +42,17 @@ impl HotStuff {
     /// peer. `None` means that the replica is down.
     fn run_one_second(&mut self, messages: impl Fn(i64, usize) -> Option<u64>) {
         let second = self.lab.second;
-        let is_complete = (1..=self.replicas.len()).all(|id| messages(second, id).is_some());
+        let are_all_up = (1..=self.replicas.len()).all(|id| messages(second, id).is_some());
         for (Replica { metrics, peers }, id) in self.replicas.iter().zip(1..) {
-            let Some(replica_scope) = messages(second, id) else { continue };
+            let Some(sent_count) = messages(second, id) else { continue };
             let consensus = &metrics.consensus;
             for (peer, handles) in peers {
-                handles.sent(Message::Vote).add(replica_scope);
+                handles.sent(Message::Vote).add(sent_count);
                 handles.received(Message::Vote).add(messages(second, *peer).unwrap_or(0));
             }
             consensus.committed_height.set(second as f64);
-            consensus.blocks_committed.add(if is_complete { 100 } else { 2 });
-            if !is_complete {
+            consensus.blocks_committed.add(if are_all_up { 100 } else { 2 });
+            if !are_all_up {
                 consensus.liveness_timeouts.add(2);
                 consensus.view_changes.at(ViewChange::Timeout).inc();
             }
@@ -60,7 +60,7 @@ impl HotStuff {
         self.lab.step();
     }
 
-    /// Runs for `seconds`, and returns the nodes that were named in each second.
+    /// Runs for `seconds`, and returns the nodes that were blamed in each second.
     fn blamed_nodes(
         &mut self,
         seconds: i64,
@@ -105,7 +105,7 @@ fn only_the_stopped_replica_is_named_and_within_seconds() {
 }
 
 #[test]
-fn peers_that_are_slow_start_late_or_wake_up_are_not_silent() {
+fn slow_late_or_resuming_peers_are_not_reported_as_silent() {
     let silent =
         |lab: &Lab| lab.incidents.iter().any(|incident| incident.rule == "HotStuffPeerSilent");
     // One of four replicas sends a message only every three seconds.
@@ -154,7 +154,7 @@ impl Raft {
     }
 
     /// Simulates a second in which `leader` calls its followers and all calls to `dead` fail.
-    /// Returns the named nodes.
+    /// Returns the blamed nodes.
     fn run_one_second(&mut self, leader: usize, dead: Option<usize>) -> Vec<String> {
         let now = self.lab.unix_seconds() + 1.0;
         for ((raft, peers), id) in self.nodes.iter().zip(1..) {
@@ -197,9 +197,9 @@ fn a_dead_follower_is_named_within_ten_seconds() {
     }
 }
 
-/// The nodes that are named during the first minute in which `silent` followers do not respond to
-/// an idle leader, which is the only replica in its process.
-fn named_by_idle_leader(
+/// Returns the nodes that are blamed when the `silent` followers stop responding to an idle leader
+/// for a minute. The leader is the only replica in its process.
+fn blamed_by_idle_leader(
     replica_scope: &[(&str, &str)],
     voters: u32,
     silent: &[u32],
@@ -210,7 +210,7 @@ fn named_by_idle_leader(
     raft.running.set(1.0);
     raft.current_leader.set(1.0);
     raft.cluster_size.set(voters.into());
-    // A single voter has a learner.
+    // With a single voter, the only peer is a learner.
     let peers: Vec<_> = (2..=voters.max(2)).map(|id| (id, raft.peer(&id.to_string()))).collect();
     let rules = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
     let mut lab = Lab::new(&registry, rules);
@@ -239,16 +239,16 @@ fn named_by_idle_leader(
 
 #[test]
 fn an_isolated_leader_without_writes_names_itself() {
-    assert_eq!(named_by_idle_leader(&[("replica", "1")], 3, &[2, 3]), ["replica 1"]);
-    assert_eq!(named_by_idle_leader(&[("group", "orders")], 3, &[2, 3]), ["this node"]);
+    assert_eq!(blamed_by_idle_leader(&[("replica", "1")], 3, &[2, 3]), ["replica 1"]);
+    assert_eq!(blamed_by_idle_leader(&[("group", "orders")], 3, &[2, 3]), ["this node"]);
 }
 
 #[test]
 fn an_idle_leader_that_is_not_isolated_names_its_dead_followers() {
-    assert_eq!(named_by_idle_leader(&[("replica", "1")], 3, &[3]), ["replica 3"]);
-    assert_eq!(named_by_idle_leader(&[("replica", "1")], 5, &[4, 5]), ["replica 4", "replica 5"]);
-    assert_eq!(named_by_idle_leader(&[("replica", "1")], 2, &[2]), ["replica 2"]);
-    assert_eq!(named_by_idle_leader(&[("replica", "1")], 1, &[2]), ["replica 2"]);
+    assert_eq!(blamed_by_idle_leader(&[("replica", "1")], 3, &[3]), ["replica 3"]);
+    assert_eq!(blamed_by_idle_leader(&[("replica", "1")], 5, &[4, 5]), ["replica 4", "replica 5"]);
+    assert_eq!(blamed_by_idle_leader(&[("replica", "1")], 2, &[2]), ["replica 2"]);
+    assert_eq!(blamed_by_idle_leader(&[("replica", "1")], 1, &[2]), ["replica 2"]);
 }
 
 #[test]

@@ -115,7 +115,7 @@ groups:
         firing(&rules)
     };
     assert_eq!(run(0..20, &source(6.0, false)), ["High", "Other"]);
-    // This is longer than the lookback.
+    // The recording rule fails for longer than the lookback period.
     assert_eq!(run(20..400, &source(1.0, true)), ["High"]);
     assert_eq!(run(400..411, &source(6.0, false)), ["High", "Other"]);
     assert!(run(411..421, &source(1.0, false)).is_empty());
@@ -183,24 +183,25 @@ fn no_alert_resolves_after_the_engine_stops() {
     let history = History::builder().start(&engine).unwrap();
     let text = "groups: [{name: g, interval: 20ms, rules: [{alert: High, expr: level > 5}, {alert: Gone, expr: absent(level)}]}]";
     let query = Settings { lookback: Duration::from_millis(200), ..Settings::default() };
-    let ends = Arc::new(TransitionLog::default());
+    let log = Arc::new(TransitionLog::default());
     let manager = RuleManager::builder()
         .file(RuleFile::parse("rules.yml", text).unwrap())
         .settings(RuleSettings { query, ..RuleSettings::default() })
-        .observer(ends.clone());
+        .observer(log.clone());
     let manager = manager.start(&engine, &history).unwrap();
-    let has_fired = |rule: &str| ends.0.lock().unwrap().contains(&(rule.to_owned(), Firing));
+    let has_fired = |rule: &str| log.0.lock().unwrap().contains(&(rule.to_owned(), Firing));
     wait_until("the alert", || has_fired("High"));
     engine.stop();
-    let both = |rules: &Rules| rules.count(Firing) == 2;
+    let are_both_firing = |rules: &Rules| rules.count(Firing) == 2;
     let evaluations = || manager.read(|rules| rules.status().next().unwrap().2[0].evaluations);
     let evaluate_more = || {
         let before = evaluations();
         wait_until("more evaluations", || evaluations() > before + 3);
     };
-    // `Gone` may also have fired while the engine was late. The last snapshot resolves that.
+    // `Gone` may have fired earlier because a snapshot was late. The final snapshot resolves it, so
+    // wait until that snapshot has been evaluated.
     evaluate_more();
-    wait_until("the alert on missing data", || manager.read(both));
+    wait_until("the alert on missing data", || manager.read(are_both_firing));
     evaluate_more();
-    assert!(manager.read(both), "{:?}", ends.0.lock().unwrap());
+    assert!(manager.read(are_both_firing), "{:?}", log.0.lock().unwrap());
 }

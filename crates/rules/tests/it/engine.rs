@@ -85,7 +85,7 @@ fn groups_are_due_once_in_an_interval() {
     assert_eq!(due(&mut rules, 10_400), 0, "the same second");
     assert_eq!(due(&mut rules, 11_000), 1);
     assert_eq!(due(&mut rules, 20_001), 2);
-    assert_eq!(due(&mut rules, 95_000), 2, "intervals that were missed are not made up for");
+    assert_eq!(due(&mut rules, 95_000), 2, "missed intervals are skipped");
     // After the clock steps back, out-of-order samples are dropped and counted.
     assert_eq!(due(&mut rules, 30_000), 2);
     assert_eq!(rules.dropped(), 1);
@@ -186,7 +186,10 @@ fn silences_cover_alerts_for_a_time() {
         rules.silence(silence("i", MatchOp::Regex, ".*", 0, 9), 0).is_err(),
         "covers every alert"
     );
-    assert!(rules.silence(silence("i", MatchOp::Equal, "1", 9, 9), 0).is_err(), "never holds");
+    assert!(
+        rules.silence(silence("i", MatchOp::Equal, "1", 9, 9), 0).is_err(),
+        "the period is empty"
+    );
     let other = rules.silence(silence("i", MatchOp::Equal, "2", 0, 90_000), 0).unwrap();
     let number = rules.silence(silence("i", MatchOp::Regex, "1|3", 15_000, 30_000), 0).unwrap();
     let transitions = run(&mut rules, 0..50);

@@ -75,9 +75,9 @@ impl Program {
 
     /// Simulates one second of work, with all faults or none.
     fn work(&mut self, second: i64, is_faulty: bool) {
-        let slow = if is_faulty { 50 } else { 1 };
+        let slowdown = if is_faulty { 50 } else { 1 };
         for _ in 0..20 {
-            self.latency.record((1_000_000 + self.random.below(9_000_000)) * slow);
+            self.latency.record((1_000_000 + self.random.below(9_000_000)) * slowdown);
         }
         let random_near = |random: &mut Random, middle: u64| middle - 10 + random.below(21);
         let (requests, messages) =
@@ -140,7 +140,7 @@ fn faults_fire_and_resolve() {
         ("LatencyHigh", "", begin + 30..=begin + 33, end + 57..=end + 61),
         // The one-minute window must empty, and `for` adds 10 s. The first new requests resolve it.
         ("RequestsStopped", "", begin + 67..=begin + 71, end..=end + 1),
-        // A third of the window.
+        // It fires once the leak covers a third of the window.
         ("MemoryLeak", "", begin + 190..=begin + 205, end..=end + 120),
         // It fires immediately, and resolves two minutes after the fault has become part of the
         // baseline.

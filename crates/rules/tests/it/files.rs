@@ -224,9 +224,9 @@ groups: [{name: h, rules: [{record: c, expr: up}]}]
     assert_eq!(g.labels().collect::<Vec<_>>(), [("team", "storage"), ("tier", "1")]);
     let rules = g.rules();
     assert_eq!(labels(&rules[0]), [("severity", "page"), ("team", "storage"), ("tier", "2")]);
-    let of_b =
+    let expected_for_b =
         [("more", "x"), ("severity", "page"), ("team", "storage"), ("tier", "2"), ("zone", "b")];
-    assert_eq!(labels(&rules[1]), of_b);
+    assert_eq!(labels(&rules[1]), expected_for_b);
     assert_eq!(labels(&rules[2]), [("team", ""), ("tier", "1")]);
     assert_eq!(h.rules()[0].name(), "c");
 }

@@ -1,5 +1,5 @@
-//! The history retains recorded series like any others: overnight, across restarts, and for readers
-//! of its directory.
+//! The history retains recorded series like any other series: overnight, across restarts, and for
+//! readers of its directory.
 
 use crate::manager::state::temp_path;
 use std::path::Path;
@@ -96,16 +96,16 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
     night.run_until(6.0, 3 * HOUR + 5);
     night.run_until(1.0, 6 * HOUR);
     night.run_until(6.0, 6 * HOUR + 10 * MINUTE);
-    let expected_values = [
+    let expected_intervals = [
         ("High", HOUR, HOUR + 20 * MINUTE),
         ("High", 3 * HOUR, 3 * HOUR),
         ("High", 6 * HOUR, 6 * HOUR + 10 * MINUTE),
         ("Higher", HOUR + MINUTE, HOUR + 20 * MINUTE),
     ];
-    assert_fired(&fired(&*night.manager.source(), night.now), &expected_values);
+    assert_fired(&fired(&*night.manager.source(), night.now), &expected_intervals);
     night.history.flush(Duration::from_secs(60)).unwrap();
     let opened = History::builder().directory(&dir).open().unwrap();
-    assert_fired(&fired(&opened, night.now), &expected_values);
+    assert_fired(&fired(&opened, night.now), &expected_intervals);
     let restarted = night.now + 2 * MINUTE;
     drop((opened, night));
 
@@ -114,7 +114,7 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
     morning.run_until(1.0, 8 * HOUR);
     morning.run_until(7.0, 8 * HOUR + 30);
     morning.run_until(1.0, 9 * HOUR);
-    let mut expected = expected_values.to_vec();
+    let mut expected = expected_intervals.to_vec();
     expected[2].2 = restarted;
     expected.insert(3, ("High", 8 * HOUR, 8 * HOUR + 30));
     assert_fired(&fired(&*morning.manager.source(), morning.now), &expected);
@@ -134,7 +134,7 @@ fn rules_without_alerts_add_nothing_to_the_history() {
     let text = format!("groups: [{{name: g, rules: [{}]}}]", rules.collect::<Vec<_>>().join(", "));
     process.manager.replace([RuleFile::parse("rules.yml", &text).unwrap()]);
     process.run_until(1.0, HOUR);
-    assert_eq!(process.history.series(), 1, "the level");
+    assert_eq!(process.history.series(), 1, "only `level` is stored");
     process.run_until(6.0, HOUR + 10);
     assert_eq!(process.history.series(), 201);
 }

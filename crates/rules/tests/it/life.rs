@@ -54,7 +54,7 @@ fn written_rules_have_the_transitions_of_prometheus() {
         input(&[("__name__", "up"), ("job", "raft"), ("instance", instance)], values)
     };
     let inputs = [
-        // Down three times, for both longer and shorter than `for`.
+        // Down three times: twice for longer than `for`, and once for less.
         up("a:1", "1 1 0 0 0 0 0 0 1 1 0 0 1 0 0 0 0 1 1 1 1 1 1 1 1 1 1 1 1 1"),
         // Disappears without a staleness marker, so the lookback keeps it for five minutes.
         up("b:1", "1 1 1 0 0 0 _ _ _ _ _ _ _ _ _ _ _ 0 0 0 0 0 1 1 1 1 1 1 1 1"),

@@ -151,7 +151,7 @@ fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
 
     let file = RuleFile::parse("rules.yml", RULES).unwrap();
     let mut rules = Rules::new([file], RuleSettings::default());
-    let (mut own, mut transitions) = (Recorded::new(), 0);
+    let (mut ours, mut transitions) = (Recorded::new(), 0);
     for time in times {
         let evaluation = rules.evaluate(time, &memory);
         assert_eq!((evaluation.groups, evaluation.failures), (1, 0));
@@ -160,7 +160,7 @@ fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
             let Sample::Float(value) = sample else { panic!("a histogram") };
             let is_compared = at >= first && names.contains(&labels.metric().unwrap());
             if is_compared && !is_stale(value) {
-                own.insert((at, labels, value.to_bits()));
+                ours.insert((at, labels, value.to_bits()));
             }
         }
     }
@@ -170,13 +170,13 @@ fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
             .map(|(at, labels, bits)| (at - first, labels.clone(), f64::from_bits(*bits)))
             .collect()
     };
-    let (only_own, only_theirs) = (difference(&own, &theirs), difference(&theirs, &own));
+    let (only_ours, only_theirs) = (difference(&ours, &theirs), difference(&theirs, &ours));
     assert!(
-        own == theirs,
-        "at milliseconds since the first evaluation, only here: {only_own:#?}\nonly there: {only_theirs:#?}"
+        ours == theirs,
+        "at milliseconds since the first evaluation, only here: {only_ours:#?}\nonly there: {only_theirs:#?}"
     );
     // Every alert must have fired, or the comparison would prove nothing.
-    let fired: BTreeSet<_> = own
+    let fired: BTreeSet<_> = ours
         .iter()
         .filter(|(_, labels, _)| labels.get("alertstate") == Some("firing"))
         .filter_map(|(_, labels, _)| labels.get("alertname"))

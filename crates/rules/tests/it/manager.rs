@@ -81,8 +81,8 @@ impl Fixture {
     }
 }
 
-fn changes(of: &[(i64, &str, AlertState)]) -> Vec<Change> {
-    of.iter().map(|(second, rule, state)| (*second, (*rule).to_owned(), *state)).collect()
+fn changes(expected: &[(i64, &str, AlertState)]) -> Vec<Change> {
+    expected.iter().map(|(second, rule, state)| (*second, (*rule).to_owned(), *state)).collect()
 }
 
 use AlertState::{Firing, Inactive, Pending, Resolved};
@@ -91,13 +91,13 @@ const HIGH: &str = "groups: [{name: g, rules: [{alert: AtOnce, expr: level > 5},
 
 #[test]
 fn each_snapshot_is_evaluated_at_its_time_before_refresh_returns() {
-    let host = Fixture::new();
-    let _manager = host.start(RuleManager::builder().file(file(HIGH)));
+    let fixture = Fixture::new();
+    let _manager = fixture.start(RuleManager::builder().file(file(HIGH)));
     let levels = [1.0, 6.0, 6.0, 6.0, 6.0, 1.0];
     let mut observed = Vec::new();
     for level in levels {
-        host.step(level);
-        observed.extend(host.observed.take());
+        fixture.step(level);
+        observed.extend(fixture.observed.take());
     }
     let expected = [
         (2, "AtOnce", Pending),
@@ -112,66 +112,66 @@ fn each_snapshot_is_evaluated_at_its_time_before_refresh_returns() {
 
 #[test]
 fn evaluation_time_advances_when_the_wall_clock_steps_back() {
-    let host = Fixture::new();
-    let _manager = host.start(RuleManager::builder().file(file(HIGH)));
-    host.step(6.0);
-    host.clock.set_wall(Duration::from_secs(START - 1_000));
+    let fixture = Fixture::new();
+    let _manager = fixture.start(RuleManager::builder().file(file(HIGH)));
+    fixture.step(6.0);
+    fixture.clock.set_wall(Duration::from_secs(START - 1_000));
     for _ in 0..3 {
-        host.step(6.0);
+        fixture.step(6.0);
     }
-    let observed = host.observed.take();
+    let observed = fixture.observed.take();
     assert_eq!(observed.last(), Some(&(4, "Held".to_owned(), Firing)), "{observed:?}");
 }
 
 #[test]
 fn suspension_and_clock_corrections_do_not_count_towards_for() {
     const DAY: Duration = Duration::from_secs(86_400);
-    let host = Fixture::at(START + 10 * DAY.as_secs());
-    let manager = host.start(RuleManager::builder().file(file(HIGH)));
+    let fixture = Fixture::at(START + 10 * DAY.as_secs());
+    let manager = fixture.start(RuleManager::builder().file(file(HIGH)));
     let held = || {
         manager.read(|rules| {
             let held = rules.alerts().find(|(_, rule, _)| *rule == "Held");
             held.map(|(_, _, alert)| (alert.state, alert.active_at_ms))
         })
     };
-    host.step(6.0);
-    host.clock.advance(DAY);
-    host.step(6.0);
-    let now = |host: &Fixture| host.history.kept().unwrap().1.as_millis() as i64;
-    assert_eq!(held(), Some((Pending, now(&host))), "suspension does not count towards `for`");
+    fixture.step(6.0);
+    fixture.clock.advance(DAY);
+    fixture.step(6.0);
+    let now = |fixture: &Fixture| fixture.history.kept().unwrap().1.as_millis() as i64;
+    assert_eq!(held(), Some((Pending, now(&fixture))), "suspension does not count towards `for`");
     // The clock was days ahead. The engine follows the correction once it persists.
-    host.clock.set_wall(Duration::from_secs(START));
-    host.step(6.0);
-    assert_eq!(held(), Some((Pending, now(&host) - 1_000)));
-    host.clock.advance(tachometer::limits::CLOCK_PATIENCE - SECOND);
-    host.step(6.0);
-    assert!(now(&host) < (START as i64 + 400) * 1_000);
-    host.step(6.0);
-    host.step(6.0);
-    host.step(6.0);
+    fixture.clock.set_wall(Duration::from_secs(START));
+    fixture.step(6.0);
+    assert_eq!(held(), Some((Pending, now(&fixture) - 1_000)));
+    fixture.clock.advance(tachometer::limits::CLOCK_PATIENCE - SECOND);
+    fixture.step(6.0);
+    assert!(now(&fixture) < (START as i64 + 400) * 1_000);
+    fixture.step(6.0);
+    fixture.step(6.0);
+    fixture.step(6.0);
     assert!(
-        matches!(held(), Some((Firing, since)) if (0..400_000).contains(&(now(&host) - since)))
+        matches!(held(), Some((Firing, since)) if (0..400_000).contains(&(now(&fixture) - since)))
     );
 }
 
 #[test]
 fn snapshots_at_irregular_intervals_are_all_evaluated() {
-    let host = Fixture::new();
-    let manager = host.start(RuleManager::builder().file(file(HIGH)));
+    let fixture = Fixture::new();
+    let manager = fixture.start(RuleManager::builder().file(file(HIGH)));
     for millis in [999, 2, 998, 1_001, 1_999, 3] {
-        host.clock.advance(Duration::from_millis(millis));
-        host.engine.refresh();
+        fixture.clock.advance(Duration::from_millis(millis));
+        fixture.engine.refresh();
     }
     assert_eq!(manager.read(|rules| rules.status().next().unwrap().2[0].evaluations), 6);
 }
 
 #[test]
 fn recorded_series_are_in_the_source_and_in_the_history() {
-    let host = Fixture::new();
+    let fixture = Fixture::new();
     let rules = "groups: [{name: g, rules: [{record: level:twice, expr: 2 * level}, {alert: High, expr: level:twice > 5}]}]";
-    let manager = host.start(RuleManager::builder().file(file(rules)));
+    let manager = fixture.start(RuleManager::builder().file(file(rules)));
     let source = manager.source();
-    host.step(3.0);
+    fixture.step(3.0);
     let now = (START as i64 + 1) * 1_000;
     let evaluate = |text: &str, source: &dyn tachometer::query::Source| {
         let answer = Query::parse(text).unwrap().instant(source, now, &Settings::default());
@@ -187,8 +187,9 @@ fn recorded_series_are_in_the_source_and_in_the_history() {
     ] {
         assert_eq!(evaluate(text, &*source), expected, "{text}");
     }
-    assert_eq!(evaluate("level:twice", &host.history), 6.0);
-    let recorded_count = evaluate("count_over_time(level:twice[1m]) or vector(0)", &host.history);
+    assert_eq!(evaluate("level:twice", &fixture.history), 6.0);
+    let recorded_count =
+        evaluate("count_over_time(level:twice[1m]) or vector(0)", &fixture.history);
     assert_eq!(recorded_count, 0.0, "the sample is stored with the next snapshot");
     // The source outlives the manager.
     drop(manager);
@@ -234,25 +235,29 @@ fn an_observer_panic_is_counted_and_the_other_observers_are_called() {
     assert!(page.contains("\ntachometer_rule_alerts{alertstate=\"pending\"} 0\n"), "{page}");
     drop(manager);
     engine.refresh();
-    assert_eq!(engine.refresh().counter("tachometer_rule_evaluations_total").unwrap(), 12, "ended");
+    assert_eq!(
+        engine.refresh().counter("tachometer_rule_evaluations_total").unwrap(),
+        12,
+        "a dropped manager evaluates nothing"
+    );
 }
 
 #[test]
 fn reloading_keeps_the_alerts_of_retained_rules_and_ends_the_others() {
-    let host = Fixture::new();
+    let fixture = Fixture::new();
     let both = "groups:\n- name: g\n  rules:\n  - {alert: Kept, expr: level > 5, for: 2s, labels: {s: a}}\n  - {alert: Gone, expr: level > 5}\n  - {alert: Waits, expr: level > 5, for: 1h}\n  - {record: gone, expr: level}\n  - {record: kept, expr: level}\n";
-    let manager = host.start(RuleManager::builder().file(file(both)));
+    let manager = fixture.start(RuleManager::builder().file(file(both)));
     for _ in 0..3 {
-        host.step(6.0);
+        fixture.step(6.0);
     }
-    host.observed.take();
+    fixture.observed.take();
     // `Kept` has a new threshold and position, but is still the same rule.
     manager.replace([file(
         "groups: [{name: g, rules: [{record: kept, expr: level}, {alert: New, expr: level > 5, for: 1s}, {alert: Kept, expr: level > 4, for: 2s, labels: {s: a}}]}]",
     )]);
-    host.step(6.0);
+    fixture.step(6.0);
     assert_eq!(
-        host.observed.take(),
+        fixture.observed.take(),
         changes(&[(4, "Gone", Resolved), (4, "Waits", Inactive), (4, "New", Pending)])
     );
     assert_eq!(manager.read(|rules| rules.count(Firing)), 1, "the retained alert keeps firing");
@@ -319,7 +324,8 @@ fn a_slow_evaluation_does_not_block_snapshots_and_skips_are_counted() {
     }
     let skipped =
         |now: &tachometer::Snapshot| now.counter("tachometer_rule_skipped_generations_total");
-    // The first of the ten was never taken, and each of the other nine replaced its predecessor.
+    // The first of the ten snapshots waited in the mailbox, and each of the other nine replaced its
+    // predecessor.
     assert_eq!(skipped(&engine.refresh()).unwrap(), 9);
     drop(unblock);
     assert!(changes.recv_timeout(Duration::from_secs(60)).unwrap().is_empty());
@@ -360,18 +366,18 @@ fn a_rule_that_reads_beyond_the_history_is_reported_until_it_is_replaced() {
             "groups: [{{name: g, rules: [{{alert: Halved, expr: level < level offset {offset} / 2}}]}}]"
         ))
     };
-    let host = Fixture::new();
-    let health = tachometer::Health::builder().start(&host.engine).unwrap();
-    let manager = host.start(RuleManager::builder().file(rule("1w")));
+    let fixture = Fixture::new();
+    let health = tachometer::Health::builder().start(&fixture.engine).unwrap();
+    let manager = fixture.start(RuleManager::builder().file(rule("1w")));
     let notes =
         || manager.read(|rules| rules.notes().map(|note| note.2.to_owned()).collect::<Vec<_>>());
-    host.step(1.0);
+    fixture.step(1.0);
     let [note] = &notes()[..] else { panic!("{:?}", notes()) };
     assert!(note.starts_with("it reads 7d back, but the history keeps only 1d;"), "{note}");
     let what = format!("the rule Halved cannot see all of its data: {note}");
     assert_eq!(health.report().degraded[0].what, what);
     manager.replace([rule("1d")]);
-    host.step(1.0);
+    fixture.step(1.0);
     assert_eq!((notes(), health.report().degraded), (vec![], vec![]));
 }
 
@@ -379,14 +385,14 @@ fn a_rule_that_reads_beyond_the_history_is_reported_until_it_is_replaced() {
 fn rates_stay_correct_after_the_wall_clock_steps_back() {
     let rule = "groups: [{name: g, rules: [{record: speed, expr: 'deriv(level[30s])'}]}]";
     for step in [2, 20, 45, 3_600, 86_400] {
-        let host = Fixture::new();
-        let manager = host.start(RuleManager::builder().file(file(rule)));
+        let fixture = Fixture::new();
+        let manager = fixture.start(RuleManager::builder().file(file(rule)));
         for second in 1..500 {
             if second == 60 {
-                host.clock.set_wall(Duration::from_secs(START + second - step));
+                fixture.clock.set_wall(Duration::from_secs(START + second - step));
             }
-            host.step(50.0 * second as f64);
-            let now_ms = host.history.kept().unwrap().1.as_millis() as i64;
+            fixture.step(50.0 * second as f64);
+            let now_ms = fixture.history.kept().unwrap().1.as_millis() as i64;
             let speed = Query::parse("speed").unwrap().instant(
                 &*manager.source(),
                 now_ms,

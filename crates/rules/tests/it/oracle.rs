@@ -1,5 +1,5 @@
-//! Uses `promtool` as an oracle: it gets a rule file, and this evaluator's results at each step as
-//! the expected values.
+//! Uses `promtool` as an oracle: it runs a unit test of a rule file in which the expected values at
+//! each step are this evaluator's results.
 
 use serde_json::{Value, json};
 use std::path::PathBuf;

@@ -98,6 +98,8 @@ fn a_healthy_node_has_no_alerts() {
 
 #[test]
 fn faults_fire_and_resolve() {
+    // The alert, the faulty node, and the seconds at which the alert fires and resolves. Zero
+    // means that the exact seconds are not checked.
     let faults: [(&str, Node, i64, i64); 8] = [
         (
             "RaftNoLeader",
@@ -163,7 +165,7 @@ fn faults_fire_and_resolve() {
         }
         assert!(FAULT.contains(fired) && *resolved >= FAULT.end, "{name}: {transitions:?}");
         let others: Vec<_> = transitions.iter().filter(|(rule, ..)| rule != name).collect();
-        assert!(others.is_empty(), "{name} comes with {others:?}");
+        assert!(others.is_empty(), "the fault for {name} also fired {others:?}");
     }
 }
 
@@ -202,7 +204,7 @@ fn the_catalogue_has_the_series_of_the_rules() {
         for name in words.filter(|word| word.starts_with("raft_")) {
             let name = name.strip_suffix("_bucket").unwrap_or(name);
             assert!(
-                metric_names.iter().any(|metric_names| metric_names == name),
+                metric_names.iter().any(|metric_name| metric_name == name),
                 "{name} of {} is not in the catalogue",
                 rule.name()
             );

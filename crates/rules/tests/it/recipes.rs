@@ -15,7 +15,7 @@ fn budget(objective: f64) -> BurnRate {
     BurnRate::of("errors_total", "calls_total", objective)
 }
 
-/// One of each kind.
+/// Returns recipes of all kinds.
 fn all() -> Vec<Recipe> {
     vec![
         Recipe::threshold(

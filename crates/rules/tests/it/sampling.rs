@@ -7,6 +7,8 @@ use tachometer::catalogue::{self, raft::RaftMetrics};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use test_support::promql::memory::Memory;
 
+/// Adapts a rule to an interval of `seconds`. Returns its expression, and its `for` and
+/// `keep_firing_for` in seconds.
 fn adapted(rule: &str, seconds: u64) -> (String, u64, u64) {
     let text = format!("groups: [{{name: g, rules: [{{alert: A, {rule}}}]}}]");
     let file = RuleFile::parse("f", &text).unwrap().sampled_every(Duration::from_secs(seconds));

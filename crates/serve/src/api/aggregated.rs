@@ -168,7 +168,7 @@ impl Group {
         let total: f64 = self.values.iter().sum();
         sort(&mut self.values);
         let [p50, p95, p99] = QUANTILES.map(|q| quantile_of_sorted(q, &self.values));
-        // As in `min_over_time`, the result is NaN only if all values are.
+        // As in `min_over_time`, the result is NaN only if all values are NaN.
         let low = self.values.iter().copied().fold(f64::NAN, f64::min);
         let high = self.values.iter().copied().fold(f64::NAN, f64::max);
         let average = total / self.values.len() as f64;

@@ -211,8 +211,8 @@ impl StreamingBody for SuccessBody {
     }
 }
 
-/// Returns the body of a successful response, with `suffix` after the result, and the bytes of
-/// memory that it holds until it is sent.
+/// Returns the body of a successful response, with `suffix` after the result, and the memory in
+/// bytes that the body uses until it is sent.
 pub(super) fn body(
     answer: Answer,
     suffix: String,

@@ -16,7 +16,7 @@
 //! All expressions of a panel share its unit, so a series with declarations in several units has
 //! several panels. The targets that belong to thresholds come first, in threshold order. In a
 //! target's expression, `$window` is a placeholder for the window of a rate. The query API accepts
-//! it as is.
+//! the placeholder.
 
 use serde_json::{Value, json};
 use std::sync::Arc;

@@ -17,8 +17,9 @@
 //! [`Responder`](crate::Responder) returns a single tick, so its clients poll.
 //!
 //! Viewers share the results for a snapshot, so two viewers of the same panels cost one evaluation.
-//! With a backend, evaluation times are aligned for the same purpose. `gap` is then the time
-//! between ticks, and `spacing` the time between the backend's samples, once it is known.
+//! With a backend, evaluation times are aligned so that viewers can share results too. `gap` is
+//! then the time between ticks, and `spacing` the time between the backend's samples, once it is
+//! known.
 
 use super::heatmap::{self, quantiles};
 use super::parameters::limit;
@@ -56,7 +57,7 @@ pub(super) struct ResultCache {
     texts: HashMap<CacheKey, Arc<str>>,
 }
 
-/// For a heat map, its quantiles as `f64` bits; and the expression.
+/// The quantiles of a heat map as `f64` bits (`None` for a query), and the expression.
 type CacheKey = (Option<Vec<u64>>, String);
 
 impl Dashboard {
