@@ -33,7 +33,7 @@ macro_rules! files {
     };
 }
 
-/// The files below `/page/`, which excludes the index page.
+/// The files below `/page/`. The index page is not among them.
 const FILES: &[File] = if cfg!(not(feature = "page")) {
     &[]
 } else {

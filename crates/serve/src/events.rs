@@ -7,7 +7,7 @@
 //!
 //! A stream's cursor can fall out of the ring. If a single evaluation produced more changes than
 //! the ring holds, the client receives a `missed` event. If the client was too slow, its connection
-//! is closed, and it receives that event when it reconnects with `Last-Event-ID`.
+//! is closed, and it receives a `missed` event when it reconnects with `Last-Event-ID`.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -42,7 +42,7 @@ struct Inner {
     ring: VecDeque<Arc<str>>,
     /// The total size of the events in the ring.
     bytes: usize,
-    /// The sequence number of the next event. The ring holds the events just before it.
+    /// The sequence number of the next event. The newest event in the ring is `next - 1`.
     next: u64,
     /// The value of `next` before the last evaluation.
     evaluation_start: u64,
@@ -187,7 +187,7 @@ impl EventStream {
             out.extend_from_slice(text.as_bytes());
             self.next += 1;
         }
-        // A `generation` event follows all changes up to that snapshot.
+        // Send a `generation` event only after all changes up to that snapshot.
         if self.next == inner.next && self.generation_count < inner.generation_count {
             self.generation_count = inner.generation_count;
             let text = inner.latest_generation.as_ref().map(|serialize| serialize());

@@ -13,8 +13,8 @@ pub(super) const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.
 
 type NewEncoder = fn() -> Box<dyn Encoder>;
 
-/// The built-in formats. The first is the default for clients that accept none, or have no
-/// preference.
+/// The built-in formats. The first is the default, for clients that have no preference or accept
+/// none of them.
 ///
 /// Parameters distinguish versions. A client that requests a different value does not receive the
 /// format, but one that omits the parameter does.

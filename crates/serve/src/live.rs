@@ -22,7 +22,7 @@ pub(super) struct Pace {
 
 impl Pace {
     /// Returns the pace for an engine's snapshot `interval`. With rules, each evaluation wakes the
-    /// stream. Without them, the stream polls at that interval.
+    /// stream. Without rules, the stream polls once per `interval`.
     pub(super) fn new(interval: Option<Duration>, has_rules: bool, uses_backend: bool) -> Pace {
         let min_gap = if uses_backend { HTTP_LIVE_BACKEND_GAP } else { HTTP_LIVE_GAP };
         let poll_interval = interval.unwrap_or(HTTP_LIVE_PATIENCE).min(HTTP_LIVE_PATIENCE);

@@ -199,7 +199,8 @@ pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
             Ok(form_len) => Parsed::Head(request, len, form_len),
         };
     }
-    // No other endpoint reads a body. Close after responding instead of skipping it.
+    // No other endpoint reads a body. If there is one, close the connection after responding,
+    // instead of reading past it.
     let keep_alive = keep_alive && !chunked && content_length == Ok(0);
     Parsed::Complete(Request { keep_alive, ..request }, len)
 }

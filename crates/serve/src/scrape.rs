@@ -52,8 +52,8 @@ pub(super) struct Scrape {
 /// Encodes snapshots and caches the last response for each format and coding. Scrapes of the same
 /// snapshot share its bytes, and the buffer is reused once no connection is sending it.
 ///
-/// Filtered responses are not cached. They use a temporary encoder, because the shared one would
-/// lose its cached state for the other series.
+/// Filtered responses are not cached. They use a temporary encoder, because the shared encoder
+/// would lose its cached state for the series that the filter excludes.
 pub(super) struct ScrapeRenderer {
     formats: Formats,
     outgoing: Outgoing,
@@ -191,7 +191,7 @@ fn reserve(mut bytes: Vec<u8>) -> (Arc<Vec<u8>>, Option<Arc<Room>>) {
     // Buffers grow by doubling, but the next response is rarely much longer.
     bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
     let mut reservation = Room::default();
-    // 4 is the priority of scrapes.
+    // Scrapes may use all four quarters of the budget, unlike queries.
     match reservation.hold(bytes.capacity(), 4) {
         Ok(()) => (Arc::new(bytes), Some(Arc::new(reservation))),
         Err(_) => Default::default(),

@@ -87,7 +87,7 @@ pub(super) trait StreamingBody:
     fn write(&self, position: Position, out: &mut Vec<u8>) -> Option<Position>;
 }
 
-/// The start of a chunk, as a series index and a point index. The first is `(0, 0)`.
+/// The start of a chunk, as a series index and a point index. The first chunk starts at `(0, 0)`.
 pub(super) type Position = (usize, usize);
 
 impl Body {
@@ -205,8 +205,8 @@ impl Service {
             Route::Stats => Reply::json(Code::Ok, stats::report(self, self.engine.if_alive())),
             // A listener sends calls to its pool instead, so that they do not block its thread.
             Route::Api(call) => self.calls.handle_inline(call, requester),
-            // Listeners and routers handle `GET` themselves, because they can keep a connection
-            // open.
+            // Listeners and routers handle `GET` for events before calling this method, because
+            // only they can keep a connection open.
             Route::Events(_) if request.is_head => event_stream_head(),
             Route::Events(_) => {
                 let reason = "events are streamed, which requires a listener or a router";

@@ -21,8 +21,8 @@ pub(crate) enum Chart {
 const PROBED_SERIES: usize = 4;
 /// The maximum number of history tiers that a growing window can reach into.
 const MAX_TIERS: usize = 4;
-/// Scraped series are examined over at least this many milliseconds, because a shorter time may not
-/// have two scrapes.
+/// Scraped series are examined over at least this many milliseconds, because a shorter period may
+/// contain fewer than two scrapes.
 pub(crate) const SCRAPE_LOOKBACK_MS: i64 = 5 * 60_000;
 
 /// Returns a range duration suitable for applying `rate` and similar functions to `metric`.

@@ -51,7 +51,8 @@ impl Acceptor {
 pub(super) struct Worker {
     poll: Poll,
     acceptor: Acceptor,
-    /// When to accept again without an event, because connections may be pending.
+    /// When to call `accept` again. It is set while connections may be pending, because no new
+    /// event announces them.
     accept_at: Option<Instant>,
     /// Keyed by token. Tokens are never reused.
     connections: HashMap<usize, Connection<Transport>>,
@@ -180,7 +181,8 @@ impl Worker {
         for _ in 0..self.service.limits.connections {
             let is_full = free_slots == 0 && extras.len() == MAX_HTTP_REFUSALS;
             if is_full && extras.first().is_some_and(|oldest| *oldest >= first_new) {
-                // Never displace a connection before reading it. The next turn accepts the rest.
+                // Never evict a connection whose request has not been read yet. The next turn
+                // accepts the remaining connections.
                 return;
             }
             let (stream, peer) = match self.acceptor.socket.accept() {

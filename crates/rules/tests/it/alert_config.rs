@@ -68,8 +68,8 @@ fn a_custom_prefix_is_used_and_an_invalid_one_is_rejected() {
 
 #[test]
 fn a_longer_block_time_gets_a_longer_window() {
-    let max_time_span = Some(Span::from_secs(60));
-    let config = AlertConfig { max_block_time: max_time_span, ..AlertConfig::default() };
+    let max_block_time = Some(Span::from_secs(60));
+    let config = AlertConfig { max_block_time, ..AlertConfig::default() };
     let rules = config.rules().unwrap();
     let text = rules.groups()[0].rules()[0].query().text();
     assert_eq!(

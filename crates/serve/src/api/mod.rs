@@ -128,7 +128,7 @@ pub(super) trait RulesProvider: Send + Sync {
     /// The alerts that are pending or firing.
     fn alerts(&self) -> Data;
 
-    /// The same alerts, grouped by cause.
+    /// The alerts that are pending or firing, grouped by cause.
     fn active(&self, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError>;
 
     /// The rules that read missing metrics, each with a description, as a JSON array.
@@ -269,7 +269,7 @@ impl QueryHandler for Api {
         // All memory used to parse, evaluate and serialize this call is charged to `request`.
         let request = Request::new(settings.clone(), self.max_bytes, requester);
         let mut context = request.clone().context();
-        // The dashboard has already received the annotations with its range queries.
+        // Ticks omit annotations, because the dashboard receives them with its range queries.
         if call.endpoint != Endpoint::Live {
             context = context.collect_notes();
         }

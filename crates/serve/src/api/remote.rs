@@ -48,8 +48,8 @@ impl Remote for RemoteBackend {
             *probed_at = Some(Instant::now());
         }
         let latest = engine.latest();
-        let scalars = latest.columns().layout.families.iter().map(|family| &family.definition);
-        let scalars = scalars.filter(|metric| !is_histogram(metric.kind));
+        let definitions = latest.columns().layout.families.iter().map(|family| &family.definition);
+        let scalars = definitions.filter(|metric| !is_histogram(metric.kind));
         let names: Vec<&str> =
             scalars.map(|metric| metric.name.as_str()).take(PROBED_METRICS).collect();
         let answer = self.backend.spacing(&names, now_ms, HTTP_LIVE_TIME_LIMIT);

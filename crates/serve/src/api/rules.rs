@@ -234,11 +234,11 @@ fn group_json(group: &GroupState, filter: &RuleFilter<'_>) -> impl Value {
     })
 }
 
-fn rule_json(rule: &Rule, view: &RuleState, filter: &RuleFilter<'_>) -> impl Value {
-    let alerts = active(view).filter(|_| !filter.exclude_alerts);
+fn rule_json(rule: &Rule, rule_state: &RuleState, filter: &RuleFilter<'_>) -> impl Value {
+    let alerts = active(rule_state).filter(|_| !filter.exclude_alerts);
     object(|out| {
         if rule.is_alert() {
-            let states = active(view).map(|alert| alert.state);
+            let states = active(rule_state).map(|alert| alert.state);
             let state = states.max_by_key(|state| *state == AlertState::Firing);
             out.field("state", state.unwrap_or(AlertState::Inactive).as_str());
         }
@@ -253,17 +253,17 @@ fn rule_json(rule: &Rule, view: &RuleState, filter: &RuleFilter<'_>) -> impl Val
             out.field("annotations", &Labels::new(rule.annotations()))
                 .field("alerts", list(alerts.map(alert_json)));
         }
-        let status = &view.status;
+        let status = &rule_state.status;
         out.field(
             "health",
             match (status.last_ms, &status.last_error) {
                 (Some(_), Some(_)) => "err",
                 // A rule that reads a missing metric may never fire, so it is not "ok".
-                (Some(_), None) if view.note().is_none() => "ok",
+                (Some(_), None) if rule_state.note().is_none() => "ok",
                 _ => "unknown",
             },
         );
-        if let Some(note) = view.note() {
+        if let Some(note) = rule_state.note() {
             out.field("note", note);
         }
         if let Some(error) = &status.last_error {

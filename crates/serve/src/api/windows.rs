@@ -68,7 +68,7 @@ impl Api {
     }
 
     /// Whether the source has series that are not sampled with the engine's snapshots: scraped
-    /// ones, or those of a stored history.
+    /// series, or series from a stored history.
     fn has_external_series(&self, (from_ms, to_ms): (i64, i64)) -> bool {
         let has_scrapes = || {
             let name = Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME).ok()?;

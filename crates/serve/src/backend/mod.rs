@@ -169,7 +169,7 @@ impl Backend {
     }
 
     /// Evaluates a query on the backend. `times` defaults to now, and `lookback` to the backend's
-    /// setting. Also returns the reason if the result is partial.
+    /// setting. If the result is partial, also returns the backend's warning.
     fn run_query(
         &self,
         query: &str,
@@ -198,7 +198,7 @@ impl Backend {
         self.or_malformed(read::answer(&body))
     }
 
-    /// Sends a GET request for any other path on the server, and returns the status code and the
+    /// Sends a GET request for an arbitrary path on the server, and returns the status code and the
     /// body. An HTTP error status is not treated as an error.
     ///
     /// ```no_run

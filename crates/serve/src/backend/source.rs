@@ -21,7 +21,7 @@ impl Source for Backend {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        // Prometheus 3 and VictoriaMetrics exclude the start of a range.
+        // Add a millisecond, because Prometheus 3 and VictoriaMetrics exclude the start of a range.
         let window = to_ms.saturating_sub(from_ms).clamp(0, MAX_BACKEND_WINDOW_MS) + 1;
         let selector = selector(matchers)?;
         let ranges = match self.query_instant_complete(&format!("{selector}[{window}ms]"), to_ms)? {

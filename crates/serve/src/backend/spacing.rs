@@ -1,4 +1,4 @@
-//! Finds the scrape interval of a backend: rates need a window longer than that.
+//! Finds the scrape interval of a backend, because a rate needs a window longer than that interval.
 
 use super::source::selector;
 use super::{Backend, BackendError};

@@ -26,7 +26,8 @@ pub fn sum_in_all_listeners(builder: ListenerBuilder) -> Result<(), Error> {
     Ok(())
 }
 
-/// The sums that apply to every listener created from now on, in addition to its own.
+/// The sums that apply to every listener created from now on, in addition to the listener's own
+/// sums.
 pub(crate) fn process_sums() -> MutexGuard<'static, SumOver> {
     static SUMS: Mutex<SumOver> = Mutex::new(SumOver::new());
     SUMS.lock()

@@ -69,7 +69,7 @@ impl Endpoint {
     }
 }
 
-/// A group of threads that handles calls. Calls never wait for those of another lane.
+/// A group of threads that handles calls. A call never waits for calls in another lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lane {
     /// Calls whose cost the client controls: queries and custom endpoints.

@@ -1,5 +1,5 @@
-//! The parameters of a call. Those in a POST body precede those in the query string, as in Go's
-//! `http.Request`.
+//! The parameters of a call. Parameters in a POST body take precedence over the query string, as in
+//! Go's `http.Request`.
 
 use crate::query::pairs;
 use tachometer_support::limits::MAX_HTTP_PARAMETERS;

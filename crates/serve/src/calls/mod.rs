@@ -82,7 +82,7 @@ impl Calls {
         match lane {
             Lane::Queries if self.uses_backend() => HTTP_BACKEND_THREADS,
             Lane::Queries => HTTP_QUERY_THREADS,
-            // This lane also waits for a backend's alerts.
+            // With a backend, requests for its alerts can block one thread of this lane.
             Lane::Status => 1 + usize::from(self.uses_backend()),
             Lane::Live => 1,
         }

@@ -1,9 +1,9 @@
 //! The threads that handle calls, so that the listener thread never blocks on one. Each [`Lane`]
 //! has its own threads, so queries cannot delay alerts or the dashboard.
 //!
-//! The worker submits jobs and collects the results when it is woken. It limits the number of jobs,
-//! so the channels can be unbounded. A job is cancelled soon after its client disconnects or the
-//! listener stops.
+//! The worker submits jobs and collects the results when it is woken. The worker limits the number
+//! of jobs, so the channels can be unbounded. A job is cancelled soon after its client disconnects
+//! or the listener stops.
 //!
 //! Once the pool is dropped, each thread exits after its current call. The threads are not joined,
 //! because a source that hangs must not block stopping the listener.

@@ -48,7 +48,7 @@ impl<S: Stream> Connection<S> {
         let State::RequestReady { request, .. } = &mut self.state else { return None };
         let Route::Api(call) = &mut request.route else { return None };
         let submitted = call.clone();
-        // A stream needs the body to repeat the call.
+        // Free the body, unless a dashboard stream needs it to repeat the call.
         if !submitted.is_repeated() {
             call.body = Vec::new();
         }

@@ -103,7 +103,8 @@ fn a_failed_poll_is_reported() {
         let null = fs::File::open("/dev/null").unwrap();
         // SAFETY: the listener's descriptor stays open, so the listener can still close it.
         assert_eq!(unsafe { libc::dup2(null.as_raw_fd(), polls[0]) }, polls[0]);
-        // A poll that is already waiting is unaffected. This ends it, and the next one fails.
+        // A poll that is already waiting is unaffected. Disconnecting wakes that poll, and the next
+        // poll fails.
         drop(client);
         assert_eq!(
             reason_for_stopping(&responder, listener),

@@ -173,8 +173,8 @@ fn an_oversized_query_is_refused_before_it_allocates() {
     });
 }
 
-/// Asserts that a result is held as points and serialized while it is sent. This is not a separate
-/// test, because concurrent tests would distort the count.
+/// Asserts that a large result stays in memory only as points, and is serialized while it is sent.
+/// This is not a separate test, because concurrent tests would distort the count.
 fn assert_large_result_is_held_once(engine: &Engine, history: &Arc<History>) {
     let builder = Listener::builder().query(history.clone(), no_timeout());
     let listener = builder.bind(engine, "127.0.0.1:0").unwrap();

@@ -55,7 +55,8 @@ fn slow_queries_do_not_block_scrapes_and_excess_ones_are_rejected() {
         send_request(client);
     }
     wait_until("all query threads are busy", || gate.waiting() == HTTP_QUERY_THREADS);
-    // Keep adding queries until one is rejected, which happens once all the others have been read.
+    // Keep adding queries until one is rejected, which happens once the listener has read all the
+    // earlier ones.
     let mut extra_clients = Vec::new();
     let refused = wait_for("a refusal", || {
         let mut client = Client::connect(address);

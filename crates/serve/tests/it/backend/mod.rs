@@ -14,7 +14,7 @@ use test_support::servers::{ask, encoded};
 
 const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
-/// A listener in front of a backend.
+/// A listener that forwards queries to a backend.
 struct Proxy {
     _registry: Registry,
     _engine: Engine,

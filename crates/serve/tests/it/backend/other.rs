@@ -65,7 +65,8 @@ fn connects_with_a_prefix_and_credentials() {
 
 #[test]
 fn reconnects_after_the_backend_closes_the_connection() {
-    // A process that another test spawns keeps a closed socket open until it calls `exec`.
+    // Run in a separate process: a child that another test spawns would keep the closed socket open
+    // until it calls `exec`.
     own_process(|| {
         let engine = engine();
         let listener = backend_listener().bind(&engine, "127.0.0.1:0").unwrap();

@@ -58,8 +58,8 @@ fn rules_fire_over_series_of_the_backend() {
     assert_eq!(failures(&rules), 1, "an unreachable backend must fail the rule");
 }
 
-/// Covers how Thanos and VictoriaMetrics mark a partial result. A PromQL warning is not such a
-/// mark.
+/// Covers how Thanos and VictoriaMetrics mark a partial result. A PromQL warning does not make a
+/// result partial.
 #[test]
 fn alerts_keep_firing_on_a_partial_result() {
     let result = |series: &str| format!(r#""data":{{"resultType":"vector","result":[{series}]}}"#);
