@@ -2,7 +2,7 @@
 //!
 //! `requests{user=""}` and `requests` are one series in the Prometheus data model, but some
 //! exporters report both. A series that is repeated with exactly the same labels is a duplicate: it
-//! is not added, and is reported when the samples are published.
+//! is not summed, and is reported when the samples are published.
 
 use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::collections::{HashMap, HashSet};

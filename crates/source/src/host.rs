@@ -138,7 +138,7 @@ impl Source for HostSource {
                 family.series.push(number(value, None));
             }
         };
-        // Only `stat` is required: without it, the root is not a procfs.
+        // Only `stat` is required. If it is missing, `root` is not a procfs.
         let now = cpu_ticks(&self.read_file("stat", limits.bytes)?);
         let help = "The fraction of CPU time that was not idle since the previous poll.";
         gauge("node_cpu_usage", help, cpu_usage(self.last_cpu, now));

@@ -1,4 +1,4 @@
-//! Polls other programs and the machine for tachometer.
+//! Polls other programs and the local machine for metrics.
 //!
 //! Applications use `tachometer::source`, which has the overview. That module does not re-export
 //! these items:

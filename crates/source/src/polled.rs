@@ -116,7 +116,7 @@ impl PolledSource {
         self.state.lock().started.is_some()
     }
 
-    /// Whether no snapshot has been taken since the last poll changed the series.
+    /// Returns whether the last poll's result is still waiting for a snapshot.
     pub(super) fn awaits_snapshot(&self) -> bool {
         self.awaits_snapshot.load(Ordering::Relaxed)
     }
@@ -256,7 +256,7 @@ impl PolledSource {
 }
 
 impl State {
-    /// Schedules the next poll. Polls keep their phase, whether or not they succeed.
+    /// Schedules the next poll. Polls stay on a fixed schedule, whether or not they succeed.
     fn schedule(&mut self, started: Duration, interval: Duration, is_manual_clock: bool) {
         let next = self.due.saturating_add(interval);
         self.due = if self.status.polls == 0 && !is_manual_clock {
@@ -269,7 +269,7 @@ impl State {
         };
     }
 
-    /// Ends all series, including `up`. Returns whether the source was not stale before.
+    /// Ends all series, including `up`. Returns `false` if the source was already stale.
     fn end_series(&mut self) -> bool {
         for series in self.series.iter_mut().chain(&mut self.separate_up) {
             series.end();

@@ -127,8 +127,8 @@ pub enum SampleValue {
     Native(NativeHistogram),
     /// A summary with precomputed quantiles.
     Summary(SummaryValue),
-    /// No value. Part of the family could not be parsed for the given reason, so the whole family
-    /// is skipped.
+    /// A placeholder with the parse error. Part of the family could not be parsed, so the whole
+    /// family is skipped.
     Malformed(SourceError),
 }
 
@@ -165,7 +165,7 @@ pub struct NativeHistogram {
     pub positive: Vec<(i32, f64)>,
     /// Like `positive`, but for negative values, indexed by absolute value.
     pub negative: Vec<(i32, f64)>,
-    /// The `le` buckets that the input has in addition, in the form of
+    /// Any `le` buckets that the input also has, in the same form as
     /// [`ClassicHistogram::buckets`]. Empty if there are none.
     pub classic: Vec<(f64, f64)>,
 }

@@ -108,14 +108,14 @@ impl SourceSeries {
         SourceSeries::new(registry, &format!("{name}/{}", UP.name), &settings, true)
     }
 
-    /// The number of series that came from the source itself.
+    /// Returns the number of series that came from the source, excluding `up` and the poll time.
     pub(super) fn len(&self) -> usize {
         let synthetic = [self.has_up && self.table.contains(UP), self.table.contains(TIME)];
         self.table.len() - synthetic.into_iter().map(usize::from).sum::<usize>()
     }
 
-    /// Replaces all series by the `samples` of the poll that began at `time`, and by `up` if it is
-    /// given.
+    /// Replaces all series with the `samples` of the poll that began at `time`. Also sets `up` if
+    /// it is given.
     pub(super) fn update(
         &mut self,
         time: Duration,
@@ -149,7 +149,7 @@ impl SourceSeries {
         left_out
     }
 
-    /// Publishes the failure of the poll that began at `time`. The next successful one resumes the
+    /// Publishes the failure of the poll that began at `time`. The next successful poll resumes the
     /// series.
     pub(super) fn fail(&mut self, time: Duration, up: Option<bool>) {
         self.info.begin_poll(time);
@@ -171,8 +171,8 @@ impl SourceSeries {
 impl SourceInfo {
     fn begin_poll(&mut self, time: Duration) {
         let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        // The history identifies polls by their times, so keep them increasing. A step back of a
-        // second or more is treated as a clock adjustment.
+        // The history identifies polls by their times, so keep them increasing. If the time goes
+        // back by a second or more, treat that as a clock adjustment and accept it.
         let would_not_increase =
             |last: &u64| last.checked_sub(now).is_some_and(|behind| behind < 1_000);
         self.time_ms = Some(self.time_ms.filter(would_not_increase).map_or(now, |last| last + 1));

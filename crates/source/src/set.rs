@@ -1,5 +1,6 @@
 //! A set of sources. Each is polled on its own thread, and a watchdog thread detects timeouts and
-//! stale series. With a manual clock there are no threads, and the caller does both.
+//! stale series. With a manual clock there are no threads, and the caller does the polling and the
+//! checking.
 
 use super::metrics::{self, RECEIVER_PANIC_REASON};
 use super::polled::{CompletedPoll, PolledSource};
@@ -297,7 +298,7 @@ impl SourceSet {
                 self.notify_ended(&entry, now);
             }
         }
-        // A deadline expires only after it has passed, so wake up 1 ms later.
+        // A deadline expires only once the time is strictly later, so wake up 1 ms after it.
         next.map_or(MAX_SLEEP, |at| at.saturating_sub(now.elapsed) + Duration::from_millis(1))
             .min(MAX_SLEEP)
     }
@@ -368,8 +369,8 @@ impl SourceSet {
 
 /// The longest that a thread sleeps before it checks whether the engine still exists.
 const MAX_SLEEP: Duration = Duration::from_secs(3_600);
-/// A source whose interval is at least this long forces extra snapshots if necessary, so that the
-/// history stores each of its polls.
+/// A source whose interval is at least this long, or at least the engine's interval, forces extra
+/// snapshots if necessary, so that the history stores each of its polls.
 const MIN_FORCED_SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait before retrying a source that another thread is polling.
 const BUSY_RETRY_DELAY: Duration = Duration::from_millis(5);

@@ -18,7 +18,7 @@ pub struct SourceStatus {
     pub stale: bool,
     /// The time elapsed since the last successful poll, or `None` if there has been none.
     pub age: Option<Duration>,
-    /// The time of the last successful poll, since the Unix epoch.
+    /// The time of the last successful poll, as a duration since the Unix epoch.
     pub last_good: Option<Duration>,
     /// How long the last poll took.
     pub took: Duration,

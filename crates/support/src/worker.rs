@@ -1,8 +1,8 @@
 //! Background threads, and the state through which they are woken and stopped.
 //!
 //! A forked child has only the thread that forked. Joining any other thread would block forever,
-//! and so may taking a lock that one of them held. A [`Worker`] records the process that started
-//! it, and does nothing in a child.
+//! and taking a lock that one of them held may block forever too. A [`Worker`] records the process
+//! that started it, and does nothing in a child.
 
 use crate::sync::{Condvar, Mutex, MutexGuard};
 use std::sync::Arc;
@@ -63,7 +63,7 @@ impl<S> Mailbox<S> {
     /// Requests that the worker exit. Returns `false` if that was already requested. The caller
     /// must not hold the lock.
     pub fn stop(&self) -> bool {
-        self.raise(&self.0.is_stopping)
+        self.set_and_wake(&self.0.is_stopping)
     }
 
     /// Whether [`stop`](Self::stop) has been called. This does not take the lock.
@@ -72,7 +72,7 @@ impl<S> Mailbox<S> {
     }
 
     /// Sets `flag` and wakes all waiting threads. Returns `false` if it was already set.
-    fn raise(&self, flag: &AtomicBool) -> bool {
+    fn set_and_wake(&self, flag: &AtomicBool) -> bool {
         let was_set = flag.swap(true, Ordering::AcqRel);
         self.update(|_| !was_set)
     }
@@ -98,8 +98,8 @@ impl<S> Mailbox<S> {
         self.0.changed.wait_timeout(state, timeout)
     }
 
-    /// Blocks while `condition` holds, until `deadline` at the latest. A stop request does not end
-    /// the wait, so this suits a thread that waits for the worker's progress.
+    /// Blocks while `condition` holds, but not past `deadline`. A stop request does not end the
+    /// wait, so other threads can use this to wait for the worker's progress.
     pub fn wait_while<'a>(
         &self,
         mut state: MutexGuard<'a, S>,
@@ -118,7 +118,7 @@ struct ExitGuard<S>(Mailbox<S>);
 
 impl<S> Drop for ExitGuard<S> {
     fn drop(&mut self) {
-        self.0.raise(&self.0.0.has_exited);
+        self.0.set_and_wake(&self.0.0.has_exited);
     }
 }
 

@@ -13,7 +13,7 @@ use test_support::http::tools;
 fn engine() -> Engine {
     let registry = Registry::new();
     registry.counter("events_total", "Events.").unwrap().add(7);
-    // A 1 MB scrape exceeds both the session's buffer and the socket's.
+    // A 1 MB scrape exceeds the buffers of both the TLS session and the socket.
     let text = "x".repeat(4_000);
     for index in 0..256 {
         registry.metric("large", "L.").label("text", format!("{text}{index}")).gauge().unwrap();

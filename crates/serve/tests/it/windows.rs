@@ -1,5 +1,5 @@
-//! `$window` gives rates a value throughout a day, although the history keeps most of it at a
-//! resolution of fifteen seconds.
+//! Rates that use `$window` have a value at every step of a day, although the history keeps most of
+//! that day at a resolution of fifteen seconds.
 
 use serde_json::Value;
 use std::sync::Arc;
@@ -81,7 +81,7 @@ fn rates_have_values_over_every_range() {
         assert_near(&tick["values"][0]["result"][0]["value"][1], 10.0);
         assert_eq!(tick["heatmaps"][0]["columns"].as_array().map(Vec::len), Some(1), "{tick}");
     }
-    // Error columns refer to the query before `$window` was expanded.
+    // Column numbers in errors refer to the query before `$window` was expanded.
     let invalid =
         responder.respond("GET", "/api/v1/query?query=rate(done_total%5B$window%5D)%20%2B)", []);
     let body = String::from_utf8_lossy(invalid.body());

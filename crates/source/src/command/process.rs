@@ -43,7 +43,7 @@ pub(super) fn run(
     Ok(stdout)
 }
 
-/// Kills the process group of a child that has not been reaped.
+/// Kills the child's process group. The child must not have been reaped yet.
 fn kill_group(child: &mut Child) {
     // The child has not been reaped, so its ID, which is also the group's, cannot have been reused.
     let _ = kill_process_group(child.id, Signal::KILL);

@@ -22,7 +22,7 @@ pub(super) struct Families {
     previous: usize,
 }
 
-/// A family that is not complete yet.
+/// A family whose lines are still being parsed.
 #[derive(Debug, Default)]
 struct FamilyBuilder {
     family: SampleFamily,

@@ -196,8 +196,8 @@ pub(super) fn number(word: &str) -> Result<f64, String> {
     value.ok_or_else(|| format!("expected a number, found {}", excerpt(word, 40)))
 }
 
-/// Parses a timestamp into milliseconds. OpenMetrics writes seconds, and the text format
-/// milliseconds.
+/// Parses a timestamp into milliseconds. OpenMetrics writes seconds, and the Prometheus text format
+/// writes milliseconds.
 fn parse_timestamp(word: &str, open_metrics: bool) -> Result<i64, String> {
     let ms = if open_metrics {
         let ms = number(word).ok().map(|seconds| (seconds * 1e3).round());

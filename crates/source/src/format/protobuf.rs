@@ -21,7 +21,7 @@ pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, 
         let malformed_error =
             |reason: String| SourceError::malformed(format!("metric family {number}: {reason}"));
         let family = parse_family(delimited(&mut input).map_err(malformed_error)?, allowance);
-        // If the family exceeded the allowance, this fails too and stops the parse.
+        // If the family exceeded the allowance, this call fails too, which stops the parsing.
         allowance.take(size_of::<SampleFamily>() + size_of::<Sample>()).map_err(exceeded)?;
         let family =
             family.unwrap_or_else(|reason| SampleFamily::malformed("", malformed_error(reason)));
@@ -216,7 +216,7 @@ fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Str
         buckets: std::mem::take(&mut native.classic),
     };
     complete(&mut classic);
-    // Prometheus uses the same test.
+    // Prometheus uses the same condition to detect a native histogram.
     let is_native = !(positive.spans.is_empty() && negative.spans.is_empty())
         || native.zero_threshold > 0.0
         || native.zero_count > 0.0;

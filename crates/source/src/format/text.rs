@@ -9,7 +9,7 @@ use tachometer_support::input::text::utf8;
 
 const BLANK: [char; 2] = [' ', '\t'];
 
-/// Parses a text response. OpenMetrics must end with `# EOF`, which detects truncation.
+/// Parses a text response. OpenMetrics must end with `# EOF`, so that truncation can be detected.
 pub(super) fn parse(
     input: &[u8],
     open_metrics: bool,

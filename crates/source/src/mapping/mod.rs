@@ -199,7 +199,7 @@ impl Mapping {
         let allowance = allowance(input, limits);
         let families = self.metrics.iter().map(|metric| metric.read(document.root(), &allowance));
         let families = families.collect::<Result<_, _>>();
-        // Report an exceeded allowance as such, and not as malformed input.
+        // Check the allowance first, so that exceeding it is not reported as malformed input.
         allowance.take(0).map_err(exceeded)?;
         Ok(Samples { families: families.map_err(SourceError::malformed)? })
     }
@@ -236,7 +236,7 @@ impl CompiledMetric {
 
 /// Returns a label's value for the series found at `matches`, or `None` if it is missing or empty.
 ///
-/// `last_lookup` holds the starting value and the result of the previous lookup, because lookups
+/// `last_lookup` caches the starting value and the result of the previous lookup, because lookups
 /// take linear time and adjacent series often share a label.
 fn label_value<'a>(
     root: Json<'a>,

@@ -76,7 +76,7 @@ impl Path {
         self.0.iter().filter(|step| **step == Step::Wildcard).count()
     }
 
-    /// Splits the steps after the last `[*]`.
+    /// Splits the steps into those up to and including the last `[*]`, and the rest.
     pub(super) fn split_after_last_wildcard(&self) -> (&[Step], &[Step]) {
         let last = self.0.iter().rposition(|step| *step == Step::Wildcard);
         self.0.split_at(last.map_or(0, |at| at + 1))

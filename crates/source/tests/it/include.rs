@@ -34,7 +34,8 @@ fn series(format: PageFormat, page: &str) -> Vec<Series> {
     all
 }
 
-/// Returns an engine that includes the text in the mutex. Encoding fails while that is `None`.
+/// Returns an engine that includes the text in the mutex. Encoding fails while the mutex holds
+/// `None`.
 fn engine_with_include(registry: &Registry) -> (Engine, Arc<Mutex<Option<&'static str>>>) {
     let text = Arc::new(Mutex::new(Some("")));
     let shared_text = text.clone();

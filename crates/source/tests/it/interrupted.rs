@@ -11,7 +11,7 @@ use tachometer::{
 };
 use tachometer_engine::columns::{Outgoing, RemovedSeries};
 
-/// A counter and a histogram that have both counted to `count`.
+/// Returns a text response with a counter and a histogram that have both reached `count`.
 fn page(count: u64) -> String {
     format!(
         "# TYPE n_total counter\nn_total {count}\n# TYPE h histogram\n\
@@ -28,7 +28,8 @@ fn samples(count: u64) -> Samples {
     Samples::parse(PageFormat::Json, &JsonEncoder::new().to_vec(&peer.engine.refresh())).unwrap()
 }
 
-/// One snapshot for each of the `counts` of a source. `None` is a failed poll.
+/// Polls a source once for each of the `counts`, and returns the snapshot after each poll. `None`
+/// makes the poll fail.
 fn polled_snapshots(counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<Snapshot>> {
     polled_snapshots_in(&Fixture::new(false), counts, settings)
 }
@@ -63,8 +64,7 @@ fn included_snapshots(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snap
     counts.iter().map(take).collect()
 }
 
-/// Returns the snapshots sent to a push target that receives one in `every` snapshots, and the last
-/// one.
+/// Returns the snapshots that a push target is sent: one in `every`, plus the last one.
 fn pushed_snapshots(all: &[Arc<Snapshot>], every: usize) -> Vec<Arc<Snapshot>> {
     let (mut removed, mut outgoing, mut sent) =
         (RemovedSeries::default(), Outgoing::default(), Vec::new());

@@ -12,7 +12,7 @@ use tachometer::source::{
 use tachometer::{HistogramSnapshot, Moment, Value};
 use tachometer_engine::runtime::EngineExt as _;
 
-/// Returns a source that yields the samples in the mutex, or fails while that is `None`.
+/// Returns a source that yields the samples in the mutex, or fails while the mutex holds `None`.
 pub(crate) fn settable_source(
     name: &str,
 ) -> (Arc<Mutex<Option<Samples>>>, impl tachometer::source::Source + 'static) {

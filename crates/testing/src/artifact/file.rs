@@ -31,8 +31,7 @@ pub(super) fn io_error(attempt: &str, path: &Path, error: &io::Error) -> Error {
     }
 }
 
-/// Returns an error unless `path` is unused, empty, or holds an earlier artifact that may be
-/// replaced.
+/// Checks that `path` is safe to replace: it must not exist, be empty, or hold an earlier artifact.
 pub(super) fn check_replaceable(path: &Path) -> Result<(), Error> {
     // Check the file type first, because opening a named pipe would block.
     let problem = match fs::metadata(path) {

@@ -182,7 +182,8 @@ fn late_reconnect_reports_the_number_of_missed_events() {
     fixture.step(6.0);
     let first = events.next();
     drop(events);
-    // The first firing makes two changes. Each later one makes three, including the resolution.
+    // The first firing causes two state changes. Each later one causes three, because the alert
+    // resolves first.
     let mut changes = 2;
     while changes < MAX_RULE_EVENTS + 100 {
         fixture.step(1.0);
@@ -222,7 +223,7 @@ fn evaluation_that_overflows_the_ring_does_not_disconnect_clients() {
 
 #[test]
 fn stalled_client_is_disconnected_without_blocking_others() {
-    // Each change is a quarter of the retained bytes, so a few of them fill the socket buffers.
+    // Each event takes a quarter of the ring's byte limit, so a few events fill the socket buffers.
     let text = "x".repeat(60_000);
     let annotations: Vec<_> = (0..16).map(|index| format!("a{index}: {text}")).collect();
     let annotations = annotations.join(", ");

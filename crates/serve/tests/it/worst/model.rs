@@ -9,8 +9,8 @@ use test_support::random::Random;
 const SELECTED_GROUPS: usize = 3;
 const HOLD_SECONDS: u64 = 48;
 const HANDOVER_SECONDS: u64 = 10;
-/// Pairs of a metric name and a text. Each total is the sum of that metric's series that contain
-/// the text.
+/// Pairs of a metric name and a substring. Each total is the sum of that metric's series whose
+/// labels contain the substring.
 const TOTALS: [(&str, &str); 7] = [
     ("jobs_total", ""),
     ("cost_total", ""),
@@ -75,7 +75,7 @@ impl Scraper {
                 &format!("{name} {when}"),
             );
             let Some((previous_scrape, previous_totals)) = &self.0 else { continue };
-            // As in `rate`, only series with both samples count.
+            // As in `rate`, a series counts only if it is in both scrapes.
             let increases = parts().filter_map(|(series, value)| {
                 let increase = value - previous_scrape.get(series)?;
                 assert!(increase >= 0.0, "{series} fell by {increase} {when}");

@@ -1,4 +1,4 @@
-//! JSON documents that take at most 2.5 times the size of their text.
+//! Parsed JSON documents that use at most 2.5 times the size of their text in memory.
 //!
 //! `serde_json::Value` takes about 700 bytes for the 8 bytes of `{"a":0},`. A [`Document`] is one
 //! buffer instead, in which each value is a tag byte and then:
@@ -12,7 +12,7 @@
 //! | array, object | the length of the content as 4 bytes, then the items, or alternating keys and values |
 //!
 //! Skipping a value takes constant time, so a lookup is linear in the number of siblings. As with
-//! `serde_json::Value`, the last of several members with the same key wins.
+//! `serde_json::Value`, if several members have the same key, the last one wins.
 
 mod build;
 
