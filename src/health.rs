@@ -99,9 +99,8 @@
 //! # Start times
 //!
 //! An issue starts when its alert's condition begins to hold, or when its check enters the current
-//! state. A component's state starts at the evaluation or check result that caused it. A state
-//! that is caused by the passage of time starts when the listener or the engine's next snapshot
-//! first detects it.
+//! state. A component's state starts at the evaluation or check result that caused it. A state that
+//! results from stale data starts when the listener or the engine's next snapshot first detects it.
 //!
 //! # Health as time series
 //!

@@ -17,8 +17,8 @@
 //! HDR buckets. Quantiles over a time range come from the HDR buckets if those contain every value
 //! in the range. The HDR buckets lack values that are negative or NaN, or that arrived only as
 //! bucket counts, such as those of a custom collector. Quantiles then come from the explicit
-//! buckets, and PromQL interpolates them as it does for `x_bucket`. The same applies to a sum of
-//! several series.
+//! buckets, and PromQL interpolates them as it does for `x_bucket`. The same rule applies when
+//! several series are summed.
 //!
 //! # Tiers
 //!
@@ -37,9 +37,9 @@
 //! after a machine has slept through the weekend.
 //!
 //! A process can start with a clock that is behind the last rows written by the previous process.
-//! This is counted in `tachometer_history_clock_steps_total`. The last row is then treated as the
-//! present, and earlier rows are shifted by the same amount. The shift stops at the most recent gap
-//! that is large enough to absorb it. Once the clock is corrected, all rows have their original
+//! This is counted in `tachometer_history_clock_steps_total`. The last row is then shifted back to
+//! the present, and earlier rows are shifted by the same amount. The shift stops at the most recent
+//! gap that is large enough to absorb it. Once the clock is corrected, all rows have their original
 //! times again.
 //!
 //! # Series lifetime
@@ -82,8 +82,8 @@
 //! [`History::loaded`] waits with a timeout of your choice.
 //!
 //! An engine with a [manual clock](crate::ManualClock) can take snapshots faster than any disk
-//! stores them. Its `refresh` therefore waits for the log thread, also for up to
-//! `HISTORY_PATIENCE`, instead of dropping rows.
+//! stores them. Instead of dropping rows, its `refresh` therefore waits up to `HISTORY_PATIENCE`
+//! for the log thread.
 //!
 //! The log is written in format 3. A directory in format 1 or 2 is read and continued in format 3.
 //! Versions that support only the older formats then refuse to open it.
@@ -96,11 +96,11 @@
 //! the corrupt part, each series resumes from the cumulative value that is stored in the next file,
 //! so no incorrect difference is computed.
 //!
-//! A dedicated thread writes the log. If the disk is too slow or rejects writes, even if it is full
-//! or read-only from the start, rows are dropped from the log and counted, and the in-memory
-//! history keeps working. [`History::persistence`] reports the reason. Writing is retried every
-//! [`HISTORY_LOG_RETRY`](crate::limits::HISTORY_LOG_RETRY). Dropping the last clone of the
-//! history writes and syncs any pending rows.
+//! A dedicated thread writes the log. If the disk is too slow or rejects writes, rows are dropped
+//! from the log and counted, and the in-memory history keeps working. This includes a disk that is
+//! full or read-only from the start. [`History::persistence`] reports the reason. Writing is
+//! retried every [`HISTORY_LOG_RETRY`](crate::limits::HISTORY_LOG_RETRY). Dropping the last clone
+//! of the history writes and syncs any pending rows.
 //!
 //! # Queries
 //!
@@ -126,7 +126,7 @@
 //! Beyond that, series that have ended are removed and further series are refused
 //! (`tachometer_history_refused_series_total`). The series that a `RuleManager`'s rules select have
 //! priority: they replace other series, and the time range that the rules read is dropped last.
-//! Refused series are admitted when there is space again.
+//! Refused series are accepted when there is space again.
 //!
 //! Shortened retention, refused series and failed writes are logged when they start and end, and
 //! appear in health reports.

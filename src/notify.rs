@@ -52,8 +52,8 @@
 //! # Delivery
 //!
 //! Notifications are delivered in order and at least once, as long as they fit in the handler's
-//! queue. If firing alerts are dropped from a full queue, they are sent again, to all handlers,
-//! once that queue is empty.
+//! queue. If firing alerts are dropped from a full queue, they are resent to all handlers once that
+//! queue is empty.
 //!
 //! Connection failures, timeouts, malformed responses, the statuses 408, 429 and 5xx, and failed
 //! log writes are retried with exponential backoff and jitter, or after the delay in `Retry-After`.

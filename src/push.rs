@@ -15,9 +15,9 @@
 //!
 //! One thread encodes the snapshots, and each target has its own thread to send them. A target that
 //! is down, slow, unresponsive or misbehaving does not delay targets on other servers. Targets that
-//! share a server connect in turn, and wait up to two seconds for a target that cannot connect.
-//! Pushing does not affect recording threads or the aggregator: the pusher reads snapshots that the
-//! engine has already published.
+//! share a server connect one at a time, so one that cannot connect delays the others by up to two
+//! seconds. Pushing does not affect recording threads or the aggregator: the pusher reads snapshots
+//! that the engine has already published.
 
 #[doc(inline)]
 pub use tachometer_push::{

@@ -2,8 +2,8 @@
 //! `http` feature.
 //!
 //! Most programs should call `tachometer::start` (feature `start`), which starts a listener
-//! together with everything that it serves. Use this module to serve less, or from your own HTTP
-//! server.
+//! together with everything that it serves. Use this module to serve only some endpoints, or to
+//! serve them from your own HTTP server.
 //!
 //! | Path | Response |
 //! |---|---|

@@ -86,9 +86,10 @@
 //! | Native histogram | `NAME_count`, `NAME_sum`, and `le` buckets if the response also has them. The native buckets are available only to receivers |
 //! | Summary | `NAME{quantile}` as a [summary](crate::Kind::Summary), `NAME_sum` as a gauge, `NAME_count` as a float counter |
 //!
-//! A source's histogram is converted to the buckets of an existing metric with the same name if one
-//! is a tachometer histogram and the other is a float histogram. A float histogram is also
-//! converted if the application has one with the same name and different bounds.
+//! If a metric with the same name already exists, a source's histogram may be converted to that
+//! metric's buckets. This happens if one of the two is a tachometer histogram and the other is a
+//! float histogram. A float histogram is also converted if the application has one with the same
+//! name and different bounds.
 //!
 //! A counter or histogram that decreases is treated as reset at the source. Its series ends and a
 //! new one begins, so rates and pushed deltas are never negative.

@@ -1,5 +1,5 @@
-//! Fuzzes alert thresholds and recipes. Each input must give an error that names the expected
-//! value, or rules that survive a round trip through YAML. Thresholds also make a round trip
+//! Fuzzes alert thresholds and recipes. Each input must either be rejected with a reason, or
+//! produce rules that survive a round trip through YAML. Thresholds must also survive a round trip
 //! through TOML.
 
 use arbitrary::Arbitrary;

@@ -70,7 +70,7 @@ const NAMES: [&str; 16] = [
     "rule_group[]",
     "file[]",
 ];
-const KNOWN: [&str; 14] = [
+const COMMON_VALUES: [&str; 14] = [
     "a",
     "{x=\"1\"}",
     "rate(a[1m])",
@@ -130,7 +130,7 @@ fn encoded(text: &str) -> String {
 fn value(text: &Text) -> String {
     match text {
         Text::Raw(text) => text.clone(),
-        Text::Known(which) => KNOWN[usize::from(*which) % KNOWN.len()].to_owned(),
+        Text::Known(which) => COMMON_VALUES[usize::from(*which) % COMMON_VALUES.len()].to_owned(),
         Text::Seconds(seconds) => seconds.to_string(),
         Text::Units(a, first, b, second) => {
             let unit = |which: &u8| UNITS[usize::from(*which) % UNITS.len()];
@@ -187,7 +187,8 @@ fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
     };
     let kind = values_of("type").first().map(|kind| kind.to_ascii_lowercase()).unwrap_or_default();
     let is_known = ["", "alert", "record"].contains(&kind.as_str());
-    // A known type can also get a 400, if there are too many parameters.
+    // An unknown type must get a 400. The converse does not hold, because a request can also have
+    // too many parameters.
     assert!(is_known || status == 400);
     if status != 200 {
         return;
@@ -197,8 +198,8 @@ fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
     let rules = groups.flat_map(|group| group["rules"].as_array().expect("rules").clone());
     let returned: Vec<_> =
         rules.map(|rule| rule["name"].as_str().expect("a name").to_owned()).collect();
-    let is_selected = |filter_values: Vec<String>, one: &str| {
-        filter_values.is_empty() || filter_values.iter().any(|a| a == one)
+    let is_selected = |filter_values: Vec<String>, candidate: &str| {
+        filter_values.is_empty() || filter_values.iter().any(|a| a == candidate)
     };
     let wanted = RULES.iter().filter(|(name, is_alert)| {
         let group = if *name == "0" { "x" } else { "a" };

@@ -56,7 +56,7 @@ fn check(bytes: &[u8]) {
         }
         Err(other) => panic!("{other}"),
     };
-    let tree: Value = serde_json::from_slice(bytes).expect("JSON, if it was accepted");
+    let tree: Value = serde_json::from_slice(bytes).expect("an accepted artifact is valid JSON");
     assert_eq!(
         (&tree["format"], &tree["name"]),
         (&"tachometer-artifact".into(), &run.name.as_str().into())
@@ -75,14 +75,14 @@ fn check(bytes: &[u8]) {
         }
     }
     let memory = tree["memory"].as_array().expect("a list");
-    let threads = memory.iter().map(|one| number(&one["threads"]));
-    assert!(threads.eq(run.memory.iter().map(|one| u128::from(one.memory.threads))));
+    let threads = memory.iter().map(|entry| number(&entry["threads"]));
+    assert!(threads.eq(run.memory.iter().map(|entry| u128::from(entry.memory.threads))));
     let events = tree["events"].as_array().expect("a list");
-    let texts = events.iter().map(|one| one["text"].as_str());
-    assert!(texts.eq(run.events.iter().map(|one| Some(one.text.as_str()))));
+    let texts = events.iter().map(|entry| entry["text"].as_str());
+    assert!(texts.eq(run.events.iter().map(|entry| Some(entry.text.as_str()))));
     let metrics = tree.get("metrics").filter(|metrics| !metrics.is_null());
     let read =
-        metrics.map(|page| JsonSnapshot::parse(page.to_string().as_bytes()).expect("as before"));
+        metrics.map(|page| JsonSnapshot::parse(page.to_string().as_bytes()).expect("the metrics also parse on their own"));
     // Compare the debug output, so that NaNs are equal.
     assert_eq!(format!("{read:?}"), format!("{:?}", run.metrics));
 }

@@ -13,7 +13,7 @@ type FlatSeries = Vec<(Labels, Vec<(i64, u64)>, usize)>;
 pub fn run(text: &str) {
     match parse_answer(text) {
         Ok(answer) => {
-            let tree: Value = serde_json::from_str(text).expect("JSON, if it has an answer");
+            let tree: Value = serde_json::from_str(text).expect("an accepted response is valid JSON");
             assert_eq!(tree["status"], "success");
             let kind = match &answer {
                 Answer::Scalar { .. } => "scalar",
@@ -76,16 +76,16 @@ fn flatten_json(data: &Value) -> FlatSeries {
         }
         _ => {}
     }
-    let series = |one: &Value| {
+    let series = |entry: &Value| {
         let pair = |(name, value): (&String, &Value)| {
             (name.clone(), value.as_str().expect("a label").to_owned())
         };
-        let labels = Labels::new(one["metric"].as_object().expect("labels").iter().map(pair));
+        let labels = Labels::new(entry["metric"].as_object().expect("labels").iter().map(pair));
         let is_vector = data["resultType"] == "vector";
-        let list = |name: &str| one[name].as_array().cloned().unwrap_or_default();
+        let list = |name: &str| entry[name].as_array().cloned().unwrap_or_default();
         let (floats, histograms) = if is_vector {
-            let given = |name: &str| one.get(name).filter(|value| !value.is_null());
-            (given("value").into_iter().map(point).collect(), given("histogram").iter().count())
+            let non_null = |name: &str| entry.get(name).filter(|value| !value.is_null());
+            (non_null("value").into_iter().map(point).collect(), non_null("histogram").iter().count())
         } else {
             (list("values").iter().map(point).collect(), list("histograms").len())
         };

@@ -1,6 +1,6 @@
-//! Fuzzes configuration files and environment variables. Each input must give an error with a
-//! location, or a configuration that survives a round trip. Neither may reveal a secret. Random
-//! text is rarely TOML, so most inputs combine real keys with arbitrary values.
+//! Fuzzes configuration files and environment variables. Each input must produce either an error
+//! with a location or a configuration that survives a round trip. No output may reveal a secret.
+//! Random text is rarely TOML, so most inputs combine real keys with arbitrary values.
 
 use arbitrary::Arbitrary;
 use tachometer::config::Config;
@@ -167,7 +167,7 @@ impl Value {
     fn render(&self) -> String {
         match self {
             Value::Number(number) => number.to_string(),
-            Value::Bool(truth) => truth.to_string(),
+            Value::Bool(flag) => flag.to_string(),
             Value::Text(text) => format!("{:?}", sanitize(text)),
             Value::Choice(choice) => format!("{:?}", pick(CHOICES, *choice)),
             Value::Time(number, unit) => {

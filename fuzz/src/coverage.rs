@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 const COUNTERS: usize = 1 << 14;
 
-/// libFuzzer finds these by the name of their section, and clears them before each input.
-// An array of bytes, which is what libFuzzer expects in this section.
+/// libFuzzer finds these counters by the name of their section, and clears them before each input.
+// The section attribute is sound, because libFuzzer expects an array of bytes there.
 #[allow(unsafe_code)]
 #[cfg_attr(target_os = "linux", unsafe(link_section = "__libfuzzer_extra_counters"))]
 static REACHED: [AtomicU8; COUNTERS] = [const { AtomicU8::new(0) }; COUNTERS];
@@ -29,7 +29,8 @@ pub enum Event {
     ThreadEnded,
 }
 
-/// The last three events of a series, the latest in the lowest bits. Repeated cuts count once.
+/// The last three events of a series, the latest in the lowest bits. Consecutive equal events count
+/// once.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct History(u16);
 

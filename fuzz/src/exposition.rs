@@ -1,5 +1,6 @@
 //! Fuzzes the text format with arbitrary definitions, labels and values. Invalid metrics must be
-//! rejected without a trace. A strict parser ([`crate::page`]) must read back all others exactly.
+//! rejected without affecting the output. A strict parser ([`crate::page`]) must read back all
+//! others exactly.
 //!
 //! The model reimplements validation from the documentation: Prometheus's naming rules, and the
 //! engine's rules for units, limits and conflicting definitions.
@@ -21,9 +22,9 @@ use tachometer::{
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
-    /// The engine's constant labels. `scope` has the labels of the scope that registers every
-    /// metric.
+    /// The engine's constant labels.
     engine: Vec<(LabelName, Text)>,
+    /// The labels of the scope in which every metric is registered.
     scope: Vec<(LabelName, Text)>,
     metrics: Vec<Metric>,
 }
@@ -103,14 +104,14 @@ struct ModelFamily {
 pub fn run(plan: &Plan) {
     let registry = Registry::new();
     let scope = pairs(&plan.scope);
-    let view = registry.scope(scope.clone());
-    assert_eq!(view.is_ok(), labels_are_valid(&scope, true), "{view:?}");
-    let (scope, view) =
-        view.map_or((Vec::new(), registry.clone()), |view| (without_empty(scope), view));
+    let scoped_registry = registry.scope(scope.clone());
+    assert_eq!(scoped_registry.is_ok(), labels_are_valid(&scope, true), "{scoped_registry:?}");
+    let (scope, scoped_registry) =
+        scoped_registry.map_or((Vec::new(), registry.clone()), |scoped_registry| (without_empty(scope), scoped_registry));
     let mut model = Model { scope, families: BTreeMap::new() };
     for metric in plan.metrics.iter().take(MAX_METRICS) {
         let expected = model.accepts(metric);
-        let result = metric.register(&view);
+        let result = metric.register(&scoped_registry);
         if let Err(error) = &result {
             assert!(!error.to_string().is_empty());
         }
@@ -165,7 +166,7 @@ fn without_empty(mut labels: Labels) -> Labels {
     labels
 }
 
-/// `[a-zA-Z_][a-zA-Z0-9_]*`, with colons too for a metric.
+/// Returns whether `name` matches `[a-zA-Z_][a-zA-Z0-9_]*`. Metric names may also contain colons.
 fn name_is_valid(name: &str, metric: bool) -> bool {
     let bytes = name.as_bytes();
     let is_allowed = |b: &u8| b.is_ascii_alphanumeric() || *b == b'_' || (metric && *b == b':');
@@ -320,7 +321,7 @@ impl Model {
         is_valid && self.is_compatible(metric, &without_empty(labels))
     }
 
-    /// A family needs two label names that the view does not use.
+    /// A family needs the label names `key` and `overflow`, so the scope must not use them.
     fn accepts_family(&self) -> bool {
         let mut names = self.scope.iter().map(|label| label.0.as_str());
         names.all(|name| name != KEY && name != "overflow")
@@ -330,16 +331,16 @@ impl Model {
     /// Returns whether the metric is compatible with those already registered.
     fn is_compatible(&self, metric: &Metric, labels: &Labels) -> bool {
         if let Some(family) = self.families.get(&metric.name.0) {
-            let same = family.kind == metric.kind()
+            let has_same_definition = family.kind == metric.kind()
                 && family.unit == metric.unit()
                 && family.help == metric.help.0
                 && family.figures == metric.figures()
                 && family.buckets == metric.buckets().0;
-            let taken = family
+            let conflicts_with_callback = family
                 .series
                 .get(labels)
                 .is_some_and(|(kind, _)| metric.kind == Type::Callback || *kind == Type::Callback);
-            return same && !taken;
+            return has_same_definition && !conflicts_with_callback;
         }
         let sample_names = |name: &str, kind: Kind| -> Vec<String> {
             let suffixes: &[&str] = match kind {

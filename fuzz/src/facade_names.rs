@@ -85,8 +85,9 @@ impl Name {
 /// The model of one metric.
 struct ModelMetric {
     kind: Kind,
-    /// The amount that each update adds. `scale` converts it to the exported unit.
+    /// The amount that each update adds.
     weight: u64,
+    /// The factor that converts `weight` to the exported unit.
     scale: f64,
     records: u32,
 }
@@ -219,7 +220,7 @@ fn check(plan: &Plan, registry: &Registry, facade: &dyn Adapter) {
         let is_total = |sample: &&page::Sample| !is_histogram || sample.name == sum;
         totals.push((family.samples.iter().filter(is_total).map(value).sum(), family.name.clone()));
     }
-    // Each metric is either exported separately, or absent with all its updates refused.
+    // Either a metric is exported with its own total, or all of its updates are counted as refused.
     for (name, entry) in &models {
         let expected = (entry.weight * u64::from(entry.records)) as f64 * entry.scale;
         let is_expected_total =

@@ -73,7 +73,7 @@ fn spawn_worker() -> Worker {
     Worker { plans, done, thread, inputs: 0 }
 }
 
-/// The families, by the number of their labels.
+/// The families with one, two and three labels.
 struct Families(Family<Counter, 1>, Family<Counter, 2>, Family<Counter, 3>);
 
 impl Families {
@@ -136,7 +136,7 @@ fn check(plan: &Plan) {
     }
 }
 
-/// The count of the series that `values` belong to.
+/// Returns the model's count for the series that `values` select, which may be the overflow series.
 fn series<'a>(model: &'a mut BTreeMap<Labels, u64>, values: &[&str], limit: usize) -> &'a mut u64 {
     let pairs = KEYS.iter().zip(values).map(|(k, v)| (k.to_string(), v.to_string()));
     let labels: Labels = pairs.filter(|(_, value)| !value.is_empty()).collect();

@@ -1,7 +1,7 @@
-//! Fuzzes float counters, float histograms and summaries. In every format the receiver must match a
-//! simple model ([`test_support::floats`]), and the strict parsers must accept the text and
-//! OpenMetrics output. Arbitrary fields in a version 2 JSON snapshot must give an error or a
-//! consistent histogram.
+//! Fuzzes float counters, float histograms and summaries. The values decoded from each export
+//! format must match a simple model ([`test_support::floats`]), and the strict parsers must accept
+//! the text and OpenMetrics output. Arbitrary fields in a version 2 JSON snapshot must give an
+//! error or a consistent histogram.
 
 use crate::{openmetrics_parser, page};
 use arbitrary::Arbitrary;

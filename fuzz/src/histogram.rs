@@ -49,7 +49,8 @@ const BOUNDS: [Buckets; 6] = [
 
 /// Runs one input; panics if the engine and the oracle disagree.
 pub fn run(plan: &Plan) {
-    // Choose three figures rarely: they need so many buckets that an input takes ten times as long.
+    // Rarely choose a precision of three significant figures, which needs so many buckets that an
+    // input takes ten times as long.
     let figures = [1, 2, 1, 2, 1, 2, 1, 3][usize::from(plan.figures) % 8];
     let (all, name) =
         if plan.nanoseconds { (Unit::Nanoseconds, "all_seconds") } else { (Unit::None, "all") };
@@ -97,14 +98,15 @@ fn record(entries: &[Entry], into: [&Histogram; 2], figures: u8) -> NaiveHistogr
     expected
 }
 
-/// The sum is exact if each snapshot's increment is exact, even when their total would not be.
+/// Checks the total of two snapshot intervals. Its sum must be exact if the sum of each interval
+/// is, even if one interval with all the values would have an inexact sum.
 fn check_total(
     total: &NaiveHistogram,
-    generations: [&NaiveHistogram; 2],
+    intervals: [&NaiveHistogram; 2],
     actual: &HistogramSnapshot,
 ) {
     total.check(actual);
-    if generations.iter().all(|generation| generation.is_sum_exact()) {
+    if intervals.iter().all(|interval| interval.is_sum_exact()) {
         assert_eq!(actual.sum(), total.sum(), "sum over two generations");
     }
 }
@@ -119,7 +121,7 @@ fn check_parts(snapshot: &Snapshot, name: &str, expected_parts: [&NaiveHistogram
     let all = find(snapshot, name);
     assert!(merged.buckets().eq(all.buckets()), "merged buckets");
     assert_eq!((merged.min(), merged.max()), (all.min(), all.max()), "merged extremes");
-    if expected_parts.iter().all(|spread| spread.is_sum_exact()) {
+    if expected_parts.iter().all(|part| part.is_sum_exact()) {
         assert_eq!(merged.sum(), all.sum(), "merged sums");
     }
 }
@@ -156,9 +158,9 @@ fn check_since(early: &Snapshot, late: &Snapshot, name: &str, since: &NaiveHisto
 }
 
 fn check_conversions(actual: &HistogramSnapshot, plan: &Plan, figures: u8) {
-    let mut direct = hdr(figures);
+    let mut reference = hdr(figures);
     for entry in plan.first.iter().chain(&plan.second) {
-        direct.record_n(entry.amount.value, entry.times()).expect("in range");
+        reference.record_n(entry.amount.value, entry.times()).expect("in range");
     }
     let counts = |hdr: &hdrhistogram::Histogram<u64>| -> Vec<(u64, u64)> {
         let recorded = hdr.iter_recorded();
@@ -166,21 +168,21 @@ fn check_conversions(actual: &HistogramSnapshot, plan: &Plan, figures: u8) {
             .map(|v| (hdr.lowest_equivalent(v.value_iterated_to()), v.count_at_value()))
             .collect()
     };
-    assert_eq!(counts(&actual.to_hdr()), counts(&direct), "to_hdr");
-    for hdr in [&direct, &actual.to_hdr()] {
+    assert_eq!(counts(&actual.to_hdr()), counts(&reference), "to_hdr");
+    for hdr in [&reference, &actual.to_hdr()] {
         let back = HistogramSnapshot::from_hdr(hdr, actual.unit()).expect("a supported precision");
         assert!(back.buckets().eq(actual.buckets()), "from_hdr");
         assert_eq!(back.count(), actual.count());
         assert_eq!(back.is_empty(), actual.is_empty());
-        let middles = counts(hdr)
+        let midpoints = counts(hdr)
             .into_iter()
             .map(|(low, count)| u128::from(hdr.median_equivalent(low)) * u128::from(count));
-        assert_eq!(back.sum(), middles.sum::<u128>(), "each value counts as its bucket's midpoint");
+        assert_eq!(back.sum(), midpoints.sum::<u128>(), "each value counts as its bucket's midpoint");
     }
     let other = HistogramSnapshot::empty(precision(figures % 3 + 1), actual.unit());
     let refused = actual.clone().merge(&other);
     assert!(matches!(refused, Err(Error::ShapeMismatch { .. })), "another precision");
-    check_quantiles(actual, &direct, &plan.quantiles);
+    check_quantiles(actual, &reference, &plan.quantiles);
 }
 
 /// A quantile is the upper end of the bucket that `hdrhistogram` returns, clamped to the exact

@@ -56,8 +56,8 @@ type ExpectedSamples = BTreeMap<i64, (f64, f64)>;
 fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
     static VALID_LOG: OnceLock<(Vec<Vec<u8>>, ExpectedSamples)> = OnceLock::new();
     VALID_LOG.get_or_init(|| {
-        let folder = std::env::temp_dir().join(format!("tachometer-fuzz-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&folder);
+        let directory = std::env::temp_dir().join(format!("tachometer-fuzz-{}", std::process::id()));
+        let _ = std::fs::remove_dir_all(&directory);
         let mut truth = ExpectedSamples::new();
         for restart in 0..2 {
             let registry = Registry::new();
@@ -67,7 +67,7 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
             let tier = |(step, span): (i64, i64)| {
                 (Duration::from_millis(step as u64), Duration::from_millis(span as u64))
             };
-            let builder = History::builder().directory(&folder);
+            let builder = History::builder().directory(&directory);
             let builder =
                 TIERS.map(tier).into_iter().fold(builder, |b, (step, span)| b.tier(step, span));
             let _history = builder.start(&engine).expect("a directory of its own");
@@ -98,12 +98,12 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
                 truth.insert(second, (counted, generation as f64 / 4.0));
             }
         }
-        let entries = std::fs::read_dir(&folder).expect("the directory exists");
+        let entries = std::fs::read_dir(&directory).expect("the directory exists");
         let mut paths: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "history"));
         paths.sort();
         let segments = paths.iter().map(|path| std::fs::read(path).expect("a file")).collect();
-        let _ = std::fs::remove_dir_all(&folder);
+        let _ = std::fs::remove_dir_all(&directory);
         (segments, truth)
     })
 }
@@ -124,15 +124,15 @@ fn dump(history: &History) -> Vec<String> {
     for part in ["score_bucket", "score_sum"] {
         series.extend(select(&[Matcher::new("__name__", MatchOp::Equal, part).expect("a name")]));
     }
-    let show = |series: &std::sync::Arc<dyn Series>| {
+    let describe = |series: &std::sync::Arc<dyn Series>| {
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         series.floats(i64::MIN / 4, i64::MAX / 4, &mut floats);
         series.histograms(i64::MIN / 4, i64::MAX / 4, &mut histograms);
         let sample_count =
-            series.increase(i64::MIN / 4, i64::MAX / 4).map(|sample_count| sample_count.samples);
+            series.increase(i64::MIN / 4, i64::MAX / 4).map(|increase| increase.samples);
         format!("{:?} {floats:?} {} {sample_count:?}", series.labels(), histograms.len())
     };
-    let mut dump: Vec<String> = series.iter().map(show).collect();
+    let mut dump: Vec<String> = series.iter().map(describe).collect();
     dump.sort();
     dump
 }
@@ -193,8 +193,7 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
             assert_eq!(actual, if value == 0 { truth.0 } else { truth.1 }, "{name} at {time:?}");
         }
         if value == 0 {
-            // Two runs of twelve snapshots, whose increments add up to 78 and none of which may be
-            // counted twice.
+            // Each of the two runs adds 1 + 2 + … + 12 = 78. No increment may be counted twice.
             assert!(window.increase().expect("a counter") <= 2 * 78);
         }
     }
@@ -225,7 +224,7 @@ pub fn run(plan: &Plan) {
             check_arbitrary(&segments.collect::<Vec<_>>());
         }
         Plan::Edited(edits) => {
-            let mut logs: Vec<_> = valid_log().0.iter().map(|one| formats::payloads(one)).collect();
+            let mut logs: Vec<_> = valid_log().0.iter().map(|bytes| formats::payloads(bytes)).collect();
             for RowEdit { segment, row, at, flip, inserted } in edits {
                 let count = logs.len();
                 let rows = &mut logs[usize::from(*segment) % count];

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use tachometer::limits::HISTORY_BLOCK_ROWS;
 use tachometer_history::formats::{self, Part};
 
-/// Buckets with counts, and a sum.
+/// A histogram's increase in one row: bucket indexes with their counts, and the sum of the values.
 #[derive(Arbitrary, Debug)]
 pub struct Increment {
     near: Vec<(u8, u8)>,
@@ -72,12 +72,12 @@ pub fn run(plan: &Plan) {
                 }
             }
             assert_eq!(formats::unpack(*figures, &bytes, *dense), (base, numbered_rows));
-            if let Some((at, by)) = *damage
+            if let Some((at, flip_mask)) = *damage
                 && *dense
                 && !bytes.is_empty()
             {
                 let at = usize::from(at) % bytes.len();
-                bytes[at] ^= by;
+                bytes[at] ^= flip_mask;
                 check_decodes(*figures, &bytes);
             }
         }

@@ -1,5 +1,6 @@
-//! Fuzzes HTTP requests. None may panic, and a naive implementation checks the response's series,
-//! format and compression. Network membership is checked against a bitwise comparison.
+//! Fuzzes HTTP requests. No request may cause a panic, and a naive implementation checks the
+//! response's series, format and compression. Network membership is checked against a bitwise
+//! comparison.
 
 use arbitrary::Arbitrary;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -28,7 +29,7 @@ struct RawRequest {
     network: String,
 }
 
-/// A series filter.
+/// The query parameters that select series.
 #[derive(Arbitrary, Debug)]
 struct Filter {
     names: Vec<u8>,
@@ -150,9 +151,9 @@ fn check_filter(filter: &Filter) {
     }
     let answer = get(&format!("/metrics?{query}"), &[("accept", CUSTOM_TYPE.as_bytes())]);
     assert_eq!(answer.status(), 200, "{query}");
-    let passes_label_filter = |key: &str, has: Option<&str>| {
+    let passes_label_filter = |key: &str, actual: Option<&str>| {
         let mut wanted = labels.iter().filter(|(wanted, _)| *wanted == key).peekable();
-        wanted.peek().is_none() || wanted.any(|(_, value)| *value == has.unwrap_or_default())
+        wanted.peek().is_none() || wanted.any(|(_, value)| *value == actual.unwrap_or_default())
     };
     let mut page = String::new();
     for series in fixture().1.snapshot().series() {
@@ -170,8 +171,8 @@ fn weight_text(weight: u16) -> (u16, String) {
     (weight, format!("{}.{:03}", weight / 1_000, weight % 1_000))
 }
 
-/// The response must use whichever of the text and custom formats has the higher weight in its most
-/// specific media range.
+/// Checks the choice between the text and custom formats. Each format takes its weight from the
+/// most specific media range that matches it, and the higher weight must win.
 fn check_content_type(ranges: &[Range]) {
     const RANGES: [&str; 6] =
         ["text/plain", CUSTOM_TYPE, "text/*", "application/*", "*/*", "text/plain;version=1"];

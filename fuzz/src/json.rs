@@ -1,6 +1,6 @@
 //! Fuzzes JSON snapshots and compressed V2 histograms, as received from another process. No input
-//! may panic. An accepted histogram must match the `hdrhistogram` crate's result and survive a
-//! round trip.
+//! may cause a panic. An accepted histogram must match the `hdrhistogram` crate's result and
+//! survive a round trip.
 
 use arbitrary::Arbitrary;
 use flate2::{Compression, write::ZlibEncoder};
@@ -60,13 +60,13 @@ impl Payload {
 /// Runs one input.
 pub fn run(plan: &Plan) {
     match plan {
-        Plan::Page(page) => check_page(page),
+        Plan::Page(page) => check_json(page),
         Plan::Compressed(bytes) => check_histogram(bytes),
         Plan::Payload(payload) => check_histogram(&payload.compressed()),
         Plan::Fields(fields) => {
             let compressed = fields.payload.compressed();
-            let known = HistogramSnapshot::from_hdr_v2(&compressed, Unit::None).ok();
-            let count = fields.count.or(known.map(|known| known.count())).unwrap_or(0);
+            let decoded = HistogramSnapshot::from_hdr_v2(&compressed, Unit::None).ok();
+            let count = fields.count.or(decoded.map(|decoded| decoded.count())).unwrap_or(0);
             let number = |value: Option<u64>| value.map_or("null".to_owned(), |v| v.to_string());
             let (min, max) = (number(fields.min), number(fields.max));
             let sums = fields
@@ -75,7 +75,7 @@ pub fn run(plan: &Plan) {
                 .map(|sums| format!("{:?}", sums.iter().map(u128::to_string).collect::<Vec<_>>()));
             let (sum, sums) = (fields.sum, sums.unwrap_or("null".to_owned()));
             let hdr = base64(&compressed);
-            check_page(
+            check_json(
                 format!(
                     "{{\"format\":\"tachometer\",\"version\":1,\"generation\":1,\"unix_time_ns\":\"5\",\
                      \"complete\":true,\"moving_shards\":0,\"rejected\":[],\"families\":[{{\"name\":\"a\",\
@@ -103,7 +103,7 @@ fn base64(bytes: &[u8]) -> String {
     text
 }
 
-fn check_page(page: &[u8]) {
+fn check_json(page: &[u8]) {
     match JsonSnapshot::parse(page) {
         Err(error) => assert!(error.to_string().starts_with("cannot read this JSON snapshot at ")),
         Ok(snapshot) => {
@@ -137,10 +137,10 @@ fn check_histogram(bytes: &[u8]) {
     let again = HistogramSnapshot::from_hdr_v2(&read.to_hdr_v2(), Unit::None)
         .expect("our own encoding decodes");
     assert_eq!(again, read);
-    let theirs = Deserializer::new().deserialize::<u64, _>(&mut &read.to_hdr_v2()[..]);
-    assert_eq!(theirs.expect("hdrhistogram decodes our encoding"), read.to_hdr());
-    if let Ok(theirs) = Deserializer::new().deserialize::<u64, _>(&mut &bytes[..]) {
-        assert_eq!(read.count(), theirs.len());
-        assert!(theirs.low() > 1 || read.to_hdr() == theirs, "{read:?}");
+    let reference = Deserializer::new().deserialize::<u64, _>(&mut &read.to_hdr_v2()[..]);
+    assert_eq!(reference.expect("hdrhistogram decodes our encoding"), read.to_hdr());
+    if let Ok(reference) = Deserializer::new().deserialize::<u64, _>(&mut &bytes[..]) {
+        assert_eq!(read.count(), reference.len());
+        assert!(reference.low() > 1 || read.to_hdr() == reference, "{read:?}");
     }
 }

@@ -36,7 +36,7 @@ const UNITS: [Unit; 5] = [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::By
 const MAX_METRICS: usize = 24;
 const MAX_AMOUNTS: usize = 16;
 
-/// Name and value of each number, ascending.
+/// The name and value of each exported number.
 type Numbers = Vec<(String, f64)>;
 
 impl Metric {
@@ -125,7 +125,7 @@ fn statistics(histogram: &HistogramSnapshot) -> Vec<(&'static str, f64)> {
 }
 
 /// The expected numbers: scalars as `name.value`, and statistics as `name.count` and so on.
-fn numbers(snapshot: &Snapshot, finite: bool) -> Numbers {
+fn numbers(snapshot: &Snapshot, only_finite: bool) -> Numbers {
     let mut all = Numbers::new();
     for series in snapshot.series() {
         let name = &series.definition.name;
@@ -136,7 +136,7 @@ fn numbers(snapshot: &Snapshot, finite: bool) -> Numbers {
             }
             value => {
                 let value = scalar(value, series.definition.unit).expect("a scalar");
-                if value.is_finite() || !finite {
+                if value.is_finite() || !only_finite {
                     all.push((format!("{name}.value"), value));
                 }
             }
@@ -145,15 +145,15 @@ fn numbers(snapshot: &Snapshot, finite: bool) -> Numbers {
     all
 }
 
-fn assert_same_numbers(mut found: Numbers, mut wanted: Numbers, page: &[u8]) {
-    let sort = |all: &mut Numbers| all.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
+fn assert_same_numbers(mut found: Numbers, mut expected: Numbers, page: &[u8]) {
+    let sort = |numbers: &mut Numbers| numbers.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
     sort(&mut found);
-    sort(&mut wanted);
+    sort(&mut expected);
     let near =
         |a: f64, b: f64| a == b || (a - b).abs() <= b.abs() * 1e-14 || a.is_nan() && b.is_nan();
     let equal = |(a, b): (&(String, f64), &(String, f64))| a.0 == b.0 && near(a.1, b.1);
-    let all = found.len() == wanted.len() && found.iter().zip(&wanted).all(equal);
-    assert!(all, "{found:?}\n{wanted:?}\n{}", String::from_utf8_lossy(page));
+    let is_match = found.len() == expected.len() && found.iter().zip(&expected).all(equal);
+    assert!(is_match, "{found:?}\n{expected:?}\n{}", String::from_utf8_lossy(page));
 }
 
 fn text(page: &[u8]) -> &str {
@@ -284,7 +284,7 @@ fn check_json(snapshot: &Snapshot) {
     }
 }
 
-/// Name and tags of a StatsD line, its value, type and rate.
+/// Parses a StatsD line into its key (name and tags), value, type and sample rate.
 fn statsd_line(line: &str) -> (String, f64, &str, f64) {
     let (name, rest) = line.split_once(':').expect("a value");
     let mut parts = rest.split('|');
@@ -327,24 +327,24 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
             }
         }
     }
-    let (mut wanted, mut wanted_gauges, mut wanted_counts) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut expected_counters, mut expected_gauges, mut expected_counts) = (Vec::new(), Vec::new(), Vec::new());
     for series in snapshot.series() {
         let value = scalar(series.value, series.definition.unit);
         match series.value {
             Value::Counter(0) => {}
-            Value::Counter(_) => wanted.extend(value),
+            Value::Counter(_) => expected_counters.extend(value),
             Value::Histogram(histogram) if histogram.is_empty() => {}
-            Value::Histogram(histogram) => wanted_counts.push(histogram.count()),
-            _ => wanted_gauges.extend(value.filter(|value| value.is_finite())),
+            Value::Histogram(histogram) => expected_counts.push(histogram.count()),
+            _ => expected_gauges.extend(value.filter(|value| value.is_finite())),
         }
     }
     let unnamed =
         |values: Vec<f64>| values.into_iter().map(|value| (String::new(), value)).collect();
-    assert_same_numbers(unnamed(counters.into_values().collect()), unnamed(wanted), &page);
-    assert_same_numbers(unnamed(gauges.into_values().collect()), unnamed(wanted_gauges), &page);
+    assert_same_numbers(unnamed(counters.into_values().collect()), unnamed(expected_counters), &page);
+    assert_same_numbers(unnamed(gauges.into_values().collect()), unnamed(expected_gauges), &page);
     assert!(histograms.values().all(|(_, lines)| *lines <= limits::MAX_STATSD_LINES));
     let mut counts: Vec<_> = histograms.into_values().map(|(count, _)| count).collect();
     counts.sort();
-    wanted_counts.sort();
-    assert_eq!(counts, wanted_counts);
+    expected_counts.sort();
+    assert_eq!(counts, expected_counts);
 }

@@ -1,4 +1,4 @@
-//! A simple, slow histogram that is the oracle for the engine's.
+//! A simple, slow histogram against which the engine's histograms are checked.
 //!
 //! Bucket boundaries come from the `hdrhistogram` crate.
 
@@ -24,11 +24,11 @@ pub fn hdr(figures: u8) -> Hdr {
 
 /// Smallest and largest value of the bucket that `value` falls into.
 pub fn bucket(figures: u8, value: u64) -> (u64, u64) {
-    static RULES: OnceLock<[Hdr; 3]> = OnceLock::new();
-    let rule = &RULES.get_or_init(|| [1, 2, 3].map(hdr))[usize::from(figures) - 1];
-    let low = rule.lowest_equivalent(value);
+    static LAYOUTS: OnceLock<[Hdr; 3]> = OnceLock::new();
+    let layout = &LAYOUTS.get_or_init(|| [1, 2, 3].map(hdr))[usize::from(figures) - 1];
+    let low = layout.lowest_equivalent(value);
     // Not `highest_equivalent`, which is one too small in the very last bucket.
-    (low, low + (rule.equivalent_range(value) - 1))
+    (low, low + (layout.equivalent_range(value) - 1))
 }
 
 /// A reference histogram.
@@ -156,8 +156,8 @@ impl NaiveHistogram {
             total += count;
         }
         assert_eq!(total, actual.count(), "the count equals the sum of the buckets");
-        // In an incomplete snapshot, the upper half of the range denotes a sum that lags behind its
-        // buckets.
+        // In an incomplete snapshot, a residual sum of 2⁶³ or more is read as a sum that lags
+        // behind its buckets, so it cannot be checked.
         if all.residual_sum < 1 << 63 {
             assert!((self.sum..=all.sum).contains(&actual.sum()), "sum between");
         }

@@ -188,7 +188,7 @@ fn names(name: &str, kind: &str) -> BTreeSet<String> {
 fn check_type(definition: &Definition, family: &Family, all: &[Family]) {
     let name = definition.name.as_str();
     let stem = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty()).unwrap_or(name);
-    let natural = match definition.kind {
+    let expected = match definition.kind {
         Kind::Counter if stem("_total") == name => (name, "unknown"),
         Kind::Counter => (stem("_total"), "counter"),
         Kind::Histogram => (name, "histogram"),
@@ -197,19 +197,19 @@ fn check_type(definition: &Definition, family: &Family, all: &[Family]) {
         _ => (name, "gauge"),
     };
     let actual = (family.name.as_str(), family.kind.as_str());
-    if actual == natural {
+    if actual == expected {
         return;
     }
     let suffixes: &[&str] =
-        if natural.1 == "histogram" { &["_bucket", "_count", "_sum"] } else { &[""] };
-    let own = Vec::from_iter(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
-    assert_eq!(actual, (own[0].as_str(), "unknown"), "{definition}");
-    let others = all.iter().filter(|other| !own.contains(&other.name));
-    let mut taken: BTreeSet<String> =
+        if expected.1 == "histogram" { &["_bucket", "_count", "_sum"] } else { &[""] };
+    let untyped_names = Vec::from_iter(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
+    assert_eq!(actual, (untyped_names[0].as_str(), "unknown"), "{definition}");
+    let others = all.iter().filter(|other| !untyped_names.contains(&other.name));
+    let mut reserved_names: BTreeSet<String> =
         others.flat_map(|other| names(&other.name, &other.kind)).collect();
     // The engine reserves this name even when it does not export it.
-    taken.extend(names("tachometer_rejected_records", "counter"));
-    let is_free = names(natural.0, natural.1).is_disjoint(&taken);
+    reserved_names.extend(names("tachometer_rejected_records", "counter"));
+    let is_free = names(expected.0, expected.1).is_disjoint(&reserved_names);
     assert!(!is_free, "{definition} lost its type without a name conflict");
 }
 
@@ -246,13 +246,13 @@ fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exe
 
 fn check_exemplar(series: &SeriesView<'_>, exported: &openmetrics_parser::Exemplar, divisor: f64) {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let found = series.exemplars().iter().any(|known| {
-        let (trace, span) = ids(known.value);
-        (known.trace_id, known.span_id) == (trace, span)
+    let found = series.exemplars().iter().any(|recorded| {
+        let (trace, span) = ids(recorded.value);
+        (recorded.trace_id, recorded.span_id) == (trace, span)
             && exported.labels["trace_id"] == hex(&trace)
             && exported.labels["span_id"] == hex(&span)
-            && (exported.value - known.value as f64 / divisor).abs() <= 1e-12 * exported.value
-            && (exported.time - known.unix_time.as_secs_f64()).abs() < 1e-6
+            && (exported.value - recorded.value as f64 / divisor).abs() <= 1e-12 * exported.value
+            && (exported.time - recorded.unix_time.as_secs_f64()).abs() < 1e-6
     });
     assert!(found, "{exported:?} is none of {:?}", series.exemplars());
 }

@@ -39,9 +39,9 @@ pub fn read(page: &[u8]) -> Result<Vec<Family>> {
         let line = line.strip_suffix('\n').ok_or("the last line does not end")?;
         read_line(line, &mut families).map_err(|error| format!("{error}, in {line:?}"))?;
     }
-    let mut taken = BTreeSet::new();
+    let mut reserved_names = BTreeSet::new();
     for family in &families {
-        check(family, &mut taken).map_err(|error| format!("{error}, in {}", family.name))?;
+        check(family, &mut reserved_names).map_err(|error| format!("{error}, in {}", family.name))?;
     }
     Ok(families)
 }
@@ -135,7 +135,7 @@ fn number(text: &str) -> Result<f64> {
 fn sample(line: &str) -> Result<Sample> {
     let (name, rest) = line.split_at(line.find(['{', ' ']).ok_or("no value")?);
     check_name(name, ":")?;
-    let (own, rest) = match rest.strip_prefix('{') {
+    let (series_labels, rest) = match rest.strip_prefix('{') {
         Some(rest) => labels(rest)?,
         None => (Labels::new(), rest),
     };
@@ -144,7 +144,7 @@ fn sample(line: &str) -> Result<Sample> {
         Some((value, rest)) => (value, Some(read_exemplar(rest)?)),
         None => (rest, None),
     };
-    Ok(Sample { name: name.to_owned(), labels: own, value: number(value)?, exemplar })
+    Ok(Sample { name: name.to_owned(), labels: series_labels, value: number(value)?, exemplar })
 }
 
 fn read_exemplar(rest: &str) -> Result<Exemplar> {
@@ -161,7 +161,7 @@ fn read_exemplar(rest: &str) -> Result<Exemplar> {
     }
 }
 
-fn check(family: &Family, taken: &mut BTreeSet<String>) -> Result<()> {
+fn check(family: &Family, reserved_names: &mut BTreeSet<String>) -> Result<()> {
     let suffixes: &[&str] = match family.kind.as_str() {
         "counter" => &["_total", "_created"],
         "histogram" => &["_bucket", "_count", "_sum", "_created"],
@@ -171,7 +171,7 @@ fn check(family: &Family, taken: &mut BTreeSet<String>) -> Result<()> {
         other => return Err(format!("type {other:?}")),
     };
     for suffix in suffixes.iter().chain([&""]).collect::<BTreeSet<_>>() {
-        if !taken.insert(format!("{}{suffix}", family.name)) {
+        if !reserved_names.insert(format!("{}{suffix}", family.name)) {
             return Err(format!("the name with {suffix:?} belongs to another family too"));
         }
     }
@@ -188,17 +188,17 @@ fn check(family: &Family, taken: &mut BTreeSet<String>) -> Result<()> {
             return Err(format!("{}{:?} twice", sample.name, sample.labels));
         }
         check_value(family, suffix, sample)?;
-        let mut own = sample.labels.clone();
+        let mut series_labels = sample.labels.clone();
         match family.kind.as_str() {
-            "stateset" => drop(own.remove(&family.name).ok_or("a state without its label")?),
-            "histogram" if suffix == "_bucket" => drop(own.remove("le").ok_or("no le")?),
-            "summary" if suffix.is_empty() => drop(own.remove("quantile").ok_or("no quantile")?),
+            "stateset" => drop(series_labels.remove(&family.name).ok_or("a state without its label")?),
+            "histogram" if suffix == "_bucket" => drop(series_labels.remove("le").ok_or("no le")?),
+            "summary" if suffix.is_empty() => drop(series_labels.remove("quantile").ok_or("no quantile")?),
             _ => {}
         }
-        if group.as_ref() != Some(&own) && !groups.insert(own.clone()) {
-            return Err(format!("the lines of {own:?} are not contiguous"));
+        if group.as_ref() != Some(&series_labels) && !groups.insert(series_labels.clone()) {
+            return Err(format!("the lines of {series_labels:?} are not contiguous"));
         }
-        group = Some(own);
+        group = Some(series_labels);
     }
     if family.kind == "histogram" { check_histograms(family) } else { Ok(()) }
 }
@@ -222,30 +222,30 @@ fn check_value(family: &Family, suffix: &str, sample: &Sample) -> Result<()> {
 }
 
 fn check_histograms(family: &Family) -> Result<()> {
-    let (mut bound, mut below) = (None, 0.0);
+    let (mut bound, mut previous_count) = (None, 0.0);
     for sample in &family.samples {
         match &sample.name[family.name.len()..] {
             "_bucket" => {
                 let le = number(&sample.labels["le"])?;
                 let is_canonical = sample.labels["le"].contains(['.', 'e', 'I']);
                 let from = bound.unwrap_or(f64::NEG_INFINITY);
-                if !is_canonical || le < 0.0 || le <= from || sample.value < below {
+                if !is_canonical || le < 0.0 || le <= from || sample.value < previous_count {
                     return Err(format!("bucket {:?} of {} values", sample.labels, sample.value));
                 }
                 // Both the bound and the exemplar were rounded to floats.
-                let near = |bound: f64| bound.abs() * 1e-9;
+                let tolerance = |bound: f64| bound.abs() * 1e-9;
                 if let Some(exemplar) = &sample.exemplar
-                    && (exemplar.value > le + near(le) || exemplar.value < from - near(from))
+                    && (exemplar.value > le + tolerance(le) || exemplar.value < from - tolerance(from))
                 {
                     return Err(format!("{exemplar:?} is not between {from} and {le}"));
                 }
-                (bound, below) = (Some(le), sample.value);
+                (bound, previous_count) = (Some(le), sample.value);
             }
             "_count" => {
-                if bound != Some(f64::INFINITY) || below != sample.value {
+                if bound != Some(f64::INFINITY) || previous_count != sample.value {
                     return Err("the last bucket differs from the count".to_owned());
                 }
-                (bound, below) = (None, 0.0);
+                (bound, previous_count) = (None, 0.0);
             }
             _ => {}
         }

@@ -90,7 +90,7 @@ pub fn run(plan: &Plan) {
         },
     ));
     let mut pairs = [OtlpEncoder::protobuf(), OtlpEncoder::json()].map(|encoder| {
-        let encoder = encoder.temporality(temporality).max_buckets(buckets).expect("enough");
+        let encoder = encoder.temporality(temporality).max_buckets(buckets).expect("at least the minimum");
         let encoder = attributes.iter().fold(encoder, |encoder, (key, value)| {
             encoder.resource(key, value).expect("a valid attribute")
         });
@@ -121,8 +121,8 @@ pub fn run(plan: &Plan) {
                     *receiver = next;
                 }
                 Outcome::Lost if plan.delta => {}
-                // Without acknowledgements, a loss needs a rollback, or the end of a series is not
-                // resent.
+                // With cumulative temporality, only a rollback makes the encoder resend the end of
+                // a series.
                 Outcome::Lost => encoder.rollback(),
                 Outcome::RolledBack => {
                     encoder.rollback();

@@ -172,7 +172,7 @@ impl<'a> Line<'a> {
         if known && self.0.is_empty() { Ok(kind.to_owned()) } else { Err("no type".to_owned()) }
     }
 
-    /// The text up to `end`, or all of it.
+    /// Consumes and unescapes the text up to `end`, or the rest of the line if `end` is `None`.
     fn unescape(&mut self, end: Option<char>) -> Result<String> {
         let mut text = String::new();
         let mut chars = self.0.chars();
@@ -238,7 +238,8 @@ impl Family {
     }
 }
 
-/// A metric's lines are one group, and no two samples have the same name and labels.
+/// Checks that each metric's lines are contiguous, and that no two samples have the same name and
+/// labels.
 fn check_unique(families: &[Family]) -> Result<()> {
     let mut names = HashSet::new();
     let mut series = HashSet::new();
@@ -285,13 +286,13 @@ fn check_histogram(family: &Family) -> Result<()> {
 
 /// Returns the histograms of a family, in output order.
 pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
-    let whole = |value: &str| value.parse::<u64>().map_err(|error| format!("{value}: {error}"));
+    let parse_count = |value: &str| value.parse::<u64>().map_err(|error| format!("{value}: {error}"));
     let mut all: Vec<Histogram> = Vec::new();
     let (mut has_sum, mut has_count) = (HashSet::new(), HashSet::new());
     for Sample { name, labels, value } in &family.samples {
-        let (le, own): (Vec<_>, Vec<_>) = labels.iter().cloned().partition(|label| label.0 == "le");
-        let at = all.iter().position(|histogram| histogram.labels == own).unwrap_or_else(|| {
-            all.push(Histogram { labels: own, ..Histogram::default() });
+        let (le, other_labels): (Vec<_>, Vec<_>) = labels.iter().cloned().partition(|label| label.0 == "le");
+        let at = all.iter().position(|histogram| histogram.labels == other_labels).unwrap_or_else(|| {
+            all.push(Histogram { labels: other_labels, ..Histogram::default() });
             all.len() - 1
         });
         if at + 1 != all.len() {
@@ -301,10 +302,10 @@ pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
             ("_bucket", [(_, bound)]) => {
                 check_number(bound)?;
                 let bound = bound.parse().map_err(|error| format!("{bound}: {error}"))?;
-                all[at].buckets.push((bound, whole(value)?));
+                all[at].buckets.push((bound, parse_count(value)?));
             }
             ("_sum", []) if has_sum.insert(at) => all[at].sum.clone_from(value),
-            ("_count", []) if has_count.insert(at) => all[at].count = whole(value)?,
+            ("_count", []) if has_count.insert(at) => all[at].count = parse_count(value)?,
             _ => return Err(format!("{name}{labels:?} is not a line of a histogram")),
         }
     }

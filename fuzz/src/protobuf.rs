@@ -73,8 +73,8 @@ fn scalar(series: &SeriesView<'_>) -> Option<f64> {
     }
 }
 
-fn assert_same(actual: f64, wanted: f64) {
-    assert!(actual == wanted || actual.is_nan() && wanted.is_nan(), "{actual}, not {wanted}");
+fn assert_same(actual: f64, expected_value: f64) {
+    assert!(actual == expected_value || actual.is_nan() && expected_value.is_nan(), "{actual}, not {expected_value}");
     assert_ne!(actual.to_bits(), STALE);
 }
 
@@ -94,20 +94,20 @@ fn check_scrape(page: &[u8], snapshot: &Snapshot) {
                 assert!(bounds.iter().eq(histogram.classic.iter().map(|(bound, _)| bound)));
                 assert!(histogram.classic.is_sorted_by_key(|bucket| bucket.1));
                 assert!(histogram.classic.last().is_none_or(|last| last.1 <= histogram.count));
-                let unix = series.exemplars().iter().map(|one| one.unix_time.as_nanos() as u64);
+                let unix = series.exemplars().iter().map(|item| item.unix_time.as_nanos() as u64);
                 check_exemplars(&histogram.exemplars, &series, unix);
                 let classic = &histogram.classic_exemplars;
                 assert_eq!(classic.is_empty(), series.exemplars().is_empty());
-                for (bound, shown) in classic {
-                    assert!(histogram.exemplars.contains(shown), "{shown:?}");
-                    check_bound(*bound, shown.value);
+                for (bound, exemplar) in classic {
+                    assert!(histogram.exemplars.contains(exemplar), "{exemplar:?}");
+                    check_bound(*bound, exemplar.value);
                 }
                 assert!(classic.is_sorted_by(|a, b| a.0 < b.0), "one per bucket: {classic:?}");
             }
             (_, Kind::Counter) => {
-                assert_same(metric.counter.expect("one"), scalar(&series).expect("one"))
+                assert_same(metric.counter.expect("a counter"), scalar(&series).expect("a scalar"))
             }
-            _ => assert_same(metric.gauge.expect("one"), scalar(&series).expect("one")),
+            _ => assert_same(metric.gauge.expect("a gauge"), scalar(&series).expect("a scalar")),
         }
     }
     assert!(metrics.next().is_none());
@@ -123,12 +123,12 @@ fn check_exemplars(
     assert_eq!(actual.len(), series.exemplars().len());
     let mut sorted = actual.to_vec();
     sorted.sort_by(|a, b| a.value.total_cmp(&b.value));
-    for ((actual, known), time) in sorted.iter_mut().zip(series.exemplars()).zip(times) {
+    for ((actual, recorded), time) in sorted.iter_mut().zip(series.exemplars()).zip(times) {
         actual.labels.sort();
-        let (trace, span) = ids(known.value);
+        let (trace, span) = ids(recorded.value);
         let label = |name: &str, bytes: &[u8]| (name.to_owned(), hex(bytes));
         assert_eq!(actual.labels, [label("span_id", &span), label("trace_id", &trace)]);
-        assert_eq!(actual.value, known.value as f64 / series.definition.unit.divisor() as f64);
+        assert_eq!(actual.value, recorded.value as f64 / series.definition.unit.divisor() as f64);
         assert_eq!(actual.time, time);
     }
 }
@@ -175,13 +175,13 @@ fn stored_labels(series: &SeriesView<'_>, suffix: &str, le: Option<f64>) -> Labe
     let name = format!("{}{suffix}", series.definition.name);
     let mut labels = vec![("__name__".to_owned(), name)];
     labels.extend(series.labels.iter().filter(|label| !label.1.is_empty()).cloned());
-    let shown = |le: f64| if le.is_finite() { le.to_string() } else { "+Inf".to_owned() };
-    labels.extend(le.map(|le| ("le".to_owned(), shown(le))));
+    let format_bound = |le: f64| if le.is_finite() { le.to_string() } else { "+Inf".to_owned() };
+    labels.extend(le.map(|le| ("le".to_owned(), format_bound(le))));
     labels.sort();
     labels
 }
 
-/// Labels with the bound as [`stored_labels`] writes it.
+/// Reformats the `le` label as [`stored_labels`] writes it, so that labels can be compared.
 fn with_plain_bound(labels: &[(String, String)]) -> Labels {
     let plain = |(name, value): &(String, String)| {
         let bound = value.parse::<f64>().ok().filter(|bound| name == "le" && bound.is_finite());
@@ -215,26 +215,26 @@ fn expected(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels), Opti
 }
 
 /// Checks that a 2.0 request keeps its contents when converted to 1.0.
-fn check_downgrade(newer: &Request, body: &[u8]) {
-    let older = downgrade::body(body).expect("a request");
-    let message = snap::raw::Decoder::new().decompress_vec(&older).expect("snappy");
-    let older = read(RemoteWriteVersion::V1, &message);
-    assert_eq!(older.series.len(), newer.series.len());
-    for (older, newer) in older.series.iter().zip(&newer.series) {
-        assert_eq!(older.labels, newer.labels);
+fn check_downgrade(v2: &Request, body: &[u8]) {
+    let v1 = downgrade::body(body).expect("a request");
+    let message = snap::raw::Decoder::new().decompress_vec(&v1).expect("snappy");
+    let v1 = read(RemoteWriteVersion::V1, &message);
+    assert_eq!(v1.series.len(), v2.series.len());
+    for (v1, v2) in v1.series.iter().zip(&v2.series) {
+        assert_eq!(v1.labels, v2.labels);
         let samples = |series: &Series| -> Vec<(u64, u64)> {
             series.samples.iter().map(|sample| (sample.0.to_bits(), sample.1)).collect()
         };
-        assert_eq!(samples(older), samples(newer));
+        assert_eq!(samples(v1), samples(v2));
         let histograms = |series: &Series| -> Vec<(u64, u64, u64)> {
             let all = series.histograms.iter();
-            all.map(|one| (one.count, one.sum.to_bits(), one.time)).collect()
+            all.map(|item| (item.count, item.sum.to_bits(), item.time)).collect()
         };
-        assert_eq!(histograms(older), histograms(newer));
+        assert_eq!(histograms(v1), histograms(v2));
     }
     // Each family's metadata appears once.
-    let names: BTreeSet<&String> = older.metadata.iter().map(|family| &family.0).collect();
-    assert_eq!(names.len(), older.metadata.len());
+    let names: BTreeSet<&String> = v1.metadata.iter().map(|family| &family.0).collect();
+    assert_eq!(names.len(), v1.metadata.len());
 }
 
 fn check_remote_write(
@@ -270,28 +270,28 @@ fn check_remote_write(
         for view in snapshot.series() {
             histograms_by_labels.entry(stored_labels(&view, "", None)).or_insert(view);
         }
-        for one in series {
-            let (samples, histograms) = (&one.samples[..], &one.histograms[..]);
-            let key = (samples.is_empty(), with_plain_bound(&one.labels));
-            let times = one.exemplars.iter().map(|exemplar| exemplar.time);
+        for item in series {
+            let (samples, histograms) = (&item.samples[..], &item.histograms[..]);
+            let key = (samples.is_empty(), with_plain_bound(&item.labels));
+            let times = item.exemplars.iter().map(|exemplar| exemplar.time);
             assert!(times.clone().is_sorted_by(|a, b| a < b), "no time twice");
             match (samples, histograms) {
                 ([], [end]) if end.sum.to_bits() != STALE => {
                     // Each snapshot comes from a new registry, so no exemplar was sent before.
-                    let series = &histograms_by_labels[&one.labels];
-                    let mut by_value = one.exemplars.clone();
+                    let series = &histograms_by_labels[&item.labels];
+                    let mut by_value = item.exemplars.clone();
                     by_value.sort_by(|a, b| a.value.total_cmp(&b.value));
-                    let found = snapshot.unix_time().as_millis() as u64;
-                    let range = found..found + one.exemplars.len() as u64;
+                    let snapshot_ms = snapshot.unix_time().as_millis() as u64;
+                    let range = snapshot_ms..snapshot_ms + item.exemplars.len() as u64;
                     assert!(by_value.iter().all(|exemplar| range.contains(&exemplar.time)));
                     let times = by_value.iter().map(|exemplar| exemplar.time);
                     check_exemplars(&by_value, series, times);
                 }
                 _ => {
-                    for exemplar in &one.exemplars {
-                        let le = one.label("le").expect("only buckets have them");
+                    for exemplar in &item.exemplars {
+                        let le = item.label("le").expect("only buckets have exemplars");
                         let bound =
-                            if le == "+Inf" { f64::INFINITY } else { le.parse().expect("one") };
+                            if le == "+Inf" { f64::INFINITY } else { le.parse().expect("a number") };
                         check_bound(bound, exemplar.value);
                     }
                 }

@@ -54,7 +54,8 @@ pub fn url(plan: &UrlInput) {
     assert_eq!(normalized(&output).as_ref(), Ok(&output));
 }
 
-/// The payloads in a spool, the numbers of those that are settled, and the damage to its file.
+/// The input for [`spool()`]: the queued payloads, the numbers of those that are no longer pending,
+/// and the damage to the file.
 #[derive(Arbitrary, Debug)]
 pub struct Spool {
     payloads: Vec<QueuedPayload>,
@@ -83,10 +84,10 @@ enum Corruption {
 pub fn spool(plan: &Spool) {
     let payloads: Vec<(u64, Payload)> = (1..)
         .zip(&plan.payloads)
-        .map(|(number, waiting)| {
-            let mut payload = Payload::new(waiting.body.clone(), "");
-            payload.headers.clone_from(&waiting.headers);
-            payload.query.clone_from(&waiting.query);
+        .map(|(number, pending)| {
+            let mut payload = Payload::new(pending.body.clone(), "");
+            payload.headers.clone_from(&pending.headers);
+            payload.query.clone_from(&pending.query);
             (number, payload)
         })
         .collect();
@@ -124,8 +125,8 @@ pub fn spool(plan: &Spool) {
             return;
         }
         Corruption::Raw(raw) => {
-            if let Some((waiting, end)) = spool::read(raw) {
-                assert_eq!(spool::read(&raw[..end]), Some((waiting, end)));
+            if let Some((pending, end)) = spool::read(raw) {
+                assert_eq!(spool::read(&raw[..end]), Some((pending, end)));
             }
             return;
         }
@@ -133,11 +134,11 @@ pub fn spool(plan: &Spool) {
     let state = states.iter().rev().find(|(end, _)| *end <= valid_len);
     let read = spool::read(&bytes);
     match (state, read) {
-        (Some((end, waiting)), Some((seen, valid_len))) => {
-            assert_eq!((&seen.into_iter().collect::<BTreeMap<_, _>>(), valid_len), (waiting, *end));
+        (Some((end, pending)), Some((actual, valid_len))) => {
+            assert_eq!((&actual.into_iter().collect::<BTreeMap<_, _>>(), valid_len), (pending, *end));
         }
         // The header was truncated, or its magic number was damaged.
-        (None, Some((seen, valid_len))) => assert!(seen.is_empty() && valid_len == 0),
+        (None, Some((actual, valid_len))) => assert!(actual.is_empty() && valid_len == 0),
         (None, None) => assert!(matches!(plan.corruption, Corruption::Flip(..))),
         (Some(_), None) => panic!("a file with an intact magic number was rejected"),
     }

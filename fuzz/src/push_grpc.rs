@@ -68,19 +68,19 @@ struct Span {
     nanos: i32,
 }
 
-const KIND: &str = "type.googleapis.com/google.rpc.RetryInfo";
+const RETRY_INFO_TYPE: &str = "type.googleapis.com/google.rpc.RetryInfo";
 
 /// Runs one input.
 pub fn run(plan: &Answer) {
     match plan {
-        Answer::Raw(bytes) => raw(bytes),
-        Answer::Message(message, corruption) => framed(message, corruption),
-        Answer::Text(text, max_chars) => percent_encoded(text, usize::from(*max_chars)),
+        Answer::Raw(bytes) => check_raw(bytes),
+        Answer::Message(message, corruption) => check_framing(message, corruption),
+        Answer::Text(text, max_chars) => check_percent_decoding(text, usize::from(*max_chars)),
         Answer::Details(details) => retry_delay(details),
     }
 }
 
-fn raw(bytes: &[u8]) {
+fn check_raw(bytes: &[u8]) {
     if let Some(message) = response::grpc_message(bytes) {
         let len = u32::try_from(message.len()).expect("four bytes of length");
         assert_eq!(bytes, [&[0][..], &len.to_be_bytes(), message].concat());
@@ -95,7 +95,7 @@ fn raw(bytes: &[u8]) {
     }
 }
 
-fn framed(message: &[u8], corruption: &Corruption) {
+fn check_framing(message: &[u8], corruption: &Corruption) {
     let len = u32::try_from(message.len()).expect("short").to_be_bytes();
     let mut bytes = [&[0][..], &len, message].concat();
     match corruption {
@@ -117,14 +117,14 @@ fn framed(message: &[u8], corruption: &Corruption) {
 }
 
 /// gRPC percent-encodes the percent sign and every byte that is not printable ASCII.
-fn percent_encoded(text: &str, max_chars: usize) {
+fn check_percent_decoding(text: &str, max_chars: usize) {
     let byte = |byte: u8| match byte {
         b' '..=b'~' if byte != b'%' => char::from(byte).to_string(),
         _ => format!("%{byte:02X}"),
     };
     let encoded: String = text.bytes().map(byte).collect();
-    let shown: String = text.chars().take(max_chars).collect();
-    let wanted = shown.escape_debug().to_string();
+    let truncated: String = text.chars().take(max_chars).collect();
+    let wanted = truncated.escape_debug().to_string();
     assert_eq!(response::grpc_text(encoded.as_bytes(), max_chars), wanted);
     assert_eq!(response::grpc_text(encoded.to_lowercase().as_bytes(), 0), "");
 }
@@ -137,7 +137,7 @@ fn retry_delay(plan: &Details) {
     if let Some(delay) = plan.retry {
         let delay = delay.map(|(seconds, nanos)| Span { seconds, nanos });
         let value = RetryInfo { retry_delay: delay }.encode_to_vec();
-        details.push(Any { type_url: KIND.into(), value });
+        details.push(Any { type_url: RETRY_INFO_TYPE.into(), value });
     }
     let status = Status { code: plan.code, message: plan.message.clone(), details };
     let mut bytes = status.encode_to_vec();

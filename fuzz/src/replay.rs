@@ -39,7 +39,7 @@ fn replay<P: for<'a> Arbitrary<'a>>(target: &str, run: impl Fn(&P)) -> String {
 
 #[test]
 fn every_saved_input_agrees_with_its_oracle() {
-    // `operations` applies process-wide settings, which must come before the first record.
+    // `operations` applies process-wide settings, which must come before the first update.
     test_support::own_process(replay_all);
 }
 

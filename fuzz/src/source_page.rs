@@ -39,11 +39,11 @@ pub fn run(plan: &Plan) {
     match Samples::parse(format, bytes) {
         Ok(samples) => {
             assert!(samples.weight() >= samples.len());
-            let numbers = flat(&samples);
+            let numbers = flatten(&samples);
             let page = encode_text(&samples);
             let again = Samples::parse(PageFormat::Text, page.as_bytes())
                 .unwrap_or_else(|error| panic!("{error}\n{page}"));
-            assert_eq!(flat(&again), numbers, "{page}");
+            assert_eq!(flatten(&again), numbers, "{page}");
         }
         Err(error) => assert!(!error.to_string().is_empty()),
     }
@@ -65,7 +65,7 @@ fn numbers(samples: &Samples) -> impl Iterator<Item = (&str, &[(String, String)]
     })
 }
 
-fn flat(samples: &Samples) -> FlatSeries {
+fn flatten(samples: &Samples) -> FlatSeries {
     let mut flat = FlatSeries::new();
     for (name, labels, value) in numbers(samples) {
         // An empty label value is equivalent to no label.

@@ -91,7 +91,7 @@ impl Series {
     }
 }
 
-/// Makes an update as a handle does: by the fast path if that is open.
+/// Makes an update as a handle does: tries the fast path, then falls back to the slow path.
 pub fn update(update: Update) {
     let is_done = match update {
         Update::Add { slot, n } => record::try_add(slot, n),
@@ -153,7 +153,7 @@ impl Process {
         cut
     }
 
-    /// The increments of a series as of the last cut.
+    /// Returns how often a series was incremented, as of the last cut.
     pub fn value(&self, series: Series) -> u64 {
         let bits = self.cutter.scalar(series.slot as usize);
         match series.kind {
@@ -163,7 +163,8 @@ impl Process {
         }
     }
 
-    /// The increments of a counter or a float cell, read as a handle does: without a cut.
+    /// Returns how often a counter or float cell was incremented. Like a handle, this reads the
+    /// value without a cut.
     pub fn latest(&self, series: Series) -> u64 {
         let bits = self.cutter.latest(series.slot as usize);
         if series.kind == Kind::Float { f64::from_bits(bits) as u64 } else { bits }
@@ -175,8 +176,8 @@ impl Process {
         counts.map_or((0, 0), |counts| (counts.count(), counts.sum() as u64))
     }
 
-    /// Checks the final values, when all threads have ended. Gauges are saved by the parity of the
-    /// epoch, so a model with a gauge is checked after each of two cuts.
+    /// Checks the final values, when all threads have ended. A gauge has one saved value per epoch
+    /// parity, so a model with a gauge is checked after each of two cuts.
     pub fn assert_totals(&mut self, expected: &[(Series, u64)]) {
         loom::skip_branch();
         let has_gauge =

@@ -79,7 +79,7 @@ pub fn finish<T>(thread: JoinHandle<T>) -> T {
 pub struct Message(Arc<AtomicU64>);
 
 impl Message {
-    /// Both ends of a message that has not been sent.
+    /// Creates a sender and a receiver for the same message.
     pub fn pair() -> (Message, Message) {
         let message = Message::default();
         (message.clone(), message)
@@ -89,7 +89,7 @@ impl Message {
         self.0.store(value, Ordering::Release);
     }
 
-    /// The number, or zero if none has arrived.
+    /// Returns the number that was sent, or zero if none has arrived.
     pub fn receive(&self) -> u64 {
         self.0.load(Ordering::Acquire)
     }

@@ -13,8 +13,8 @@ use loom_tests::{
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::record::{Access, try_observe};
 
-/// A thread makes two additions during a cut. A cut that gives up may leave them out, but a
-/// handle's read must include them.
+/// A thread makes two additions during a cut. An incomplete cut may omit finished additions, but a
+/// read through a handle must include them.
 fn counted_once(start: Start, cut: fn(&mut Process) -> Cut) {
     let (mut process, [float]) = Process::new(SCALARS, [Float]);
     let (progress, finished) = Message::pair();

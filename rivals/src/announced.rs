@@ -1,8 +1,8 @@
 //! Lower bounds for two kinds of metrics library:
 //!
 //! - a [hand-written](tacho_bench::lower_bound) update that supports a consistent cut;
-//! - the same cells behind `metrics` handles, without a critical section, which shows the cost of
-//!   that crate's calls alone.
+//! - the same cells behind `metrics` handles, without a critical section, to show the cost of the
+//!   `metrics` calls alone.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

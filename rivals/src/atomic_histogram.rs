@@ -1,6 +1,7 @@
 //! `histogram`'s `AtomicHistogram`, whose buckets are as wide as tachometer's. It keeps no sum.
 //!
-//! The crate has only histograms. Inside an application, plain atomics are the counters and gauges.
+//! The crate has only histograms. In the application workloads, plain atomics serve as counters and
+//! gauges.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;

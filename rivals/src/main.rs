@@ -85,7 +85,7 @@ usage: cargo run --release -- [OPTIONS]
 type FreshWorkload = fn(&Options) -> std::io::Result<()>;
 
 struct Options {
-    /// Runs instead of the tight loops and scrapes.
+    /// The workload to run instead of the tight loops and scrapes, if any.
     workload: Option<FreshWorkload>,
     quick: bool,
     rounds: Option<usize>,

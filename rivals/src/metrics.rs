@@ -131,8 +131,8 @@ fn scrape(recorder: PrometheusRecorder, update: impl Fn(usize, usize, u64) + 'st
     }
 }
 
-/// The exporter runs its upkeep every five seconds, and a measurement ends after four. So the
-/// samples count as memory, and there is no background CPU time.
+/// The exporter runs its upkeep every five seconds, and a measurement ends after four. The pending
+/// samples therefore show up as memory use, and the upkeep's CPU time is not measured.
 struct InApplication {
     recorder: PrometheusRecorder,
 }

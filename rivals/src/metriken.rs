@@ -99,7 +99,7 @@ fn labels(rpc: &str, peer: &str) -> HashMap<String, String> {
     LABEL_NAMES.map(str::to_owned).into_iter().zip([rpc.to_owned(), peer.to_owned()]).collect()
 }
 
-/// The registry is global, so a scrape contains the live metrics, which `update` owns.
+/// Renders the global registry. The metrics stay registered for as long as `update` owns them.
 fn scrape(update: Update) -> Scrape {
     let options = PrometheusOptions::default();
     Scrape {

@@ -34,8 +34,8 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
     Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
 }
 
-/// Like [`rule_files`], but if the files can be reloaded, stores `paths` in `config` and returns
-/// `None`.
+/// Like [`rule_files`], except for files that can be reloaded. Their paths are stored in `config`,
+/// so that the monitor watches them, and `None` is returned.
 pub fn configure_rules(
     config: &mut Config,
     paths: &[PathBuf],
@@ -50,8 +50,8 @@ pub fn configure_rules(
     Ok(None)
 }
 
-/// How long a rule may lack a metric before that is reported. Most metrics appear soon after a run
-/// starts.
+/// How long a metric that a rule reads may be missing before a warning is reported. Most metrics
+/// appear soon after a run starts.
 const MISSING_METRIC_GRACE_MS: i64 = 10_000;
 
 /// Buffers alert transitions and missing-metric warnings until the next status line.

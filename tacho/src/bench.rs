@@ -64,8 +64,8 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
         all_names.borrow_mut().push(name.to_owned());
         name.contains(&args.only)
     };
-    // Run this first, or every cut of the cluster would also read the shards and series that the
-    // other benchmarks leave behind.
+    // Run the Raft comparison first. Otherwise its snapshots would also read the shards and series
+    // that the other benchmarks leave behind.
     let is_raft_wanted = wanted("raft_compare") | wanted("raft_compare_no_probe");
     let raft = if is_raft_wanted { Some(raft(args.rounds)?) } else { None };
     paths::run(args.rounds, &wanted, &mut rows);

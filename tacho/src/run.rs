@@ -133,7 +133,7 @@ fn collect_alerts(monitor: Option<&Monitor>, timeline: &Timeline) {
     }
 }
 
-/// The values at the previous status line.
+/// The totals as of the previous status line, from which the next line computes its differences.
 struct StatusLine<'a> {
     monitor: Option<&'a Monitor>,
     snapshot: Option<Arc<Snapshot>>,

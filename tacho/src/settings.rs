@@ -35,8 +35,8 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
 
 /// Starts everything in `config` except the listener, on a registry of its own.
 ///
-/// `rules` come from the command line and replace those of `config`. `built_in_rules` are evaluated
-/// if neither has any rules.
+/// `rules` come from the command line and replace those of `config`. `built_in_rules` are used if
+/// neither the command line nor `config` has rules.
 pub fn start(
     builder: MonitorBuilder,
     mut config: Config,

@@ -186,7 +186,7 @@ pub(super) fn format_list(lines: impl Iterator<Item = String>) -> String {
     text
 }
 
-/// An existing series, compared with the name of a missing one.
+/// An existing series to suggest for a missing one, with the similarity of their names.
 struct Suggestion {
     is_exact: bool,
     similarity: f64,

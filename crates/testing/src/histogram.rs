@@ -14,8 +14,9 @@ use tachometer_engine::columns::{HistogramExt as _, bucket_bounds};
 /// Values are in the recorded unit, such as nanoseconds, bytes or items. Each assertion returns
 /// `self`, so that assertions can be chained.
 ///
-/// Assertions on extremes and quantiles fail for a float histogram with values that are known only
-/// by their bucket, such as negative ones. Check [`HistogramSnapshot::explicit`] instead.
+/// Assertions on extremes and quantiles fail for a float histogram that has only bucket counts for
+/// some of its values, as it does for negative values. Check [`HistogramSnapshot::explicit`]
+/// instead.
 #[derive(Clone, Debug)]
 pub struct RecordedHistogram {
     series: String,

@@ -1,8 +1,8 @@
 //! Generates reproducible load from a seed: when operations arrive, and their values.
 //!
-//! Nothing here reads a clock or sleeps. The caller requests the operations that are due at a given
-//! time, so a test can run an hour of load in a millisecond, and a soak test can run the same load
-//! in an hour.
+//! Nothing here reads a clock or sleeps. The caller passes in the time and gets the operations that
+//! are due, so a test can run an hour of load in a millisecond, and a soak test can run the same
+//! load in an hour.
 
 use super::invalid;
 use super::random::{Random, exp};

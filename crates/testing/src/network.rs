@@ -116,7 +116,7 @@ impl Network {
         NetworkBuilder { conditions, random: None }
     }
 
-    /// Creates the link from one node to another, positioned at its first message.
+    /// Creates a link from one node to another.
     ///
     /// The sender should keep the link, because a second link between the same nodes repeats the
     /// same sequence of outcomes.
@@ -156,8 +156,8 @@ impl Network {
 
 /// A one-way link between two nodes.
 ///
-/// The outcome of its n-th message depends only on the seed, the two nodes and n, and, for
-/// partitions and arrival order, on the time. Other links do not affect it.
+/// The outcome of the n-th message is determined by the seed, the two nodes and n. The send time
+/// matters only for partitions and arrival order. Other links do not affect it.
 #[derive(Clone, Debug)]
 pub struct Link {
     network: Network,
@@ -178,8 +178,8 @@ impl Link {
     pub fn send(&mut self, at: Duration) -> Fate {
         let Conditions { latency_ns, jitter_ns, loss, duplication, reordering, .. } =
             &*self.network.0;
-        // Always draw every value, in this order, so that changing one setting does not affect the
-        // others.
+        // Always draw every value, in this order, so that changing one setting does not change the
+        // draws for the other settings.
         let mut random = Random::new(self.random.next_u64());
         let draw = |random: &mut Random| {
             let ns = latency_ns.draw(random, self.number);

@@ -45,8 +45,8 @@ pub struct Overhead {
 impl Overhead {
     /// Like [`overhead`], but `time` performs and measures each run, and there is no warm-up.
     ///
-    /// Its argument is `true` for a run with instrumentation. Use this to compare CPU time or
-    /// instruction counts.
+    /// The argument of `time` is `true` for a run with instrumentation. Use this to compare CPU
+    /// time or instruction counts.
     pub fn measure(pairs: u32, mut time: impl FnMut(bool) -> Duration) -> Overhead {
         let pair = |number: u32| {
             let with_first = number.is_multiple_of(2);

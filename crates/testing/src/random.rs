@@ -25,8 +25,8 @@ pub struct Random {
 impl Random {
     /// Creates a generator from `seed`.
     pub fn new(seed: u64) -> Random {
-        let mut split = seed;
-        Random { state: std::array::from_fn(|_| split_mix(&mut split)) }
+        let mut split_mix_state = seed;
+        Random { state: std::array::from_fn(|_| split_mix(&mut split_mix_state)) }
     }
 
     /// Creates an independent generator identified by `seed`, `purpose` and `number`.

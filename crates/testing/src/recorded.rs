@@ -62,7 +62,7 @@ impl Recorded {
     /// [`Delta::float_counter`] on [`Recorded::since`].
     ///
     /// # Panics
-    /// Panics if it increased by a different amount or does not exist.
+    /// Panics if the counter increased by a different amount or does not exist.
     #[track_caller]
     pub fn assert_counter(&self, name: &str, labels: Labels<'_>, expected: u64) {
         let increase = or_panic(self.increase(name, labels));

@@ -112,7 +112,7 @@ impl fmt::Display for Waited {
     }
 }
 
-/// The number of earliest values that are always kept.
+/// How many of the earliest values are always kept.
 const KEPT_FIRST: usize = MAX_WAITED_VALUES / 2;
 
 impl Waited {

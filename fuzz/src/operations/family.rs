@@ -24,7 +24,7 @@ struct Member {
     handles: usize,
     /// The number of lookups, which is the only sign that a gauge is in use.
     lookups: u64,
-    /// Its activity value in the last snapshot.
+    /// The member's value in the last snapshot or, for a gauge, its number of lookups at that time.
     last_activity: u64,
     /// When a snapshot last found it active, or `None` before the first snapshot.
     active_at: Option<Duration>,
@@ -39,8 +39,8 @@ pub enum Lookup {
 }
 
 impl FamilyModel {
-    pub fn new(rule: &FamilySpec) -> Self {
-        let FamilySpec { limit, expire_after, .. } = *rule;
+    pub fn new(spec: &FamilySpec) -> Self {
+        let FamilySpec { limit, expire_after, .. } = *spec;
         FamilyModel { limit, expire_after, members: BTreeMap::new(), singles: BTreeSet::new() }
     }
 

@@ -29,7 +29,7 @@ pub struct FamilySpec {
     pub expire_after: Option<Duration>,
 }
 
-const fn rule(
+const fn family_spec(
     name: &'static str,
     keys: &'static [&'static str],
     limit: usize,
@@ -42,15 +42,15 @@ const fn rule(
     FamilySpec { name, keys, limit, expire_after }
 }
 
-/// By index, the families hold counters, counters, up-down counters, gauges, histograms and
+/// Family 2 holds up-down counters, family 3 gauges and family 4 histograms. The others hold
 /// counters.
 pub const FAMILIES: [FamilySpec; 6] = [
-    rule("f0_total", &["peer"], 3, 0),
-    rule("f1_total", &["peer"], 3, 10),
-    rule("f2", &["peer", "kind"], 2, 10),
-    rule("f3", &["peer"], 2, 20),
-    rule("f4", &["peer"], 2, 10),
-    rule("f5_total", &["peer"], 0, 10),
+    family_spec("f0_total", &["peer"], 3, 0),
+    family_spec("f1_total", &["peer"], 3, 10),
+    family_spec("f2", &["peer", "kind"], 2, 10),
+    family_spec("f3", &["peer"], 2, 20),
+    family_spec("f4", &["peer"], 2, 10),
+    family_spec("f5_total", &["peer"], 0, 10),
 ];
 
 /// A handle of any type.
@@ -272,12 +272,12 @@ impl Metrics {
                         m.label(*k, *v)
                     });
                 let handle = match i {
-                    2 => Handle::UpDown(metric.up_down_counter().expect("as the family")),
+                    2 => Handle::UpDown(metric.up_down_counter().expect("compatible with the family")),
                     4 => {
                         let metric = metric.precision(precision(1));
-                        Handle::Histogram(metric.histogram().expect("as the family"))
+                        Handle::Histogram(metric.histogram().expect("compatible with the family"))
                     }
-                    _ => Handle::Counter(metric.counter().expect("as the family")),
+                    _ => Handle::Counter(metric.counter().expect("compatible with the family")),
                 };
                 self.singles.insert((i, values), handle);
             }

@@ -4,7 +4,7 @@
 //! Each step finishes before the next starts, so every snapshot has exactly one correct result.
 //! Threads still matter: each has its own shard, groups and tables, some have no shard
 //! ([`SHARDS`]), arenas fill up ([`ARENA_BUCKET_BYTES`]), and threads exit with work in progress.
-//! The loom models and stress tests cover updates that race with a cut.
+//! Updates that race with a cut are left to the loom models and stress tests.
 //!
 //! Process state persists between inputs, as in a real program, so errors in reusing slots and
 //! shards are found too. `TACHOMETER_FUZZ_FENCE=1` disables the kernel's barrier, which sends every
@@ -15,7 +15,7 @@ mod metrics;
 mod model;
 mod plan;
 mod resolver;
-mod tenant;
+mod instance;
 mod value;
 mod workers;
 mod world;
@@ -23,7 +23,7 @@ mod world;
 pub use plan::{Amount, Plan};
 
 use model::Model;
-use plan::{Step, TENANTS, WORKERS};
+use plan::{Step, INSTANCES, WORKERS};
 use resolver::Resolver;
 use std::sync::{Arc, Mutex, Once, PoisonError};
 use tachometer::{Mode, ProcessSettings};
@@ -56,7 +56,7 @@ pub fn run(plan: &Plan) {
     let steps = &plan.steps[..plan.steps.len().min(MAX_STEPS)];
     let mut tasks: Vec<_> = steps.iter().flat_map(|step| resolver.resolve(step)).collect();
     tasks.extend(resolver.close_all());
-    tasks.extend((0..TENANTS).chain(0..TENANTS).map(|tenant| (0, Task::Cut(tenant))));
+    tasks.extend((0..INSTANCES).chain(0..INSTANCES).map(|instance| (0, Task::Cut(instance))));
     let is_same_batch = |a: &(usize, Task), b: &(usize, Task)| a.0 == b.0 && !a.1.ends_thread();
     for run in tasks.chunk_by(is_same_batch) {
         let tasks = run.iter().map(|(_, task)| task.clone()).collect();

@@ -8,7 +8,7 @@ use arbitrary::{Arbitrary, Unstructured};
 /// The number of recording threads.
 pub const WORKERS: usize = 5;
 /// The number of registries, each with its own engine.
-pub const TENANTS: usize = 2;
+pub const INSTANCES: usize = 2;
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
@@ -22,7 +22,7 @@ pub struct Step {
     /// The thread that performs the step.
     pub worker: u8,
     /// Selects the registry, for steps that use one.
-    pub tenant: bool,
+    pub instance: bool,
     pub operation: Operation,
 }
 
@@ -61,7 +61,8 @@ pub enum Operation {
 /// The updates that a thread makes while it exits with open groups.
 #[derive(Arbitrary, Clone, Debug)]
 pub struct ExitUpdates<M> {
-    /// The updates run in a thread-local's destructor, before (`false`) or after the engine's own.
+    /// Whether the destructor that makes the updates runs after the engine's thread-local
+    /// destructor.
     pub after_engine: bool,
     pub in_group: (M, Amount),
     pub after_groups: (M, Amount),
@@ -80,13 +81,13 @@ pub enum Metric {
     Counter(u8),
     UpDown(u8),
     Gauge(u8),
-    /// By precision.
+    /// The index selects the precision.
     Histogram(u8),
     EnumCounter(u8, u8),
     EnumUpDown(u8),
     EnumGauge(u8),
     EnumHistogram(u8),
-    /// A family with dynamic labels, and the values of two of them.
+    /// The indexes of a family with dynamic labels and of two label values.
     Family(u8, u8, u8),
     /// An individually registered series with the name and labels of a family's member.
     Single(u8, u8, u8),
@@ -180,13 +181,13 @@ impl Amount {
         self.value & ((1 << 48) - 1)
     }
 
-    /// For an up-down counter.
+    /// The amount for an up-down counter.
     pub fn signed(self) -> i64 {
         let size = self.count() as i64;
         if self.times.is_multiple_of(2) { size } else { -size }
     }
 
-    /// For a gauge: whether it is set (or added to), and the value.
+    /// The change to a gauge: `(true, value)` sets it, and `(false, value)` adds to it.
     pub fn level(self) -> (bool, f64) {
         let set = self.times < 128;
         (set, if set { f64::from_bits(self.value) } else { self.count() as f64 / 4.0 })

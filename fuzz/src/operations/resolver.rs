@@ -37,9 +37,9 @@ impl Resolver {
         }
         // Three cuts: the first sees a series active, the second idle, and the third removes it.
         let mut tasks = self.close_all();
-        let tenant = self.last.0;
-        let advance = Task::Advance(tenant, LONGEST_EXPIRY);
-        let expire = [Task::Cut(tenant), advance, Task::Cut(tenant), Task::Cut(tenant)];
+        let instance = self.last.0;
+        let advance = Task::Advance(instance, LONGEST_EXPIRY);
+        let expire = [Task::Cut(instance), advance, Task::Cut(instance), Task::Cut(instance)];
         tasks.extend(expire.map(|task| (worker, task)));
         tasks
     }
@@ -51,33 +51,33 @@ impl Resolver {
     }
 
     fn resolve_one(&mut self, step: &Step) -> Option<Task> {
-        let (worker, mut tenant) = (step.worker(), usize::from(step.tenant));
+        let (worker, mut instance) = (step.worker(), usize::from(step.instance));
         let open = self.open[worker];
         let wrap_index = |index: u8, len: usize| (len > 0).then(|| usize::from(index) % len);
         let mut select_metric = |subject: Subject| {
             if let Some(metric) = subject.0 {
-                self.last = (tenant, metric);
+                self.last = (instance, metric);
             }
-            tenant = self.last.0;
+            instance = self.last.0;
             self.last.1
         };
         Some(match step.operation.clone() {
             Operation::Record(metric, amount) => {
                 let metric = select_metric(metric);
-                Task::Record(tenant, metric, amount)
+                Task::Record(instance, metric, amount)
             }
             Operation::RecordInGroup(group, metric, amount) => {
                 let metric = select_metric(metric);
-                Task::RecordInGroup(wrap_index(group, open)?, tenant, metric, amount)
+                Task::RecordInGroup(wrap_index(group, open)?, instance, metric, amount)
             }
             Operation::Register(metric) => {
                 let metric = select_metric(metric);
-                Task::Register(tenant, metric)
+                Task::Register(instance, metric)
             }
             Operation::RetainHandle(metric) => {
                 let metric = select_metric(metric);
                 self.retained += 1;
-                Task::RetainHandle(tenant, metric)
+                Task::RetainHandle(instance, metric)
             }
             Operation::RecordInOld(metric, amount) => {
                 let metric = select_metric(metric);
@@ -87,7 +87,7 @@ impl Resolver {
                 let in_group = (select_metric(in_group.0), in_group.1);
                 let after_groups = (select_metric(after_groups.0), after_groups.1);
                 self.open[worker] = 0;
-                Task::Exit(tenant, ExitUpdates { after_engine, in_group, after_groups })
+                Task::Exit(instance, ExitUpdates { after_engine, in_group, after_groups })
             }
             Operation::Open => {
                 self.open[worker] += 1;
@@ -98,9 +98,9 @@ impl Resolver {
                 self.open[worker] -= 1;
                 Task::Close(group)
             }
-            Operation::Cut => Task::Cut(tenant),
+            Operation::Cut => Task::Cut(instance),
             Operation::Advance(seconds) => {
-                Task::Advance(tenant, Duration::from_secs(seconds.into()))
+                Task::Advance(instance, Duration::from_secs(seconds.into()))
             }
             Operation::RecordWithHandle(at, amount) => {
                 Task::RecordWithHandle(wrap_index(at, self.retained)?, amount)
@@ -115,11 +115,11 @@ impl Resolver {
                 self.retained -= 1;
                 Task::Drop(at)
             }
-            Operation::Restart => Task::Restart(tenant),
+            Operation::Restart => Task::Restart(instance),
             Operation::Recreate { keep_handles } => {
                 let keep = keep_handles && self.old_registries < MAX_OLD_REGISTRIES;
                 self.old_registries += usize::from(keep);
-                Task::Recreate(tenant, keep)
+                Task::Recreate(instance, keep)
             }
             Operation::Expire => return None,
         })

@@ -1,7 +1,7 @@
 //! The model of a series' value, and of the change that an update makes to it.
 
 use super::plan::Amount;
-use super::tenant::Key;
+use super::instance::Key;
 use crate::naive::NaiveHistogram;
 
 #[derive(Clone, Debug)]
@@ -9,10 +9,10 @@ pub enum Value {
     Counter(u64),
     UpDown(i64),
     Gauge(f64),
-    /// A gauge that was set.
+    /// A change that sets a gauge.
     Set(f64),
-    /// An amount added to a gauge.
-    Raise(f64),
+    /// A change that adds to a gauge.
+    Add(f64),
     Histogram(Box<NaiveHistogram>),
 }
 
@@ -36,7 +36,7 @@ impl Value {
         match self {
             Value::Counter(_) => Value::Counter(0),
             Value::UpDown(_) => Value::UpDown(0),
-            Value::Gauge(_) | Value::Set(_) | Value::Raise(_) => Value::Gauge(0.0),
+            Value::Gauge(_) | Value::Set(_) | Value::Add(_) => Value::Gauge(0.0),
             Value::Histogram(naive_histogram) => {
                 Value::Histogram(Box::new(naive_histogram.empty_like()))
             }
@@ -53,10 +53,10 @@ impl Value {
                 let times = if in_group { amount.times % 4 } else { amount.times };
                 naive_histogram.record(amount.value, times.into());
             }
-            Value::Gauge(_) | Value::Set(_) | Value::Raise(_) => {
+            Value::Gauge(_) | Value::Set(_) | Value::Add(_) => {
                 *self = match amount.level() {
                     (true, value) => Value::Set(value),
-                    (false, value) => Value::Raise(value),
+                    (false, value) => Value::Add(value),
                 }
             }
         }
@@ -67,7 +67,7 @@ impl Value {
             (Value::Counter(count), Value::Counter(more)) => *count = count.wrapping_add(*more),
             (Value::UpDown(count), Value::UpDown(more)) => *count = count.wrapping_add(*more),
             (Value::Gauge(value), Value::Set(new)) => *value = *new,
-            (Value::Gauge(value), Value::Raise(by)) => *value += by,
+            (Value::Gauge(value), Value::Add(by)) => *value += by,
             (Value::Histogram(naive_histogram), Value::Histogram(more)) => {
                 naive_histogram.add(more)
             }

@@ -89,11 +89,11 @@ fn perform(
     task: Task,
     groups: &mut Vec<Group>,
 ) -> Option<Arc<Snapshot>> {
-    if let Task::Exit(tenant, exit_updates) = task {
+    if let Task::Exit(instance, exit_updates) = task {
         let slot =
             if exit_updates.after_engine { &DROPPED_AFTER_ENGINE } else { &DROPPED_BEFORE_ENGINE };
         let last =
-            OnExit { world: world.clone(), tenant, exit_updates, groups: std::mem::take(groups) };
+            OnExit { world: world.clone(), instance, exit_updates, groups: std::mem::take(groups) };
         slot.with(|slot| *slot.borrow_mut() = Some(last));
         return None;
     }

@@ -2,17 +2,17 @@
 //! them.
 
 use super::metrics::{Handle, Metrics};
-use super::plan::{Amount, ExitUpdates, Metric, TENANTS};
+use super::plan::{Amount, ExitUpdates, Metric, INSTANCES};
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tachometer::{Engine, Group, ManualClock, Snapshot, group};
 
-/// The constant label of the second tenant's engine.
+/// The constant label of the second instance's engine.
 pub const NODE: (&str, &str) = ("node", "n1");
 
 /// Selects a registry with its engine.
-type TenantIndex = usize;
+type InstanceIndex = usize;
 /// Selects one of the worker's open groups.
 type GroupIndex = usize;
 /// Selects a retained handle.
@@ -21,21 +21,21 @@ type HandleIndex = usize;
 /// A step with every index resolved.
 #[derive(Clone, Debug)]
 pub enum Task {
-    Record(TenantIndex, Metric, Amount),
-    RecordInGroup(GroupIndex, TenantIndex, Metric, Amount),
+    Record(InstanceIndex, Metric, Amount),
+    RecordInGroup(GroupIndex, InstanceIndex, Metric, Amount),
     Open,
     Close(GroupIndex),
-    Cut(TenantIndex),
-    Advance(TenantIndex, Duration),
-    Register(TenantIndex, Metric),
-    RetainHandle(TenantIndex, Metric),
+    Cut(InstanceIndex),
+    Advance(InstanceIndex, Duration),
+    Register(InstanceIndex, Metric),
+    RetainHandle(InstanceIndex, Metric),
     RecordWithHandle(HandleIndex, Amount),
     RecordWithHandleInGroup(GroupIndex, HandleIndex, Amount),
     Drop(HandleIndex),
-    Exit(TenantIndex, ExitUpdates<Metric>),
-    Restart(TenantIndex),
+    Exit(InstanceIndex, ExitUpdates<Metric>),
+    Restart(InstanceIndex),
     /// The flag keeps the handles of the replaced registry.
-    Recreate(TenantIndex, bool),
+    Recreate(InstanceIndex, bool),
     /// The index selects a replaced registry.
     RecordInOld(usize, Metric, Amount),
 }
@@ -48,7 +48,7 @@ impl Task {
 }
 
 #[derive(Debug)]
-struct Tenant {
+struct Instance {
     metrics: Metrics,
     clock: ManualClock,
     engine: Engine,
@@ -56,16 +56,16 @@ struct Tenant {
 
 #[derive(Debug)]
 pub struct World {
-    tenants: [Tenant; TENANTS],
+    instances: [Instance; INSTANCES],
     retained: Vec<Handle>,
     old_registries: Vec<Metrics>,
 }
 
-impl Tenant {
+impl Instance {
     fn new(index: usize) -> Self {
         let (metrics, clock) = (Metrics::new(), ManualClock::at(Duration::from_secs(1_000)));
         let engine = Self::start(index, &metrics, &clock);
-        Tenant { metrics, clock, engine }
+        Instance { metrics, clock, engine }
     }
 
     fn start(index: usize, metrics: &Metrics, clock: &ManualClock) -> Engine {
@@ -81,7 +81,7 @@ impl Tenant {
 impl World {
     pub fn new() -> Self {
         World {
-            tenants: std::array::from_fn(Tenant::new),
+            instances: std::array::from_fn(Instance::new),
             retained: Vec::new(),
             old_registries: Vec::new(),
         }
@@ -90,30 +90,30 @@ impl World {
     /// Performs a task on the calling thread, whose open groups are `groups`.
     pub fn perform(&mut self, task: Task, groups: &mut Vec<Group>) -> Option<Arc<Snapshot>> {
         match task {
-            Task::Record(tenant, metric, amount) => {
-                self.tenants[tenant].metrics.ensure_registered(metric);
-                self.tenants[tenant].metrics.record(metric, amount);
+            Task::Record(instance, metric, amount) => {
+                self.instances[instance].metrics.ensure_registered(metric);
+                self.instances[instance].metrics.record(metric, amount);
             }
-            Task::RecordInGroup(at, tenant, metric, amount) => {
-                self.tenants[tenant].metrics.ensure_registered(metric);
-                self.tenants[tenant].metrics.record_in(&groups[at], metric, amount);
+            Task::RecordInGroup(at, instance, metric, amount) => {
+                self.instances[instance].metrics.ensure_registered(metric);
+                self.instances[instance].metrics.record_in(&groups[at], metric, amount);
             }
             Task::Open => groups.push(group()),
             Task::Close(at) => drop(groups.remove(at)),
-            Task::Cut(tenant) => return Some(self.tenants[tenant].engine.refresh()),
-            Task::Advance(tenant, by) => self.tenants[tenant].clock.advance(by),
-            Task::Register(tenant, metric) => self.tenants[tenant].metrics.register(metric),
-            Task::RetainHandle(tenant, metric) => {
-                self.tenants[tenant].metrics.ensure_registered(metric);
-                self.retained.push(self.tenants[tenant].metrics.handle(metric));
+            Task::Cut(instance) => return Some(self.instances[instance].engine.refresh()),
+            Task::Advance(instance, by) => self.instances[instance].clock.advance(by),
+            Task::Register(instance, metric) => self.instances[instance].metrics.register(metric),
+            Task::RetainHandle(instance, metric) => {
+                self.instances[instance].metrics.ensure_registered(metric);
+                self.retained.push(self.instances[instance].metrics.handle(metric));
             }
             Task::RecordWithHandle(at, amount) => self.retained[at].record(amount),
             Task::RecordWithHandleInGroup(group, at, amount) => {
                 self.retained[at].record_in(&groups[group], amount)
             }
             Task::Drop(at) => drop(self.retained.remove(at)),
-            Task::Restart(tenant) => return Some(self.restart(tenant)),
-            Task::Recreate(tenant, keep) => return Some(self.recreate(tenant, keep)),
+            Task::Restart(instance) => return Some(self.restart(instance)),
+            Task::Recreate(instance, keep) => return Some(self.recreate(instance, keep)),
             Task::RecordInOld(at, metric, amount) => {
                 let old = self.old_registries.get(at).filter(|old| old.is_registered(metric));
                 if let Some(old) = old {
@@ -126,15 +126,15 @@ impl World {
     }
 
     fn restart(&mut self, index: usize) -> Arc<Snapshot> {
-        let tenant = &mut self.tenants[index];
-        let last = tenant.engine.stop();
-        tenant.engine = Tenant::start(index, &tenant.metrics, &tenant.clock);
+        let instance = &mut self.instances[index];
+        let last = instance.engine.stop();
+        instance.engine = Instance::start(index, &instance.metrics, &instance.clock);
         last
     }
 
     fn recreate(&mut self, index: usize, keep: bool) -> Arc<Snapshot> {
-        let last = self.tenants[index].engine.stop();
-        let old = std::mem::replace(&mut self.tenants[index], Tenant::new(index));
+        let last = self.instances[index].engine.stop();
+        let old = std::mem::replace(&mut self.instances[index], Instance::new(index));
         drop(old.engine);
         if keep {
             self.old_registries.push(old.metrics);
@@ -147,7 +147,7 @@ impl World {
 #[derive(Debug)]
 pub struct OnExit {
     pub world: Arc<Mutex<World>>,
-    pub tenant: usize,
+    pub instance: usize,
     pub exit_updates: ExitUpdates<Metric>,
     pub groups: Vec<Group>,
 }
@@ -155,7 +155,7 @@ pub struct OnExit {
 impl Drop for OnExit {
     fn drop(&mut self) {
         let mut world = self.world.lock().unwrap_or_else(PoisonError::into_inner);
-        let metrics = &mut world.tenants[self.tenant].metrics;
+        let metrics = &mut world.instances[self.instance].metrics;
         let ExitUpdates { in_group, after_groups, .. } = self.exit_updates;
         metrics.ensure_registered(in_group.0);
         match self.groups.first() {

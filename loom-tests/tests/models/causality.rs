@@ -30,8 +30,8 @@ fn commit_and_apply(kinds: [Kind; 2], starts: [Start; 2]) {
     process.assert_totals(&[(committed, 1), (applied, received)]);
 }
 
-/// A gauge is changed in the old epoch while another thread saves it for the new epoch. The first
-/// thread then increments a counter, which must not be in a cut without the gauge change.
+/// One thread changes a gauge in the old epoch and then increments a counter, while another thread
+/// saves the gauge for the new epoch. A cut that contains the increment must contain the change.
 fn late_gauge(start: Start) {
     let (mut process, [gauge, applied]) = Process::new(SCALARS, [Gauge, Counter]);
     let [late, other] = [start, Guest].map(|start| Thread::new(&mut process, start));

@@ -105,7 +105,8 @@ fn slot_is_reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Proce
     assert_eq!(Arc::strong_count(&entry), 1, "the entry was never freed");
 }
 
-/// A group holds back an update of a series whose slot is retired.
+/// A slot is retired while a group has a staged update for it. The next series in that slot must
+/// not receive the update.
 fn slot_is_reused_after_staging(kind: Kind) {
     let (mut process, [old]) = Process::new(SCALARS, [kind]);
     let (thread, group) = Thread::with_staged_group(&[old]);

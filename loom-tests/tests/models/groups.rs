@@ -151,8 +151,8 @@ fn contended_gauge(is_staged: bool) {
     process.assert_totals(&[(counter, 1), (gauge, 3)]);
 }
 
-/// A group that was staged during an earlier cut closes during this one. It is committed to either
-/// epoch, or across the flip.
+/// A group that was staged during an earlier cut closes during this one. Its commit may happen
+/// before, after or during the epoch flip.
 fn staged_group_commits(kinds: [Kind; 2]) {
     let (mut process, series) = Process::new(SCALARS, kinds);
     let (thread, group) = Thread::with_staged_group(&series);

@@ -38,7 +38,8 @@ fn assert_prefix(process: &Process, series: Series, values: &[Weighted]) -> usiz
     len
 }
 
-/// The journal of a model holds three words, and a weighted value takes all of them.
+/// A thread records `values` while the main thread polls its journal. Under loom, a journal holds
+/// three words, so one weighted value fills it.
 fn polled(values: &'static [Weighted], makes_cut: bool) {
     let settings = Settings { shared_pool: 2 * ONE_BLOCK, ..JOURNAL };
     let (mut process, [series]) = Process::new(settings, [Histogram]);
@@ -59,7 +60,8 @@ fn polled(values: &'static [Weighted], makes_cut: bool) {
     assert_eq!(assert_prefix(&process, series, values), values.len(), "lost");
 }
 
-/// The shard has room for one block, so the value of another magnitude goes to the shared bank.
+/// The shard has room for one block, so a value in another power-of-two range goes to the shared
+/// bank.
 fn dense() {
     const VALUES: [Weighted; 4] = [(4, 1), (7, 2), (2, 1), (5, 1)];
     let (mut process, [series]) =

@@ -7,8 +7,8 @@ use loom_tests::Start::{self, Guest, Warm};
 use loom_tests::{BUCKETS, Message, Process, SCALARS, Thread, assert_reachable, finish, group};
 use tachometer_kernel::model::Settings;
 
-/// A thread makes two updates during a cut that does not wait, or during a second cut, which waits
-/// if `second_waits` is set.
+/// A thread makes two updates that race with two cuts. The first cut does not wait for the thread,
+/// and the second waits if `second_waits` is set.
 fn stuck_update(settings: Settings, kind: Kind, start: Start, second_waits: bool) {
     let (mut process, [series]) = Process::new(settings, [kind]);
     let (progress, finished) = Message::pair();

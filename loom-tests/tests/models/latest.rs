@@ -32,7 +32,7 @@ fn around_a_cut(start: Start, cut: fn(&mut Process) -> Cut) {
     process.assert_totals(&[(counter, 2)]);
 }
 
-/// A staged update is not read before its group closes, and is read once afterwards.
+/// A staged update is invisible until its group closes, and is then counted exactly once.
 fn staged() {
     let (mut process, [counter]) = Process::new(SCALARS, [Counter]);
     let (thread, group) = Thread::with_staged_group(&[counter]);

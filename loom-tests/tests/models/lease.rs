@@ -54,7 +54,7 @@ fn expire(
     process.assert_totals(&[(series, has_recorded.into())]);
 }
 
-/// A group has found the lease live and holds its update back.
+/// A group has checked the lease and staged its update. The series must not appear idle.
 fn staged(cut: fn(&mut Process) -> Cut) {
     let (mut process, [series]) = Process::new(SCALARS, [Counter]);
     let (thread, group) = Thread::with_staged_group(&[series]);

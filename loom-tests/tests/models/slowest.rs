@@ -1,5 +1,6 @@
-//! Threads offer operations while the table is taken. The slowest are kept, none is torn or
-//! duplicated, and no floor outlives its interval.
+//! Threads offer operations while `take` empties the table. The slowest operations are kept, none
+//! is torn or duplicated, and the minimum duration for entry (the floor) is reset for each
+//! interval.
 
 use crate::{models, mutation_tests};
 use loom::thread::{self, JoinHandle};
@@ -38,7 +39,7 @@ fn competing() {
     assert_eq!(take(&table), [25, 30]);
 }
 
-/// Two offers overlap a take, and may reuse the record that it has read.
+/// Two offers race with `take`, and may reuse the record that `take` has just read.
 fn offers_overlap_a_take() {
     let table = Arc::new(Table::new(1, 3));
     offer(&table, 10);

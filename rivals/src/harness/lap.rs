@@ -17,8 +17,8 @@ use tacho_bench::allocated;
 use super::processor;
 use super::workload::{LABEL_PAIRS, LATENCIES, label_pairs, latencies_ns, latencies_seconds};
 
-/// Untimed calls before the start: they touch memory, fill caches and create a thread's first-use
-/// state.
+/// The number of untimed calls before the lap, which touch memory, fill caches and initialize
+/// thread-local state.
 const WARM_UP_CALLS: usize = 4_096;
 
 /// The number of untimed calls between checks of whether the other threads have finished.
@@ -44,7 +44,7 @@ pub struct LapResult {
     pub allocations: u64,
     /// The number of times that the thread was preempted during the timed calls.
     pub preemptions: u64,
-    /// The number of calls, timed or not, all of which a reader must see.
+    /// The number of calls, timed or not. The rival's metrics must reflect all of them.
     pub all_calls: u64,
 }
 

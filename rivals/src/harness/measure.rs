@@ -43,7 +43,7 @@ fn subject(rival: &dyn Rival, workload: &Workload) -> Option<Subject> {
 }
 
 /// Returns the number of calls that fill a lap of `length`, or `None` if the rival does not support
-/// the workload. For a scrape, also checks that it has the latest values.
+/// the workload. For a scrape workload, also checks that the response has the latest values.
 pub fn calibrate(rival: &dyn Rival, workload: &Workload, length: Duration) -> Option<usize> {
     let mut subject = subject(rival, workload)?;
     // The trial is long enough to hide clock overhead and initial page faults, and short enough to

@@ -48,8 +48,8 @@ pub struct Run {
     pub load_at_start: String,
 }
 
-/// Formats the Markdown tables: one for recording, and one for scrapes at each share of changed
-/// series. A table lists the rivals that support any of its workloads.
+/// Formats the Markdown tables: one for recording, and one scrape table for each fraction of
+/// changed series. A table lists the rivals that support any of its workloads.
 pub fn table(rows: &[Row]) -> String {
     let mut tables =
         format!("Recording, ns:\n\n{}", table_for(rows, |workload| !workload.is_scrape()));

@@ -122,8 +122,8 @@ where
 }
 
 impl Recording {
-    /// `work` is called once per thread and runs its lap; `read` counts the calls that a reader can
-    /// see.
+    /// Creates a recording. Each thread calls `work` once to run its lap, and `read` returns the
+    /// number of updates that the metrics report.
     pub fn new<S, W, R>(state: S, work: W, read: R) -> Self
     where
         S: Sync + 'static,

@@ -1,5 +1,5 @@
-//! Times one snapshot of 64 shards that have all been updated since the previous one: cut, merge
-//! and publish.
+//! Times a snapshot (cut, merge and publish) of 64 shards, all of which were updated since the
+//! previous snapshot.
 //!
 //! The baseline reads memory once, in 64 pieces, which is the minimum cost of merging the cells of
 //! 64 threads.

@@ -127,7 +127,8 @@ unsafe impl GlobalAlloc for CountingAllocator {
         unsafe { System.alloc(layout) }
     }
 
-    // The default would write the zeros, and so make pages resident that the program never uses.
+    // The default implementation would write the zeros, and so make pages resident that the program
+    // never uses.
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         ALLOCATIONS.set(ALLOCATIONS.get() + 1);

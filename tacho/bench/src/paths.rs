@@ -4,8 +4,8 @@
 //! hoist a handle nor merge calls. Latencies are generated in advance, lognormal around 50 µs.
 //!
 //! Counters, groups and timers have two baselines. The row `NAME` compares with a hand-written
-//! update that supports a consistent cut. The row `NAME_plain` compares with code that does not, so
-//! its ratio includes the cost of that guarantee.
+//! update that supports a consistent cut. The row `NAME_plain` compares with an update that is not
+//! synchronized with a reader, so its ratio includes the cost of consistency.
 
 use std::cell::Cell;
 use std::hint::black_box;
@@ -204,7 +204,7 @@ fn histogram(rounds: u32, registry: &Registry) -> Row {
     })
 }
 
-/// Each value counts as a call.
+/// Times `record_all` with batches of 64. The result is the time per value.
 fn batches(rounds: u32, registry: &Registry) -> Row {
     let histogram = latency_histogram(registry);
     time_histogram(rounds, "histogram_batches_of_64", 1.4, |latencies, i| {

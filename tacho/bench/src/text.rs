@@ -146,7 +146,7 @@ fn time_scrapes(
 /// A scrape response split into its numbers and the text between them.
 struct Template {
     text: Vec<u8>,
-    /// The offset in `text` at which each number belongs, and its integer part. Any fraction stays
+    /// For each number, its offset in `text` and its integer part. Any fraction stays
     /// in `text`.
     numbers: Vec<(usize, u64)>,
 }

@@ -127,7 +127,7 @@ impl Load {
         Self::paced(target, clients, None)
     }
 
-    /// Like [`Load::start`], but with a `rate`, the clients together send that many operations per
+    /// Like [`Load::start`]. If `rate` is set, the clients together send that many operations per
     /// second, evenly spaced.
     pub fn paced(target: &dyn Target, clients: usize, rate: Option<NonZeroU32>) -> Self {
         let all_counters: Arc<[Counters]> = (0..clients).map(|_| Counters::default()).collect();

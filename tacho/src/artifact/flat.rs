@@ -76,10 +76,11 @@ fn add(existing: &mut Row<'_>, row: Row<'_>) {
             (*min_value, *max_value) = (min_value.min(low), max_value.max(high));
         }
         (Row::Histogram(total), Row::Histogram(value)) => {
-            // Precisions only differ in a file that was edited. The first series is then kept.
+            // Merging fails only if the precisions differ, which needs an edited file. The first
+            // series is then kept.
             let _ = total.to_mut().merge(&value);
         }
-        // The same applies to series of different types.
+        // If the types differ, the first series is kept too.
         _ => {}
     }
 }

@@ -132,7 +132,7 @@ fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
     Ok(())
 }
 
-/// A value of `unit` that may be negative.
+/// Formats a possibly negative value in `unit`.
 pub fn format_signed(value: f64, unit: Unit) -> String {
     format!(
         "{}{}",

@@ -11,7 +11,8 @@ use serde::Serialize;
 
 use super::median;
 
-/// The probability that the true value lies beyond one end of the interval: 5 % for both ends.
+/// The probability that the true value lies beyond a given end of the interval. The two ends add up
+/// to 5 %.
 const TAIL_PROBABILITY: f64 = 0.025;
 
 /// The estimated centre of a set of ratios.

@@ -3,10 +3,11 @@
 //! - **No probe**: a separate cluster without instrumentation, while no engine runs. This captures
 //!   the whole cost, but the difference between two clusters can exceed the cost of metrics.
 //! - **Paused probe**: the instrumented cluster itself with recording paused. This is less noisy,
-//!   but it leaves out the cost of the hooks and only estimates that of the engine's threads.
+//!   but it misses the cost of the paused hooks, and the cost of the engine's threads is only
+//!   estimated.
 //!
 //! Each round yields one ratio per baseline, and [`Estimate`](estimate::Estimate) combines the
-//! rounds. The `schedule` module describes the schedule.
+//! rounds. The `schedule` module describes the order of the trials.
 
 mod cost;
 pub mod estimate;

@@ -46,9 +46,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 const SETTLE_TIME: Duration = Duration::from_millis(100);
 
 /// Under a paced load the CPUs are mostly idle, and CPU time per operation drifts by a tenth within
-/// a second. The trials are then interleaved in segments of this length, each after a shorter
-/// delay.
+/// a second. The trials are then interleaved in segments of this length.
 const SEGMENT_DURATION: Duration = Duration::from_millis(50);
+/// The delay before each segment under a paced load.
 const PACED_SETTLE_TIME: Duration = Duration::from_millis(5);
 
 /// The comparison fails after this many consecutive trials without a response.

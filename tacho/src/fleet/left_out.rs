@@ -1,4 +1,4 @@
-//! Reports the series that are left out of successful scrapes as degraded monitoring.
+//! Reports monitoring as degraded when a scrape succeeds but some of its series are left out.
 
 use std::collections::BTreeMap;
 

@@ -186,8 +186,8 @@ fn has_rules(config: &Config) -> bool {
 fn load_config(args: &FleetArgs) -> anyhow::Result<Config> {
     let mut config = settings::load(args.config.as_deref())?;
     if config.engine.interval == EngineConfig::default().interval {
-        // Rules are evaluated with each snapshot. A source takes an extra snapshot if the result of
-        // a scrape would otherwise be in none.
+        // Rules are evaluated with each snapshot. No scrape is missed at this interval: a source
+        // takes an extra snapshot if its last result has not appeared in one yet.
         config.engine.interval = Span(args.interval);
     }
     if let Some(url) = &args.backend {

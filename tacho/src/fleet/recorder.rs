@@ -97,7 +97,8 @@ impl FleetRecorder {
                     series: fleet.target_series.member([&target.name]),
                 });
             handles.up.set(f64::from(target.up));
-            // One failed scrape ends a target's series, but should not raise this alert too.
+            // A single failed scrape makes the source stale, but must not raise the staleness alert
+            // until several intervals have passed.
             let interval = targets.get(&target.name).and_then(|config| config.interval);
             let is_overdue = match target.age.zip(interval) {
                 Some((age, interval)) => age > interval.0.saturating_mul(SOURCE_STALE_INTERVALS),

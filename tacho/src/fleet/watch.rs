@@ -84,8 +84,9 @@ struct Watcher {
     /// The scrape interval that the rules are adapted to.
     rules_interval: Duration,
     left_out: LeftOut,
-    /// Whether each polled target is up, and when that last changed.
+    /// Whether each polled target is up.
     up: BTreeMap<String, bool>,
+    /// When `up` last changed.
     changed_at: Option<Instant>,
     /// The last generation that was searched for bundles.
     generation: u64,

@@ -13,7 +13,7 @@ use super::{format_time, ms, rule_file};
 /// A history ends early if it trails the latest one by more than this, and by more than two of its
 /// snapshot intervals.
 const MAX_END_LAG: Duration = Duration::from_secs(5);
-/// A history's snapshot interval is estimated from this many metrics, over its last `PROBED_SPAN`.
+/// A history's snapshot interval is estimated from the last `PROBED_SPAN` of this many metrics.
 const PROBED_METRICS: usize = 8;
 const PROBED_SPAN: Duration = Duration::from_secs(300);
 
@@ -30,8 +30,8 @@ pub(super) fn is_early(history: &History, end: Duration, to: Duration) -> anyhow
     Ok(end + window.unwrap_or_default() / 2 < to)
 }
 
-/// Returns a rule that fires for each process in `early`, which lists each name with the time at
-/// which its data ends.
+/// Returns a rule that fires for each process in `early`, given as its name and the time at which
+/// its data ends.
 pub(super) fn rules(mut early: Vec<(String, Duration)>) -> anyhow::Result<Option<RuleFile>> {
     early.sort_by_key(|(_, end)| *end);
     let rule = |(nth, (name, end)): (usize, &(String, Duration))| -> Value {

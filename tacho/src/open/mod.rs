@@ -34,8 +34,9 @@ use recorded::RecordedState;
 
 /// The memory limit for one directory.
 const MAX_BYTES: usize = 1 << 30;
-/// Progress is shown for directories of at least this many bytes, and for this many series.
+/// Progress is shown while reading a directory of at least this many bytes.
 const LARGE_BYTES: u64 = 16 << 20;
+/// Progress is shown while evaluating rules over at least this many series.
 const MANY_SERIES: usize = 10_000;
 /// Rules whose results were not stored are evaluated over the last `REPLAY_SPAN` of the data, every
 /// `REPLAY_STEP`.

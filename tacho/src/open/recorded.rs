@@ -41,8 +41,8 @@ pub(super) struct RecordedState {
 }
 
 impl RecordedState {
-    /// Reads what each process in `ends` recorded last. If `has_instances`, its name is the
-    /// `instance` label of its series.
+    /// Reads what each process in `ends` recorded last. If `has_instances` is set, each process's
+    /// series have its name as their `instance` label.
     pub(super) fn read(
         source: &dyn Source,
         ends: &[(String, Duration)],
@@ -105,7 +105,7 @@ impl RecordedState {
     pub(super) fn health(&self, replays_alerts: bool) -> HealthBuilder {
         let mut builder = Health::builder();
         let mut outcomes = Vec::new();
-        // One place each is reserved for `metrics` and `other`.
+        // Reserve two components for `metrics` and `other`.
         for (component, state) in self.health.iter().take(MAX_HEALTH_COMPONENTS - 2) {
             builder = builder.component(component);
             outcomes

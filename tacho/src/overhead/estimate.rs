@@ -1,10 +1,10 @@
 //! Computes the cost of metrics from a profiled run and its control run.
 //!
-//! In the instrumented run, a share `m` of the CPU time is in marked hooks or engine threads. That
-//! includes time that the cluster spends without metrics too: the marks themselves, and library
-//! calls that a hook encloses. The control run has the same marks but no probe, and finds a share
-//! `c`. The unmarked work is the same in both, so metrics multiply the CPU time by
-//! `(1 - c) / (1 - m)`. Only shares are compared, so the machine's speed may differ between runs.
+//! In the instrumented run, a share `m` of the CPU time is in marked hooks or engine threads. Some
+//! of that time is spent even without metrics: setting the profiler's marks, and library calls
+//! inside a marked section. The control run has the same marks but no probe, and finds a share `c`.
+//! The unmarked work is the same in both, so metrics multiply the CPU time by `(1 - c) / (1 - m)`.
+//! Only shares are compared, so the machine's speed may differ between runs.
 
 use serde::Serialize;
 
@@ -55,7 +55,8 @@ pub struct Cost {
     pub baseline_ns: f64,
     /// The time in hooks, after `calibration_ns` has been subtracted.
     pub hooks_ns: f64,
-    /// The marked time that the control run shows to be present without metrics.
+    /// The time in marked sections that is spent even without metrics, according to the control
+    /// run.
     pub calibration_ns: f64,
     pub engine_ns: f64,
     /// Hooks and engine, as a share of the baseline.

@@ -64,8 +64,8 @@ pub(crate) fn now(backend: &Backend) -> Result<i64, BackendError> {
     backend.instant("time()", None).map(|answer| show::time_of(&answer).unwrap_or_default())
 }
 
-/// Queries the timestamps of an instant query's samples. Timestamps are only known for series that
-/// no operation has changed, which are those that still have a metric name.
+/// Queries the timestamps of an instant query's samples. Only unmodified series have meaningful
+/// timestamps, and they are recognized by still having a metric name.
 fn query_timestamps(
     backend: &Backend,
     args: &QueryArgs,

@@ -1,8 +1,8 @@
 //! The artifact of a run in progress.
 //!
-//! Adding data updates the contents and wakes a writer thread. So the disk never delays a thread
-//! whose latency is measured, and the last addition is written even if nothing follows it. The
-//! final status and panics are written by the calling thread.
+//! Adding data updates the contents and wakes a writer thread, so the disk never delays a thread
+//! whose latency is measured. The last addition is written even if no other follows. The final
+//! status and panics are written by the calling thread.
 //!
 //! There are two locks: `state`, held briefly, and `write_lock`, held while the file is written.
 //! `write_lock` is acquired first, so that older contents never replace newer ones.
@@ -236,7 +236,7 @@ impl Artifact {
         self.end(Status::Failed, Some(error.into()))
     }
 
-    /// Ends the run as stopped, which means that it was ended early on request and had not failed.
+    /// Ends the run as stopped: it was interrupted on request, without having failed.
     ///
     /// # Errors
     /// See [`Artifact::pass`].

@@ -194,8 +194,8 @@ impl Contents {
 
     fn render_within(&mut self, now: Moment, limit: usize) -> Vec<u8> {
         let mut bytes = HEADER.to_vec();
-        // The artifact has the format version of its metrics, which is the only part that differs
-        // between versions.
+        // Only the metrics differ between format versions, so they determine the artifact's
+        // version.
         let version = self.metrics.as_deref().map_or(1, version_of);
         bytes.extend_from_slice(version.to_string().as_bytes());
         let duration = now.elapsed.saturating_sub(self.started.elapsed);
@@ -237,10 +237,10 @@ impl Contents {
             bytes.extend_from_slice(format!(",\n\"{name}\":{value}").as_bytes());
         }
         // Allow 64 bytes for the remaining field names and punctuation.
-        let rest = metrics.as_ref().map_or(0, Vec::len) + 64;
+        let remaining_bytes = metrics.as_ref().map_or(0, Vec::len) + 64;
         let is_too_large = |snapshot| decoded_bytes(snapshot) > MAX_DECODED_BYTES;
         let left_out =
-            bytes.len() + rest > limit || self.metrics.as_deref().is_some_and(is_too_large);
+            bytes.len() + remaining_bytes > limit || self.metrics.as_deref().is_some_and(is_too_large);
         bytes.extend_from_slice(
             format!(",\n\"metrics_left_out\":{left_out},\n\"metrics\":").as_bytes(),
         );

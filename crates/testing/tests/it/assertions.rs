@@ -7,9 +7,9 @@ use tachometer::{Precision, Unit};
 
 fn cluster() -> Collector {
     let test = Collector::new();
-    for (node, by) in [("n1", 3), ("n2", 9)] {
+    for (node, increment) in [("n1", 3), ("n2", 9)] {
         let metric = test.registry().metric("commits_total", "Commits.").label("node", node);
-        metric.counter().unwrap().add(by);
+        metric.counter().unwrap().add(increment);
     }
     test
 }
@@ -185,14 +185,14 @@ fn a_histogram_is_asserted_within_its_precision() {
 #[test]
 fn a_known_workload_is_measured_within_the_precision_of_each_histogram() {
     let test = Collector::new();
-    let shapes = [
+    let distributions = [
         Values::log_normal(2e6, 1.5).unwrap(),
         Values::exponential(1e4).unwrap(),
         Values::uniform(0, 1 << 50).unwrap(),
         Values::fixed(1 << 50),
     ];
     for precision in [Precision::One, Precision::Two, Precision::Three] {
-        for (number, values) in shapes.iter().enumerate() {
+        for (number, values) in distributions.iter().enumerate() {
             let name = format!("known_{}", precision.figures());
             let metric = test.registry().metric(name.clone(), "Known.").precision(precision);
             let histogram = metric.label("number", number.to_string()).histogram().unwrap();

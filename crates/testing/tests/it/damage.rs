@@ -1,4 +1,4 @@
-//! A damaged or unrelated file gives an error with a position, and never a panic.
+//! Parsing a damaged or unrelated file returns an error with a position, and never panics.
 
 use crate::TempDir;
 use tachometer::Error;

@@ -33,9 +33,9 @@ proptest! {
 
     #[test]
     fn same_seed_gives_the_same_load_however_it_is_polled(
-        seed: u64, kind in 0..4u8, content in 0..4u8, steps in prop::collection::vec(0..3_000u64, 1..20),
+        seed: u64, kind in 0..4u8, value_kind in 0..4u8, steps in prop::collection::vec(0..3_000u64, 1..20),
     ) {
-        let load = || OpenLoop::new(seed, arrivals(kind, 100.0), values(content));
+        let load = || OpenLoop::new(seed, arrivals(kind, 100.0), values(value_kind));
         let all: Vec<Operation> = load().take(400).collect();
         let mut polled = load();
         let (mut now, mut parts) = (Duration::ZERO, Vec::new());
@@ -49,9 +49,9 @@ proptest! {
         prop_assert_eq!(&parts[..common_len], &all[..common_len]);
         prop_assert!(all.windows(2).all(|pair| pair[0].at <= pair[1].at), "arrivals are in time order");
         prop_assert!(all.iter().zip(0..).all(|(op, number)| op.number == number));
-        let other = OpenLoop::new(seed, arrivals((kind + 1) % 4, 50.0), values(content));
-        let contents = |load: OpenLoop| load.take(50).map(|op| op.value).collect::<Vec<_>>();
-        prop_assert_eq!(contents(other), contents(load()), "values do not depend on arrivals");
+        let other = OpenLoop::new(seed, arrivals((kind + 1) % 4, 50.0), values(value_kind));
+        let values_of = |load: OpenLoop| load.take(50).map(|op| op.value).collect::<Vec<_>>();
+        prop_assert_eq!(values_of(other), values_of(load()), "values do not depend on arrivals");
     }
 
     #[test]

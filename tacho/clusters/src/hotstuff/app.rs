@@ -79,8 +79,8 @@ fn last_nonce(state: &AppBlockTreeView<'_, Store>, account: u64) -> u64 {
 impl App<Store> for Accounts {
     fn produce_block(&mut self, request: ProduceBlockRequest<'_, Store>) -> ProduceBlockResponse {
         let mempool = self.ledger.mempool();
-        // Transactions stay in the pool until they commit, so the blocks that commit them are
-        // proposed without waiting.
+        // Transactions stay in the pool until they commit, so this wait does not delay the
+        // follow-up blocks that their commit needs.
         mempool.wait_until(Instant::now() + IDLE_BLOCK_EVERY);
         // Skip the transactions that an ancestor block already contains.
         let is_uncommitted = |transaction: &Transaction| {

@@ -1,5 +1,5 @@
-//! A client that submits its transaction to every running replica, and waits until two confirm its
-//! commit.
+//! A client that submits its transaction to every running replica, and waits until two replicas
+//! confirm the commit.
 //!
 //! Without a confirmation, it retries until a deadline. Retries are safe, because the nonce makes a
 //! transaction idempotent.

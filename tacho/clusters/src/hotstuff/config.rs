@@ -23,20 +23,20 @@ pub const FAULTS: usize = 1;
 ///
 /// A block commits when three consecutive views have a certificate, and a certificate needs the
 /// leaders of its own view and of the next. With equal powers and one of four replicas down, there
-/// are never four consecutive live leaders, so nothing commits. With these powers, there are six
-/// while the [lightest](LIGHTEST) replica is down.
+/// are never four consecutive live leaders, so nothing commits. With these powers, six consecutive
+/// views have a live leader while the [lightest](LIGHTEST) replica is down.
 pub const POWERS: [u64; REPLICAS as usize] = [2, 2, 2, 1];
 
-/// The replica that the others can commit without.
+/// The replica with the least voting power. The others keep committing while it is down.
 pub const LIGHTEST: ReplicaId = REPLICAS;
 
 /// The timeout of a view. hotstuff_rs truncates it to whole seconds, so a shorter one would be
 /// zero.
 pub const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The number of views after which replicas synchronize their view by voting. The timeouts within
-/// an epoch accumulate, so in a longer epoch, a view that fails after many fast ones would take as
-/// long as if they had all timed out.
+/// The number of views after which replicas synchronize their view by voting. Unused time carries
+/// over between the views of an epoch. In a longer epoch, a view that fails after many fast views
+/// would therefore wait for the sum of all their timeouts.
 const EPOCH_VIEWS: u32 = 1;
 
 /// The interval at which a replica advertises its height, so that lagging replicas can choose a

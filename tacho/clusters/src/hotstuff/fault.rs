@@ -18,7 +18,7 @@ pub const LONGEST: Duration = MAX_DOWNTIME;
 /// The latency of a slow network. A proposal and its votes together exceed the view timeout.
 pub const SLOW_NETWORK_DELAY: Duration = Duration::from_millis(700);
 
-/// A replica without which the others change views, but cannot commit. See
+/// A replica that is needed for commits. While it is down, the others can only change views. See
 /// [`POWERS`](super::config::POWERS).
 pub const CRITICAL: ReplicaId = 1;
 

@@ -18,7 +18,7 @@ pub struct Handles {
     members: [Member; REPLICAS as usize],
 }
 
-/// One replica's series about a member.
+/// The series that one replica records for a member of the cluster.
 #[derive(Debug)]
 pub struct Member {
     pub validator: ValidatorMetrics,

@@ -47,8 +47,8 @@ impl Mempool {
         }
     }
 
-    /// Returns up to `limit` transactions that are `is_wanted`, oldest first. They stay in the pool
-    /// until they commit, so that those of an abandoned block are proposed again.
+    /// Returns up to `limit` transactions that `is_wanted` accepts, oldest first. They stay in the
+    /// pool until they commit, so that those of an abandoned block are proposed again.
     pub fn choose(
         &self,
         limit: usize,
@@ -96,7 +96,8 @@ struct Waiter {
 }
 
 impl Receipts {
-    /// Waits for the commit of transaction `nonce` of `account`, replacing any earlier waiter.
+    /// Returns a receiver that is notified when transaction `nonce` of `account` is confirmed. This
+    /// replaces any earlier waiter for the account.
     pub fn expect(&self, account: u64, nonce: u64) -> oneshot::Receiver<()> {
         let (confirmation, receiver) = oneshot::channel();
         self.0.lock().insert(account, Waiter { nonce, confirmed_by: 0, confirmation });
@@ -108,7 +109,8 @@ impl Receipts {
         self.0.lock().remove(&account);
     }
 
-    /// `replica` has committed `transactions`.
+    /// Records that `replica` has committed `transactions`, and notifies the clients whose
+    /// transactions are now confirmed.
     pub fn committed(&self, replica: ReplicaId, transactions: &[Transaction]) {
         let mut waiting = self.0.lock();
         for transaction in transactions {

@@ -14,8 +14,8 @@
 //!
 //! # Metrics that this cluster cannot exercise
 //!
-//! The cluster records every metric that hotstuff_rs lets it observe. The following keep their true
-//! value, usually 0, and are covered only by the bundles' tests:
+//! The cluster records every metric that hotstuff_rs lets it observe. The following metrics do not
+//! change here (most stay at 0), and are covered only by the bundles' tests:
 //!
 //! - `hotstuff_contracts`: the application has only accounts.
 //! - `hotstuff_bandwidth_limit_bytes` and its ratio: an in-memory network has no known bandwidth.

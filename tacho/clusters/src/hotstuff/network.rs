@@ -3,10 +3,10 @@
 //! The sender encodes each message and the receiver decodes it, so byte counts are exact. A stopped
 //! replica has no inbox, and an isolated one can reach only itself.
 //!
-//! There are two workarounds for hotstuff_rs 0.4. Its poller would spin, so [`Endpoint::recv`]
-//! blocks briefly. And the certificate in a timeout vote crashes a replica that rejoins
-//! ("non-increasing view"), so it is removed. Lagging replicas instead learn the view from the
-//! advance-view messages that all replicas send.
+//! There are two workarounds for hotstuff_rs 0.4. First, its poller would spin, so
+//! [`Endpoint::recv`] blocks briefly. Second, the certificate is removed from timeout votes,
+//! because it crashes a replica that rejoins ("non-increasing view"). Lagging replicas instead
+//! learn the view from the advance-view messages that all replicas send.
 
 use std::fmt;
 use std::sync::Arc;

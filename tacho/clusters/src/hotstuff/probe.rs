@@ -4,8 +4,8 @@
 //! [`Stamp::NONE`] without reading the clock. An enabled probe can be paused, so that one cluster
 //! can be measured with and without metrics. A paused hook costs a load and two branches.
 //!
-//! Hooks mark themselves for the [profiler](crate::profiler), unless the caller does so to include
-//! the preparation of their arguments.
+//! Most hooks mark their own time for the [profiler](crate::profiler). For the others, the caller
+//! does this, so that the time to prepare the arguments is included.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -45,7 +45,8 @@ pub struct Observation {
 pub struct Commit<'a> {
     pub height: u64,
     pub transactions: &'a [Transaction],
-    /// The time since the block's insertion, or `None` if that was before the replica's last start.
+    /// The time since the block's insertion, or `None` if the block is no longer cached, as after a
+    /// restart.
     pub since_inserted: Option<Duration>,
     /// The time since this replica proposed the block, or `None` if another replica did.
     pub since_proposed: Option<Duration>,
@@ -325,8 +326,8 @@ impl Probe {
         }
     }
 
-    /// `peer` received a message from this replica at `taken_at`. An in-memory network needs no
-    /// acknowledgement to report that.
+    /// `peer` received a message from this replica at `taken_at`. The receiver calls this hook
+    /// directly, so no acknowledgement is needed.
     pub fn message_arrived(&self, peer: ReplicaId, taken_at: Stamp, sent_at: Stamp) {
         let _section = enter_hook();
         if sent_at != Stamp::NONE

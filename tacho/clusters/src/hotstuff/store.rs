@@ -2,7 +2,7 @@
 //! counted, and a sample is timed.
 //!
 //! Like a disk, it survives a restart of its replica. hotstuff_rs leaves pruning to the store, so
-//! each commit removes the block that is [`BLOCKS_KEPT`] below it.
+//! committing a block removes the block whose height is lower by [`BLOCKS_KEPT`].
 
 use std::cell::RefCell;
 use std::num::NonZeroU32;

@@ -23,7 +23,7 @@ use crate::profiler::{enter_hook, profile_as_hook};
 /// A write fails if it is not acknowledged within this time.
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// An attempt times out after at least this duration and at most twice it. See [`Client::attempt`].
+/// An attempt times out after between one and two times this duration. See [`Client::attempt`].
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The delay before a retry.
@@ -41,7 +41,7 @@ pub struct Written {
 enum Timing {
     /// The cluster has no probe.
     Never,
-    /// A sampler would select every command too, but draw a random number for each.
+    /// Every command is timed. Unlike a one-in-one sampler, this draws no random numbers.
     Always,
     Sampled(Sampler),
 }

@@ -36,7 +36,7 @@ const MAX_GROUPS_WITH_METRICS: u64 =
 const REPLACE_EVERY: Duration = Duration::from_secs(2);
 
 /// The heartbeat interval grows with the number of groups, so that heartbeats leave CPU time for
-/// writes. It grows by a single group's interval for each multiple of this many groups.
+/// writes. The interval is multiplied by the number of groups divided by this constant, rounded up.
 const GROUPS_PER_HEARTBEAT: u32 = 20;
 
 /// Keeps healthy followers well within the thresholds of the lag and silence alerts.
@@ -71,7 +71,8 @@ impl Members {
     }
 }
 
-/// The state that a new group must match. Its lock serializes faults and replacements.
+/// The next group number, and the active faults that a new group must inherit. The lock around this
+/// state serializes faults and replacements.
 #[derive(Debug, Default)]
 struct State {
     next_group: u64,

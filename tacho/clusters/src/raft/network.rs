@@ -74,7 +74,8 @@ impl RaftNetwork<Types> for Link {
         if let Some(delay) = self.local.router.append_delay(self.local.node, self.peer) {
             tokio::time::sleep(delay).await;
         }
-        // The hook encloses openraft's own call, whose time the profiler's control run subtracts.
+        // The time attributed to the hooks includes openraft's own call. The profiler subtracts
+        // that part, which it measures in a run without metrics.
         self.map_remote_error(attribute(true, self.endpoint()?.raft.append_entries(request)).await)
     }
 

@@ -4,8 +4,8 @@
 //! A disabled probe costs one branch. It returns [`Stamp::NONE`] without reading the clock.
 //!
 //! Each command is timestamped when it is proposed, and timed to its commit and to its response. If
-//! `sample_every` is above one, only one command in that many is timed, and it is recorded with
-//! that weight.
+//! `sample_every` is above one, only one command in `sample_every` is timed, and its latency is
+//! recorded `sample_every` times.
 
 use std::any::type_name;
 use std::error::Error;

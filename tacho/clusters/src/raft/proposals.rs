@@ -91,7 +91,8 @@ async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
             tokio::time::sleep(delay).await;
         }
         let batch = pending.iter().map(|proposal| proposal.command).collect();
-        // The hook encloses openraft's own call, whose time the profiler's control run subtracts.
+        // The time attributed to the hooks includes openraft's own call. The profiler subtracts
+        // that part, which it measures in a run without metrics.
         let response = match attribute(true, raft.client_write(batch)).await {
             Ok(response) => Ok(response.data),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
@@ -115,7 +116,8 @@ async fn take_pending(queue: &Queue, pending: &mut Vec<Proposal>) -> bool {
     if queue.recv_many(pending, COMMANDS_PER_ENTRY).await == 0 {
         return false;
     }
-    // Let the clients that the other lane has just responded to send their next writes.
+    // The other lane may have just responded to its clients. Yield, so that their next writes can
+    // join this batch.
     tokio::task::yield_now().await;
     while pending.len() < COMMANDS_PER_ENTRY
         && let Ok(proposal) = queue.try_recv()

@@ -164,7 +164,7 @@ impl Router {
 
 const NODE_BITS: u32 = 8;
 
-/// Encodes a leader so that the numbers have openraft's order: by term, and then by node.
+/// Packs a term and a node ID into one number that sorts as in openraft: by term, and then by node.
 fn pack(term: u64, leader: NodeId) -> u64 {
     term << NODE_BITS | leader
 }

@@ -2,7 +2,8 @@
 //!
 //! openraft purges the log up to a snapshot, so a complete snapshot must always exist. The file is
 //! therefore synced under a temporary name and then renamed. Saving an older snapshot does nothing,
-//! so that a build that outlives its node cannot overwrite the restarted node's snapshot.
+//! so that a snapshot that was still being built when its node stopped cannot overwrite a newer one
+//! after the restart.
 //!
 //! ```text
 //! CRC-32 of what follows: u32 LE │ SnapshotMeta, postcard │ state

@@ -17,9 +17,9 @@ use super::segment;
 /// A new segment is started when the last one reaches this size.
 const SEGMENT_BYTES: u64 = 16 << 20;
 
-/// A segment that is no longer written.
+/// The number and highest entry index of a segment.
 #[derive(Clone, Copy, Debug)]
-pub struct ClosedSegment {
+pub struct SegmentInfo {
     pub number: u64,
     /// The highest index of any entry in the segment.
     pub last_index: Option<u64>,
@@ -29,9 +29,9 @@ pub struct ClosedSegment {
 #[derive(Debug)]
 pub struct Journal {
     folder: PathBuf,
-    closed: VecDeque<ClosedSegment>,
+    closed: VecDeque<SegmentInfo>,
     active: LogFile,
-    active_segment: ClosedSegment,
+    active_segment: SegmentInfo,
     pending: Vec<u8>,
     needs_sync: bool,
     vote: Option<Vote>,
@@ -42,7 +42,7 @@ impl Journal {
     /// Starts segment `number`, which follows those in `closed`.
     pub fn create(
         folder: PathBuf,
-        closed: VecDeque<ClosedSegment>,
+        closed: VecDeque<SegmentInfo>,
         number: u64,
         vote: Option<Vote>,
         purged: Option<LogId>,
@@ -52,7 +52,7 @@ impl Journal {
             folder,
             closed,
             active,
-            active_segment: ClosedSegment { number, last_index: None },
+            active_segment: SegmentInfo { number, last_index: None },
             pending: Vec::new(),
             needs_sync: false,
             vote,
@@ -111,14 +111,14 @@ impl Journal {
         let active = create_segment(&self.folder, number, self.vote, self.purged)?;
         self.closed.push_back(self.active_segment);
         self.active = active;
-        self.active_segment = ClosedSegment { number, last_index: None };
+        self.active_segment = SegmentInfo { number, last_index: None };
         Ok(())
     }
 
     /// Deletes the oldest segments whose entries are all purged.
     fn remove_purged(&mut self) -> io::Result<()> {
         let Some(purged) = self.purged else { return Ok(()) };
-        let is_purged = |segment: &mut ClosedSegment| segment.last_index <= Some(purged.index);
+        let is_purged = |segment: &mut SegmentInfo| segment.last_index <= Some(purged.index);
         while let Some(segment) = self.closed.pop_front_if(is_purged) {
             fs::remove_file(segment::path(&self.folder, segment.number))?;
         }

@@ -70,7 +70,7 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    /// Makes an append stall whenever `next_stall` is set to [`Stall::Disk`].
+    /// Delays the next append whenever `next_stall` is set to [`Stall::Disk`].
     pub fn with_stalls(self, next_stall: NextStall) -> Self {
         Self { next_stall, ..self }
     }

@@ -34,7 +34,8 @@ pub enum RecordRef<'a> {
     Purge(LogId),
 }
 
-/// A longer record counts as corrupt. A full batch of commands needs less than 16 KiB.
+/// The maximum size of a record. A longer one counts as corrupt. A full batch of commands needs
+/// less than 16 KiB.
 const PAYLOAD_LIMIT: usize = 1 << 20;
 
 /// Encodes `record` and appends it to `buffer`.

@@ -15,7 +15,7 @@ use tachometer_records::LogFile;
 
 use super::super::types::{Entry, LogId, Vote};
 use super::entries::Entries;
-use super::journal::{ClosedSegment, Journal};
+use super::journal::{SegmentInfo, Journal};
 use super::record::{self, Record};
 use super::segment;
 
@@ -86,7 +86,7 @@ pub fn open(folder: &Path) -> Result<(Entries, Journal), RecoveryError> {
             let file = OpenOptions::new().write(true).open(&path)?;
             LogFile::open(file, intact_bytes)?.sync()?;
         }
-        closed.push_back(ClosedSegment { number, last_index });
+        closed.push_back(SegmentInfo { number, last_index });
     }
     let next = numbers.last().map_or(1, |last| last + 1);
     let Replay { list, vote, purged } = replay.finish(folder)?;

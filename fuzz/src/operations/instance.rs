@@ -1,4 +1,4 @@
-//! The model of one tenant (a registry with its engine): its series, and the check of a snapshot
+//! The model of one instance (a registry with its engine): its series, and the check of a snapshot
 //! against them.
 
 use super::family::{FamilyModel, Lookup};
@@ -26,9 +26,9 @@ pub struct Change {
 }
 
 #[derive(Debug)]
-pub struct Tenant {
+pub struct Instance {
     pub index: usize,
-    /// Distinguishes this registry from the tenant's earlier ones.
+    /// Distinguishes this registry from the instance's earlier ones.
     pub incarnation: u64,
     pub elapsed: Duration,
     pub generation: u64,
@@ -40,9 +40,9 @@ pub struct Tenant {
     pub extremes_are_known: bool,
 }
 
-impl Tenant {
+impl Instance {
     pub fn new(index: usize, incarnation: u64) -> Self {
-        Tenant {
+        Instance {
             index,
             incarnation,
             elapsed: Duration::ZERO,
@@ -56,8 +56,8 @@ impl Tenant {
 
     fn key(&self, name: &str, labels: &[(&str, &str)]) -> Key {
         let constant = (self.index == 1).then_some(&NODE);
-        let own = labels.iter().chain(constant).filter(|(_, value)| !value.is_empty());
-        let mut labels: Vec<_> = own.map(|(k, v)| (k.to_string(), v.to_string())).collect();
+        let all_labels = labels.iter().chain(constant).filter(|(_, value)| !value.is_empty());
+        let mut labels: Vec<_> = all_labels.map(|(k, v)| (k.to_string(), v.to_string())).collect();
         labels.sort();
         (name.to_owned(), labels)
     }
@@ -100,9 +100,9 @@ impl Tenant {
             Metric::Family(..) => {}
             Metric::Single(i, a, b) => {
                 let (family, values) = single(i, a, b);
-                let rule = &FAMILIES[family];
-                let pairs: Vec<_> = rule.keys.iter().copied().zip(values.clone()).collect();
-                self.add_series(rule.name, &pairs, Value::of_family(family));
+                let spec = &FAMILIES[family];
+                let pairs: Vec<_> = spec.keys.iter().copied().zip(values.clone()).collect();
+                self.add_series(spec.name, &pairs, Value::of_family(family));
                 self.families[family].register(values);
             }
         }
@@ -139,19 +139,19 @@ impl Tenant {
     }
 
     fn member(&mut self, family: usize, a: u8, b: u8) -> (Key, Option<(usize, Vec<&'static str>)>) {
-        let rule = &FAMILIES[family];
+        let spec = &FAMILIES[family];
         let all = [pick_name(&PEERS, a), pick_name(&PEERS, b)];
-        let values = all[..rule.keys.len()].to_vec();
+        let values = all[..spec.keys.len()].to_vec();
         let zero = Value::of_family(family);
         match self.families[family].look_up(&values) {
             Lookup::Member => {
-                let pairs: Vec<_> = rule.keys.iter().copied().zip(values.clone()).collect();
-                self.add_series(rule.name, &pairs, zero);
-                (self.key(rule.name, &pairs), Some((family, values)))
+                let pairs: Vec<_> = spec.keys.iter().copied().zip(values.clone()).collect();
+                self.add_series(spec.name, &pairs, zero);
+                (self.key(spec.name, &pairs), Some((family, values)))
             }
             Lookup::Overflow => {
-                self.add_series(rule.name, &[("overflow", "true")], zero);
-                (self.key(rule.name, &[("overflow", "true")]), None)
+                self.add_series(spec.name, &[("overflow", "true")], zero);
+                (self.key(spec.name, &[("overflow", "true")]), None)
             }
         }
     }
@@ -195,17 +195,17 @@ impl Tenant {
     pub fn expire(&mut self, snapshot: &Snapshot) {
         let constant = (self.index == 1).then_some(NODE);
         let mut removed = Vec::new();
-        for (family, rule) in self.families.iter_mut().zip(&FAMILIES) {
+        for (family, spec) in self.families.iter_mut().zip(&FAMILIES) {
             let expired = family.expire(self.elapsed, |values| {
-                let pairs: Vec<_> = rule.keys.iter().copied().zip(values.iter().copied()).collect();
-                let mut found = snapshot.select(rule.name, &pairs);
+                let pairs: Vec<_> = spec.keys.iter().copied().zip(values.iter().copied()).collect();
+                let mut found = snapshot.select(spec.name, &pairs);
                 Value::activity(found.next().expect("the snapshot matches the model").value)
             });
             for values in expired {
-                let own = rule.keys.iter().copied().zip(values).chain(constant);
-                let mut labels: Vec<_> = own.map(|(k, v)| (k.to_string(), v.to_string())).collect();
+                let all_labels = spec.keys.iter().copied().zip(values).chain(constant);
+                let mut labels: Vec<_> = all_labels.map(|(k, v)| (k.to_string(), v.to_string())).collect();
                 labels.sort();
-                removed.push((rule.name.to_owned(), labels));
+                removed.push((spec.name.to_owned(), labels));
             }
         }
         for key in removed {
