@@ -13,7 +13,8 @@ type FlatSeries = Vec<(Labels, Vec<(i64, u64)>, usize)>;
 pub fn run(text: &str) {
     match parse_answer(text) {
         Ok(answer) => {
-            let tree: Value = serde_json::from_str(text).expect("an accepted response is valid JSON");
+            let tree: Value =
+                serde_json::from_str(text).expect("an accepted response is valid JSON");
             assert_eq!(tree["status"], "success");
             let kind = match &answer {
                 Answer::Scalar { .. } => "scalar",
@@ -85,7 +86,10 @@ fn flatten_json(data: &Value) -> FlatSeries {
         let list = |name: &str| entry[name].as_array().cloned().unwrap_or_default();
         let (floats, histograms) = if is_vector {
             let non_null = |name: &str| entry.get(name).filter(|value| !value.is_null());
-            (non_null("value").into_iter().map(point).collect(), non_null("histogram").iter().count())
+            (
+                non_null("value").into_iter().map(point).collect(),
+                non_null("histogram").iter().count(),
+            )
         } else {
             (list("values").iter().map(point).collect(), list("histograms").len())
         };

@@ -106,8 +106,10 @@ pub fn run(plan: &Plan) {
     let scope = pairs(&plan.scope);
     let scoped_registry = registry.scope(scope.clone());
     assert_eq!(scoped_registry.is_ok(), labels_are_valid(&scope, true), "{scoped_registry:?}");
-    let (scope, scoped_registry) =
-        scoped_registry.map_or((Vec::new(), registry.clone()), |scoped_registry| (without_empty(scope), scoped_registry));
+    let (scope, scoped_registry) = scoped_registry
+        .map_or((Vec::new(), registry.clone()), |scoped_registry| {
+            (without_empty(scope), scoped_registry)
+        });
     let mut model = Model { scope, families: BTreeMap::new() };
     for metric in plan.metrics.iter().take(MAX_METRICS) {
         let expected = model.accepts(metric);

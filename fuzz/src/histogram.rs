@@ -177,7 +177,11 @@ fn check_conversions(actual: &HistogramSnapshot, plan: &Plan, figures: u8) {
         let midpoints = counts(hdr)
             .into_iter()
             .map(|(low, count)| u128::from(hdr.median_equivalent(low)) * u128::from(count));
-        assert_eq!(back.sum(), midpoints.sum::<u128>(), "each value counts as its bucket's midpoint");
+        assert_eq!(
+            back.sum(),
+            midpoints.sum::<u128>(),
+            "each value counts as its bucket's midpoint"
+        );
     }
     let other = HistogramSnapshot::empty(precision(figures % 3 + 1), actual.unit());
     let refused = actual.clone().merge(&other);

@@ -56,7 +56,8 @@ type ExpectedSamples = BTreeMap<i64, (f64, f64)>;
 fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
     static VALID_LOG: OnceLock<(Vec<Vec<u8>>, ExpectedSamples)> = OnceLock::new();
     VALID_LOG.get_or_init(|| {
-        let directory = std::env::temp_dir().join(format!("tachometer-fuzz-{}", std::process::id()));
+        let directory =
+            std::env::temp_dir().join(format!("tachometer-fuzz-{}", std::process::id()));
         let _ = std::fs::remove_dir_all(&directory);
         let mut truth = ExpectedSamples::new();
         for restart in 0..2 {
@@ -224,7 +225,8 @@ pub fn run(plan: &Plan) {
             check_arbitrary(&segments.collect::<Vec<_>>());
         }
         Plan::Edited(edits) => {
-            let mut logs: Vec<_> = valid_log().0.iter().map(|bytes| formats::payloads(bytes)).collect();
+            let mut logs: Vec<_> =
+                valid_log().0.iter().map(|bytes| formats::payloads(bytes)).collect();
             for RowEdit { segment, row, at, flip, inserted } in edits {
                 let count = logs.len();
                 let rows = &mut logs[usize::from(*segment) % count];

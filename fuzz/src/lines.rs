@@ -146,7 +146,8 @@ fn numbers(snapshot: &Snapshot, only_finite: bool) -> Numbers {
 }
 
 fn assert_same_numbers(mut found: Numbers, mut expected: Numbers, page: &[u8]) {
-    let sort = |numbers: &mut Numbers| numbers.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
+    let sort =
+        |numbers: &mut Numbers| numbers.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
     sort(&mut found);
     sort(&mut expected);
     let near =
@@ -327,7 +328,8 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
             }
         }
     }
-    let (mut expected_counters, mut expected_gauges, mut expected_counts) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut expected_counters, mut expected_gauges, mut expected_counts) =
+        (Vec::new(), Vec::new(), Vec::new());
     for series in snapshot.series() {
         let value = scalar(series.value, series.definition.unit);
         match series.value {
@@ -340,7 +342,11 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
     }
     let unnamed =
         |values: Vec<f64>| values.into_iter().map(|value| (String::new(), value)).collect();
-    assert_same_numbers(unnamed(counters.into_values().collect()), unnamed(expected_counters), &page);
+    assert_same_numbers(
+        unnamed(counters.into_values().collect()),
+        unnamed(expected_counters),
+        &page,
+    );
     assert_same_numbers(unnamed(gauges.into_values().collect()), unnamed(expected_gauges), &page);
     assert!(histograms.values().all(|(_, lines)| *lines <= limits::MAX_STATSD_LINES));
     let mut counts: Vec<_> = histograms.into_values().map(|(count, _)| count).collect();

@@ -41,7 +41,8 @@ pub fn read(page: &[u8]) -> Result<Vec<Family>> {
     }
     let mut reserved_names = BTreeSet::new();
     for family in &families {
-        check(family, &mut reserved_names).map_err(|error| format!("{error}, in {}", family.name))?;
+        check(family, &mut reserved_names)
+            .map_err(|error| format!("{error}, in {}", family.name))?;
     }
     Ok(families)
 }
@@ -190,9 +191,13 @@ fn check(family: &Family, reserved_names: &mut BTreeSet<String>) -> Result<()> {
         check_value(family, suffix, sample)?;
         let mut series_labels = sample.labels.clone();
         match family.kind.as_str() {
-            "stateset" => drop(series_labels.remove(&family.name).ok_or("a state without its label")?),
+            "stateset" => {
+                drop(series_labels.remove(&family.name).ok_or("a state without its label")?)
+            }
             "histogram" if suffix == "_bucket" => drop(series_labels.remove("le").ok_or("no le")?),
-            "summary" if suffix.is_empty() => drop(series_labels.remove("quantile").ok_or("no quantile")?),
+            "summary" if suffix.is_empty() => {
+                drop(series_labels.remove("quantile").ok_or("no quantile")?)
+            }
             _ => {}
         }
         if group.as_ref() != Some(&series_labels) && !groups.insert(series_labels.clone()) {
@@ -235,7 +240,8 @@ fn check_histograms(family: &Family) -> Result<()> {
                 // Both the bound and the exemplar were rounded to floats.
                 let tolerance = |bound: f64| bound.abs() * 1e-9;
                 if let Some(exemplar) = &sample.exemplar
-                    && (exemplar.value > le + tolerance(le) || exemplar.value < from - tolerance(from))
+                    && (exemplar.value > le + tolerance(le)
+                        || exemplar.value < from - tolerance(from))
                 {
                     return Err(format!("{exemplar:?} is not between {from} and {le}"));
                 }

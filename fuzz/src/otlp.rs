@@ -90,7 +90,8 @@ pub fn run(plan: &Plan) {
         },
     ));
     let mut pairs = [OtlpEncoder::protobuf(), OtlpEncoder::json()].map(|encoder| {
-        let encoder = encoder.temporality(temporality).max_buckets(buckets).expect("at least the minimum");
+        let encoder =
+            encoder.temporality(temporality).max_buckets(buckets).expect("at least the minimum");
         let encoder = attributes.iter().fold(encoder, |encoder, (key, value)| {
             encoder.resource(key, value).expect("a valid attribute")
         });

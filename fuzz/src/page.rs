@@ -286,15 +286,19 @@ fn check_histogram(family: &Family) -> Result<()> {
 
 /// Returns the histograms of a family, in output order.
 pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
-    let parse_count = |value: &str| value.parse::<u64>().map_err(|error| format!("{value}: {error}"));
+    let parse_count =
+        |value: &str| value.parse::<u64>().map_err(|error| format!("{value}: {error}"));
     let mut all: Vec<Histogram> = Vec::new();
     let (mut has_sum, mut has_count) = (HashSet::new(), HashSet::new());
     for Sample { name, labels, value } in &family.samples {
-        let (le, other_labels): (Vec<_>, Vec<_>) = labels.iter().cloned().partition(|label| label.0 == "le");
-        let at = all.iter().position(|histogram| histogram.labels == other_labels).unwrap_or_else(|| {
-            all.push(Histogram { labels: other_labels, ..Histogram::default() });
-            all.len() - 1
-        });
+        let (le, other_labels): (Vec<_>, Vec<_>) =
+            labels.iter().cloned().partition(|label| label.0 == "le");
+        let at = all.iter().position(|histogram| histogram.labels == other_labels).unwrap_or_else(
+            || {
+                all.push(Histogram { labels: other_labels, ..Histogram::default() });
+                all.len() - 1
+            },
+        );
         if at + 1 != all.len() {
             return Err("the lines of a histogram are not contiguous".to_owned());
         }

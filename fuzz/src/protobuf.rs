@@ -74,7 +74,10 @@ fn scalar(series: &SeriesView<'_>) -> Option<f64> {
 }
 
 fn assert_same(actual: f64, expected_value: f64) {
-    assert!(actual == expected_value || actual.is_nan() && expected_value.is_nan(), "{actual}, not {expected_value}");
+    assert!(
+        actual == expected_value || actual.is_nan() && expected_value.is_nan(),
+        "{actual}, not {expected_value}"
+    );
     assert_ne!(actual.to_bits(), STALE);
 }
 
@@ -290,8 +293,11 @@ fn check_remote_write(
                 _ => {
                     for exemplar in &item.exemplars {
                         let le = item.label("le").expect("only buckets have exemplars");
-                        let bound =
-                            if le == "+Inf" { f64::INFINITY } else { le.parse().expect("a number") };
+                        let bound = if le == "+Inf" {
+                            f64::INFINITY
+                        } else {
+                            le.parse().expect("a number")
+                        };
                         check_bound(bound, exemplar.value);
                     }
                 }

@@ -135,7 +135,10 @@ pub fn spool(plan: &Spool) {
     let read = spool::read(&bytes);
     match (state, read) {
         (Some((end, pending)), Some((actual, valid_len))) => {
-            assert_eq!((&actual.into_iter().collect::<BTreeMap<_, _>>(), valid_len), (pending, *end));
+            assert_eq!(
+                (&actual.into_iter().collect::<BTreeMap<_, _>>(), valid_len),
+                (pending, *end)
+            );
         }
         // The header was truncated, or its magic number was damaged.
         (None, Some((actual, valid_len))) => assert!(actual.is_empty() && valid_len == 0),

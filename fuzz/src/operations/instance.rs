@@ -203,7 +203,8 @@ impl Instance {
             });
             for values in expired {
                 let all_labels = spec.keys.iter().copied().zip(values).chain(constant);
-                let mut labels: Vec<_> = all_labels.map(|(k, v)| (k.to_string(), v.to_string())).collect();
+                let mut labels: Vec<_> =
+                    all_labels.map(|(k, v)| (k.to_string(), v.to_string())).collect();
                 labels.sort();
                 removed.push((spec.name.to_owned(), labels));
             }

@@ -272,7 +272,9 @@ impl Metrics {
                         m.label(*k, *v)
                     });
                 let handle = match i {
-                    2 => Handle::UpDown(metric.up_down_counter().expect("compatible with the family")),
+                    2 => Handle::UpDown(
+                        metric.up_down_counter().expect("compatible with the family"),
+                    ),
                     4 => {
                         let metric = metric.precision(precision(1));
                         Handle::Histogram(metric.histogram().expect("compatible with the family"))

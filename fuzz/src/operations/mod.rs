@@ -11,11 +11,11 @@
 //! update down a different path.
 
 mod family;
+mod instance;
 mod metrics;
 mod model;
 mod plan;
 mod resolver;
-mod instance;
 mod value;
 mod workers;
 mod world;
@@ -23,7 +23,7 @@ mod world;
 pub use plan::{Amount, Plan};
 
 use model::Model;
-use plan::{Step, INSTANCES, WORKERS};
+use plan::{INSTANCES, Step, WORKERS};
 use resolver::Resolver;
 use std::sync::{Arc, Mutex, Once, PoisonError};
 use tachometer::{Mode, ProcessSettings};

@@ -3,8 +3,8 @@
 //! An update counts immediately. A snapshot is incomplete if and only if a group is open. It then
 //! includes that group's updates, because no worker runs during a cut and so no group is staged.
 
-use super::plan::{Amount, ExitUpdates, Metric, INSTANCES, WORKERS};
-use super::instance::{Change, Key, Instance};
+use super::instance::{Change, Instance, Key};
+use super::plan::{Amount, ExitUpdates, INSTANCES, Metric, WORKERS};
 use super::value::Value;
 use super::world::Task;
 use crate::coverage::Event;

@@ -1,7 +1,7 @@
 //! The model of a series' value, and of the change that an update makes to it.
 
-use super::plan::Amount;
 use super::instance::Key;
+use super::plan::Amount;
 use crate::naive::NaiveHistogram;
 
 #[derive(Clone, Debug)]

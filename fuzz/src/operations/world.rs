@@ -2,7 +2,7 @@
 //! them.
 
 use super::metrics::{Handle, Metrics};
-use super::plan::{Amount, ExitUpdates, Metric, INSTANCES};
+use super::plan::{Amount, ExitUpdates, INSTANCES, Metric};
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

@@ -54,10 +54,11 @@ pub trait Workload: Sized {
     /// Starts the load.
     async fn start(settings: &Settings) -> anyhow::Result<Self>;
 
-    /// Called every second. An error fails the run, so it must not report a single failed
-    /// operation.
+    /// Called every second. An error fails the whole run, so individual failed operations must not
+    /// be reported here.
     async fn check(&mut self) -> anyhow::Result<()>;
 
-    /// Stops within a few seconds, after which nothing is recorded. Fails if a final check does.
+    /// Stops within a few seconds, after which nothing is recorded. Returns an error if a final
+    /// check fails.
     async fn stop(self) -> anyhow::Result<()>;
 }

@@ -24,7 +24,7 @@ const MAX_TIMELINE_LINES: usize = 9;
 const MIN_TWO_COLUMN_WIDTH: u16 = 100;
 /// The maximum width of a line's name.
 const MAX_NAME_WIDTH: usize = 30;
-/// No bar fills its row, so that stacked charts stay distinguishable.
+/// The full block is omitted, so that charts in adjacent rows do not touch.
 const BARS: [&str; 7] = ["▁", "▂", "▃", "▄", "▅", "▆", "▇"];
 /// The colours that distinguish states.
 const COLOURS: [Color; 6] = [

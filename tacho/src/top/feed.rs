@@ -208,7 +208,8 @@ impl Feed {
             let narrowed =
                 (total > MAX_LINES).then(|| self.narrow(&target.expression, order, grid));
             let expression = narrowed.flatten().unwrap_or_else(|| target.expression.clone());
-            // The worst series often share a group or a node, which must still be named.
+            // Always show these labels for a narrowed panel, even if all of the worst series share
+            // their values.
             let declared_labels = spec.labels.iter().map(|label| &*label.name);
             let name_labels =
                 declared_labels.chain(["group", "node", "replica"]).filter(|_| total > MAX_LINES);
@@ -287,7 +288,7 @@ impl Feed {
         }
     }
 
-    /// Rewrites `expression` to select its worst series and few others.
+    /// Rewrites `expression` to select little more than its worst series.
     fn narrow(&self, expression: &str, order: Order<'_>, grid: Grid) -> Option<String> {
         worst::narrow(expression, order, |ranking| self.instant(ranking, grid))
     }
@@ -307,7 +308,8 @@ impl Feed {
             Answer::Matrix(series) => series,
             _ => Vec::new(),
         };
-        // Among many series, the worst are often what one replica reports about another.
+        // Only a small timeline is reduced to self-reports. In a large one, the worst series are
+        // often one replica's reports about another.
         let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
         let series = if is_small_timeline { self_reports(series) } else { series };
         let mut differing = differing_labels(&series);

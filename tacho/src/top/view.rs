@@ -99,7 +99,7 @@ impl Health {
         (self.state == "by hand" && ago > MAX_LIVE_LAG).then_some((end, ago))
     }
 
-    /// Returns whether the latest snapshot is older than three intervals, and than three seconds.
+    /// Returns whether the latest snapshot is older than both three intervals and three seconds.
     pub fn is_stale(&self) -> bool {
         let interval = self.interval_seconds.unwrap_or(1.0);
         self.age_seconds.is_some_and(|age| age > (3.0 * interval).max(3.0))
@@ -117,7 +117,8 @@ pub struct Component {
 }
 
 impl Component {
-    /// Its status, or `unknown` if it is healthy only because its rules have no data.
+    /// Returns the status, or `unknown` if the component is healthy only because its rules have no
+    /// data.
     pub fn display_status(&self) -> &str {
         if self.no_data && self.status == "healthy" { "unknown" } else { &self.status }
     }
@@ -127,7 +128,7 @@ impl Component {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Alert {
     pub name: String,
-    /// The node that caused it, if known.
+    /// The node that caused the alerts, if known.
     pub node: Option<String>,
     /// The number of other alerts with the same cause.
     pub others: usize,
@@ -140,7 +141,7 @@ pub struct Alert {
     pub summary: String,
     /// The labels other than name and severity, if there is no node.
     pub labels: String,
-    /// The time since it became active, in seconds.
+    /// The time since the oldest alert became active, in seconds.
     pub age: Option<f64>,
 }
 

@@ -34,7 +34,7 @@ const CROSS_SERIES: [&str; 12] = [
     "topk",
 ];
 
-/// The rule that selects the worst values of a series.
+/// Defines which values of a series are the worst.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Order<'a> {
     Highest,

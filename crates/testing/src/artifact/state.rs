@@ -239,8 +239,8 @@ impl Contents {
         // Allow 64 bytes for the remaining field names and punctuation.
         let remaining_bytes = metrics.as_ref().map_or(0, Vec::len) + 64;
         let is_too_large = |snapshot| decoded_bytes(snapshot) > MAX_DECODED_BYTES;
-        let left_out =
-            bytes.len() + remaining_bytes > limit || self.metrics.as_deref().is_some_and(is_too_large);
+        let left_out = bytes.len() + remaining_bytes > limit
+            || self.metrics.as_deref().is_some_and(is_too_large);
         bytes.extend_from_slice(
             format!(",\n\"metrics_left_out\":{left_out},\n\"metrics\":").as_bytes(),
         );

@@ -243,8 +243,8 @@ fn check_keyboard_navigation(browser: &Browser) {
     assert_ne!(outline, "none");
     let at = format!("{TIMELINE} .at");
     browser.wait("the time at the cursor", |browser| {
-        // Pressed in each attempt, because the cursor is shared with the other charts, and is
-        // hidden when scrolling moves one of them out from under the mouse.
+        // Press the key in each attempt. All charts share the cursor, which is hidden whenever
+        // scrolling moves a chart out from under the mouse.
         browser.press(LEFT);
         browser.text(&at).filter(|text| text.contains(':'))
     });

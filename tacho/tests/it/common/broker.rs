@@ -22,7 +22,8 @@ pub struct Process {
 }
 
 impl Process {
-    /// Serves `registry`. Without `has_health`, the listener only reports the state of the engine.
+    /// Serves `registry`. Unless `has_health` is set, the listener only reports the state of the
+    /// engine.
     pub fn start(registry: &Registry, rules: RuleFile, has_health: bool) -> Process {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
         let clock = ManualClock::at(Duration::from_secs(now));
@@ -83,8 +84,8 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Once node 3 has stopped, it lags by [`WORST_LAG`](Self::WORST_LAG) seconds in this group,
-    /// whose name is among the last in label order.
+    /// The group in which the stopped node 3 lags most, by [`WORST_LAG`](Self::WORST_LAG) seconds.
+    /// Its name is among the last in label order.
     pub const WORST_GROUP: &str = "orders/99";
     pub const WORST_LAG: f64 = 526.0;
 

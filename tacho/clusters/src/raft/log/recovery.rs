@@ -15,7 +15,7 @@ use tachometer_records::LogFile;
 
 use super::super::types::{Entry, LogId, Vote};
 use super::entries::Entries;
-use super::journal::{SegmentInfo, Journal};
+use super::journal::{Journal, SegmentInfo};
 use super::record::{self, Record};
 use super::segment;
 
