@@ -23,7 +23,7 @@ fn clusters_with_and_without_a_probe_are_interleaved() {
 
     let instrumented = ["with metrics", "paused metrics", "paused metrics", "with metrics"];
     let uninstrumented = ["no probe"; 4];
-    // A stalled round is repeated, so only the end of the output is certain.
+    // A stalled round is repeated, so only the end of the output is predictable.
     let last_trials = trials(last_round(&err));
     assert!(last_trials.ends_with(&[uninstrumented, instrumented].concat()), "{err}");
     // A stalled trial prints nothing, so the first line may be that of a paused trial.

@@ -36,10 +36,10 @@ fn server() -> (String, mpsc::Receiver<String>) {
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.expect("a connection");
-            let (mut text, mut piece) = (Vec::new(), [0; 4096]);
+            let (mut text, mut chunk) = (Vec::new(), [0; 4096]);
             let (head, request_len) = loop {
-                let read = stream.read(&mut piece).expect("a request");
-                text.extend_from_slice(&piece[..read]);
+                let read = stream.read(&mut chunk).expect("a request");
+                text.extend_from_slice(&chunk[..read]);
                 let Some(end) = text.windows(4).position(|bytes| bytes == b"\r\n\r\n") else {
                     assert!(read > 0, "a request has a head");
                     continue;
@@ -50,8 +50,8 @@ fn server() -> (String, mpsc::Receiver<String>) {
                 break (head, end + 4 + body_len);
             };
             while text.len() < request_len {
-                let read = stream.read(&mut piece).expect("a body");
-                text.extend_from_slice(&piece[..read]);
+                let read = stream.read(&mut chunk).expect("a body");
+                text.extend_from_slice(&chunk[..read]);
             }
             stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").expect("the response is sent");
             // The test may already have dropped the receiver.

@@ -176,12 +176,12 @@ fn assert_consistent(page: &Page) {
     assert_eq!(sum("blocks_committed_total"), sum("block_transactions_count"));
     for id in 1..=REPLICAS {
         let id = id.to_string();
-        // Heights count from 0, and every replica began at the first.
+        // Heights count from 0, and every replica started at height 0.
         let height = sum_with("committed_height", "replica", &id);
         let committed = sum_with("blocks_committed_total", "replica", &id);
         assert!(committed <= height + 1.0, "replica {id}: {committed} blocks to height {height}");
-        // A replica that catches up receives only the latest certificate, so it counts fewer.
-        // Together, the replicas have at least one per block.
+        // A replica that catches up receives only the latest certificate, so it counts fewer than
+        // it has blocks. Together, the replicas have at least one per block.
         assert!(sum("quorum_certificates_total") >= committed);
     }
     assert_eq!(sum("safety_violations_total"), 0.0);

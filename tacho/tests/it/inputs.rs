@@ -1,5 +1,5 @@
-//! `tacho` with inputs that expand, have control characters or a byte order mark, and with outputs
-//! that fail.
+//! Tests `tacho` with hostile inputs (expansion bombs, control characters, byte order marks) and
+//! with failing writes.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -34,7 +34,7 @@ fn run_ok(directory: &Path, line: &str) -> String {
     text
 }
 
-/// Asserts that the command reports `reason` within 512 MiB of address space.
+/// Asserts that the command fails with `reason` when limited to 512 MiB of address space.
 fn assert_refused(directory: &Path, line: &str, reason: &str) {
     let (code, text) = run_after("ulimit -v 524288", directory, line);
     assert!(code == Some(1) && text.contains(reason), "{line}: {code:?} {text:.500}");

@@ -299,7 +299,8 @@ fn a_node_between_two_of_its_snapshots_has_not_ended() {
     assert_eq!(names, ["n3"], "{message}");
 }
 
-/// Runs a Raft node whose known leader is `leader` for a minute, stops it, and opens its history.
+/// Runs a Raft node for a minute with `leader` as its current leader, stops it, and opens its
+/// history.
 fn run_and_open(leader: f64, builder: MonitorBuilder) -> (Running, String, String) {
     let folder = tempfile::tempdir().expect("a folder");
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::common::command::{output, output_until, tacho};
 
-/// Runs a measurement, and checks the figures that every system has.
+/// Runs a measurement, and checks the figures that are common to all systems.
 fn measure(line: &str) -> Value {
     let (output, out, err) = output(tacho(line));
     assert!(output.status.success(), "{err}");

@@ -45,7 +45,8 @@ fn usage(arg: &Arg) -> String {
     name.map_or(value.clone(), |name| format!("{name} {value}"))
 }
 
-/// Asserts that each entry of a list still exists, and that each line after a `$` still parses.
+/// Asserts that each entry of a list still exists, and that each line starting with `$` still
+/// parses.
 fn assert_accepted(list: &str) {
     let list = std::fs::read_to_string(format!("{RELEASED}/{list}")).expect("a frozen list");
     let mut command = <Cli as CommandFactory>::command();

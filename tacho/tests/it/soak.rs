@@ -147,7 +147,7 @@ fn invalid_input_is_rejected_at_startup() {
     assert!(err.contains("broken.json, line 1 column 32: EOF while parsing"), "{err}");
 }
 
-/// Whether the artifact shows operations.
+/// Returns whether the artifact has counted at least one operation.
 fn has_operations(file: &Path) -> bool {
     let metrics = Run::read(file).ok().and_then(|run| run.metrics);
     let families = metrics.map(|metrics| metrics.families).unwrap_or_default();

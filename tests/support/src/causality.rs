@@ -102,14 +102,14 @@ fn give(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, stop: &Ato
 fn take(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, is_giver_done: &AtomicBool) {
     let (mut done, mut spins) = (0, 0);
     loop {
-        let last = is_giver_done.load(Ordering::Acquire);
+        let was_giver_done = is_giver_done.load(Ordering::Acquire);
         if token.load(Ordering::Acquire) > done {
             metrics.finished.inc();
             metrics.in_flight.dec();
             done += 1;
             taken.store(done, Ordering::Release);
             spins = 0;
-        } else if last {
+        } else if was_giver_done {
             return;
         } else {
             back_off(&mut spins);
@@ -137,9 +137,11 @@ fn check_tokens(now: &Snapshot) -> [u64; 3] {
 pub fn check_histogram(histogram: &HistogramSnapshot) {
     let counted: u64 = histogram.buckets().map(|(_, _, count)| count).sum();
     assert_eq!(counted, histogram.count());
-    let least: u128 = histogram.buckets().map(|(low, _, n)| u128::from(low) * u128::from(n)).sum();
-    let most: u128 = histogram.buckets().map(|(_, high, n)| u128::from(high) * u128::from(n)).sum();
-    assert!((least..=most).contains(&histogram.sum()), "sum {} of {counted}", histogram.sum());
+    let min_sum: u128 =
+        histogram.buckets().map(|(low, _, n)| u128::from(low) * u128::from(n)).sum();
+    let max_sum: u128 =
+        histogram.buckets().map(|(_, high, n)| u128::from(high) * u128::from(n)).sum();
+    assert!((min_sum..=max_sum).contains(&histogram.sum()), "sum {} of {counted}", histogram.sum());
     if let (Some(min), Some(max)) = (histogram.min(), histogram.max()) {
         let (low, high, _) = histogram.buckets().next().expect("a non-empty bucket");
         assert!((low..=high).contains(&min), "minimum {min} is not in {low}..={high}");

@@ -30,7 +30,7 @@ const BITS: u32 = 40;
 pub struct Metrics {
     counters: [Counter; 3],
     up_down: [UpDownCounter; 2],
-    /// By significant figures, 1 to 3.
+    /// One histogram for each precision, from 1 to 3 significant figures.
     histograms: [Histogram; 3],
     sides: EnumFamily<Counter, (Side, Size)>,
     side_sizes: EnumFamily<Histogram, Side>,

@@ -50,7 +50,8 @@ pub fn free_address() -> SocketAddr {
         assert!(result >= 0, "cannot reserve a port: {}", std::io::Error::last_os_error());
         result
     };
-    // The socket is never closed. The kernel does not assign its port, although it never listens.
+    // The socket is never closed. While it is bound, the kernel does not assign its port to another
+    // socket, even though it never listens.
     let kind = libc::SOCK_STREAM | libc::SOCK_CLOEXEC;
     // SAFETY: takes no pointers.
     let socket = check(unsafe { libc::socket(libc::AF_INET, kind, 0) });

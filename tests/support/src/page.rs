@@ -106,9 +106,12 @@ fn quoted<'a>(text: &'a str, line: &str) -> (String, &'a str) {
     panic!("a label's value does not end: {line:?}")
 }
 
-fn check_name(name: &str, colons: bool) {
+fn check_name(name: &str, allow_colons: bool) {
     let is_allowed = |(i, c): (usize, char)| {
-        c == '_' || c.is_ascii_alphabetic() || (colons && c == ':') || i > 0 && c.is_ascii_digit()
+        c == '_'
+            || c.is_ascii_alphabetic()
+            || (allow_colons && c == ':')
+            || i > 0 && c.is_ascii_digit()
     };
     assert!(!name.is_empty() && name.char_indices().all(is_allowed), "name {name:?}");
 }

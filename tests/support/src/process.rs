@@ -111,13 +111,13 @@ pub fn virtual_bytes() -> u64 {
     statm_bytes(0)
 }
 
-/// One of the numbers of `/proc/self/statm`, in bytes.
+/// Returns field `at` of `/proc/self/statm`, converted to bytes.
 #[cfg(target_os = "linux")]
 fn statm_bytes(at: usize) -> u64 {
     let statm = std::fs::read_to_string("/proc/self/statm").expect("/proc is mounted");
-    let statm_bytes: u64 = statm.split(' ').nth(at).and_then(|s| s.parse().ok()).expect("a number");
+    let pages: u64 = statm.split(' ').nth(at).and_then(|s| s.parse().ok()).expect("a number");
     // SAFETY: `sysconf` takes no pointers.
-    statm_bytes * unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u64 }
+    pages * unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u64 }
 }
 
 /// Configures small arenas that quickly run out of slots, and returns the capacity for counters and

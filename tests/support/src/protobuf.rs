@@ -370,7 +370,7 @@ pub struct Series {
     pub samples: Vec<(f64, u64, u64)>,
     pub histograms: Vec<Histogram>,
     pub exemplars: Vec<Exemplar>,
-    /// With 2.0: type, help, unit.
+    /// The type, help and unit. Only set in version 2.0.
     pub metadata: Option<(u64, String, String)>,
     pub created: u64,
 }
@@ -388,7 +388,7 @@ impl Series {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Request {
     pub series: Vec<Series>,
-    /// With 1.0: name, type, help, unit.
+    /// The name, type, help and unit of each metric. Only set in version 1.0.
     pub metadata: Vec<(String, u64, String, String)>,
 }
 
@@ -445,17 +445,17 @@ pub fn request_v2(bytes: &[u8]) -> Result<Request> {
     };
     let mut request = Request::default();
     for mut message in message.messages(5, "TimeSeries")? {
-        let by_symbols = |refs: Vec<u64>| {
+        let resolve_labels = |refs: Vec<u64>| {
             if !refs.len().is_multiple_of(2) {
                 return Err("a label without a value".to_owned());
             }
             let pairs = refs.chunks_exact(2).map(|pair| Ok((symbol(pair[0])?, symbol(pair[1])?)));
             pairs.collect::<Result<Labels>>()
         };
-        let labels = by_symbols(message.packed(1)?)?;
+        let labels = resolve_labels(message.packed(1)?)?;
         let mut series = series(&mut message, labels, 3)?;
         for mut nested in message.messages(4, "Exemplar")? {
-            let labels = by_symbols(nested.packed(1)?)?;
+            let labels = resolve_labels(nested.packed(1)?)?;
             series.exemplars.push(request_exemplar(nested, labels)?);
         }
         if let Some(mut nested) = message.message(5, "Metadata")? {

@@ -74,8 +74,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Runs the command that `command` builds from a directory and free ports, and waits until all
-    /// the ports accept connections.
+    /// Calls `command` with a private directory and free ports, runs the result, and waits until
+    /// all the ports accept connections.
     pub fn start(
         name: &str,
         ports: usize,

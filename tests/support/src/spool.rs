@@ -1,4 +1,4 @@
-//! Whole spool files of push targets.
+//! Encodes and decodes the spool files of push targets.
 
 use tachometer_push::{Payload, spool_format};
 
@@ -14,7 +14,8 @@ pub fn write(payloads: &[(u64, Payload)], settled: &[u64]) -> Vec<u8> {
     out
 }
 
-/// Returns the queued payloads and the length up to the first damage, or `None` for another format.
+/// Returns the queued payloads and the length of the valid prefix, or `None` if `bytes` is not a
+/// spool file.
 pub fn read(bytes: &[u8]) -> Option<(Vec<(u64, Payload)>, usize)> {
     let contents = spool_format::read(bytes)?;
     Some((contents.waiting.into_iter().collect(), contents.valid_len))

@@ -19,8 +19,8 @@ pub fn output(mut command: impl BorrowMut<Command>) -> (Output, String, String) 
     (output, out, err)
 }
 
-/// Like [`output`], but interrupts the command once `should_stop` accepts its standard error so
-/// far. The command must have its own deadline, in case that never happens.
+/// Like [`output`], but interrupts the command once `should_stop` returns `true` for the standard
+/// error read so far. The command must have its own deadline, in case that never happens.
 pub fn output_until(
     command: &mut Command,
     mut should_stop: impl FnMut(&str) -> bool,

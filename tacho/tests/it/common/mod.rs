@@ -46,8 +46,8 @@ pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
     met.await.unwrap_or_else(|_| panic!("timed out waiting until {what}"));
 }
 
-/// Starts a monitor and returns it with its address. Its cuts wait long enough to be complete,
-/// because series may contradict each other in an incomplete snapshot.
+/// Starts a monitor and returns it with its address. The cut timeout is long enough for every
+/// snapshot to be complete, because series may contradict each other in an incomplete snapshot.
 pub fn start_served_monitor(rules: RuleLoader) -> (Monitor, SocketAddr) {
     let mut config = Config::default();
     // On a busy machine, a thread may be preempted within an update for longer than the default.
@@ -67,11 +67,11 @@ pub struct LeftBehind {
 }
 
 /// Takes a snapshot, and isolates a follower until the leader has purged entries that the follower
-/// lacks. Calls `meanwhile` on every poll.
+/// lacks. Calls `on_poll` on every poll.
 pub async fn leave_behind(
     cluster: &Cluster,
     clients: usize,
-    mut meanwhile: impl FnMut(),
+    mut on_poll: impl FnMut(),
 ) -> LeftBehind {
     let leader = leader(cluster).await;
     let follower = leader % NODES + 1;
@@ -79,7 +79,7 @@ pub async fn leave_behind(
     cluster.set_isolated(follower, true);
     let load = Load::start(cluster, clients);
     until("the leader has purged what the follower lacks", async || {
-        meanwhile();
+        on_poll();
         has_purged(cluster, leader).await
     })
     .await;

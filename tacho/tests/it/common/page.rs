@@ -58,9 +58,9 @@ impl Page {
         self.0.iter().filter(move |sample| sample.name == name)
     }
 
-    /// The sum over all series of `name` that `filter_fn` accepts.
-    pub fn sum_where(&self, name: &str, filter_fn: impl Fn(&Sample) -> bool) -> f64 {
-        self.samples(name).filter(|sample| filter_fn(sample)).map(|sample| sample.value).sum()
+    /// The sum over all series of `name` that `predicate` accepts.
+    pub fn sum_where(&self, name: &str, predicate: impl Fn(&Sample) -> bool) -> f64 {
+        self.samples(name).filter(|sample| predicate(sample)).map(|sample| sample.value).sum()
     }
 
     /// The sum over all series of `name`.

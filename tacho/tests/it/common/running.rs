@@ -32,7 +32,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a run that listens at `address` and kills the leader at the interval `kill_interval`.
+    /// Starts a run that listens at `address` and kills the leader every `kill_interval`.
     pub fn start(address: &str, kill_interval: &str, arguments: &[String]) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
         // Use few clients, to leave CPU time for the browser.

@@ -97,8 +97,7 @@ fn check_dashboard_requests(fleet: &Fleet, native: bool) {
     });
     let (status, names) = get(fleet, "/api/v1/label/__name__/values");
     assert!(status == 200 && names.to_string().contains("\"scrape_duration_seconds\""), "{names}");
-    // Read the first event of a new stream until it is recent enough to cover two scrapes of both
-    // targets.
+    // Keep opening new streams until the first event covers two scrapes of both targets.
     let path =
         format!("/api/v1/live?query={}&heatmap={}", encoded("count(up)"), encoded(histogram));
     wait_until("a tick with a heat map", || {

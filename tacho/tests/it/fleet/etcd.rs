@@ -130,8 +130,9 @@ impl Api {
         (times[0], last.map_or(times[0], |pair| pair[1]))
     }
 
-    /// An upper bound on how late an alert since `from` can be: the longest scrape delay, plus the
-    /// longest scrape according to the query `duration`, plus the longest gap between evaluations.
+    /// Returns an upper bound on the delay of any alert since `from`. It is the sum of the longest
+    /// scrape delay, the longest scrape (the result of the query `duration`) and the longest gap
+    /// between evaluations.
     fn lateness(self, duration: &str, from: f64) -> f64 {
         let from = from - 3.0 * INTERVAL;
         let longest = |selector| self.gaps(selector, from).pop().unwrap_or_else(|| now() - from);

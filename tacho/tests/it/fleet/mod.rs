@@ -164,7 +164,7 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
         let stale = format!("max_over_time(fleet_target_stale{{instance=\"{good}\"}}[5m])");
         wait_for_number(&fleet, &stale, 0.0);
     }
-    // A bundle is declared as soon as a target has series of it.
+    // A bundle is declared as soon as a target exposes any of its series.
     wait_until("Raft's bundle is declared", || {
         let bundles = fleet.engine().registry().bundles();
         bundles.iter().any(|bundle| bundle.name() == "RaftMetrics")

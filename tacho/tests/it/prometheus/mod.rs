@@ -32,7 +32,7 @@ async fn until(what: &str, mut probe: impl AsyncFnMut() -> Result<(), String>) {
     }
 }
 
-/// The alerts that have fired since the server began.
+/// The alerts that have fired since the server started.
 fn fired(server: SocketAddr) -> BTreeSet<String> {
     let query = "count by (alertname) (max_over_time(ALERTS{alertstate=\"firing\"}[15m]))";
     let found = results(server, query).unwrap_or_default();

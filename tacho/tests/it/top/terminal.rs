@@ -152,6 +152,6 @@ fn size(columns: u16, rows: u16) -> Winsize {
     Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 }
 }
 
-fn non_zero(non_zero: u16) -> NonZeroU16 {
-    NonZeroU16::new(non_zero).expect("a terminal has rows and columns")
+fn non_zero(size: u16) -> NonZeroU16 {
+    NonZeroU16::new(size).expect("a terminal has rows and columns")
 }

@@ -44,8 +44,8 @@ fn borrowed(labels: &[(String, String)]) -> impl Iterator<Item = (&str, &str)> {
     labels.iter().map(|(label, value)| (label.as_str(), value.as_str()))
 }
 
-/// The samples that a statistic of a line format stands for. The quantiles `p50` to `p999` have no
-/// such samples.
+/// Converts a statistic of a line format to Prometheus samples. The quantiles `p50` to `p999` have
+/// no equivalent, and are dropped.
 fn statistic((metric, key, bound): Name, statistic: &str, point: Point) -> Points {
     let part = |suffix: &str, bound| (name(&format!("{metric}_{suffix}"), &key, bound), point);
     match (statistic, statistic.strip_prefix("le_")) {

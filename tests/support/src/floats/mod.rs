@@ -1,5 +1,5 @@
-//! Applies operations to float counters, float histograms and summaries, and compares what the
-//! receiver of each export format has with a plain model. Values are multiples of a quarter, so
+//! Applies operations to float counters, float histograms and summaries, and checks the samples
+//! received in each export format against a simple model. Values are multiples of a quarter, so
 //! that all sums are exact.
 
 mod decode;
@@ -12,24 +12,25 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer::{ManualClock, Registry, Snapshot, Summary, SummarySettings};
 
-/// The lists of bounds from which a run takes one.
+/// The histogram bucket layouts. Each run uses one of them.
 pub const BOUNDS: [&[f64]; 3] = [&[0.0, 1.0, 10.0], &[-2.5, 0.5], &[]];
 
-/// One step. The first field selects the value of the label `key`, and the second is a number of
-/// quarters.
+/// One step. The first field selects the value of the label `key`, and the second is the recorded
+/// value in units of 0.25.
 #[derive(Clone, Copy, Debug)]
 pub enum Operation {
     Add(u8, u8),
     Observe(u8, i8),
     Summarize(u8, i8),
-    /// Ends the series of a key, after a snapshot that is delivered.
+    /// Removes the series of a key, and delivers a snapshot with their final values.
     Remove(u8),
-    /// Takes a snapshot, whose requests are delivered or lost.
+    /// Takes a snapshot. Its requests are delivered if the field is `true`, and lost otherwise.
     Send(bool),
 }
 
-/// A sample as Prometheus has it: its name, its `key`, and its `le` or `quantile` as [`f64`] prints
-/// it, or an empty string. The extremes of the histogram are `size_min` and `size_max`.
+/// Identifies a Prometheus sample by metric name, `key` label and bound. The bound is the `le` or
+/// `quantile` label formatted as an [`f64`], or empty if there is neither. The extremes of the
+/// histogram are `size_min` and `size_max`.
 type Name = (String, String, String);
 type Samples = BTreeMap<Name, f64>;
 

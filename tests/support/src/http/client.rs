@@ -116,7 +116,7 @@ impl Client {
         assert!(self.read());
     }
 
-    /// Whether the listener has closed the connection after what was read so far.
+    /// Returns whether the listener has closed the connection and no unread bytes remain.
     pub fn has_ended(&mut self) -> bool {
         self.unread.is_empty() && !self.read()
     }

@@ -1,7 +1,7 @@
 //! An independent OTLP metrics receiver. After each request, its state must match the snapshot.
 //!
 //! It decodes with `opentelemetry-proto`, replaces cumulative values, adds deltas and forgets ended
-//! series. It recomputes the expected buckets from the snapshot's own.
+//! series. It recomputes the expected buckets from the snapshot's HDR buckets.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value};
@@ -132,7 +132,7 @@ fn take_special(json: &mut serde_json::Value, special: &mut Vec<Option<f64>>) {
                 }
                 special.push(named);
             }
-            // Only sums and gauges have such points, and a metric has only one, so field order is
+            // Only sums and gauges have such points, and a metric is never both, so field order is
             // irrelevant.
             for field in fields.values_mut() {
                 take_special(field, special);

@@ -36,10 +36,11 @@ impl Rotel {
         Rotel { server, http, grpc }
     }
 
-    /// Waits until `enough` accepts the collector's output, and returns that output.
-    pub fn printed(&self, enough: impl Fn(&str) -> bool) -> String {
+    /// Waits until `is_complete` returns `true` for the collector's output, and returns that
+    /// output.
+    pub fn printed(&self, is_complete: impl Fn(&str) -> bool) -> String {
         wait(|| match self.server.output() {
-            text if enough(&text) => Ok(text),
+            text if is_complete(&text) => Ok(text),
             text => Err(format!("rotel printed only\n{text}")),
         })
     }

@@ -37,7 +37,7 @@ impl Prometheus {
         Prometheus::configured(Some((target, settings)), Some(rules), &[])
     }
 
-    /// Starts a server with a rule file that accepts remote write and scrapes nothing.
+    /// Starts a server that evaluates `rules`, accepts remote write and scrapes nothing.
     pub fn receiving(rules: &str) -> Prometheus {
         Prometheus::configured(None, Some(rules), &["--web.enable-remote-write-receiver"])
     }

@@ -87,7 +87,7 @@ impl Builder {
         self.sent.push(Sent { labels, floats, natives: Vec::new() });
     }
 
-    fn unit(&mut self) -> f64 {
+    fn random_fraction(&mut self) -> f64 {
         self.random.below(1 << 30) as f64 / f64::from(1 << 30)
     }
 
@@ -127,10 +127,10 @@ impl Builder {
         for (room, special) in
             [("kitchen", ""), ("hall", "nan"), ("attic", "inf"), ("cellar", ""), ("none", "all")]
         {
-            let mut value = 20.0 * self.unit() - 5.0;
+            let mut value = 20.0 * self.random_fraction() - 5.0;
             let mut samples = Vec::new();
             for time in times() {
-                value += self.unit() - 0.5;
+                value += self.random_fraction() - 0.5;
                 let sample_value = match (special, self.random.below(12)) {
                     ("nan", 0) | ("all", _) => f64::NAN,
                     ("inf", 0) => f64::INFINITY,
@@ -172,7 +172,7 @@ impl Builder {
     }
 
     /// Series that end and restart, or have sparse or irregular samples.
-    fn odd_times(&mut self) {
+    fn irregular_series(&mut self) {
         for pod in ["p1", "p2", "p3"] {
             let (mut samples, mut alive, mut value) = (Vec::new(), true, 0.0);
             for time in times() {
@@ -193,7 +193,7 @@ impl Builder {
         self.floats(&[("__name__", "rare")], samples);
         let (mut time, mut samples) = (START, Vec::new());
         while time < START + SPAN {
-            samples.push((time, self.unit() * 1e6));
+            samples.push((time, self.random_fraction() * 1e6));
             time += 1 + self.random.below(40_000) as i64;
         }
         self.floats(
@@ -214,7 +214,7 @@ impl Builder {
                     for count in counts[bucket..].iter_mut() {
                         *count += 1;
                     }
-                    sum += self.unit() * 3.0;
+                    sum += self.random_fraction() * 3.0;
                 }
                 for (row, count) in rows.iter_mut().zip(counts) {
                     if path != "/x" || self.random.below(20) > 0 {
@@ -263,7 +263,7 @@ impl Builder {
                     *count += self.random.below(4);
                 }
                 native.zero_count += self.random.below(2);
-                native.sum += self.unit() * 30.0;
+                native.sum += self.random_fraction() * 30.0;
                 match self.random.below(60) {
                     0 if has_edge_cases => native = fresh.clone(),
                     1 if has_edge_cases => {
@@ -285,7 +285,7 @@ pub fn series() -> Vec<Sent> {
     let mut builder = Builder { random: Random::new(4), sent: Vec::new() };
     builder.counters();
     builder.gauges();
-    builder.odd_times();
+    builder.irregular_series();
     builder.classic();
     builder.natives();
     builder.sent

@@ -79,12 +79,12 @@ impl Connection {
     /// Writes all series in ten-minute batches, because Prometheus rejects samples much older than
     /// the latest.
     pub fn write(&mut self, series: &[Sent]) {
-        let time_of = |sent: &Sent| {
+        let times_of = |sent: &Sent| {
             let floats = sent.floats.iter().map(|sample| sample.0);
             let natives = sent.natives.iter().map(|sample| sample.0);
             floats.chain(natives).collect::<Vec<_>>()
         };
-        let times: Vec<_> = series.iter().flat_map(time_of).collect();
+        let times: Vec<_> = series.iter().flat_map(times_of).collect();
         let (first, last) = (times.iter().min().unwrap(), times.iter().max().unwrap());
         let mut from = *first;
         while from <= *last {
@@ -128,7 +128,7 @@ fn bytes(out: &mut Vec<u8>, field: u64, value: &[u8]) {
     out.extend_from_slice(value);
 }
 
-/// A `WriteRequest` with the samples from `from` until before `to`.
+/// Encodes a `WriteRequest` with the samples whose times are in `from..to`.
 fn message(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
     let mut message = Vec::new();
     for sent in series {

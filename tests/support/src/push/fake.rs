@@ -129,7 +129,7 @@ pub fn say(stream: &mut TcpStream, text: &str) {
 /// `None` if the request is truncated.
 fn read(stream: &mut TcpStream) -> Option<Request> {
     let mut bytes = Vec::new();
-    let mut piece = vec![0; 64 << 10];
+    let mut chunk = vec![0; 64 << 10];
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     // Where the body begins, and its length.
     let mut framing: Option<(usize, usize)> = None;
@@ -153,13 +153,13 @@ fn read(stream: &mut TcpStream) -> Option<Request> {
             let (head, bytes) = (text(&bytes[..begin - 4]), bytes.split_off(begin));
             return Some(Request { head, body: text(&bytes), bytes, at: Instant::now() });
         }
-        match stream.read(&mut piece) {
+        match stream.read(&mut chunk) {
             Ok(0) if framing.is_none() && !text(&bytes).contains("HTTP/1.1") => {
                 let body = text(&bytes);
                 return Some(Request { head: String::new(), body, bytes, at: Instant::now() });
             }
             Ok(0) | Err(_) => return None,
-            Ok(len) => bytes.extend_from_slice(&piece[..len]),
+            Ok(len) => bytes.extend_from_slice(&chunk[..len]),
         }
     }
 }

@@ -9,7 +9,8 @@ use tachometer::{Counter, Family, Gauge, Pusher, Target};
 
 /// The number of snapshots in the load. The receiver is down during the middle third.
 pub const SNAPSHOTS: u64 = 30;
-/// The number of peers. Each is updated in one of this many snapshots, and removed in between.
+/// The number of peers. Each snapshot updates the next peer in turn, and its series is then
+/// removed.
 pub const PEERS: u64 = 10;
 /// A removed peer may remain in this many further snapshots.
 pub const LEAVING: u64 = 3;
@@ -42,7 +43,7 @@ impl Load {
         Load { steps, balance, peers }
     }
 
-    /// Records the values of snapshot `at`, counted from one, in addition to those of a step.
+    /// Records the values for snapshot `at` (one-based), except those that [`Steps::work`] records.
     pub fn record(&self, at: u64) {
         self.balance.set(balance(at));
         for ms in 2..=100 {
@@ -60,8 +61,8 @@ impl Load {
         }
     }
 
-    /// Pushes the whole load to `target`, whose server `start` starts. `samples` queries the
-    /// receiver by metric name and peer, which may be empty.
+    /// Pushes the whole load to `target` and asserts that it arrives. `start` starts the receiver.
+    /// `samples` queries the receiver by metric name and peer, which may be empty.
     pub fn arrives(
         &self,
         target: Target,

@@ -23,7 +23,7 @@ impl Steps {
         Steps::with(false, Duration::from_secs(1))
     }
 
-    /// Creates an engine with its own and the pusher's self-monitoring metrics.
+    /// Like `new`, but enables the self-monitoring metrics of the engine and the pusher.
     pub fn with_own_metrics() -> Steps {
         Steps::with(true, Duration::from_secs(1))
     }
@@ -70,7 +70,7 @@ impl Steps {
         });
     }
 
-    /// Returns the count and the time in milliseconds of the first `upto` snapshots.
+    /// Returns the expected `(commits, Unix milliseconds)` for each of the first `upto` snapshots.
     pub fn samples(&self, upto: u64) -> Vec<(u64, u64)> {
         (1..=upto).map(|at| (at, self.time(at))).collect()
     }
