@@ -8,7 +8,7 @@
 //! | Module | Step |
 //! |---|---|
 //! | `rules` | Decides which sum a series belongs to. |
-//! | `follow` | Keeps the final values of ended series. It sees every snapshot. |
+//! | `tracker` | Keeps the final values of ended series. It sees every snapshot. |
 //! | `plan` | Computes the sums. This and the following steps run only for an export. |
 //! | `ranking` | Selects the worst groups. |
 //! | `account` | Divides the increases of one sum between those groups and the remainder. |
@@ -16,17 +16,17 @@
 
 mod account;
 mod amount;
-mod follow;
 mod plan;
 mod ranking;
 mod rules;
 mod split;
+mod tracker;
 pub(crate) mod worst;
 
-pub use follow::{SumState, SumTracker};
 pub use ranking::{ActiveAlerts, Urgency};
 pub use rules::SumOver;
 pub(crate) use rules::matches_pattern;
+pub use tracker::{SumState, SumTracker};
 pub use worst::{Combine, Worst};
 
 use crate::aggregate::handle::EngineHandle;
@@ -54,8 +54,8 @@ pub struct LabelSums {
 }
 
 impl LabelSums {
-    /// Starts following `engine`, with the sums `sum_over` and the engine's [`Worst`] setting. Returns
-    /// `None` if nothing is to be combined.
+    /// Subscribes to `engine`, and combines series as `sum_over` and the engine's [`Worst`] setting
+    /// specify. Returns `None` if nothing is to be combined.
     pub fn new(engine: &EngineHandle, sum_over: &SumOver) -> Option<LabelSums> {
         let tracker = SumTracker::new(engine, engine.latest(), sum_over, Part::Http)?;
         let subscriber = Arc::downgrade(&tracker);

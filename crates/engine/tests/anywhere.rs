@@ -167,8 +167,8 @@ fn record_in_every_kind(size: u64) {
     timer.stop();
 }
 
-/// The first recorded allocation is the one that creates the global registry. Later ones come from
-/// short-lived threads, and from the engine as it takes snapshots and expires series.
+/// The first recorded allocation is the one that creates the global registry. Later allocations
+/// come from short-lived threads, and from the engine as it takes snapshots and expires series.
 #[test]
 fn every_kind_of_handle_works_in_the_allocator() {
     own_process(|| {

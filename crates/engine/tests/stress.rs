@@ -5,7 +5,7 @@
 //! - Nothing is lost or counted twice as threads start and exit (`conservation`, and the tests of
 //!   thread-local destructors).
 //! - A thread that is stuck inside an update delays a reader by at most the cut timeout. The
-//!   affected snapshots are marked incomplete, and nothing is lost once it resumes.
+//!   affected snapshots are marked incomplete, and nothing is lost once the thread resumes.
 //! - Memory is bounded by the number of concurrent threads, however much they record.
 //! - Large groups keep snapshots complete (`large_groups`).
 //! - Float metrics, reads through handles, and totals that pass between series are exact
@@ -37,7 +37,7 @@ fn tokens() {
 }
 
 #[test]
-fn tokens_with_an_engine_that_cuts_on_its_own() {
+fn tokens_with_periodic_snapshots() {
     own_process(|| {
         let registry = Registry::new();
         let builder = Engine::builder().registry(&registry).own_metrics(false);

@@ -7,9 +7,9 @@
 //! exponential bucket is at least as wide as an HDR bucket.
 //!
 //! Counts are never split: each HDR bucket maps to the exponential bucket that contains its lowest
-//! value. A power of two therefore lands in the bucket whose upper bound it is. The cumulative
-//! count at a bound also matches the classic histogram, which includes the HDR bucket that contains
-//! the bound.
+//! value. A power of two therefore lands in the bucket that has it as its upper bound. The
+//! cumulative count at a bound also matches the classic histogram, which includes the HDR bucket
+//! that contains the bound.
 
 use once_cell::race::OnceBox;
 use tachometer_engine::columns::Cells;
@@ -27,7 +27,7 @@ pub(crate) const fn schema(precision: Precision) -> i32 {
     }
 }
 
-/// An integer type for cumulative counts, which may wrap.
+/// An integer type for cumulative counts. Arithmetic on the narrow type wraps.
 pub(crate) trait WrappingCount: Copy + Default + PartialEq {
     fn plus(self, count: u64) -> Self;
     fn minus(self, before: Self) -> Self;

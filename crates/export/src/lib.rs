@@ -90,7 +90,7 @@ const REJECTED_HELP: &str = "Updates of static handles that could not be registe
 /// rather than on the size of the whole output.
 ///
 /// The guarantees that an encoder does not allocate apply to snapshots from `refresh`. A periodic
-/// snapshot leaves some work on changed histograms to its first reader, which allocates.
+/// snapshot defers some work on changed histograms until it is first read, and that work allocates.
 ///
 /// ```
 /// use std::io::Write as _;

@@ -38,8 +38,8 @@ pub const MAX_GRAPHITE_PATH_BYTES: usize = 16_000;
 /// The default maximum size of a StatsD datagram. It fits in a 1,500-byte Ethernet frame, with room
 /// for tunnel headers.
 pub const STATSD_DATAGRAM_BYTES: usize = 1_432;
-/// The lowest allowed size limit for a StatsD datagram. It fits the longest name, a hash, a value
-/// and a sample rate.
+/// The lowest allowed size limit for a StatsD datagram. A datagram of this size can hold the
+/// longest name, a hash, a value and a sample rate.
 pub const MIN_STATSD_DATAGRAM_BYTES: usize = 512;
 /// The maximum number of lines per histogram in one StatsD delta.
 pub const MAX_STATSD_LINES: usize = 128;

@@ -249,8 +249,8 @@ fn nonzero_bitmap(counts: &[u32]) -> u64 {
     bits
 }
 
-/// Fills gaps of at most [`MAX_GAP`] bits, by extending every set bit that far upwards and then
-/// shrinking the result by the same distance.
+/// Fills gaps of at most [`MAX_GAP`] bits, by extending every run of set bits upwards by `MAX_GAP`
+/// bits and then shortening each resulting run by the same amount.
 fn close_gaps(blocks: &mut [Block]) {
     let mut previous = 0;
     for block in &mut *blocks {

@@ -39,9 +39,9 @@ use tachometer_kernel::operations::{Table, Ticket};
 /// # Capacity
 ///
 /// The capacity is the number of simultaneous operations whose age is known. It is rounded up to a
-/// power of two, and each takes 8 bytes. Further operations are counted but have no age, so the age
-/// of the oldest can be too low. The first snapshot that finds such an operation in a registered
-/// tracker logs a warning.
+/// power of two, and each unit of capacity takes 8 bytes. Further operations are counted but have
+/// no age, so the age of the oldest can be too low. The first snapshot that finds such an operation
+/// in a registered tracker logs a warning.
 #[derive(Clone)]
 pub struct Operations(Arc<Table>);
 
@@ -75,14 +75,14 @@ impl ExportedTracker {
 }
 
 impl Operations {
-    /// Creates a tracker without series. Read it with [`count`](Self::count) and
+    /// Creates a tracker that is not exported. Read it with [`count`](Self::count) and
     /// [`oldest_age`](Self::oldest_age), for example to set the gauges of a bundle [before
     /// snapshots](Registry::before_snapshots).
     pub fn with_capacity(capacity: u16) -> Operations {
         Operations(Arc::new(Table::new(capacity.into())))
     }
 
-    /// Creates a tracker that each snapshot shows in the gauges `{name}_in_progress` and
+    /// Creates a tracker that is exported as the gauges `{name}_in_progress` and
     /// `{name}_oldest_age_seconds`, until the scope is [unregistered](Registry::unregister). If the
     /// scope already has a tracker with this name, returns that one.
     ///

@@ -6,7 +6,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-/// A running timer that keeps its histogram alive, so it can be returned, stored or sent to another thread.
+/// A running timer that keeps its histogram alive, so that it can be returned, stored or sent to
+/// another thread.
 ///
 /// It records its [duration](Histogram::record_duration) when it is stopped or dropped.
 #[derive(Debug)]
@@ -96,9 +97,11 @@ impl Histogram {
         OwnedTimer { histogram: Some(self.clone()), start: Stamp::now() }
     }
 
-    /// Returns a future that runs `future` and records the time from its first poll until it completes or is dropped.
+    /// Returns a future that runs `future` and records the time from the first poll until
+    /// completion or cancellation.
     ///
-    /// A future that is never polled records nothing. The result does not borrow this handle, so it can be spawned.
+    /// A future that is never polled records nothing. The returned future does not borrow this
+    /// handle, so it can be spawned.
     ///
     /// ```
     /// # async fn example(fetch: tachometer::Histogram) {
@@ -150,7 +153,8 @@ impl<F: Future> Future for TimedFuture<F> {
 }
 
 impl<'a, const N: usize> Lookup<'a, Histogram, N> {
-    /// Starts a timer that records its [duration](Histogram::record_duration) when it is stopped or dropped.
+    /// Starts a timer that records its [duration](Histogram::record_duration) when stopped or
+    /// dropped.
     ///
     /// ```
     /// use tachometer::{Family, Histogram, Unit};

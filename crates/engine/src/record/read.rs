@@ -11,9 +11,9 @@ impl Counter {
     /// Returns the current count, which includes every update that happens before the call. It
     /// needs no engine.
     ///
-    /// This reads one word of each recording thread. It takes no lock, does not allocate and does
-    /// not wait for a snapshot, but a signal handler must not call it. Values that are read one
-    /// after another are not a consistent cut; use a snapshot to compare series.
+    /// This reads one word from the shard of each recording thread. It takes no lock, does not
+    /// allocate and does not wait for a snapshot, but a signal handler must not call it. Values
+    /// that are read one after another are not a consistent cut; use a snapshot to compare series.
     ///
     /// ```
     /// let commits = tachometer::Registry::new().counter("commits_total", "Commits.")?;

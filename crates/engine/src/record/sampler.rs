@@ -46,7 +46,7 @@ impl Sampler {
         let max = const { NonZeroU32::new(crate::limits::MAX_SAMPLE_EVERY).unwrap() };
         let mut sampler = Sampler { remaining: 0, one_in: n.min(max), random: sampler_seed() | 1 };
         let n = u64::from(sampler.one_in.get());
-        // At most 2N − 1, which fits.
+        // The gap is at most 2N − 1, which fits in a `u32`.
         sampler.remaining = first_gap(sampler.next_random(), n) as u32;
         sampler
     }
@@ -60,6 +60,7 @@ impl Sampler {
     }
 
     #[cold]
+    /// Draws the gap to the next selected event, and returns the weight of the current event.
     fn next_gap(&mut self) -> NonZeroU32 {
         self.remaining = 1 + (self.next_random() >> 32) as u32 % (2 * self.one_in.get() - 1);
         self.one_in

@@ -1,4 +1,5 @@
-//! Times operations stage by stage, and keeps the slowest. The protocol is in the kernel's `slowest` module.
+//! Times operations stage by stage, and keeps the slowest operations. The protocol is in the
+//! kernel's `slowest` module.
 
 use crate::limits::MAX_STAGES;
 use crate::registry::HeldSlot;
@@ -164,7 +165,7 @@ impl<S: LabelEnum> StageTimer<S> {
     }
 
     /// Like [`end_stage`](Self::end_stage) with a time that was read earlier, such as one for a
-    /// whole batch. Does nothing if that is before the end of the previous stage.
+    /// whole batch. Does nothing if `end` is before the end of the previous stage.
     #[inline(always)]
     pub fn end_stage_at(&mut self, stage: S, end: Stamp) {
         if let Some(nanos) = self.nanos.get_mut(stage.index()) {

@@ -110,8 +110,8 @@ impl Drop for Timer<'_> {
     }
 }
 
-/// A timer that samples one in N calls on average and records with weight N. Use it where timing
-/// every call costs too much.
+/// A timer that samples one in N calls on average, and records each sample with weight N. Use it
+/// where timing every call costs too much.
 ///
 /// Calls are sampled at random, independently for each histogram and thread, so sampling does not
 /// synchronize with a periodic workload. The gaps between samples are uniform from 1 to 2N − 1, and
@@ -184,7 +184,8 @@ fn draw(slot: u32, one_in: u32) -> u32 {
 #[cold]
 #[inline(never)]
 fn next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {
-    // Countdowns outlive threads and histograms, so sampling would differ between two runs.
+    // A simulation times every call. Countdowns outlive threads and histograms, so sampling would
+    // differ between two runs.
     if cfg!(madsim) || manual_time::is_installed() {
         return 1;
     }

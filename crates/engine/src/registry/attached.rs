@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tachometer_kernel::locks;
 
 impl Registry {
-    /// Returns the whole registry of which this is a view.
+    /// Returns a view of the same registry without this view's labels.
     pub(crate) fn without_scope(&self) -> Registry {
         Registry { inner: self.inner.clone(), scope: Default::default() }
     }
@@ -18,7 +18,7 @@ impl Registry {
 ///
 /// The value lives until everything in the scope is unregistered, so it must hold the registry
 /// [weakly](Registry::downgrade) or not at all. `make` runs without a lock; if two threads race,
-/// both get the same value and the other is dropped.
+/// both get the same value and the losing thread's value is dropped.
 pub fn attached<T: Any + Send + Sync>(
     registry: &Registry,
     key: &str,

@@ -97,7 +97,8 @@ impl Registry {
         })
     }
 
-    /// Registers a series that is not recorded, or finds it if it is already registered.
+    /// Registers a series whose value comes from `source` instead of a slot, or finds it if it is
+    /// already registered.
     pub(crate) fn bind_without_slot(
         &self,
         definition: &Definition,
@@ -190,7 +191,7 @@ impl Registry {
 
     /// Returns the slots of a refused handle, and whether this is its first refusal.
     fn bind_refused(&self, definition: &Definition, len: usize, error: Error) -> (HeldSlot, bool) {
-        let mut table = locks::setup();
+        let mut slots = locks::setup();
         let mut state = self.inner.lock();
         let class = class_of(definition);
         let is_same = |entry: &&Rejected| {
@@ -201,8 +202,8 @@ impl Registry {
             return (existing.bound.clone(), false);
         }
         let has_capacity = state.rejected.len() < MAX_REJECTED;
-        let range = has_capacity.then(|| table.allot(class, len).ok()).flatten();
-        // Only the number of records is exported, so durations need no slots of their own.
+        let range = has_capacity.then(|| slots.allot(class, len).ok()).flatten();
+        // Only the number of updates is exported. A fixed unit avoids a second slot for durations.
         let counted = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
         let bound = match range {
             Some(range) => HeldSlot::unlabelled(counted, range),

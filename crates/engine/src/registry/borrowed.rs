@@ -13,11 +13,12 @@ use tachometer_kernel::slots::Slots;
 /// [continue](super::resume) the series.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Ending {
-    /// It was removed from its map. A new series with its labels starts from zero.
+    /// The series was removed from its `SeriesMap`. A new series with its labels starts from zero.
     Removed,
-    /// Its map was cleared, and may be refilled with the same totals.
+    /// All series of its `SeriesMap` were removed, and may be recreated with the same totals.
     Cleared,
-    /// Its metric is no longer included. It keeps its value, and may be included again.
+    /// Its metric is no longer included in the registry. The series keeps its value, and may be
+    /// included again.
     Excluded,
 }
 
@@ -52,7 +53,7 @@ impl Registry {
         }
         if let Some(live) = family.live(&labels) {
             let same = live.registration.borrowed().filter(|_| live.source().slot() == Some(slot));
-            // Relaxed: it is used only under the registry's lock.
+            // Relaxed: the count is accessed only under the registry's lock.
             return same
                 .map(|slots| slots.further_inclusions.fetch_add(1, Ordering::Relaxed))
                 .is_some();

@@ -36,8 +36,8 @@ impl Registry {
     /// [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT), so it should take only microseconds.
     /// A panic is caught and counted in `tachometer_callback_panics_total`. The callback must not
     /// request a snapshot. If it registers series, it should hold a [weak
-    /// reference](Registry::downgrade) to the registry, or neither is ever freed. Holding handles
-    /// is harmless.
+    /// reference](Registry::downgrade) to the registry, because a strong reference forms a cycle
+    /// that is never freed. Holding handles is harmless.
     ///
     /// To remove a single callback later, register it with [`Registry::add_collector`].
     ///

@@ -54,8 +54,8 @@ impl Registry {
     }
 }
 
-/// The configured [family limit](RegistrySettings::family_limit). Reading it does not make the
-/// settings final.
+/// Returns the configured [family limit](RegistrySettings::family_limit). Reading it does not make
+/// the settings final.
 pub fn configured_family_limit(registry: &Registry) -> usize {
     let _setup = locks::setup();
     registry.inner.lock().settings.configured.family_limit

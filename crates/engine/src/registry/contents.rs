@@ -54,7 +54,8 @@ fn key_of(labels: &Labels) -> (u64, Labels) {
 }
 
 impl Scopes {
-    /// The contents of the scope with `labels`. Adds the result of `create` if there is none.
+    /// Returns the contents of the scope with `labels`. If there is no such scope, adds the one
+    /// that `create` returns.
     pub(super) fn enter(
         &mut self,
         labels: &Labels,
@@ -103,7 +104,7 @@ impl Scopes {
         self.by_labels.remove(&key_of(labels))
     }
 
-    /// Removes and returns the scopes that have all of `labels`, which is not empty.
+    /// Removes and returns the scopes that have all of `labels`. `labels` must not be empty.
     pub(super) fn remove_within(&mut self, labels: &Labels) -> Vec<Contents> {
         let scopes_with = |label: &(String, String)| {
             let hash = hash_of(label);

@@ -1,5 +1,5 @@
-//! Finds the first duration of each histogram that has a [pair of
-//! slots](tachometer_model::durations).
+//! Detects when a histogram with a [pair of slots](tachometer_model::durations) records its first
+//! duration.
 
 use super::scan::{CHUNK, Cursor, Progress, after};
 use super::{Definition, Inner, Unit};
@@ -67,7 +67,8 @@ impl Inner {
         }
     }
 
-    /// Whether `test`, which runs outside the lock, accepts the slot of any series of a histogram.
+    /// Whether `test` returns `true` for the slot of any series of a histogram. `test` runs outside
+    /// the lock.
     fn any_slot(&self, definition: &Arc<Definition>, test: impl Fn(usize) -> bool) -> bool {
         let mut cursor = Cursor::new(definition.clone());
         let mut slots = [0; CHUNK];

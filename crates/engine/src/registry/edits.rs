@@ -6,8 +6,8 @@ use tachometer_model::Definition;
 use tachometer_model::layout::{Labels, ValueSource};
 
 /// The log holds this many edits, plus half the number of series in its layout. With more edits,
-/// the next layout is built from scratch, which then costs about the same. That bounds the log if
-/// no snapshots are taken.
+/// the next layout is built from scratch, which then costs about the same. The capacity keeps the
+/// log from growing without limit if no snapshots are taken.
 const MIN_CAPACITY: usize = 1 << 10;
 
 /// The addition or removal of one series.
@@ -79,7 +79,8 @@ impl EditLog {
 
     /// Starts a log for the layout `next`, which has about `series` series.
     ///
-    /// Returns the previous log and the ID of its layout, if it is complete.
+    /// Returns the ID of the previous layout and the edits since then, unless that log was
+    /// discarded.
     pub(super) fn restart(&mut self, next: u64, series: usize) -> Option<(u64, Vec<Edit>)> {
         let last = std::mem::replace(
             self,

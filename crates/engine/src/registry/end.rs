@@ -158,8 +158,8 @@ impl Inner {
         self.lock().ended.len()
     }
 
-    /// Looks for waiting series among the first `due` ended registrations, and adds their values to
-    /// the exported series with the same labels.
+    /// Adds the final values of the first `due` ended registrations to the exported series with the
+    /// same labels, if those registrations are still waiting to be exported.
     ///
     /// A counter or histogram can be registered and unregistered many times between two snapshots.
     /// One snapshot then shows the sum.
@@ -249,7 +249,8 @@ impl Inner {
 }
 
 impl Tables {
-    /// Ends the series of `registration`. Returns `false` if they have ended before, or cannot end.
+    /// Ends the series of `registration`. Returns `false` if they have already ended, or cannot
+    /// end.
     pub(super) fn end(&mut self, registration: &Arc<Registration>, removed: &mut Removed) -> bool {
         if registration.is(Flag::Member) && registration.can_end() {
             let family = self.families.get(&registration.definition.name);
@@ -261,7 +262,7 @@ impl Tables {
         self.end_non_member(registration, removed)
     }
 
-    /// Like [`Tables::end`], for series that are not members of any family now.
+    /// Like [`Tables::end`], for series that are not currently members of a family.
     pub(super) fn end_non_member(
         &mut self,
         registration: &Arc<Registration>,

@@ -1,6 +1,6 @@
 //! Expiry of idle series: members of families, and series that an adapter holds.
 //!
-//! After each cut, each series that can expire takes one [step](super::idle::Idle::step):
+//! After each cut, each series that can expire takes one [step](super::idle::Idle::step).
 //!
 //! When a series has been idle for its expiry time, its lease is revoked and it is *expiring*. If a
 //! settled cut that began after that has no new update, the lease ends and the series is removed.
@@ -27,8 +27,8 @@ impl Inner {
             |_, sweeper| sweeper.upgrade(),
             |sweeper| sweeper.sweep(generation),
         );
-        // Continue only while pruning frees enough. The work is then proportional to the number of
-        // label sets that are freed.
+        // Continue only while each pass frees a fair share of the label sets that it checks. The
+        // work is then proportional to the number of label sets that are freed.
         while self.lock().labels.prune() {}
     }
 

@@ -25,7 +25,7 @@ use tachometer_model::page::ExternalSeries;
 #[derive(Debug)]
 pub(crate) struct NewSeries {
     pub(crate) definition: Definition,
-    /// In any order. They take precedence over those of the scope.
+    /// The labels, in any order. They take precedence over the labels of the scope.
     pub(crate) labels: Vec<(String, String)>,
     pub(crate) external: ExternalSeries,
 }
@@ -46,7 +46,7 @@ pub struct Refusal {
 pub enum Cause {
     /// Its name or a label breaks a rule or a limit.
     Invalid,
-    /// The same update has set it already.
+    /// The series occurs twice in one update.
     Duplicate,
     /// The registry has the same series, or a metric of that name of another kind.
     Conflict,
@@ -104,8 +104,8 @@ impl Registry {
         // No layout is built meanwhile, so the registry can be unlocked between series.
         let _cutter = locks::cutter();
         set_values();
-        for placed in removed {
-            self.inner.lock().remove_external(&placed);
+        for handle in removed {
+            self.inner.lock().remove_external(&handle);
         }
         let insert_external = |(definition, labels, external)| {
             self.inner.lock().insert_external(definition, labels, external)
@@ -119,13 +119,14 @@ impl Registry {
         self.inner.lock().families.get(name).map(|family| family.definition.clone())
     }
 
-    /// Keeps the `values` behind a quantile until it is removed. The caller must end it.
-    pub(crate) fn keep_quantile(&self, placed: &ExternalHandle, values: FinalQuantile) {
+    /// Keeps the `values` that a quantile was computed from until its series is removed. The caller
+    /// must end the series.
+    pub(crate) fn keep_quantile(&self, handle: &ExternalHandle, values: FinalQuantile) {
         let _setup = locks::setup();
-        self.inner.lock().final_quantiles.insert(placed.registration.id(), values);
+        self.inner.lock().final_quantiles.insert(handle.registration.id(), values);
     }
 
-    /// [Ends](super::end) series whose page has their final values, and is not set again.
+    /// [Ends](super::end) the given series. Their page must hold their final values, and must not be updated again.
     pub(crate) fn end_external(&self, all: &[ExternalHandle]) {
         self.inner.unregister(|tables, _| {
             for handle in all {
@@ -135,7 +136,7 @@ impl Registry {
     }
 }
 
-/// Notes that a history stores this registry's series, so that sources publish the time of each
+/// Records that a history stores this registry's series, so that sources publish the time of each
 /// scrape.
 pub fn request_scrape_times(registry: &Registry) {
     registry.inner.lock().has_history = true;
@@ -198,8 +199,8 @@ impl Tables {
                 is_float_histogram(histogram)
                     && part.name.strip_suffix("_bucket") == Some(&histogram.name)
             };
-            // If a histogram is evicted by its `_bucket` series, its table then publishes it as
-            // separate series too.
+            // A `_bucket` series evicts the histogram that claims its name. The table of that
+            // histogram then also publishes its buckets as separate series.
             if other.is_external && (!other.has_live_series() || is_part_of(&definition, &current))
             {
                 self.evict_family(&current.name);
@@ -260,9 +261,9 @@ impl Tables {
         }
     }
 
-    fn remove_external(&mut self, placed: &ExternalHandle) {
-        self.remove(&placed.registration, &placed.labels);
-        self.remove_family_if_unused(&placed.registration.definition.name);
+    fn remove_external(&mut self, handle: &ExternalHandle) {
+        self.remove(&handle.registration, &handle.labels);
+        self.remove_family_if_unused(&handle.registration.definition.name);
     }
 
     /// Removes a family that has only external series.
@@ -286,8 +287,9 @@ impl Tables {
         let claimed = definition.claims().filter_map(|claim| self.claims.get(&claim).cloned());
         let names: Vec<String> = claimed.chain([definition.name.clone()]).collect();
         for name in names {
-            let other = |family: &Family| family.is_external && *family.definition != *definition;
-            if self.families.get(&name).is_some_and(other) {
+            let conflicts =
+                |family: &Family| family.is_external && *family.definition != *definition;
+            if self.families.get(&name).is_some_and(conflicts) {
                 self.evict_family(&name);
             }
         }

@@ -70,8 +70,8 @@ impl Allocation {
     }
 }
 
-/// Allocates the detail of a float histogram. Without it, the histogram still counts exactly at its
-/// bounds.
+/// Allocates the detail slot of a float histogram, which holds its HDR buckets. Without that slot,
+/// the histogram still counts exactly at its bounds.
 pub(crate) fn allot_detail(slots: &mut Slots, definition: &Definition) -> u32 {
     let range = slots.allot_unprepared(Class::Histogram(definition.precision.figures()), 1);
     range.map_or(NO_DETAIL, |range| slot_to_u32(range.slot))
@@ -104,7 +104,7 @@ pub(crate) struct Registration {
     content: Content,
 }
 
-/// The first slot of a [`Registration`], and what its slots are for.
+/// The first slot of a [`Registration`], and the series that use its slots.
 #[derive(Debug)]
 enum Content {
     /// One series with these labels, whose slots it owns.
@@ -123,7 +123,7 @@ pub(super) enum Flag {
     Member = 4,
     /// The series is a member of a family that did not create it.
     Adopted = 8,
-    /// A standalone series has [ended](super::borrowed::Ending) because its map was cleared.
+    /// A standalone series has [ended](super::borrowed::Ending) because its metric was cleared.
     Cleared = 16,
     /// A standalone series has ended because its metric was unregistered.
     Excluded = 32,
@@ -278,8 +278,8 @@ impl Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        // Each allocated range has one owning `Registration`, and whatever records in the range
-        // keeps it.
+        // Each allocated range has one owning `Registration`, which is kept alive by everything
+        // that records in the range.
         if let Some(range) = self.range() {
             retire(range);
         }
@@ -292,7 +292,7 @@ impl Drop for Registration {
     }
 }
 
-/// Keeps the storage slot that a handle records in allocated. It is one pointer wide.
+/// Keeps a handle's storage slot allocated. This type is one pointer wide.
 #[derive(Clone, Debug)]
 pub struct HeldSlot {
     registration: ManuallyDrop<Arc<Registration>>,

@@ -8,9 +8,9 @@ use tachometer_model::layout::Labels;
 #[derive(Clone)]
 pub(crate) struct Hook {
     pub(crate) call: Arc<dyn Fn() + Send + Sync>,
-    /// The name that is logged if it blocks.
+    /// The name that is logged if the hook blocks.
     pub(crate) name: Option<Arc<str>>,
-    /// The hook is removed when this is dropped.
+    /// The hook is removed when its owner is dropped.
     pub(super) owner: Option<Weak<dyn Any + Send + Sync>>,
     pub(super) scope: Labels,
 }

@@ -11,13 +11,13 @@ const MAX_SETS: usize = 448;
 /// A bucket is not pruned on insertion before it has this many sets.
 const MIN_SETS: usize = 14;
 
-/// The address of an interned label set, as the key of a map whose value holds the set. Equal sets
-/// have the same address.
+/// The address of an interned label set, used as a map key. The map's value must keep the set
+/// alive. Equal sets have the same address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Key(usize);
 
 impl Key {
-    /// `labels` is a result of [`Interner::intern`].
+    /// `labels` must be a result of [`Interner::intern`].
     pub(super) fn of(labels: &Labels) -> Key {
         Key(labels.address())
     }
@@ -40,8 +40,8 @@ impl Interner {
         self.sets.intern(hash, |set| *set == labels, || labels.clone())
     }
 
-    /// Returns the shared copy of the labels of `scope` together with `own`, which are sorted and
-    /// have other names.
+    /// Returns the shared copy of the labels of `scope` together with `own`. The labels in `own`
+    /// must be sorted, and their names must not occur in `scope`.
     pub(super) fn intern_in(&mut self, scope: &Labels, own: &[(&str, &str)]) -> Labels {
         if own.is_empty() {
             return self.intern(scope.clone());
@@ -102,7 +102,7 @@ struct Sets {
 #[derive(Debug, Default)]
 struct Bucket {
     by_hash: HashMap<u64, Labels, RandomState>,
-    /// The number of sets when it was last pruned.
+    /// The number of sets that remained after the last pruning.
     kept: usize,
 }
 

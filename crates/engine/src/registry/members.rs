@@ -2,7 +2,7 @@
 //!
 //! Updates find a [`Member`] in a lock-free table. The rest of a member's state is in a
 //! [`MemberState`], under a mutex. [`register`] creates a family, [`join`] adds members,
-//! [`sweep`] removes the idle ones, [`remove`] those that the application names, and [`overflow`]
+//! [`sweep`] removes the idle ones, [`remove`] removes members on request, and [`overflow`]
 //! handles updates that exceed its limit.
 //!
 //! A flag marks a family as full, so that a flood of label values reaches the overflow series
@@ -55,21 +55,20 @@ pub(crate) struct Members {
     pub(crate) scale: DurationScale,
     /// The scope that the family was registered through.
     home_scope: Arc<Scope>,
-    /// Whether a member may be due for removal even though the family has no expiry: [`NONE`] or
-    /// [`SOME`]. Any other value means that all such members are held, so a sweep is needed only
+    /// [`SOME`] if a member may be due for removal even though the family has no expiry, and [`NONE`] if none is. Any other value means that all such members are held, so a sweep is needed only
     /// once [`Scope::releases`] differs from it.
     pending_removals: AtomicU64,
     removals: Removals,
-    /// No member can join, and the overflow series is exported. Released after the last member was
-    /// inserted.
+    /// Whether no member can join. The overflow series is then exported. Stored with `Release`
+    /// after the last member was inserted.
     is_full: AtomicBool,
-    /// The family became full below its limit, because the process had no free slot. Released after
-    /// `is_full` was set.
+    /// The family became full below its limit, because the process had no free slot. Stored with
+    /// `Release` after `is_full` was set.
     lacks_slots: AtomicBool,
     is_overflow_exported: AtomicBool,
     /// Updates went to the overflow series before it was exported.
     is_export_pending: AtomicBool,
-    /// A registration with other options was logged.
+    /// Whether the warning about a registration with different options was logged.
     warned: AtomicBool,
     entries: Mutex<MemberList>,
     /// Receives the updates of label values that cannot join, or all updates if the family was
@@ -104,7 +103,7 @@ pub(crate) struct Member {
     /// The owner of its slots. The reference is weak, because a series can expire only if it has no
     /// holders.
     registration: Weak<Registration>,
-    /// The index of its entry.
+    /// The index of its [`MemberState`] in the family's [`MemberList`].
     position: Position,
     /// Whether a gauge was updated, or a float metric looked up, since the last sweep. Comparing
     /// values is not enough, because a gauge can be set to the same value repeatedly.
@@ -123,7 +122,7 @@ impl Position {
     }
 
     fn set(&self, index: usize) {
-        assert!(index < 1 << 24, "a process has fewer slots");
+        assert!(index < 1 << 24, "a process has fewer than 2^24 slots");
         for (byte, value) in self.0.iter().zip(index.to_le_bytes()) {
             byte.store(value, Ordering::Relaxed);
         }
@@ -225,7 +224,8 @@ impl Members {
         })
     }
 
-    /// Notes that the label values with `hash` go to the overflow series, which is exported.
+    /// Records that an update for the label values with `hash` went to the overflow series. That
+    /// series must already be exported.
     fn count_overflow(&self, hash: u64) {
         tachometer_kernel::count(Statistic::OverflowSeries);
         self.overflowed.get().inspect(|filter| filter.insert(hash));

@@ -199,7 +199,8 @@ pub fn is_registered(registry: &Registry, name: &str) -> bool {
     registry.inner.lock().families.contains_key(name)
 }
 
-/// Returns the time since `registry` was created. None of its own series has counted for longer.
+/// Returns the time since `registry` was created. This is an upper bound on the age of the series
+/// that are recorded in it.
 pub fn registry_age(registry: &Registry) -> std::time::Duration {
     registry.inner.created.0.elapsed()
 }

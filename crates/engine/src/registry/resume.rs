@@ -8,7 +8,7 @@
 //! - A counter that is reset starts a new series only if its value is lower than in the last
 //!   snapshot, as in Prometheus. Programs often mirror an external total by resetting a counter and
 //!   then adding the total.
-//! - For the same reason, a series that is recreated after its map was cleared continues the old
+//! - For the same reason, a series that is recreated after its metric was cleared continues the old
 //!   series, unless one of its counts is lower.
 //! - A series that is unregistered and registered again remains the same series. Readers that saw
 //!   it end use its final value as the baseline.
@@ -31,7 +31,7 @@ use tachometer_model::page::Baseline;
 use tachometer_model::snapshot::Columns;
 
 /// The number of times that a standalone counter in this process was reset or widened to a float.
-/// Relaxed: it is accessed only under the cutter's lock.
+/// Relaxed: the count is accessed only under the cutter's lock.
 static DISCONTINUITIES: AtomicU64 = AtomicU64::new(0);
 
 /// Makes each engine compare its counters with its last snapshot after the next cut.
@@ -161,7 +161,7 @@ impl Tables {
     fn keep_final_value(&mut self, ended: &Registration, last: Predecessor) {
         let Some(borrowed) = ended.borrowed() else { return };
         self.resumption.remember(ended, borrowed, last);
-        // It may have been registered again already.
+        // The series may have been registered again already.
         let family = self.families.get(&ended.definition.name);
         let waiting = family.into_iter().flat_map(|family| family.queue(labels_of(ended)).skip(1));
         for series in waiting {

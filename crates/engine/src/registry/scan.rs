@@ -38,7 +38,8 @@ pub(super) enum Progress {
 }
 
 impl Cursor {
-    /// A cursor before the first series of the family whose definition is this same `Arc`.
+    /// Creates a cursor before the first series of a family. The family is identified by the
+    /// address of `definition`.
     pub(super) fn new(definition: Arc<Definition>) -> Cursor {
         Cursor { definition, last: None }
     }
@@ -68,8 +69,8 @@ impl Cursor {
 }
 
 impl Inner {
-    /// Calls `visit`, outside the lock, with a copy of each entry that `list` has now. Removes
-    /// those for which `copy` returns `None`.
+    /// Calls `visit`, outside the lock, with a copy of each current entry of `list`. Removes the
+    /// entries for which `copy` returns `None`.
     pub(super) fn for_each<T, C>(
         &self,
         list: fn(&mut Tables) -> &mut List<T>,

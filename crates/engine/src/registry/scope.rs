@@ -24,7 +24,7 @@ impl UnwindSafe for Scope {}
 impl RefUnwindSafe for Scope {}
 
 impl Scope {
-    /// A scope that is in no registry's index.
+    /// Creates a scope without adding it to the registry's index.
     pub(super) fn new(owner: Weak<dyn Any + Send + Sync>, labels: Labels) -> Arc<Scope> {
         Arc::new(Scope {
             owner,
@@ -34,7 +34,7 @@ impl Scope {
         })
     }
 
-    /// Notes that a handle was dropped, which a member of a family may be waiting for.
+    /// Records that a handle was dropped, which may allow a member of a family to be removed.
     pub(super) fn note_release(&self) {
         // Release: a thread that sees the new count also sees that the slot has one holder fewer.
         self.releases.fetch_add(1, Ordering::Release);

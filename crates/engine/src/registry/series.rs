@@ -29,7 +29,8 @@ impl Series {
         matches!(self.source(), ValueSource::External(..))
     }
 
-    /// The source in a layout, where a histogram that `has_durations` exports its pair of slots.
+    /// Returns the source to use in a layout. If `has_durations` is set, a histogram exports its
+    /// pair of slots.
     pub(super) fn layout_source(&self, has_durations: bool) -> ValueSource {
         match self.source() {
             ValueSource::Head(slot) if has_durations => ValueSource::Pair(slot),

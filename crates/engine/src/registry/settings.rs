@@ -28,7 +28,7 @@ use tachometer_model::{Buckets, Precision};
 #[must_use = "the settings have no effect until they are passed to `Registry::configure`"]
 pub struct RegistrySettings {
     precision: Precision,
-    /// By pattern, in the order in which they were given.
+    /// The precision for each name pattern, in the order in which the patterns were given.
     by_name: Vec<(String, Precision)>,
     pub(super) buckets: Vec<(String, Buckets)>,
     pub(super) family_limit: usize,

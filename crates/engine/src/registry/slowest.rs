@@ -11,8 +11,8 @@ use tachometer_kernel::slowest::Table;
 use tachometer_model::layout::Layout;
 use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};
 
-/// The number of records in a table. Those not needed for kept operations serve concurrent
-/// insertions.
+/// The number of records in a table. The records beyond [`SLOWEST_OPERATIONS`] are spares for
+/// concurrent insertions.
 const RECORDS: usize = 64;
 
 /// An operation as a table holds it: the slot of its histogram, its ID, its start, and its stages.
@@ -90,8 +90,8 @@ impl SlowestTables {
     }
 }
 
-/// The operations that were drained from the tables, and the time of the drain if there are any.
-/// They have no labels yet.
+/// The operations that were drained from the tables, which have no labels yet, and the time of the
+/// drain. The time is `None` if there were no operations.
 #[derive(Debug)]
 pub(crate) struct DrainedOperations(Vec<(Arc<StagedMetric>, Vec<Record>)>, Option<Stamp>);
 
@@ -99,7 +99,7 @@ impl DrainedOperations {
     /// Empties `tables`. Called before the cut, so that the snapshot's histograms include each of
     /// the operations.
     pub(crate) fn from_tables(tables: &[Arc<Slowest>]) -> DrainedOperations {
-        let take = |slowest: &Arc<Slowest>| {
+        let drain = |slowest: &Arc<Slowest>| {
             let mut records = Vec::new();
             let missed = slowest.table.take(|record| records.push(record));
             if missed > 0 {
@@ -112,14 +112,14 @@ impl DrainedOperations {
             }
             (!records.is_empty()).then(|| (slowest.metric.clone(), records))
         };
-        let taken: Vec<_> = tables.iter().filter_map(take).collect();
+        let taken: Vec<_> = tables.iter().filter_map(drain).collect();
         // The first reading calibrates the clock, which a program without timers does not need.
         let now = (!taken.is_empty()).then(Stamp::now);
         DrainedOperations(taken, now)
     }
 
-    /// Returns the operations whose series are in `layout`, slowest first. `unix` is the time at
-    /// which they were taken.
+    /// Returns the operations whose series are in `layout`, slowest first. `unix` is the Unix time
+    /// at which they were drained.
     pub(crate) fn resolve(self, layout: &Layout, unix: Duration) -> Vec<SlowOperation> {
         let DrainedOperations(taken, Some(now)) = self else { return Vec::new() };
         let mut found = Vec::new();

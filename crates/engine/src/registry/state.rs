@@ -79,8 +79,8 @@ pub(crate) struct Tables {
     pub(super) had_external: bool,
     /// What standalone series need in order to continue earlier registrations.
     pub(super) resumption: Resumption,
-    /// The values behind the quantiles of summaries that have ended, by the ID of each quantile's
-    /// registration.
+    /// The values from which the quantiles of ended summaries were computed, by the ID of each
+    /// quantile's registration.
     pub(super) final_quantiles: BTreeMap<u64, crate::summary::FinalQuantile>,
     /// See [`request_scrape_times`](super::external::request_scrape_times).
     pub(super) has_history: bool,
@@ -98,8 +98,8 @@ pub(crate) struct Tables {
     pub(super) sweepers: List<Weak<dyn Sweep>>,
     /// The fork generation in which an engine runs on this registry.
     pub(crate) running: Option<u64>,
-    /// The last complete snapshot of the engine that ran before, with its fork generation. It has
-    /// the creation times of the series.
+    /// The last complete snapshot of the engine that ran before, with its fork generation. The next
+    /// engine takes the creation times of the series from it.
     pub(super) last_snapshot: Option<(u64, Arc<dyn Any + Send + Sync>)>,
     /// The descriptions of the bundles that are registered here.
     pub(super) bundles: Vec<Arc<crate::declare::Bundle>>,
@@ -269,8 +269,8 @@ impl Tables {
         }
     }
 
-    /// Returns the series of the interned `labels` if they are registered. It is an error if they
-    /// are not all in consecutive slots.
+    /// Returns the series of the interned `labels` if they are registered. Returns an error if only
+    /// some are registered, or if they are not in consecutive slots.
     pub(super) fn find(
         &self,
         definition: &Definition,
@@ -305,7 +305,7 @@ impl Tables {
         Ok(Some(HeldSlot::sharing(slots[0], &owners)))
     }
 
-    /// Adds the series of `registration` to their family. No live series has their labels.
+    /// Adds the series of `registration` to their family. No live series may have the same labels.
     pub(super) fn insert(&mut self, registration: &Arc<Registration>) {
         let definition = &registration.definition;
         let family = self.families.get_mut(&definition.name).expect("made by `family`");
@@ -324,7 +324,8 @@ impl Tables {
                     family.series.insert(Key::of(labels), series);
                 }
                 // The final value of the ended series must be published first.
-                // The sum of a summary is an external gauge, and stays with its count.
+                // The sum of a summary is an external gauge, which must wait like the summary's
+                // count.
                 Some(ended) if is_cumulative(definition.kind) || ended.is_external() => {
                     family.waiting.entry(Key::of(labels)).or_default().push(series);
                 }

@@ -88,7 +88,7 @@ impl BorrowedSlots {
         lock(self.lineage.get_or_init(Box::default))
     }
 
-    /// Whether a handle, a map or another registry also references the series.
+    /// Whether a handle, a metric or another registry also references the series.
     pub(crate) fn is_shared(&self) -> bool {
         Arc::strong_count(&self.series) > 1
     }

@@ -28,7 +28,8 @@ use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_kernel::table::Hashed;
 use tachometer_kernel::{locks, retire};
 
-/// Series in the slots below this record in shards from the start. That is at most 256 KiB for each thread.
+/// A series whose slot is below this number uses shards from the start. These slots take at most
+/// 256 KiB per thread.
 const DENSE_SLOTS: usize = 1 << 14;
 /// A sparse series moves to the shards permanently after this many updates between two cuts.
 const HOT_UPDATES: u32 = 512;
@@ -40,10 +41,11 @@ pub(super) const NO_SLOT: u32 = MAX_SCALARS as u32;
 /// The precision of the detail of histograms.
 pub(super) const DETAIL_PRECISION: Precision = Precision::Two;
 
-/// One series of a [`Metric`](super::Metric). Callers must use only the methods that fit its [`Type`].
+/// One series of a [`Metric`](super::Metric). Callers must use only the methods that apply to its
+/// [`Type`].
 pub struct Series {
-    /// The argument to the fast paths: the slot, plus [`SPARSE`] if they must not be used. Relaxed,
-    /// because either path records correctly.
+    /// The argument to the fast paths: the slot, plus [`SPARSE`] if the fast paths must not be
+    /// used. Relaxed, because either path records correctly.
     route: AtomicU32,
     /// The first slot, or [`NO_SLOT`].
     pub(super) slot: u32,
@@ -60,8 +62,8 @@ pub struct Series {
     pub(super) common: Arc<Common>,
     /// The values of a series for which no slots were available.
     locked: Option<Box<Mutex<Vec<u64>>>>,
-    /// Whether it was removed from its map. Relaxed: a stale `false` exports a refused series in
-    /// one more snapshot.
+    /// Whether the series was removed from its `SeriesMap`. Relaxed: a stale `false` exports a
+    /// refused series in one more snapshot.
     pub(super) is_removed: AtomicBool,
 }
 
@@ -77,7 +79,7 @@ pub struct HistogramValue {
 }
 
 impl HistogramValue {
-    /// `words` are the sum and the buckets.
+    /// Creates a value from the slots of a series: first the sum, then the count of each bucket.
     pub(super) fn new(mut words: impl Iterator<Item = u64>) -> HistogramValue {
         let sum = f64::from_bits(words.next().unwrap_or(0));
         let mut cumulative: Vec<u64> = words.collect();
@@ -105,7 +107,8 @@ impl std::panic::UnwindSafe for Series {}
 impl std::panic::RefUnwindSafe for Series {}
 
 impl Series {
-    /// Creates a series. This cannot fail: if the process is short of slots, its words are kept behind a mutex.
+    /// Creates a series. This cannot fail: if the process is out of slots, the series keeps its
+    /// values behind a mutex.
     pub(super) fn new(common: &Arc<Common>, values: &[Packed<'_>]) -> Series {
         let (value_type, words) = (&common.value_type, common.value_type.words());
         let mut slots = locks::setup();
@@ -197,8 +200,8 @@ impl Series {
         }
     }
 
-    /// Must be called before the first update of a shard, so that a reader that sees the update
-    /// also reads the shards.
+    /// Moves the series to the shards. Must be called before the first update of a shard, so that a
+    /// reader that sees the update also reads the shards.
     pub(super) fn make_dense(&self) {
         self.route.store(self.slot, Ordering::Relaxed);
     }
@@ -227,7 +230,8 @@ impl Series {
         latest(slots, if self.route() & SPARSE == 0 { Banks::All } else { Banks::Shared })
     }
 
-    /// Returns the contents of a histogram. This makes a cut if it has had updates since the last one.
+    /// Returns the contents of a histogram. This makes a cut if the histogram was updated since the
+    /// last cut.
     pub fn histogram(&self) -> HistogramValue {
         if let Some(words) = self.locked() {
             return HistogramValue::new(words.iter().copied());
@@ -247,7 +251,8 @@ impl Series {
             || locks::cut(cutter, DEFAULT_CUT_TIMEOUT).is_complete()
     }
 
-    /// Resets a counter to zero. Snapshots show a new series if its value is then below that in the previous one.
+    /// Resets a counter to zero. If the next snapshot finds a lower value than the previous
+    /// snapshot, it starts a new series.
     pub fn reset(&self) {
         if let Some(mut words) = self.locked() {
             return words.fill(0);
@@ -263,7 +268,8 @@ impl Series {
         note_discontinuity(&cutter);
     }
 
-    /// Whether this series belongs to the same map as `old`, and none of its counts in the last cut is lower.
+    /// Whether this series belongs to the same map as `old`, and each of its counts in the last cut
+    /// is at least that of `old`.
     pub(crate) fn refills(&self, old: &Series, cutter: &Cutter) -> bool {
         let pairs = self.slots().zip(old.slots());
         let mut pairs = pairs.map(|(new, old)| (cutter.scalar(new), cutter.scalar(old)));
@@ -272,7 +278,7 @@ impl Series {
                 Type::FloatCounter => {
                     pairs.all(|(new, old)| f64::from_bits(new) >= f64::from_bits(old))
                 }
-                // The sum can fall.
+                // Skip the sum, which can decrease.
                 Type::Histogram(_) => {
                     pairs.skip(1).all(|(new, old)| new >= old) && self.detail_covers(old, cutter)
                 }

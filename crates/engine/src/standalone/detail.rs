@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use tachometer_kernel::record::Update;
 use tachometer_model::definition::shape_of;
 
-/// The HDR buckets of values that have not been [added](super::HistogramHandle::add_buckets) to their histogram yet.
+/// The HDR buckets of values that have not been [added](super::HistogramHandle::add_buckets) to the
+/// shared histogram yet.
 ///
 /// It has one entry for each non-empty bucket, and stays empty unless an engine exports the
 /// histogram.

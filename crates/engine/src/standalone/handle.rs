@@ -22,7 +22,7 @@ use tachometer_kernel::record::{
 /// One in this many updates of a sparse series is counted, on average.
 const SAMPLE_EVERY: u32 = 16;
 
-/// A shared reference to a series. Callers must use only the methods that fit its type.
+/// A shared reference to a series. Callers must use only the methods that apply to its type.
 pub struct Handle {
     series: Arc<Series>,
     /// A copy of the series' route, which may still be sparse after the original has become dense.
@@ -242,7 +242,7 @@ impl HistogramHandle {
     }
 
     /// Adds values that were counted elsewhere, as one update. `counts` has one entry for each
-    /// bucket, and `detail` has seen the same values.
+    /// bucket, and `detail` must contain the same values.
     pub fn add_buckets(
         &self,
         sum: f64,
@@ -269,7 +269,7 @@ impl HistogramHandle {
     #[cold]
     fn reload_detail(&self) -> u32 {
         let detail = self.handle.series.detail.load(Ordering::Acquire);
-        // A series that has no detail must not make its threads contend for the handle.
+        // Skip a redundant store, which would make threads contend for the handle's cache line.
         if detail != NO_DETAIL {
             self.handle.detail.store(detail, Ordering::Release);
         }

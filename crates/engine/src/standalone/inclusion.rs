@@ -36,8 +36,8 @@ pub struct Description {
     pub keys: Vec<String>,
 }
 
-/// Keeps the series of a metric in a registry, including those that are created later. They end
-/// when this is dropped.
+/// Keeps the series of a metric in a registry, including those that are created later. The series
+/// end when this value is dropped.
 #[derive(Debug)]
 pub struct Inclusion {
     metric: Metric,
@@ -46,7 +46,7 @@ pub struct Inclusion {
 }
 
 impl Inclusion {
-    /// Includes `metric` in `registry`, which this does not keep alive.
+    /// Includes `metric` in `registry`. The inclusion does not keep the registry alive.
     pub fn new(registry: &Registry, metric: Metric, description: Description) -> Inclusion {
         let Description { name, help, .. } = &description;
         let help = &help[..(0..=MAX_HELP_BYTES.min(help.len()))
@@ -76,7 +76,8 @@ impl Inclusion {
         });
         let (publisher, collector_view) = (Publisher::new(registry), view.clone());
         let fallback = add_named_collector(registry, &view.definition.name, move || {
-            // Relaxed: a refusal that this misses is published for the next snapshot.
+            // Relaxed: if this load misses a refusal, the series is published for the next
+            // snapshot.
             if collector_view.has_refused.load(Ordering::Relaxed) {
                 publisher.publish(&[collector_view.read_refused()]);
             }
@@ -152,7 +153,7 @@ impl View {
         }
     }
 
-    /// Ends a series, whose final value the next snapshot shows.
+    /// Ends a series. The next snapshot includes its final value.
     pub(super) fn end(&self, series: &Arc<Series>, ending: Ending) {
         if let Some(registry) = self.registry_of(series) {
             registry.end_borrowed(

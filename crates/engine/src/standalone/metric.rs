@@ -99,7 +99,8 @@ impl Common {
 /// The locked views of a metric.
 pub(super) struct Views<'a> {
     pub(super) list: Held<'a, Vec<Arc<View>>>,
-    /// Keeps their registries until the lock is released, because the destructor of a registry takes that lock.
+    /// Keeps the views' registries alive until the lock is released, because the destructor of a
+    /// registry takes that lock.
     _registries: Vec<crate::Registry>,
 }
 
@@ -113,7 +114,8 @@ pub enum Metric {
 }
 
 impl Metric {
-    /// Creates a series with the label values `values`. It keeps `attachment`, whose destructor must not use tachometer.
+    /// Creates a series with the label values `values`. The series owns `attachment`, whose
+    /// destructor must not use tachometer.
     pub fn new_series(
         value_type: Type,
         attachment: impl Any + Send + Sync,

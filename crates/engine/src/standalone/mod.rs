@@ -1,11 +1,12 @@
 //! Metrics that exist outside any registry, for the `prometheus` packages.
 //!
-//! In that API a metric is created first, and can then be added to any number of registries. So a [`Series`] owns its slots, and
-//! records in them like any handle. While a [`Metric`] is [included](Inclusion) in a registry, each of its series is also an ordinary
-//! series there, which snapshots read from the cut. Without an engine, [`Totals`] reads them from a cut too.
+//! In that API a metric is created first, and can then be added to any number of registries. A
+//! [`Series`] therefore owns its slots, and records in them like any handle. While a [`Metric`] is
+//! [included](Inclusion) in a registry, each of its series is also an ordinary series there, which
+//! snapshots read from the cut. Without an engine, [`Totals`] reads them from a cut too.
 //!
-//! Locks are taken in this order: a metric's list of views, the cutter, the slots, a registry. No code of the application runs
-//! under any of them, or during a lookup.
+//! Locks are taken in this order: a metric's list of views, the cutter, the slots, a registry. No
+//! application code runs under any of them, or during a lookup.
 
 mod borrowed;
 mod cells;

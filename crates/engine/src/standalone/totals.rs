@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Up to this many counters are read one by one, which does not interrupt other threads as a cut
-/// does.
+/// Up to this many counters are read one by one instead of through a cut, which would interrupt
+/// other threads.
 const MAX_LIVE_COUNTERS: usize = 256;
 
 /// The number of series created so far. Relaxed: a series is counted before its first update, and
@@ -23,7 +23,7 @@ pub(super) fn next_creation_number() -> u64 {
 /// A copy of the totals of one cut.
 ///
 /// To read a consistent set of series, take the totals first and list the series afterwards. A
-/// series that is newer reads as zero.
+/// series that was created after the totals reads as zero.
 #[derive(Debug)]
 pub struct Totals {
     /// The slot of the first word.
@@ -45,8 +45,8 @@ impl Totals {
     /// Prepares to read `series`, which belong to one metric, and need not be consistent with each
     /// other.
     ///
-    /// This makes a cut only for histograms, whose sum must match their buckets, and where that is
-    /// faster than reading each counter.
+    /// This makes a cut only for histograms, whose sum must match their buckets, and for large
+    /// numbers of counters, where a cut is faster than reading each counter.
     pub fn of(series: &[Arc<Series>]) -> Totals {
         let needs_cut = series.first().is_some_and(|first| match first.of() {
             Type::Histogram(_) => true,

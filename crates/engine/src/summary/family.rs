@@ -62,7 +62,7 @@ struct State {
 struct Series {
     recorded: Arc<SharedState>,
     window: Window,
-    /// The totals since it was created or last expired.
+    /// The totals since the series was created or last expired.
     sum: f64,
     count: u64,
     updated_at: Duration,
@@ -74,7 +74,7 @@ struct Series {
 #[derive(Debug)]
 pub(super) struct SharedState {
     sketch: Sketch,
-    /// The bits of the sum of the values that no snapshot has taken yet.
+    /// The bits of the sum of the values that have not been collected for a snapshot yet.
     sum: AtomicU64,
     /// Set after each update and cleared before the cells are read, all sequentially consistent, so
     /// no update stays unread.
@@ -149,14 +149,14 @@ impl Summaries {
         Ok(family)
     }
 
-    /// Calls `change` under the locks. It must not log, because a logger may record metrics.
+    /// Calls `change` under the locks. `change` must not log, because a logger may record metrics.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let _no_fork = locks::external();
         change(&mut self.state.lock())
     }
 
     /// Finds or creates the series with these sorted `labels`, and returns whether it is new.
-    /// Returns `None` for a new series if there are `limit` already.
+    /// Returns `None` if the series does not exist and the metric already has `limit` series.
     ///
     /// # Errors
     /// A label is invalid, or another metric has the name.
@@ -267,8 +267,8 @@ impl Summaries {
         CollectedValue::Summary { quantiles, sum: series.sum, count: series.count }
     }
 
-    /// Returns the first error, if a series was refused. Publishing is then retried before the next
-    /// snapshot.
+    /// Publishes all series. Returns the first error if a series was refused. Publishing is then
+    /// retried before the next snapshot.
     fn publish(&self, state: &mut State) -> Option<Error> {
         let error = state.collected.update(&[self.read(&state.series)]).into_iter().next();
         let error = error.map(|refusal| refusal.error);
@@ -295,7 +295,7 @@ impl Drop for Summaries {
         }
         collected.update(&[self.read(series)]);
         // The scope can be used and unregistered again before the next snapshot, which then shows
-        // the quantiles of both.
+        // the quantiles of the values from both uses.
         for (labels, series) in series {
             let window = Arc::new(std::mem::take(&mut series.window));
             for &quantile in &self.settings.quantiles {
@@ -310,7 +310,7 @@ impl Drop for Summaries {
 
 impl SnapshotTime {
     fn get(&self) -> Option<Duration> {
-        // Relaxed: a time that publishes nothing else.
+        // Relaxed: the timestamp does not synchronize any other data.
         Some(self.0.load(Relaxed)).filter(|now| *now != NEVER).map(Duration::from_nanos)
     }
 }

@@ -9,7 +9,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_kernel::sync::held::Busy;
 
-/// The sign and the exponent of a float select an octave, through two levels of this many entries.
+/// The sign and the exponent of a float select an octave (a power-of-two range of buckets) in a
+/// two-level table. Each level has this many entries.
 const FAN_OUT: usize = 64;
 const MANTISSA_BITS: u32 = 52;
 
@@ -29,7 +30,7 @@ pub(super) struct Sketch {
     unbucketed: AtomicU64,
 }
 
-/// Maps floats to integers of the same order.
+/// Maps a float to an integer, preserving the sort order.
 fn rank(value: f64) -> u64 {
     if value.is_sign_negative() { !value.to_bits() } else { value.to_bits() | 1 << 63 }
 }
@@ -132,7 +133,7 @@ pub(super) struct Window {
 }
 
 impl Window {
-    /// Takes the values of `sketch` as of `now`, and returns their number.
+    /// Moves the values of `sketch` into the slice for the time `now`, and returns their number.
     pub(super) fn take(
         &mut self,
         sketch: &Sketch,
@@ -158,7 +159,7 @@ impl Window {
     }
 
     /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are
-    /// the exact extremes. `bits` are those of the sketch.
+    /// the exact extremes. `bits` is the sketch's [`Sketch::bits`].
     pub(super) fn quantiles(&self, bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
         let mut buckets: Vec<(u32, u64)> = self
             .slices
@@ -195,7 +196,7 @@ impl Window {
     }
 }
 
-/// One quantile of a summary that has ended, with the values behind it.
+/// One quantile of a summary that has ended, with the values that it was computed from.
 #[derive(Debug)]
 pub(crate) struct FinalQuantile {
     pub(super) window: Arc<Window>,
@@ -204,8 +205,8 @@ pub(crate) struct FinalQuantile {
 }
 
 impl FinalQuantile {
-    /// Adds the values of a later summary of the same metric, and returns the quantile of all, if
-    /// there are any.
+    /// Adds the values of a later summary of the same metric, and returns the quantile of the
+    /// combined values, or `None` if there are none.
     pub(crate) fn merge(&mut self, later: &FinalQuantile) -> Option<f64> {
         let window = Arc::make_mut(&mut self.window);
         // The precision depends only on the name, so both have the same buckets.

@@ -7,8 +7,9 @@
 //! - Between two exports, each selected group gains its own increase, and the remainder gains the
 //!   rest. Values never move between series that continue.
 //! - A group's series is zero for the handover time before it gains anything, and keeps its final
-//!   value for that time before it is removed. Both states are exported at least once. It then
-//!   stays absent for that time too, so that no receiver sees it go from its final value to zero.
+//!   value for that time before it is removed. Both states are exported at least once. The series
+//!   then stays absent for another handover time, so that no receiver sees it go from its final
+//!   value to zero.
 //! - The final value then moves to the *departed* series, which is replaced by one with a new label.
 //!   That series has the value from its first sample on, so no receiver counts it as an increase.
 
@@ -79,8 +80,8 @@ impl Account {
         }
     }
 
-    /// Converts the values to the metric's current `definition`. Returns `None` if its name now
-    /// belongs to another metric.
+    /// Converts the values to the metric's current `definition`. Returns `None` if the name has
+    /// been registered again for an incompatible metric.
     pub(super) fn converted(mut self, definition: &Arc<Definition>) -> Option<Account> {
         let old = std::mem::replace(&mut self.definition, definition.clone());
         let is_widened = (old.kind, definition.kind) == (Kind::Counter, Kind::FloatCounter);

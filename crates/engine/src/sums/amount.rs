@@ -115,7 +115,7 @@ impl Amount {
     }
 
     /// Sets the sum of a float histogram to zero if it is negative only because it was computed by
-    /// subtraction from `total`. A scraper would take that for a reset.
+    /// subtraction from `total`. A scraper would mistake the decrease for a reset.
     pub(super) fn drop_rounding_error(&mut self, total: &Amount, definition: &Definition) {
         if let (Amount::Histogram(own), Amount::Histogram(total)) = (self, total)
             && let Some(explicit) = own.explicit()
@@ -141,7 +141,7 @@ impl Amount {
         }
     }
 
-    /// Returns the value as the start of a series, from which readers compute increases.
+    /// Converts the value to a baseline, from which readers compute the increase of a series.
     pub(super) fn to_baseline(&self) -> Baseline {
         match self {
             Amount::Integer(count) => Baseline::Integer(*count),

@@ -2,8 +2,8 @@
 
 use super::amount::{Amount, merge};
 use super::family;
-use super::follow::{Ended, SumState};
 use super::rules::Rules;
+use super::tracker::{Ended, SumState};
 use crate::{Exemplar, HistogramSnapshot};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -87,7 +87,7 @@ impl Plan {
         Plan { layout: Arc::new(layout), ..plan }
     }
 
-    /// Returns the sums. Those of gauges are meaningless, and a [`Split`](super::split::Split)
+    /// Returns the sums. The sums of gauges are meaningless, and a [`Split`](super::split::Split)
     /// replaces them.
     pub(super) fn columns(&self, state: &SumState) -> Columns {
         let all = &state.latest.columns();
@@ -117,8 +117,8 @@ impl Plan {
     }
 }
 
-/// Adds the histograms at `parts` to those that have ended. Exemplars come from the part with the
-/// newest exemplar.
+/// Returns the sum of the histograms at `parts` and the total of the ended series. Exemplars come
+/// from the part with the newest exemplar.
 fn sum_of(
     family: &FamilyLayout,
     all: &Columns,

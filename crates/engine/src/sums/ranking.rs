@@ -30,7 +30,8 @@ use tachometer_model::snapshot::SnapshotExt as _;
 const MARGIN: f64 = 0.25;
 /// The shortest time over which a rate or a quantile is computed.
 const SHORTEST_WINDOW: Duration = Duration::from_secs(10);
-/// How long an application has to register its first group before their absence is logged.
+/// How long an application has to register its first group before a warning about missing groups is
+/// logged.
 const STARTUP: Duration = Duration::from_secs(60);
 /// The quantile by which histograms are ranked.
 const QUANTILE: f64 = 0.99;
@@ -83,7 +84,7 @@ pub(super) struct Ranking {
     selected: BTreeMap<String, RecentMax<Rank>>,
     scores: Scores,
     unranked: Condition,
-    /// Whether a setting that is probably incomplete or misspelt has been logged.
+    /// Whether the warning about an incomplete or misspelt setting has been logged.
     has_warned: bool,
 }
 

@@ -79,7 +79,7 @@ impl Rules {
     pub(super) fn of_family(&self, layout: &Layout, family: &FamilyLayout) -> Rule<'_> {
         let is_summary = family.definition.kind == Kind::Summary
             || family.series.iter().next().is_some_and(SeriesLayout::is_summary_sum);
-        if is_summary || is_part(layout, family) {
+        if is_summary || is_part_of_distribution(layout, family) {
             Rule::default()
         } else {
             self.of(&family.definition)
@@ -114,7 +114,7 @@ impl<'a> Rule<'a> {
     }
 
     /// Whether the final value of a series with `labels` stays in a sum.
-    pub(super) fn retains(&self, labels: &Labels) -> bool {
+    pub(super) fn keeps_final_value(&self, labels: &Labels) -> bool {
         !self.summed.is_empty() || self.group(labels).is_some()
     }
 
@@ -138,7 +138,7 @@ impl<'a> Rule<'a> {
 /// Whether `counter` holds the counts of a summary, or of a histogram that is exported as separate
 /// series. Such a counter keeps its labels, to match the quantiles and the sum, which cannot be
 /// aggregated.
-fn is_part(layout: &Layout, counter: &FamilyLayout) -> bool {
+fn is_part_of_distribution(layout: &Layout, counter: &FamilyLayout) -> bool {
     let is_external = |family: &FamilyLayout| {
         family.series.iter().any(|series| matches!(series.source, ValueSource::External(_)))
     };

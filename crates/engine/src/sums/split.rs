@@ -25,7 +25,7 @@ use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 pub(super) struct Split {
     engine: EngineHandle,
     worst: Arc<Worst>,
-    /// The registry's bundles, which remain for the last export after the engine is dropped.
+    /// A copy of the registry's bundles, for the last export after the engine is dropped.
     bundles: Vec<Arc<Bundle>>,
     ranking: Ranking,
     /// Keyed by the name of the metric and the labels of its sum.
@@ -152,7 +152,8 @@ impl Split {
         series
     }
 
-    /// Updates the accounts of a counter or histogram, which it takes from `accounts`.
+    /// Moves the accounts of a counter or histogram from `accounts` to `self` and updates them.
+    /// Returns the series that replace its sums.
     fn split_totals(
         &mut self,
         metric: &Metric<'_>,

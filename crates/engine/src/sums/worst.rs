@@ -72,8 +72,8 @@ pub struct Worst {
 ///
 /// The default is `Sum` for up-down counters and for names that end in `_bytes`, `Min` for names
 /// that end in `_min` and where [lower values are worse](Series::low_is_worse), and `Max`
-/// otherwise. The `_min` and `_max` of a gauge that is summed are summed too, so that they bound
-/// it. NaN values are ignored.
+/// otherwise. The `_min` and `_max` of a gauge that is summed are summed too, so that they remain
+/// bounds of the sum. NaN values are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Combine {
@@ -135,9 +135,9 @@ impl Worst {
         /// at their final values after it leaves. Meanwhile its updates count in the remainder.
         ///
         /// `rate` ignores what happens before the first sample of a series and after the last, so
-        /// every scraper must see both values. If several scrape one listener, use at least their
-        /// longest interval. A single scraper or a push target always sees both. The default is 30
-        /// seconds.
+        /// every scraper must see both values. If several scrapers use one listener, use at least
+        /// their longest interval. A single scraper or a push target always sees both. The default
+        /// is 30 seconds.
         handover(time: Duration) => handover;
     }
 
@@ -172,7 +172,8 @@ impl Worst {
         Some((series.full_name(), series.is_low_worse()))
     }
 
-    /// `stem` is the gauge whose minimum or maximum `gauge` is, if there is one.
+    /// Returns how the values of `gauge` are combined. If `gauge` is the `_min` or `_max` of
+    /// another gauge, `stem` is that gauge.
     pub(super) fn combination(
         &self,
         gauge: &Definition,

@@ -1,4 +1,5 @@
-//! Preemption delays a snapshot and never tears it. Only a stuck thread makes one incomplete.
+//! Preemption can delay a snapshot, but never makes it inconsistent. Only a stuck thread makes a
+//! snapshot incomplete.
 
 mod stress;
 

@@ -1,4 +1,5 @@
-//! The guarantees of the recording core, tested through the public API. Each has one module.
+//! The guarantees of the recording core, tested through the public API. Each guarantee has its own
+//! module.
 //!
 //! Cuts and shards belong to the process, so every test runs in a process of its own.
 #![cfg(target_os = "linux")]

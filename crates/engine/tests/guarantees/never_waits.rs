@@ -278,8 +278,8 @@ fn check_signal_handler(raise_signals: impl FnOnce()) {
     assert_eq!(last.gauge("last_signal").unwrap(), f64::from(libc::SIGUSR1));
 }
 
-/// The allocation counter does not see the C library's own allocations, but one would deadlock
-/// here.
+/// The allocation counter does not see the C library's own allocations, but such an allocation
+/// would deadlock here.
 #[test]
 fn a_first_update_in_a_signal_handler_that_interrupts_malloc() {
     let interrupt_a_thread = |signal| {

@@ -126,7 +126,7 @@ fn losing_membarrier_after_startup_falls_back_to_fences() {
     }
 }
 
-/// Makes the system call fail with `error` on every thread of the process, now and later.
+/// Makes `membarrier` fail with `error` on every thread of the process, now and later.
 fn forbid_membarrier(error: i32) {
     let statement = |code, k| libc::sock_filter { code, jt: 0, jf: 0, k };
     let syscall_number_offset = 0; // in `struct seccomp_data`

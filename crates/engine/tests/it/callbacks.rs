@@ -50,7 +50,7 @@ fn other_metrics_are_updated_while_a_gauge_is_blocked() {
     let [problem] = &problems(&engine)[..] else { panic!("one problem") };
     assert!(problem.ends_with(": log_entries"), "{problem}");
     drop(gate_guard);
-    wait_until("the gauge is back", || engine.refresh().gauge("log_entries") == Ok(7.0));
+    wait_until("the gauge has a value again", || engine.refresh().gauge("log_entries") == Ok(7.0));
     assert_eq!(problems(&engine), [""; 0]);
 }
 

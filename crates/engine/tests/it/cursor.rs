@@ -55,7 +55,8 @@ proptest! {
         ..ProptestConfig::default()
     })]
 
-    /// Consecutive snapshots use the layout's list of changes, and others compare the layouts.
+    /// Consecutive snapshots use the layout's list of changes, and the cursor compares the layouts
+    /// otherwise.
     #[test]
     fn delivered_increases_add_up_to_the_values(
         operations in prop::collection::vec(operation(), 1..60),

@@ -1,4 +1,5 @@
-//! Degraded monitoring: one log line at the start and one at the end, and a list in between.
+//! Degraded monitoring: a problem is logged when it starts and when it ends, and is listed while it
+//! lasts.
 
 use std::time::Duration;
 use tachometer::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};

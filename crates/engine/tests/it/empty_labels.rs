@@ -74,7 +74,7 @@ fn lookups_match_an_empty_value_against_a_missing_label() {
 }
 
 #[test]
-fn an_enum_family_over_one_existing_series_is_an_error_and_no_second_line() {
+fn an_enum_family_that_overlaps_an_existing_series_is_rejected() {
     let registry = Registry::new();
     registry.counter("calls_total", "Calls.").unwrap().inc();
     let family = registry.metric("calls_total", "Calls.").enum_family::<Counter, User>();

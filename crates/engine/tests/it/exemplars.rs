@@ -1,6 +1,6 @@
-//! Every exemplar in a snapshot is intact and belongs to an observation in that snapshot. There is
-//! one per power-of-two range, and it stays until it is replaced or its series is removed. If an
-//! exemplar cannot be stored, its value is still counted.
+//! Every exemplar in a snapshot is intact and belongs to an observation in that snapshot. A
+//! histogram has one exemplar per power-of-two range, which stays until it is replaced or its
+//! series is removed. If an exemplar cannot be stored, its value is still counted.
 
 use std::collections::BTreeMap;
 use std::sync::Barrier;
@@ -163,8 +163,8 @@ fn the_largest_exemplar_wins_among_threads() {
             }
         });
         let now = engine.refresh();
-        let last = "each thread's last, and of these the largest";
-        assert_eq!(values_of(&now, "values"), [1_107], "{last}");
+        let reason = "the largest of the threads' last exemplars is kept";
+        assert_eq!(values_of(&now, "values"), [1_107], "{reason}");
         assert_eq!(now.histogram("values").unwrap().count(), 16);
     });
 }
@@ -280,7 +280,7 @@ fn a_reused_slot_has_no_old_exemplars() {
         let now = engine.refresh();
         let series = now.select("values", &[]).find(|s| s.label("key") == Some(&key)).unwrap();
         let values: Vec<u64> = series.exemplars().iter().map(|exemplar| exemplar.value).collect();
-        assert_eq!(values, [100 + round, 10_000 + round], "those of {key} and no other");
+        assert_eq!(values, [100 + round, 10_000 + round], "only the exemplars of {key}");
         series.exemplars().iter().for_each(assert_intact);
         for _ in 0..3 {
             clock.advance(IDLE);

@@ -1,6 +1,6 @@
-//! Series expiry. Idle series are removed and restart from zero, while active or held ones remain.
-//! A reused slot shows nothing of its previous series, and no update is lost, even from threads
-//! that have cached the old slots.
+//! Series expiry. Idle series are removed and restart from zero, while series that are updated or
+//! have a handle remain. A reused slot shows nothing of its previous series, and no update is lost,
+//! even from threads that have cached the old slots.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -252,7 +252,7 @@ fn a_series_recreated_between_two_snapshots_is_new() {
 }
 
 #[test]
-fn a_family_of_a_hundred_counts_ten_thousand_label_sets_exactly() {
+fn a_family_limited_to_100_series_counts_10_000_label_sets_exactly() {
     const LIMIT: usize = 100;
     let fixture = Fixture::new();
     let counters: Family<Counter, 1> = fixture.family("count_total", LIMIT);

@@ -373,8 +373,8 @@ fn check_child_of_busy_parent(metrics: &Metrics, parent_engine: &Engine) {
     assert_eq!(last.counter("fresh_total").unwrap(), 1);
 }
 
-/// Other threads are stopping and waiting for the parent's engine, each while holding a lock that
-/// the fork handlers do not take.
+/// During the fork, one thread is in `Engine::stop` and another in `Engine::wait_for`. Each holds a
+/// lock that the fork handlers do not take.
 #[test]
 fn forking_is_safe_during_stop_and_wait_for() {
     own_process(|| {

@@ -135,7 +135,7 @@ fn histograms_are_exact_when_the_arena_fills_up() {
 }
 
 #[test]
-fn an_exemplar_without_room_is_dropped_and_its_value_is_kept() {
+fn an_exemplar_that_does_not_fit_is_dropped_and_its_value_is_kept() {
     own_process(|| {
         let bytes = ProcessSettings::MIN_ARENA_BYTES + (16 << 10);
         ProcessSettings::new().arena_bytes(bytes).apply().unwrap();

@@ -271,7 +271,7 @@ fn check_estimate(estimate: u64, calls: u64, deviation: f64, what: &str) {
 
 #[test]
 fn sampled_timers_count_without_bias() {
-    // A slot that another test has sampled in would give the first sample that test's weight.
+    // If another test had sampled in the same slot, the first sample would get that test's weight.
     own_process(check_sampled_counts);
 }
 

@@ -62,7 +62,7 @@ fn a_log_of_the_hdrhistogram_crate_is_read_and_written_again() {
 const ENCODED: &str = "HISTFAAAACN4nJNpmSzMwMDAwgABzFCaEch0M9ixgMH+AwMMcAEAYAMEWQ==";
 
 #[test]
-fn logs_are_read_as_other_tools_write_them_and_people_save_them() {
+fn logs_from_other_tools_and_spreadsheets_are_read() {
     let log = format!(
         "#[Histogram log format version 1.3]\n\
          #[StartTime: 1800000000.000 (seconds since epoch), Fri Jan 15 08:00:00 UTC 2027]\n\

@@ -44,7 +44,8 @@ fn every_pair_of_units_combines_correctly_or_is_refused() {
     use Unit::{Billionths, Bytes, Nanoseconds, None, Ratio, Seconds};
     let units = [None, Nanoseconds, Seconds, Bytes, Ratio, Billionths];
     let compatible = [(None, Seconds), (None, Bytes), (None, Ratio), (Billionths, Nanoseconds)];
-    // A series changes its unit in these ways with its first duration, so `since` converts.
+    // A series makes these unit changes when it records its first duration, so `since` converts
+    // between them.
     let refined = [(Nanoseconds, Seconds), (Nanoseconds, None), (Billionths, None)];
     for (left, right) in units.iter().flat_map(|&left| units.map(|right| (left, right))) {
         let later = histogram(left, &[left.divisor(), 2 * left.divisor()]);

@@ -115,7 +115,7 @@ fn a_lap_ends_one_span_and_begins_the_next() {
 }
 
 #[test]
-fn a_sum_beyond_what_a_cell_holds_is_exact() {
+fn a_sum_beyond_64_bits_is_exact() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     for (name, precision) in
@@ -430,7 +430,7 @@ fn one_in_n_is_drawn_with_weight_n() {
 
 #[test]
 fn a_short_lived_sampler_is_unbiased() {
-    // 60,000 samplers see three events each. An eighth of those is 22,500 ± 150.
+    // 60,000 samplers see three events each. An eighth of the events is 22,500 ± 150.
     let drawn: usize = (0..60_000)
         .map(|_| {
             let mut sampler = sampler(8);

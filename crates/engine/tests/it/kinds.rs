@@ -65,7 +65,11 @@ fn state_sets_of_different_labels_are_different() {
     for (group, state) in [("1", "leader"), ("2", "candidate")] {
         let labels = [("group", group), ("raft_role", state)];
         assert_eq!(now.gauge_with("raft_role", &labels).unwrap(), 1.0);
-        assert_eq!(now.gauge_with("raft_role", &labels[..1]).unwrap(), 1.0, "and no other");
+        assert_eq!(
+            now.gauge_with("raft_role", &labels[..1]).unwrap(),
+            1.0,
+            "only one state is active"
+        );
     }
 }
 

@@ -268,7 +268,7 @@ fn the_next_engine_continues_from_the_previous_totals() {
         assert_eq!(*engine.refresh().histogram("values").unwrap(), *values);
     }
     let values = by_hand(&registry).refresh().histogram("values").unwrap();
-    assert_eq!((values.min(), values.max()), (Some(1_000), Some(4_000)), "nothing new at all");
+    assert_eq!((values.min(), values.max()), (Some(1_000), Some(4_000)), "without new updates");
     assert!(values.quantile(0.5).is_some());
 }
 
@@ -310,7 +310,7 @@ fn registries_are_independent() {
     }
     let now = right_engine.refresh();
     assert_eq!(now.counter("count_total").unwrap(), 2);
-    assert_eq!(now.len(), 2, "and none of the other engine's own metrics");
+    assert_eq!(now.len(), 2, "the other engine's self-monitoring metrics are absent");
     let extremes = now.series().find_map(|s| s.generation_extremes());
     assert_eq!(
         extremes,
@@ -478,7 +478,7 @@ fn an_interval_of_any_length_works() {
 }
 
 #[test]
-fn the_engine_records_its_own_metrics() {
+fn the_engine_records_self_monitoring_metrics() {
     let registry = Registry::new();
     let builder = Engine::builder().registry(&registry).interval(Duration::from_secs(3_600));
     let engine = builder.start().unwrap();

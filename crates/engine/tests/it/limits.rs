@@ -1,5 +1,5 @@
 //! Exceeding limits. Registration returns an error that names the limit and the remedy. Recording
-//! cannot fail, so it goes to an overflow series, where it is counted and never lost.
+//! cannot fail, so the update goes to an overflow series, where it is counted and never lost.
 
 use tachometer::limits::{MAX_HELP_BYTES, MAX_HISTOGRAMS, MAX_LABEL_VALUE_BYTES, MAX_LABELS};
 use tachometer::{
@@ -53,7 +53,7 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     let up_down: Family<UpDownCounter, 1> = metric("balance").family(["peer"]).unwrap();
     let gauges: Family<Gauge, 1> = metric("level").family(["peer"]).unwrap();
     let histograms: Family<Histogram, 1> = metric("size").family(["peer"]).unwrap();
-    assert!(!page_of(&engine).contains("overflow=\"true\""), "not before it is needed");
+    assert!(!page_of(&engine).contains("overflow=\"true\""), "no update has overflowed yet");
     for round in 0..4 {
         for peer in 0..10 {
             let peer = format!("p{peer}");

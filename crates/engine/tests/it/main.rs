@@ -15,29 +15,29 @@ mod expiry;
 mod floats;
 mod fork;
 // The portable back end reserves no address space.
-#[cfg(not(tachometer_portable))]
-mod frugal;
+mod conveniences;
+mod external;
 mod full_arena;
 mod handles;
 mod hdr_log;
 mod histogram_units;
 mod histograms;
-mod host_log;
 mod kinds;
 mod lifecycle;
 mod limits;
+mod logging;
 mod long_run;
 mod manual;
 mod many;
 mod membership;
 mod operations;
-mod outside;
 mod peaks;
 mod refused;
 mod registry_settings;
 mod removal;
+#[cfg(not(tachometer_portable))]
+mod reserved_memory;
 mod safety;
-mod shapes;
 mod stages;
 mod standalone;
 mod stragglers;

@@ -61,7 +61,7 @@ fn the_same_updates_give_the_same_scrape_responses() {
 }
 
 #[test]
-fn a_series_registered_alone_and_through_a_family_is_one() {
+fn a_single_handle_and_a_family_share_a_series() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let alone = registry.metric("count_total", "Counted.").label("peer", "a").counter().unwrap();
@@ -295,7 +295,7 @@ fn threads_that_were_idle_over_many_cuts_are_not_forgotten() {
 }
 
 #[test]
-fn reusing_old_rows_changes_nothing_that_a_reader_holds() {
+fn reusing_old_rows_does_not_change_retained_histograms() {
     use tachometer_engine::columns::SnapshotExt as _;
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO));

@@ -51,7 +51,7 @@ fn a_raft_peers_series_live_with_its_handles() {
     assert!(lines(&engine, "n2").contains(&sent.to_owned()), "the final update is exported");
     settle(&engine);
     assert_eq!(lines(&engine, "n2"), [""; 0]);
-    assert_eq!(lines(&engine, "n3").len(), series_per_peer, "the other stays");
+    assert_eq!(lines(&engine, "n3").len(), series_per_peer, "the other peer is unaffected");
 
     // All series are recreated, starting from zero.
     let second = raft.peer("n2");

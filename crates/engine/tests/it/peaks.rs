@@ -22,7 +22,7 @@ fn queue(snapshot: &Snapshot) -> [f64; 3] {
 }
 
 #[test]
-fn extremes_are_those_of_every_value_in_the_window_however_often_they_are_read() {
+fn extremes_cover_the_whole_window_regardless_of_snapshot_frequency() {
     let registry = Registry::new();
     let gauge = registry.metric("queue", "Jobs.").peak_gauge().unwrap();
     let sizes = registry.histogram("size", "Sizes.").unwrap();
@@ -174,7 +174,7 @@ fn the_maximum_of_an_external_histogram_is_the_bound_of_its_highest_new_value() 
 }
 
 #[test]
-fn a_metric_that_has_the_name_of_a_maximum_is_kept_and_reported() {
+fn a_metric_that_conflicts_with_a_max_series_is_kept_and_reported() {
     let registry = Registry::new();
     registry.histogram("size", "Sizes.").unwrap().record(9);
     registry.gauge("size_max", "The limit.").unwrap().set(100.0);

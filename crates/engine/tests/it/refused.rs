@@ -142,7 +142,7 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
         assert_eq!((values.count(), values.sum()), (4 * handles, u128::from(400 * handles)));
         assert_eq!((values.min(), values.max()), (Some(100), Some(100)));
         let listed = Registry::global().rejected().len();
-        assert!((MAX_REJECTED..MAX_REJECTED + 4).contains(&listed), "{listed} of the many");
+        assert!((MAX_REJECTED..MAX_REJECTED + 4).contains(&listed), "{listed} are listed");
         // Every update is counted somewhere: counters 4 + 4 + 1, histograms 8 + 4 + 4, enum
         // families 8 + 8 and families 8. Gauges count nothing.
         let counted: u64 = now.rejected_records().iter().map(|(_, count)| count).sum();

@@ -85,8 +85,8 @@ fn statics_use_the_settings_of_the_global_registry() {
         }
         assert!(Registry::global().rejected().is_empty());
 
-        // Repeating the same settings is allowed. Different ones are too late, and the error names
-        // a metric.
+        // Repeating the same settings is allowed. Changing them fails, with an error that names a
+        // registered metric.
         Registry::global().configure(settings.clone()).unwrap();
         let error = Registry::global().configure(settings.precision(Precision::Two)).unwrap_err();
         let Error::InvalidSetting { reason, .. } = &error else { panic!("{error}") };

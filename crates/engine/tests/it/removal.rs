@@ -18,7 +18,7 @@ fn lines(engine: &Engine) -> Vec<String> {
 }
 
 #[test]
-fn a_removed_series_shows_its_final_value_and_frees_its_place_at_once() {
+fn a_removed_series_shows_its_final_value_and_frees_capacity_at_once() {
     let registry = Registry::new();
     let (engine, sent) = (by_hand(&registry), family::<Counter>(&registry, 1));
     let handle = sent.handle(["a"]);
@@ -179,7 +179,7 @@ fn a_running_timer_does_not_revive_a_removed_series_when_another_expires() {
 }
 
 #[test]
-fn a_timer_that_outlasts_the_expiry_of_its_series_is_recorded_although_another_was_removed() {
+fn a_timer_recreates_its_expired_series_even_if_another_series_was_removed() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
     let (engine, latency) = (by_hand_with(&registry, &clock), family::<Histogram>(&registry, 10));
     let timer = latency.at(["slow"]).start();

@@ -147,7 +147,7 @@ fn an_ignored_setter_logs_one_warning() {
 }
 
 #[test]
-fn an_enum_family_keeps_all_of_the_series_that_it_found() {
+fn an_enum_family_keeps_adopted_series_from_expiring() {
     // In a fresh process the two series get neighbouring slots.
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
@@ -246,7 +246,7 @@ fn a_slot_makes_only_a_handle_of_its_own_kind() {
 }
 
 /// Threads record while one of them registers the handle. The loom model `binding` covers the
-/// orderings that this CPU does not show.
+/// memory orderings that this CPU may never produce.
 #[test]
 fn threads_that_race_for_the_first_update_lose_nothing() {
     own_process(|| {

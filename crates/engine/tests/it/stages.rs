@@ -153,7 +153,7 @@ fn unsuitable_metrics_are_rejected() {
 
 /// Durations keep rising, so nearly every operation competes for the table.
 #[test]
-fn concurrent_operations_stay_whole_and_their_stages_add_up() {
+fn concurrent_operations_are_not_torn_and_their_stages_add_up() {
     // The engines of other tests would refine the clock's rate, and so reorder the operations.
     own_process(check_concurrent_operations);
 }

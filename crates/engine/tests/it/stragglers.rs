@@ -152,7 +152,7 @@ fn a_forked_child_reports_its_own_thread_id() {
 
 #[test]
 fn a_lasting_delay_is_logged_when_it_starts_and_ends() {
-    let Some(log) = stderr_of(delay_briefly_and_then_for_long) else { return };
+    let Some(log) = stderr_of(cause_a_brief_and_a_lasting_delay) else { return };
     let lines: Vec<_> = log.lines().filter(|line| line.starts_with("tachometer: ")).collect();
     let [start_line, end_line] = lines[..] else { panic!("{log}") };
     let prefix = "tachometer: snapshots are incomplete because these threads have not finished an update or closed a group: ";
@@ -160,7 +160,7 @@ fn a_lasting_delay_is_logged_when_it_starts_and_ends() {
     assert_eq!(end_line, "tachometer: threads no longer delay snapshots");
 }
 
-fn delay_briefly_and_then_for_long() {
+fn cause_a_brief_and_a_lasting_delay() {
     let clock = ManualClock::at(Duration::ZERO);
     let engine = engine(&clock);
     // A brief delay is normal on a busy machine, and is not logged.

@@ -87,7 +87,7 @@ fn a_scope_includes_every_view_that_has_its_labels() {
 }
 
 #[test]
-fn old_handles_reach_neither_the_next_registration_nor_other_series() {
+fn stale_handles_do_not_affect_later_registrations() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let old = RaftMetrics::register(&group(&registry, "a")).unwrap();
@@ -268,7 +268,8 @@ fn unregistered_groups_leak_no_slots_or_names() {
     own_process(|| {
         let registry = Registry::new();
         let next_slots = || {
-            // No range of this length is ever freed, so it begins after all slots that were used.
+            // No range of this length is ever freed, so the new range begins after all slots that
+            // have been used.
             [Class::Scalar, Class::Histogram(2)]
                 .map(|class| locks::setup().allot(class, 9).unwrap().slot)
         };

@@ -3,8 +3,9 @@
 //! the location of each error.
 //!
 //! A compressed histogram of a few hundred bytes can expand to 450 KB of buckets, so a large
-//! document is read twice. The first pass measures the decoded size and keeps only the first
-//! series. The second pass runs only if the result fits in [`MAX_DECODED_BYTES`].
+//! document is read twice. The first pass measures the decoded size and keeps at most
+//! [`FIRST_PASS_BYTES`] of series. The second pass runs only if the result fits in
+//! [`MAX_DECODED_BYTES`].
 
 use super::node::{self, Node};
 use super::{LATEST_VERSION, UNITS};
@@ -59,7 +60,8 @@ pub struct JsonFamily {
 pub struct JsonSeries {
     /// The labels as name-value pairs, sorted by name.
     pub labels: Vec<(String, String)>,
-    /// The latest time at which the series could have started, since the Unix epoch.
+    /// The start time of the series, since the Unix epoch: the time of the last snapshot without
+    /// it, or of the engine's start.
     pub created: Duration,
     /// The value.
     pub value: JsonValue,
@@ -107,8 +109,8 @@ pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
     let series = columns.layout.families.iter().flat_map(|family| {
         family.series.iter().map(|series| series_bytes(&family.definition.name, &series.labels))
     });
-    // A bucket counts as 8 bytes in memory and takes at most 9 when decompressed. The in-memory
-    // headers are larger than the encoded ones.
+    // Parsing charges the larger of the in-memory size (8 bytes per bucket) and the decompressed
+    // size (at most 9, with smaller headers). One extra byte per bucket therefore covers both.
     let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
     let histograms = histograms.map(|cells| cells.widest_heap() + cells.stored_buckets());
     let explicit = columns.histograms.iter().filter_map(|histogram| histogram.explicit());
@@ -216,7 +218,7 @@ fn read_family(
     Ok(JsonFamily { name, kind, unit, help, series: kept })
 }
 
-/// Looks up the string at `node` in `names`.
+/// Returns the value that `names` lists for the string at `node`.
 fn read_enum<T: Copy>(node: &Node<'_>, names: &[(&str, T)]) -> Result<T, Error> {
     let text = node.text()?;
     let found = names.iter().find(|(name, _)| *name == text).map(|(_, value)| *value);
@@ -330,9 +332,9 @@ fn read_histogram(
         return Err(sum.error("the sum of an empty histogram must be 0"));
     }
     let histogram = Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble();
-    // Charge for buckets at their full width, because merging can widen them. Charge at least the
-    // decompressed size, because runs of empty buckets take time to decompress although they use no
-    // memory.
+    // Charge for buckets as if they had 64-bit counts, because merging can widen them. Charge at
+    // least the decompressed size, because runs of empty buckets take time to decompress although
+    // they use no memory.
     charge(allowance, histogram.cells().widest_heap().max(inflated_bytes), node)?;
     Ok(histogram)
 }

@@ -76,7 +76,8 @@ pub(super) struct Headers {
 }
 
 impl Headers {
-    /// `untyped` lists, in ascending order, the families whose values are invalid for their type.
+    /// Chooses the headers for `layout`. `untyped` lists, in ascending order, the families whose
+    /// values are invalid for their type.
     pub(super) fn of(layout: &Layout, summaries: &Summaries, untyped: &[usize]) -> Headers {
         let definition = |at: usize| &*layout.families[at].definition;
         let mut taken = HashSet::new();

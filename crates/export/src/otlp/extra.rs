@@ -1,8 +1,8 @@
 //! Metrics outside the request plan: end markers, and update counts of rejected `static` handles.
 //!
 //! A series that has ended gets a final point that is flagged as having no value. Otherwise a
-//! receiver that keeps the last value of each series would show it for minutes. A delta stream
-//! needs no marker, because it ends when its points stop.
+//! receiver that keeps the last value of each series would keep showing that value for minutes. A
+//! delta stream needs no marker, because it ends when its points stop.
 
 use super::plan::{SummaryMetric, nanoseconds, split_into_metrics};
 use super::{Settings, Temporality};

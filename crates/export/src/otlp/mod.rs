@@ -253,8 +253,8 @@ impl OtlpEncoder {
         self.plan = RequestPlan::default();
     }
 
-    /// Marks the most recently encoded request as delivered, or as stored where it will not be
-    /// lost.
+    /// Marks the most recently encoded request as delivered, or as safely stored for later
+    /// delivery.
     ///
     /// With [`Temporality::Delta`], the next request then starts where the delivered request ended.
     /// Without this call, the next request covers the same time span again, so a failed request
@@ -298,7 +298,7 @@ impl OtlpEncoder {
     /// [`OtlpEncoder::commit`] does not apply to it.
     ///
     /// The next request covers its time span again, as it does with delta temporality when neither
-    /// method is called. It also repeats the markers for series that ended.
+    /// method is called. That request also repeats the markers for series that ended.
     pub fn rollback(&mut self) {
         self.cursor.rollback();
     }

@@ -19,7 +19,7 @@ pub(super) struct RequestPlan {
     pub(super) summaries: Vec<SummaryMetric>,
 }
 
-/// As many points of a summary as fit into one metric.
+/// An OTLP metric with the points of a summary. A large summary is split over several.
 #[derive(Debug)]
 pub(super) struct SummaryMetric {
     pub(super) definition: Arc<Definition>,
@@ -38,7 +38,7 @@ impl SummaryMetric {
     }
 }
 
-/// A family, or as many of its series as fit into one metric.
+/// An OTLP metric with the series of a family. A large family is split over several.
 #[derive(Debug)]
 pub(super) struct Metric {
     pub(super) kind: Kind,
@@ -99,7 +99,8 @@ pub(super) trait Format {
 
     fn histogram(&mut self, out: &mut Vec<u8>, first: bool, point: &HistogramPoint<'_>);
 
-    /// Writes a summary metric with its values in `snapshot`, or end markers if that is `None`.
+    /// Writes a summary metric with its values in `snapshot`, or with end markers if `snapshot` is
+    /// `None`.
     fn summary(
         &self,
         out: &mut Vec<u8>,

@@ -320,8 +320,8 @@ fn uint_len(value: u64) -> usize {
 /// Fills in the four-byte length at `at` with the number of bytes that follow it.
 ///
 /// Four bytes can express 256 MiB, which is enough. A part holds at most [`super::Sink::FULL`]
-/// bytes plus one metric, and a metric holds half of that or a single point. The largest point has
-/// a megabyte of buckets, plus attributes within [`crate::limits`].
+/// bytes plus one metric, and a metric holds at most half as many bytes, or a single point. The
+/// largest point has a megabyte of buckets, plus attributes within [`crate::limits`].
 #[inline]
 fn set_length(out: &mut [u8], at: usize) {
     let len = out.len() - at - PADDED_LEN;

@@ -12,7 +12,7 @@ pub struct OtlpRequests {
     /// For each request of the last snapshot: the plan index just past its last metric, and whether
     /// it was delivered.
     requests: Vec<(usize, bool)>,
-    /// The number of those requests that are not settled yet.
+    /// The number of those requests whose outcome has not been [reported](Self::settle) yet.
     unsettled: usize,
 }
 

@@ -2,8 +2,8 @@
 //! out not to support them.
 //!
 //! The count and sum are exact. A bound counts only the native buckets that lie entirely below it.
-//! Its count therefore never exceeds that of a later classic sample. A receiver would interpret
-//! such a decrease as a reset.
+//! Its count therefore never exceeds that of a later classic sample, so the receiver sees no
+//! decrease that it would interpret as a reset.
 
 use super::{RemoteWriteEncoder, RemoteWriteVersion, downgrade};
 use crate::fields::{Fields, Value};

@@ -33,7 +33,7 @@ pub(super) struct SentExemplar {
     pub(super) exemplar: Exemplar,
     /// The timestamp in Unix milliseconds.
     pub(super) time: u64,
-    /// Generation of the snapshot that it was sent with.
+    /// The generation of the snapshot that the exemplar was sent with.
     generation: u64,
     /// Whether it is sent with the current snapshot.
     is_due: bool,

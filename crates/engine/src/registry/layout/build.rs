@@ -19,8 +19,8 @@ use std::time::Duration;
 /// holds the cutter's lock.
 ///
 /// `constant` labels are added to every series that has no label of that name. `previous` is the
-/// latest layout of this engine or its predecessor. Series that it lacks started after `since`, the
-/// time of the last snapshot.
+/// latest layout of this engine or its predecessor. Series that `previous` lacks started after
+/// `since`, the time of the last snapshot.
 pub(crate) fn layout_of(
     registry: &Inner,
     last: Option<&Arc<Layout>>,
@@ -53,7 +53,7 @@ struct Reader<'a> {
     layout: Layout,
     epoch: u32,
     since: Duration,
-    /// The families so far. Some may be empty.
+    /// The families copied so far. Some may be empty.
     families: Vec<(Arc<Definition>, Vec<SeriesLayout>)>,
     /// The position in the last family, and whether that family exports durations; `None` once the
     /// family is complete.
@@ -165,8 +165,8 @@ fn push_sort_key(labels: &Labels, key: &mut Vec<u8>) {
     }
 }
 
-/// Gives the series that are also in `previous` their earlier creation time. Both lists are sorted by
-/// labels.
+/// Carries over the creation time of each series that is also in `previous`. Both lists are sorted
+/// by labels.
 fn keep_creation_times(series: &mut [SeriesLayout], previous: &SeriesList) {
     let (mut previous, mut unmatched) = (previous.iter().peekable(), HashMap::new());
     for entry in series.iter_mut() {
@@ -181,7 +181,7 @@ fn keep_creation_times(series: &mut [SeriesLayout], previous: &SeriesList) {
             unmatched.insert(old.identity(), old.created_ns);
         }
     }
-    // These were removed, or had other constant labels.
+    // The unmatched series were removed, or their constant labels have changed.
     unmatched.extend(previous.map(|old| (old.identity(), old.created_ns)));
     for entry in series {
         if let Some(&created) = unmatched.get(&entry.identity()) {

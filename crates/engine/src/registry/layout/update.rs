@@ -97,7 +97,7 @@ impl Updater<'_> {
         }
     }
 
-    /// Appends a family with its new series.
+    /// Appends a family with its new series. Returns `None` if a full rebuild is required.
     fn add(
         &mut self,
         FamilyEdits { old, added: edits, removed_indices, .. }: &FamilyEdits<'_>,

@@ -12,7 +12,8 @@ use tachometer_kernel::record::{Access, Entry, Inside};
 use tachometer_kernel::sync::held::Busy;
 
 impl Members {
-    /// The series of `values`, which is created if necessary, or else the overflow series.
+    /// Returns the series of `values`, creating it if necessary. Returns the overflow series if it
+    /// cannot be created.
     #[inline]
     pub(crate) fn hold(&self, values: &[Packed<'_>]) -> HeldSlot {
         let hash = hash_of(values);
@@ -91,8 +92,8 @@ impl Members {
     }
 }
 
-/// A family's number of removals when one of its series was [reserved](Members::reserve). `None` if
-/// the family was full.
+/// A family's removal count at the time when one of its series was [reserved](Members::reserve).
+/// `None` if the family was full.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reservation(Option<u32>);
 

@@ -151,7 +151,7 @@ fn strip_text<'a>(fields: &'a [Field], text: &str) -> Option<&'a [Field]> {
     own.as_flattened().starts_with(text.as_bytes()).then_some(rest)
 }
 
-/// The key and the text of each value in `key`.
+/// Returns the fields and the text of each value in `key`.
 fn parts_of(mut key: &[Field]) -> impl Iterator<Item = (&[Field], &[u8])> {
     std::iter::from_fn(move || {
         let (field, after) = key.split_first()?;

@@ -13,8 +13,8 @@ use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
 
 impl Members {
-    /// The overflow series, for an update that must not wait for a lock; [`Members::settle`]
-    /// exports it.
+    /// Returns the overflow series without exporting it, for an update that must not wait for a
+    /// lock. A later call of [`Members::settle`] exports the series.
     pub(crate) fn overflow(&self) -> &HeldSlot {
         // Relaxed: the same thread later calls `settle`.
         self.is_export_pending.store(true, Ordering::Relaxed);

@@ -177,7 +177,7 @@ impl Members {
         Arc::new(members)
     }
 
-    /// A family of the metric that `overflow` was allocated for.
+    /// Creates a family for the metric that `overflow` was allocated for.
     fn new(
         home_scope: Arc<Scope>,
         scope: Labels,

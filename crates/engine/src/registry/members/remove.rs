@@ -94,7 +94,7 @@ impl Members {
         }
     }
 
-    /// Call this before the application's removal takes a member out of the table.
+    /// Records an explicit removal. Call this before removing the member from the table.
     pub(super) fn count_removal(&self, hash: u64) {
         // Only histograms have timers, and without expiry every missing series was removed.
         let keeps_hash =

@@ -29,7 +29,7 @@ impl Members {
         }
     }
 
-    /// Takes the locks for one chunk of members at a time.
+    /// Advances the expiry of each member, holding the locks for one chunk of members at a time.
     fn sweep_members(&self, generation: &Generation<'_>) {
         if self.lacks_slots.load(Ordering::Relaxed)
             && self.lacks_slots.swap(false, Ordering::Acquire)
@@ -62,7 +62,7 @@ impl Members {
                 }
                 let is_held = entry.bound.has_other_holders();
                 // The handles of an adopted series notify its own scope when they are dropped, and
-                // float handles notify none.
+                // float handles notify no scope.
                 let will_notify = !entry.is_adopted && !is_float(self.definition.kind);
                 all_held &= is_held && will_notify || !(entry.owned || entry.forgotten);
                 match self.step(entry, generation, (is_held, was_skipped)) {
@@ -133,7 +133,7 @@ impl Members {
             if entry.owned || entry.forgotten {
                 self.count_removal(member.hash);
             }
-            // Dropping the entry's and the series' hold on the slots retires them.
+            // The slots are retired once both the entry and the series have been dropped.
             let entry = entries.take(position, &self.table);
             let (registration, labels) = entry.bound.series();
             state.remove(registration, labels);

@@ -18,8 +18,8 @@ pub fn many_threads() -> usize {
 
 /// Returns the number of steps between histogram updates on each of the [`many_threads`].
 ///
-/// The aggregator gets no more CPU time than one of them. Without optimization, it would take
-/// seconds to read their journals if every step recorded a value.
+/// The aggregator gets no more CPU time than any one of these threads. Without optimization, it
+/// would take seconds to read their journals if every step recorded a value.
 pub fn histogram_period() -> u64 {
     2 * many_threads() as u64
 }
@@ -31,8 +31,8 @@ pub struct OpenGroup {
 }
 
 impl OpenGroup {
-    /// Opens a group on a new thread and returns after `first` has run in it. `last` runs when it
-    /// is [closed](Self::close).
+    /// Opens a group on a new thread and returns after `first` has run in it. `last` runs when the
+    /// group is [closed](Self::close).
     pub fn new(
         first: impl FnOnce(&Group) + Send + 'static,
         last: impl FnOnce(&Group) + Send + 'static,

@@ -112,8 +112,8 @@ fn first_call_of(work: fn()) -> Option<i64> {
     is_filtered.load(Ordering::SeqCst).then(|| TRAPPED.swap(NO_CALL, Ordering::SeqCst))
 }
 
-/// Makes every other system call of this thread raise `SIGSYS`. Returns `false` if seccomp is
-/// unavailable.
+/// Makes every system call of this thread that is not in `calls` raise `SIGSYS`. Returns `false` if
+/// seccomp is unavailable.
 fn allow_only(calls: &[i64]) -> bool {
     let instruction = |code: u32, jf, k| libc::sock_filter { code: code as u16, jt: 0, jf, k };
     // The number of the call is at offset zero of `struct seccomp_data`.

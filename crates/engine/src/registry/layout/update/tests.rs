@@ -6,9 +6,9 @@ use tachometer_model::snapshot::SnapshotExt as _;
 
 crate::labels! { enum Role("role") { Leader = "leader", Follower = "follower" } }
 
-/// Registers or unregisters something in one of a few scopes, some of which have the name of the
-/// constant label.
-fn change(registry: &Registry, operation: u8, group: u8, host: u8) {
+/// Registers or unregisters something in one of a few scopes. Some scopes have a `host` label,
+/// which is also the name of the constant label.
+fn apply_operation(registry: &Registry, operation: u8, group: u8, host: u8) {
     let host = ["", "", "", "a", "z"][usize::from(host)];
     let scope = registry.scope([("group", &*group.to_string()), ("host", host)]).unwrap();
     let sent = || scope.metric("sent_total", "Sent.").family::<Counter, 1>(["peer"]).unwrap();
@@ -87,7 +87,7 @@ proptest! {
         let layout = |last| crate::registry::layout::layout_of(inner, last, &constant, &none, Duration::ZERO);
         let mut last = layout(None);
         for round in rounds {
-            round.into_iter().for_each(|(operation, group, host)| change(&registry, operation, group, host));
+            round.into_iter().for_each(|(operation, group, host)| apply_operation(&registry, operation, group, host));
             let derived = crate::registry::layout::layout_of(inner, Some(&last), &constant, &none, Duration::ZERO);
             if derived.id != last.id {
                 prop_assert!(has_constant || derived.changes.is_some());
@@ -112,8 +112,8 @@ proptest! {
         let (derived, from_scratch, mut held) = (start(), start(), Vec::new());
         for (round, is_held) in rounds {
             for (operation, group, host) in round {
-                change(derived.registry(), operation, group, host);
-                change(from_scratch.registry(), operation, group, host);
+                apply_operation(derived.registry(), operation, group, host);
+                apply_operation(from_scratch.registry(), operation, group, host);
             }
             from_scratch.registry().inner.lock().edits.stop();
             let now = derived.refresh();

@@ -73,7 +73,7 @@ fn measure_ten_counters(threads: usize, measure: fn() -> u64) -> (u64, Vec<u64>)
 
 fn assert_small_footprint(first: u64, threads: &[u64]) {
     assert!(first <= 1024 * KIB, "{first} bytes at the start");
-    assert!(threads.iter().all(|&used| used <= 64 * KIB), "{threads:?} bytes a thread");
+    assert!(threads.iter().all(|&used| used <= 64 * KIB), "{threads:?} bytes per thread");
 }
 
 #[test]

@@ -109,27 +109,28 @@ impl Subscriber for SumTracker {
 }
 
 impl SumTracker {
-    /// Starts at the snapshot `latest`, with the sums `sum_over` and the engine's
-    /// [`Worst`](super::Worst) setting. Problems are attributed to `part`. Returns `None` if
-    /// nothing is to be combined.
+    /// Creates a tracker that starts at `latest` and combines series as `sum_over` and the engine's
+    /// [`Worst`](super::Worst) setting specify. Warnings are reported under `part`. Returns `None`
+    /// if nothing is to be combined.
     pub fn new(
         engine: &EngineHandle,
         latest: Arc<Snapshot>,
         sum_over: &SumOver,
         part: Part,
     ) -> Option<Arc<SumTracker>> {
+        let recovery_message = "all sums of ended series are kept again";
         Some(Arc::new(SumTracker {
             rules: Rules::new(sum_over, engine.worst())?,
             engine: engine.clone(),
             state: Mutex::new(SumState { latest, ended: Arc::default(), limit: MAX_ENDED_SUMS }),
-            limit_reached: engine.condition(part, "all sums of ended series are kept again"),
+            limit_reached: engine.condition(part, recovery_message),
         }))
     }
 
     /// Whether `series` is exported through a sum, so that its final value needs no export of its
     /// own.
     pub fn combines(&self, layout: &Layout, family: &FamilyLayout, series: &SeriesLayout) -> bool {
-        self.rules.of_family(layout, family).retains(&series.labels)
+        self.rules.of_family(layout, family).keeps_final_value(&series.labels)
     }
 
     /// Advances to `now`, unless that or a later snapshot has already been processed.
@@ -140,7 +141,7 @@ impl SumTracker {
             if before.columns().layout.id != now.columns().layout.id {
                 self.keep_ended(&mut state, before.columns());
                 widen_ended(&mut state);
-                self.release_resumed(&mut state, before.columns());
+                self.subtract_resumed_baselines(&mut state, before.columns());
                 self.limit_ended(&mut state);
             }
         }
@@ -157,7 +158,7 @@ impl SumTracker {
             }
             let live = family(&state.latest.columns().layout, &definition.name);
             let mut removed = missing(&old.series, live.into_iter().flat_map(|live| &live.series));
-            removed.retain(|series| rule.retains(&series.labels));
+            removed.retain(|series| rule.keeps_final_value(&series.labels));
             if removed.is_empty() {
                 continue;
             }
@@ -177,7 +178,7 @@ impl SumTracker {
 
     /// Subtracts the baseline of each resumed series from its sum, because the series' own value
     /// includes that baseline again.
-    fn release_resumed(&self, state: &mut SumState, before: &Columns) {
+    fn subtract_resumed_baselines(&self, state: &mut SumState, before: &Columns) {
         for new in &state.latest.columns().layout.families {
             let definition = &new.definition;
             if state.ended_of(definition).is_none() {

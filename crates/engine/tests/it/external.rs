@@ -218,7 +218,7 @@ fn merging_histograms_with_different_bounds_keeps_only_known_counts() {
 }
 
 #[test]
-fn sums_skip_only_the_counters_that_are_parts_and_count_a_resumed_series_once() {
+fn sums_skip_the_counts_of_distributions_and_count_a_resumed_series_once() {
     use tachometer_engine::columns::{LabelSums, SumOver};
     let (registry, engine) = registry_and_engine();
     let mut sum_over = SumOver::new();
@@ -252,7 +252,7 @@ fn sums_skip_only_the_counters_that_are_parts_and_count_a_resumed_series_once() 
 }
 
 #[test]
-fn a_counter_is_one_series_until_it_falls() {
+fn a_counter_keeps_its_identity_until_it_decreases() {
     let (registry, engine) = registry_and_engine();
     let mut collected = Collected::new(&registry);
     let identities = [3.0, 3.5, 2e10 + 0.5, f64::NAN, 1e30, f64::NAN, 1.0].map(|value| {
@@ -355,7 +355,7 @@ fn only_duplicates_of_process_metrics_do_not_degrade_monitoring() {
 
 #[cfg(unix)]
 #[test]
-fn a_child_can_publish_although_another_thread_did_during_the_fork() {
+fn a_child_can_publish_after_a_fork_that_raced_with_a_publisher() {
     use std::sync::atomic::{AtomicBool, Ordering};
     use test_support::forked::{End, in_child};
     test_support::own_process(|| {
