@@ -95,7 +95,8 @@ const REJECTED_HELP: &str = "Updates of static handles that could not be registe
 /// ```
 /// use std::io::Write as _;
 /// use tachometer::{Encoder, Sink, Snapshot};
-/// Writes `name value` for each counter.
+///
+/// // Writes `name value` for each counter.
 /// #[derive(Debug)]
 /// struct Plain;
 ///
