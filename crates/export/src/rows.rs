@@ -3,7 +3,7 @@
 //! Some formats cannot represent every label value, so two series may render identically and be
 //! merged by the receiver. The first such series is unchanged. Each later one gets a [`COLLISION`]
 //! label with a hash of its real name and labels, which is stable across processes. If a series'
-//! labels are too long for the receiver, that label replaces them.
+//! labels are too long for the receiver, the `collision` label replaces them.
 
 use super::template::Template;
 use std::collections::HashSet;
@@ -61,8 +61,8 @@ impl<'a> SeriesName<'a> {
         self.labels().filter(|(_, value)| !value.is_empty())
     }
 
-    /// Returns `name`, with underscores appended if it is `reserved`, until it differs from every
-    /// label name.
+    /// Returns `name` unless it is `reserved`. Otherwise appends underscores until it differs from
+    /// every label name of the series.
     pub(super) fn unreserved_name(self, name: &str, reserved: &[&str]) -> String {
         let mut candidate = name.to_owned();
         if reserved.contains(&name) {

@@ -161,7 +161,7 @@ impl Template<Number> {
 }
 
 /// Writes `header` and the family that counts updates to rejected `static` handles. Writes nothing
-/// if there were no such updates.
+/// if no handle was rejected.
 pub(crate) fn write_rejected(
     out: &mut Vec<u8>,
     snapshot: &Snapshot,

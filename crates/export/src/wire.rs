@@ -124,7 +124,7 @@ impl Wire for Vec<u8> {
     }
 }
 
-/// Maps small negative numbers to small positive ones.
+/// Applies zigzag encoding, which maps integers of small magnitude to small unsigned integers.
 pub(crate) fn zigzag(value: i64) -> u64 {
     (value << 1 ^ value >> 63) as u64
 }
@@ -136,8 +136,8 @@ pub(crate) const fn varint_len(value: u64) -> usize {
     ((63 - (value | 1).leading_zeros()) as usize * 9 + 73) / 64
 }
 
-/// Appends varints. Most take one or two bytes, unpredictably, so the loop does not branch on the
-/// length.
+/// Appends varints. Most take one or two bytes, in no predictable pattern, so the loop does not
+/// branch on the length.
 pub(crate) fn varints(out: &mut Vec<u8>, values: &[u64]) {
     const BLOCK: usize = 128;
     let mut block = [0u8; 2 * BLOCK + 1];

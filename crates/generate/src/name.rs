@@ -18,7 +18,7 @@ const HASH_SUFFIX_LEN: usize = 17;
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Name {
     title: String,
-    /// The number of attempts that resulted in a name that was taken.
+    /// The number of candidate names that were already taken.
     attempt: usize,
 }
 

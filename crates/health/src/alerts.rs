@@ -53,8 +53,8 @@ struct Components<'a, 'b> {
 }
 
 impl<'b> Components<'_, 'b> {
-    /// Returns the component `name` and `true`, or `other` and `false` if `name` would exceed a
-    /// limit.
+    /// Returns the candidates of the component `name`, and `true`. If adding `name` would exceed a
+    /// limit, returns those of the `other` component, and `false`.
     fn get_or_insert(&mut self, name: Option<&'b str>) -> (&mut Candidates<'b>, bool) {
         let name = name.unwrap_or(OTHER);
         let exists = self.found.contains_key(name) || self.declared.contains(name);

@@ -39,15 +39,15 @@ impl HealthBuilder {
         }
     }
 
-    /// Adds a component that appears in every report, even if no rule or check refers to it. It is
-    /// then [unknown](crate::ComponentReport::no_data).
+    /// Adds a component that appears in every report, even if no rule or check refers to it. Such a
+    /// component is reported as [unknown](crate::ComponentReport::no_data).
     pub fn component(mut self, name: impl Into<String>) -> HealthBuilder {
         self.components.insert(name.into());
         self
     }
 
-    /// Adds a health check to `component`. `check` is called immediately, and then `interval` after
-    /// each result.
+    /// Adds a health check to `component`. `check` is called immediately, and again `interval`
+    /// after each call returns.
     ///
     /// Each check runs on its own thread, so it may block without delaying recording or other
     /// checks. If it does not return within `time_limit`, the component is failing until a result
@@ -87,8 +87,8 @@ impl HealthBuilder {
 
     /// Starts tracking health for `engine`. This does not keep the engine running.
     ///
-    /// If `engine` records its own metrics, the `tachometer_health_…` metrics are added to the same
-    /// registry.
+    /// If `engine` has self-monitoring enabled, the `tachometer_health_…` metrics are added to the
+    /// same registry.
     ///
     /// # Errors
     ///

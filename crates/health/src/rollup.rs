@@ -122,7 +122,7 @@ impl RollUp {
     }
 
     /// Returns the current report, and the indices of the checks that have timed out since the last
-    /// call. Any state that changed is dated `onset_ms`.
+    /// call. `onset_ms` becomes the start time of any state that has changed.
     pub(super) fn prepare(
         &mut self,
         vitals: &Vitals,

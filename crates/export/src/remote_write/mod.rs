@@ -38,8 +38,8 @@ use crate::limits::{
 /// How often 1.0 repeats the metadata of families. In 2.0, every series carries its metadata.
 const METADATA_INTERVAL: Duration = Duration::from_secs(60);
 
-/// If the clock steps back by less than this many milliseconds, as it does when it is adjusted, the
-/// timestamp is moved to just after the previous one.
+/// If a clock adjustment steps back by less than this many milliseconds, the timestamp is moved to
+/// just after the previous one.
 const MAX_CLOCK_STEP_MS: u64 = 1_000;
 
 /// Encodes snapshots as Snappy-compressed bodies of Prometheus remote write requests.
@@ -68,8 +68,8 @@ const MAX_CLOCK_STEP_MS: u64 = 1_000;
 /// # Performance
 ///
 /// Encoding takes about 30 ns per counter and 1 to 2 µs per histogram with a few hundred buckets,
-/// or much less if the histogram has not changed since the previous call. Compression takes about
-/// as long again.
+/// or much less if the histogram has not changed since the previous call. Compression roughly
+/// doubles the time.
 ///
 /// The encoder needs memory for one request, for the compressed bodies of one snapshot, and at most
 /// [`MAX_KEPT_BYTES`](crate::limits::MAX_KEPT_BYTES) to cache unchanged histograms. It
@@ -104,7 +104,8 @@ struct MessageEncoder {
     ledger: ExemplarLedger,
     /// Positioned at the last snapshot.
     cursor: Cursor,
-    /// The series that ended with the last snapshot, plus the markers that were pending then.
+    /// The series that get a staleness marker with the last snapshot: those that ended in it, and
+    /// those whose markers had to be resent.
     ended: Vec<Ended>,
     /// The layout of the last snapshot.
     layout: Arc<Layout>,
@@ -219,8 +220,8 @@ impl RemoteWriteEncoder {
 
     /// Reports that a request for the snapshot with this `generation` was dropped.
     ///
-    /// Any exemplars that it may have contained are sent again with the next snapshot. Receivers
-    /// discard the duplicates.
+    /// Any exemplars that the request may have contained are sent again with the next snapshot.
+    /// Receivers discard the duplicates.
     pub fn lost(&mut self, generation: u64) {
         self.messages.ledger.mark_lost(generation);
     }

@@ -187,8 +187,8 @@ impl SeriesPlan {
         self.layout_id == layout.id && self.form == Some(form)
     }
 
-    /// Builds the plan for `layout`, with a marker for each `ended` series that no live series with
-    /// the same labels replaces.
+    /// Builds the plan for `layout`, with a staleness marker for each `ended` series, unless a live
+    /// series has the same labels.
     pub(super) fn new(layout: &Layout, form: Form, ended: &[Ended]) -> SeriesPlan {
         let plan = SeriesPlan { layout_id: layout.id, form: Some(form), ..SeriesPlan::default() };
         let mut builder = PlanBuilder::new(plan, ended);
@@ -209,7 +209,7 @@ impl SeriesPlan {
         builder.plan
     }
 
-    /// Whether the plan has the families of `layout`, by name.
+    /// Whether the plan and `layout` have the same family names.
     pub(super) fn has_families_of(&self, layout: &Layout) -> bool {
         let names = self.families.iter().map(|family| self.symbols.text(family.name));
         names.eq(layout.families.iter().map(|family| family.definition.name.as_str()))

@@ -86,8 +86,8 @@ pub(super) struct Context<'a> {
 
 impl Context<'_> {
     /// Returns the start time of `item`, or zero in 1.0, which has no field for it. Release
-    /// candidates 1 to 3 of 2.0 put the start time in the series, and candidate 4 puts it in each
-    /// value. Both are sent, because a receiver skips unknown fields.
+    /// candidates 1 to 3 of the 2.0 specification put the start time in the series, and candidate 4
+    /// puts it in each value. Both are sent, because a receiver skips unknown fields.
     fn start_time(&self, item: &Item) -> u64 {
         match self.form.version {
             RemoteWriteVersion::V1 => 0,

@@ -115,8 +115,8 @@ impl Bin {
 /// Returns the base-2 logarithm of the smallest merge factor that fits the line limit. Octaves
 /// start at multiples of powers of two, so merged buckets have the same relative width everywhere.
 fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u64])>) -> u32 {
-    // `boundaries[bit]` counts adjacent non-empty buckets whose highest differing bit is `bit`. Any
-    // larger shift merges them.
+    // `boundaries[bit]` counts the pairs of consecutive non-empty buckets whose ordinals first
+    // differ in `bit`, counting from the top. Any larger shift merges them.
     let mut boundaries = [0usize; usize::BITS as usize];
     let mut last = None;
     for (octave, cells) in octaves {
@@ -139,9 +139,9 @@ fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &
     0
 }
 
-/// Writes the sample rate for `count`. Some receivers truncate its reciprocal to an integer, so the
-/// rate is rounded down until its reciprocal is at least `count`. There is no exponent, because
-/// some receivers cannot parse one.
+/// Writes the sample rate for `count`. Some receivers truncate the rate's reciprocal to an integer,
+/// so the rate is rounded down until its reciprocal is at least `count`. There is no exponent,
+/// because some receivers cannot parse one.
 pub(super) fn write_rate(out: &mut Vec<u8>, count: u64) {
     match Rates::shared().get(count) {
         Some(rate) => out.extend_from_slice(rate),

@@ -266,7 +266,8 @@ impl Dialect {
         line.end("g", 1);
     }
 
-    /// Writes the lines for `octaves`, a delta that ends at `now`.
+    /// Writes the lines for a histogram's increase. `octaves` holds the increase, and `now` is the
+    /// current histogram.
     fn write_histogram<'a>(
         &self,
         now: &HistogramSnapshot,

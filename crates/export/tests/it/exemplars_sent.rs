@@ -177,7 +177,8 @@ fn an_exemplar_is_sent_once_and_resent_after_a_loss() {
         assert_eq!(sent(&mut encoder, &next()), [(600, 1_000), (3_500, 2_000), (90_000, 2_001)]);
         assert_eq!(sent(&mut encoder, &next()), []);
 
-        // A layout change resends nothing, but switching the protocol version does.
+        // A layout change resends no old exemplar. After a switch of the protocol version, the same
+        // snapshot sends its new exemplar again.
         record(&wait, 5);
         registry.gauge("another", "Another.").unwrap().set(1.0);
         let other = next();

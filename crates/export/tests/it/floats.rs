@@ -96,7 +96,7 @@ fn extremes_and_quantiles_cover_only_intervals_whose_values_are_all_known() {
 }
 
 #[test]
-fn a_sum_that_is_not_finite_is_left_out_where_a_format_cannot_hold_it() {
+fn a_non_finite_sum_is_omitted_by_formats_that_cannot_represent_it() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     registry.metric("size", "").float_histogram(&[1.0]).unwrap().record(f64::INFINITY);

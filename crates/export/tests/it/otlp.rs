@@ -349,7 +349,8 @@ fn start_times_never_exceed_timestamps() {
     registry.up_down_counter("balance", "").unwrap().inc();
     clock.advance(10 * SECOND);
     let engine = by_hand_with(&registry, &clock);
-    // Wrap the clock around to move it back by five seconds.
+    // Advancing by 2⁶⁴ ns minus five seconds wraps the clock around, which moves it back by five
+    // seconds.
     clock.advance(Duration::from_nanos(0u64.wrapping_sub(5_000_000_000)));
     assert_eq!(engine.refresh().unix_time(), START + 10 * SECOND);
     assert_eq!(engine.snapshot().series().next().unwrap().created, START + 10 * SECOND);

@@ -292,7 +292,7 @@ fn a_collector_decodes_protobuf() {
         let text = rotel.printed(is_fully_printed(service, &snapshot));
         assert_printed(&text, service, &snapshot, &Expectation::CUMULATIVE);
     }
-    // The collector does reject invalid input.
+    // Confirm that the collector rejects invalid input, so that the successes above are meaningful.
     assert_eq!(send::http(rotel.http, OtlpEncoder::PROTOBUF, b"\x0a\xff"), 400);
 }
 

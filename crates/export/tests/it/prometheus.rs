@@ -9,7 +9,7 @@ use test_support::http::client::{Answer, get};
 use test_support::http::tools;
 use test_support::prometheus::server::Prometheus;
 
-/// An engine with its own metrics, and one metric of each kind.
+/// An engine with self-monitoring metrics and one metric of each kind.
 struct Node {
     commits: Counter,
     latency: Histogram,

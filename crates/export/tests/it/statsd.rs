@@ -377,7 +377,10 @@ fn datagrams_respect_the_limit_and_keep_lines_whole() {
             let ends_with_reset = |datagram: &&[u8]| datagram.ends_with(b":0|g");
             let splits_negative_gauge =
                 |pair: &[&[u8]]| ends_with_reset(&pair[0]) && pair[1].starts_with(b"more.index");
-            assert!(!datagrams.windows(2).any(splits_negative_gauge), "a zero without its value");
+            assert!(
+                !datagrams.windows(2).any(splits_negative_gauge),
+                "the reset of a negative gauge was separated from its value"
+            );
         }
     }
     let error = StatsdEncoder::new().datagram_bytes(100).unwrap_err().to_string();

@@ -22,7 +22,7 @@ pub(super) trait Format {
     }
 }
 
-/// The name of a file, and the format that it holds.
+/// The name of a golden file, and the format of its contents.
 pub(super) type NamedFormat = (&'static str, Box<dyn Format>);
 
 /// The formats whose output depends on one snapshot alone.

@@ -14,7 +14,7 @@ const IDLE: Duration = Duration::from_secs(60);
 /// Metrics that have a series for each key.
 pub(super) trait Metrics {
     fn register(scope: &Registry) -> Self;
-    /// Makes updates that depend on `n`. Counters increase by a multiple of it.
+    /// Makes updates that depend on `n`. Counters increase by a multiple of `n`.
     fn record(&mut self, key: &str, n: u64);
     fn remove(&mut self, key: &str);
 }
@@ -131,7 +131,7 @@ impl Metrics for Integers {
     }
 }
 
-/// Float metrics have no expiry, so their idle series remain.
+/// These float metrics are registered without an expiry, so their idle series remain.
 pub(super) struct Floats {
     /// Always a whole number.
     orders: FloatCounter,
