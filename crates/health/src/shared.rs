@@ -18,7 +18,8 @@ pub(super) struct Shared {
     /// longer exists.
     pub(super) engine: EngineHandle,
     pub(super) rollup: Mutex<RollUp>,
-    /// The check functions if the engine has a manual clock. Otherwise their threads own them.
+    /// The check functions, if the engine has a manual clock. Otherwise this is empty, and each
+    /// function is owned by its thread.
     pub(super) calls: Mutex<Vec<CheckFn>>,
     pub(super) metrics: HealthMetrics,
     pub(super) unhealthy_from: HealthState,
@@ -37,7 +38,8 @@ impl Shared {
         }
     }
 
-    /// Returns the current report. Any state that changed is dated `onset_ms`, or now by default.
+    /// Returns the current report. `onset_ms`, which defaults to the current time, becomes the
+    /// start time of any state that has changed.
     fn prepare(&self, vitals: &Vitals, onset_ms: Option<i64>) -> Arc<PreparedReport> {
         let onset_ms = onset_ms.unwrap_or_else(|| unix_ms(vitals.now));
         if self.engine.is_foreign() {
@@ -94,7 +96,8 @@ impl Shared {
     pub(super) fn report_with_json(&self, with_details: bool) -> (HealthReport, String) {
         let (mut report, prepared) = self.summary();
         if !with_details {
-            // A summary needs no credentials, and descriptions contain paths and addresses.
+            // Remove the descriptions, which can contain paths and addresses, because a summary is
+            // served without authentication.
             for degradation in &mut report.degraded {
                 degradation.what.clear();
             }

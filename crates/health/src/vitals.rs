@@ -75,7 +75,7 @@ impl Vitals {
         matches!(self.status, EngineStatus::Late(_) | EngineStatus::Died | EngineStatus::Stopped)
     }
 
-    /// Describes why the engine is not taking snapshots on time, if that is so.
+    /// Describes why the engine is not taking snapshots on time. Returns `None` if it is on time.
     pub(super) fn why(&self) -> Option<String> {
         match (self.status, self.age) {
             (EngineStatus::Late(_), Some(age)) if self.has_manual_clock => Some(format!(

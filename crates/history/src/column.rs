@@ -27,7 +27,7 @@ pub(crate) enum Origin {
     /// The series started from zero after the previous row.
     #[default]
     New,
-    /// The history did not observe the series' earlier values.
+    /// The history did not observe the earlier values of the series.
     Unknown,
 }
 
@@ -87,7 +87,8 @@ impl Runs {
         }
     }
 
-    /// Sets the value of a histogram in `row`, in which a run other than the first starts.
+    /// Stores the value of a histogram at `row`, which must be the start of a run other than the
+    /// first.
     fn push_base(&mut self, row: u16, base: Base) {
         self.extra.get_or_insert_default().bases.push((row, base.packed()));
     }

@@ -59,8 +59,8 @@ pub(crate) struct Status {
     /// The age of the oldest row, in milliseconds.
     retention: i64,
     now: i64,
-    /// How long a loss of data is reported, in milliseconds. A full history drops data about once
-    /// per block of its coarsest tier.
+    /// How long a data loss continues to be reported, in milliseconds. A full history drops data
+    /// about once per block of its coarsest tier.
     quiet_period: i64,
 }
 

@@ -48,8 +48,8 @@ pub(crate) fn whole(histogram: &HistogramSnapshot) -> Gain {
     gain
 }
 
-/// Turns the `gain` of the detail into that of the whole histogram. Returns `false` and has no
-/// effect if a bucket's count fell.
+/// Adds the explicit buckets and the sum to `gain`, which initially holds only the HDR buckets.
+/// Returns `false` and leaves it unchanged if any bucket's count has decreased.
 pub(crate) fn complete(gain: &mut Gain, now: &ExplicitBuckets, before: &ExplicitBuckets) -> bool {
     let pairs = || per_bucket(now).zip(per_bucket(before));
     if pairs().any(|(now, before)| now < before) {

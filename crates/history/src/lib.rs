@@ -91,7 +91,8 @@ struct SharedStore {
 impl Subscriber for SharedStore {
     fn published(&self, snapshot: &Snapshot) {
         self.pace.record_due();
-        // A skipped snapshot is included in the next one, except for series that end with it.
+        // Values are cumulative, so skipping a snapshot loses nothing unless a series ends with it.
+        // A snapshot is therefore only skipped if the set of series is unchanged.
         if !self.pace.wait().is_zero() {
             let mut store = self.owner.lock();
             if store.layout.id == snapshot.columns().layout.id {

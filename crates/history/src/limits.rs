@@ -1,16 +1,16 @@
-//! Internal limits of the history. The released ones are in [`tachometer_support::limits`].
+//! Internal limits of the history. The public limits are in [`tachometer_support::limits`].
 
 use tachometer_engine::limits::{MAX_HISTOGRAMS, SLOWEST_OPERATIONS};
 use tachometer_support::limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
 
 /// The number of segments into which the disk space limit is divided.
 pub(crate) const HISTORY_SEGMENTS: u64 = 32;
-/// The minimum and maximum size at which a segment is closed, unless four times its first row is
-/// larger.
+/// The lower and upper bounds on the size at which a segment is closed. A segment may always grow
+/// to four times the size of its first row.
 pub(crate) const HISTORY_SEGMENT_BYTES: (usize, usize) = (16 << 10, 16 << 20);
 /// The minimum and maximum number of snapshots over which a closed block is compressed. Within
-/// these bounds, it takes five sixths of the block's own snapshots, and ends before the next block
-/// closes.
+/// these bounds, compression takes five sixths of the duration of a block, so it finishes before
+/// the next block closes.
 pub(crate) const HISTORY_PACKING_GENERATIONS: (u64, u64) = (200, 3_000);
 /// The maximum number of rows of scalars that are buffered before they are appended to their
 /// columns.
@@ -26,9 +26,9 @@ pub(crate) const HISTORY_AGING_GENERATIONS: usize = 32;
 /// The minimum number of bytes compressed per snapshot, so that a small history finishes quickly.
 pub(crate) const HISTORY_PACKING_WORK: usize = 4 << 10;
 /// The maximum number of label sets that are remembered while a log is loaded, so that series can
-/// share them. At the limit, all are forgotten.
+/// share them. The cache is cleared when it reaches this limit.
 pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
-/// The number of operations of one metric that a row of a coarser tier keeps as its slowest.
+/// The number of slowest operations that a row of a coarser tier keeps per metric.
 pub(crate) const COARSE_SLOWEST_OPERATIONS: usize = 4;
 /// The slowest operations take at most the memory limit divided by this number.
 pub(crate) const SLOWEST_DIVISOR: usize = 8;

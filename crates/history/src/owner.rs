@@ -26,7 +26,7 @@ const MANUAL_BACKLOG: usize = MAX_HISTORY_QUEUE_ROWS / (4 * MAX_HISTORY_TIERS);
 #[derive(Debug, Default)]
 pub(crate) struct StoreOwner {
     store: Mutex<Store>,
-    /// Locked after the store.
+    /// Lock order: `store` first, then this.
     #[cfg(feature = "promql")]
     series_cache: Mutex<crate::promql::series_cache::SeriesCache>,
     /// Notified when loading has finished.

@@ -40,8 +40,8 @@ use tachometer_query::{
 };
 use windows::WindowCache;
 
-/// Beyond this size, the histograms of one series are first only measured. They are built again and
-/// kept if all of them fit within the request's memory limit.
+/// Once the histograms of one series exceed this size, the rest are measured and discarded. A
+/// second pass builds them again if all of them fit within the request's memory limit.
 const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
 
 /// A series of a history, as a query reads it. It holds the columns for the queried time range.
@@ -138,8 +138,8 @@ impl Source for History {
         Ok(MergedSeries::all(found))
     }
 
-    /// Supports only float series that are not scraped and whose definition has not changed.
-    /// Columns of closed blocks are read in place.
+    /// Supports only float series that are not scraped and whose definition is unchanged. Columns
+    /// of closed blocks are read in place.
     fn ends(
         &self,
         matchers: &[Matcher],

@@ -16,7 +16,7 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 const GAINS_WORK: usize = 512;
 /// The work per byte of a histogram's rows in the dense encoding.
 const DENSE_WORK: usize = 10;
-/// The work for a scalar column that stays in pieces.
+/// The work of compacting a scalar column that keeps the [`Pieces`] encoding.
 const COMPACTION_WORK: usize = 128;
 
 #[derive(Clone, Debug)]
@@ -132,7 +132,8 @@ impl Chunk {
                     })
             }
         };
-        // A whole block continues from the last row of the block before.
+        // `is_whole` also implies that the series continues from the last row of the previous
+        // block.
         let joins = is_unchanged && self.last + 1 == next.first && next.runs.is_whole(rows);
         self.last += u32::from(joins);
         joins
@@ -180,8 +181,8 @@ impl Chunk {
         self.runs.compact();
     }
 
-    /// Compresses the chunk in one step. Scalars get the smallest encoding if `dense` is set;
-    /// otherwise this only frees spare capacity.
+    /// Compresses the chunk in one step. If `dense` is set, scalars are converted to the smallest
+    /// encoding. In all other cases, this only frees spare capacity.
     pub(crate) fn pack(&mut self, floats: bool, dense: bool) {
         self.body = match &self.body {
             Body::Raw(values) if !dense => Body::Pieces(values.compacted(floats)),
@@ -256,7 +257,8 @@ impl Chunk {
         }
     }
 
-    /// The value of a histogram before the gain of `row`, in which a run with this origin starts.
+    /// Returns the value of a histogram before the gain of `row` is added. `row` must be the start
+    /// of a run with the given `origin`.
     pub(crate) fn base_at(&self, row: usize, origin: Origin, precision: Precision) -> Option<Gain> {
         match (origin, self.runs.base(row)) {
             (Origin::New, _) => None,
@@ -265,8 +267,8 @@ impl Chunk {
         }
     }
 
-    /// Calls `each` for those `rows` of `block` in which a histogram has a gain. If the flag in
-    /// `rows` is set, several rows may be merged into one call.
+    /// Calls `each` for every row of `block` in which the histogram has a gain. `rows` is the range
+    /// of rows to visit, and whether several of them may be merged into one call.
     pub(crate) fn gained(
         &self,
         block: u32,

@@ -114,8 +114,8 @@ impl Head {
         self.runs.extend(row, rows);
     }
 
-    /// Returns the pieces to which `values` must be added, or `None` if the column then has one
-    /// value throughout.
+    /// Returns the pieces to which `values` must be added, or `None` if the column is still
+    /// constant after adding them.
     fn pieces_for(&mut self, values: &[u64], floats: bool) -> Option<&mut Pieces> {
         if self.is_empty() {
             self.body = OpenBody::Same(values[0]);

@@ -73,7 +73,7 @@ pub(super) struct Added {
     pub(super) content: Content,
 }
 
-/// A series that gets the segment's next number.
+/// A series that appears in the segment for the first time, and is assigned the next series number.
 #[derive(Debug)]
 pub(super) struct Named {
     /// An index into [`Row::definitions`].
@@ -98,7 +98,7 @@ pub(super) struct Row {
     pub(super) slowest: Vec<SlowOperation>,
 }
 
-/// The definitions and label sets that were decoded. Series and segments share them.
+/// Interns decoded definitions and label sets, so that they are shared across series and segments.
 #[derive(Debug, Default)]
 pub(super) struct Names {
     definitions: HashMap<String, Arc<Definition>, foldhash::fast::RandomState>,

@@ -182,8 +182,9 @@ impl Encoder {
     }
 
     /// Adds a series to the row. Writes its change, or its whole value if it has restarted or the
-    /// store has dropped its previous value (`before`). A series that the segment already
-    /// [has](Encoder::has) carries over to later rows, and needs this call only when it changes.
+    /// store has dropped its previous value, in which case `before` is `None`. A series that the
+    /// segment already [has](Encoder::has) carries over to later rows, and needs this call only
+    /// when it changes.
     ///
     /// `key` is called only if the segment has no number for the series yet.
     pub(crate) fn add_series<'k>(
@@ -196,7 +197,8 @@ impl Encoder {
         let origin = before.unwrap_or(Origin::Continues);
         self.grow_to(id);
         let state = &mut self.series[id as usize];
-        // A series that is older than the log does not continue what an earlier process wrote.
+        // A series that predates the log gets a new start time too, so that it is not mistaken for
+        // the continuation of a series that an earlier process wrote.
         if origin != Origin::Continues || state.start_time == SeriesInLog::NONE.start_time {
             (state.start_time, state.is_start_unknown) = (self.time, origin != Origin::New);
         }

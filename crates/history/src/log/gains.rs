@@ -47,8 +47,8 @@ pub(super) struct Transcoder {
 }
 
 impl Transcoder {
-    /// Adds the `changes` of a histogram to its column and to its cumulative `counts`. `gains` has
-    /// their validated encodings.
+    /// Adds the `changes` of a histogram to its column and to its cumulative `counts`. `gains`
+    /// holds the encoded gains, which have already been validated.
     pub(super) fn append(
         &mut self,
         changes: &[Change],

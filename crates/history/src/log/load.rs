@@ -17,7 +17,8 @@ use tachometer_support::limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_DAMAGE};
 #[derive(Debug, Default)]
 pub(crate) struct LoadReport {
     pub(crate) damage: Vec<Damage>,
-    /// The numbers of damaged segments and skipped bytes, including those truncated from `damage`.
+    /// The total number of damaged segments and of skipped bytes, including entries that exceeded
+    /// the length limit of `damage`.
     pub(crate) damaged: usize,
     pub(crate) damaged_bytes: u64,
     pub(crate) rows: u64,

@@ -1,8 +1,8 @@
 //! Transposes the rows of a log into columns.
 //!
 //! Visiting a series for each of its changes would cost several cache misses. Changes are therefore
-//! appended to a *bin* that adjacent series share. A row mostly lists series in order, so that
-//! writes memory sequentially, and a whole bin fits in the CPU's cache when it is sorted by series.
+//! appended to a *bin* that adjacent series share. Rows mostly list their series in order, so these
+//! writes are sequential. A whole bin fits in the CPU's cache while it is being sorted by series.
 
 /// The number of series that share a bin.
 const BIN_SERIES: usize = u64::BITS as usize;
@@ -13,7 +13,7 @@ const BIN_GAIN_BYTES: usize = 256 << 10;
 /// The change of a series in one row of the open block.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Change {
-    /// Bytes need no alignment, which saves a quarter of the size.
+    /// Stored as bytes to avoid alignment padding, which makes the struct a quarter smaller.
     value: [u8; 8],
     /// The index of the row in its block.
     pub(super) row: u16,

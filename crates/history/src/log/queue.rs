@@ -27,8 +27,9 @@ pub(crate) struct Counts {
     pub(crate) segments: usize,
     pub(crate) written_bytes: u64,
     pub(crate) rows: u64,
-    /// Rows dropped because the queue was full, and because of an I/O error or the size limit.
+    /// The number of rows dropped because the queue was full.
     pub(crate) dropped_waiting: u64,
+    /// The number of rows dropped because of an I/O error or the size limit.
     pub(crate) dropped_failed: u64,
     pub(crate) expired_segments: u64,
     pub(crate) displaced_segments: u64,

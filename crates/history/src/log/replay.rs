@@ -6,7 +6,8 @@
 //! next snapshot.
 //!
 //! Changes are [pending](super::pending) until many rows can be added to a column together. The
-//! store takes a series with pending changes for idle, so they are flushed before it visits one.
+//! store would treat a series with pending changes as idle, so its changes are flushed before the
+//! store visits it.
 //!
 //! After missing rows (damaged, dropped or deleted), a series continues if its logged start time
 //! precedes the gap; the next row then includes its increase during the gap. A series that started
@@ -247,8 +248,9 @@ impl<'a> Replay<'a> {
         });
     }
 
-    /// Adds the first row of a block to the histograms, whose columns need their totals, and to the
-    /// scalars whose rows the memory limit has dropped.
+    /// Adds the first row of a block to every histogram, because its column starts with its
+    /// cumulative value. Also adds it to scalars whose earlier rows were dropped because of the
+    /// memory limit.
     fn begin_block(&mut self, row: RowPosition) {
         self.gain.clear();
         for id in 0..self.states[self.tier].len() as u32 {

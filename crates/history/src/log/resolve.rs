@@ -12,7 +12,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use tachometer_engine::Definition;
 
-/// How the log last named a stored series.
+/// The definition and the encoded labels with which a stored series last appeared in the log.
 #[derive(Debug)]
 struct EncodedName {
     definition: Arc<Definition>,

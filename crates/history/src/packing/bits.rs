@@ -71,7 +71,7 @@ pub(crate) struct BitReader<'a> {
     /// The next bits, lowest first, of which `valid_bits` are valid. Higher bits are zero or match the
     /// start of `rest`.
     word: u64,
-    /// Fewer than 64.
+    /// Always less than 64.
     valid_bits: u32,
     /// The bytes that are not yet fully buffered.
     rest: &'a [u8],

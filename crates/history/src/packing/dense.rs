@@ -30,8 +30,8 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The number of buckets in a stretch.
 pub(crate) const STRETCH: usize = 16;
-/// Pairs of the minimum log2 of a block's value count and its number of segments. With more values,
-/// a row takes longer to decode and the relative overhead of a segment is lower.
+/// Each entry `(n, segments)` gives the number of segments in a block that has at least 2ⁿ values.
+/// With more values, a row takes longer to decode and the relative overhead of a segment is lower.
 const SEGMENTS: [(u64, usize); 4] = [(17, 8), (14, 4), (12, 2), (0, 1)];
 /// A histogram whose base has more values than this keeps the plain encoding.
 const MAX_BASE_VALUES: u64 = 1 << 44;
@@ -244,7 +244,7 @@ fn rows_per_segment(values: u64) -> u32 {
 }
 
 /// Codes the number of non-empty rows in a segment, which is usually all of them.
-fn code_rows(coder: &mut impl Coder, all: &mut Probability, segment: u32, rows: u64) -> u64 {
+fn code_row_count(coder: &mut impl Coder, all: &mut Probability, segment: u32, rows: u64) -> u64 {
     if coder.bit(all, rows == u64::from(segment)) {
         return segment.into();
     }
@@ -288,7 +288,7 @@ impl<'a> Dense<'a> {
         let (mut model, mut all) = (Model::new(self.precision, head, base), FULL_SEGMENT);
         let (mut whole, mut gain) = (Gain::default(), Gain::default());
         for first in (0..(HISTORY_BLOCK_ROWS as u32).min(range.end)).step_by(segment as usize) {
-            let count = code_rows(coder, &mut all, segment, 0);
+            let count = code_row_count(coder, &mut all, segment, 0);
             if count == 0 {
                 continue;
             }

@@ -3,8 +3,8 @@
 //! 1. Floats with few decimal digits are scaled to integers. Other floats keep their bits.
 //! 2. The integers are delta-encoded with the order (0, 1 or 2) that takes the fewest bits.
 //! 3. A frame stores the minimum, the greatest common divisor of the distances from it, and each
-//!    distance at the width of the largest. Outliers are confined by using many short frames
-//!    instead of one.
+//!    distance at the width of the largest. Using several short frames instead of one limits the
+//!    effect of outliers.
 //! 4. If it is smaller, a Rice code of each distance from the median, divided in the same way,
 //!    replaces the frames.
 //!
@@ -38,7 +38,7 @@ pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
             break;
         }
         let (encoding, bits) = Encoding::frames(numbers);
-        // Each order stores one more initial value, for which 70 bits are allowed.
+        // Each order stores one more initial value, whose size is estimated at 70 bits.
         if bits + 70 * order < best.0 {
             best = (bits + 70 * order, order, encoding);
         }

@@ -36,11 +36,11 @@ impl Pieces {
 
     /// Adds and packs `values`.
     ///
-    /// If they are few and the last piece is short, that piece is packed again with them. Keeping
-    /// them unpacked until a piece is full would take more memory than all pieces of a slowly
-    /// changing series.
+    /// If there are only a few values and the last piece is short, they are merged into that piece.
+    /// Keeping them unpacked until a piece is full would take more memory than all pieces of a
+    /// slowly changing series.
     pub(crate) fn extend(&mut self, values: &[u64], floats: bool) {
-        debug_assert!(self.tail.is_empty(), "a reader's copy is only appended to");
+        debug_assert!(self.tail.is_empty(), "a reader's copy must only grow through `append`");
         let (offset, earlier) = (usize::from(self.last.0), usize::from(self.last.1));
         if values.is_empty() {
             return;

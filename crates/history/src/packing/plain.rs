@@ -34,7 +34,7 @@ pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
 /// Like [`push`], and writes the same bytes.
 #[inline]
 pub(crate) fn push_short(out: &mut Vec<u8>, rows: u32, gain: &ShortGain<'_>) {
-    const MOST: u8 = (1 << ROW_COUNT_BITS) - 1;
+    const MAX_INLINE: u8 = (1 << ROW_COUNT_BITS) - 1;
     push_with(out, rows, |out| {
         varint(out, gain.sum.into());
         put_bucket::<ROW_COUNT_BITS>(out, gain.first.0, gain.first.1);
@@ -42,12 +42,13 @@ pub(crate) fn push_short(out: &mut Vec<u8>, rows: u32, gain: &ShortGain<'_>) {
         out.resize(used + 3 * gain.rest.len(), 0);
         let bytes = out.as_mut_slice();
         for &[gap, count] in gain.rest {
-            let (both, length) =
-                two_bytes(u32::from(gap) << ROW_COUNT_BITS | u32::from((count - 1).min(MOST)));
+            let (both, length) = two_bytes(
+                u32::from(gap) << ROW_COUNT_BITS | u32::from((count - 1).min(MAX_INLINE)),
+            );
             bytes[used..used + 2].copy_from_slice(&both);
             used += length;
-            if count > MOST {
-                bytes[used] = count - 1 - MOST;
+            if count > MAX_INLINE {
+                bytes[used] = count - 1 - MAX_INLINE;
                 used += 1;
             }
         }
@@ -89,8 +90,8 @@ pub(crate) fn rows(bytes: &[u8], rows: Range<u32>, each: impl FnMut(u32, &Gain))
     rows_from(bytes, &mut Cursor::default(), rows, each);
 }
 
-/// Like [`rows`], but starts at `cursor` unless it is past the first of the rows, and leaves it
-/// after the last.
+/// Like [`rows`], but resumes at `cursor`, and leaves it after the last row that was read. Restarts
+/// from the beginning if the cursor is already past the first requested row.
 pub(crate) fn rows_from(
     bytes: &[u8],
     cursor: &mut Cursor,
@@ -178,7 +179,7 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
                 break;
             }
             let (bytes, length) = two_bytes(gap << BITS | more as u32);
-            // The remainder has no effect, but saves the bounds check.
+            // The modulo never changes the index, but it eliminates the bounds check.
             some[used % BUFFER_BYTES..][..2].copy_from_slice(&bytes);
             (used, done, next) = (used + length, done + 1, ordinal + 1);
         }

@@ -17,7 +17,8 @@ const VALUE_WEIGHT: u64 = 16;
 const NEIGHBOUR_WEIGHT: u64 = 12;
 /// The number of neighbours on each side.
 const NEIGHBOUR_RADIUS: usize = 8;
-/// The values before a block weigh at most this many times the block's own.
+/// The maximum weight of the values that precede a block, as a multiple of the weight of the
+/// block's own values.
 const MAX_BASE_WEIGHT: u64 = 2;
 
 /// The adaptive model for the segment totals of one block.

@@ -4,7 +4,7 @@ use crate::packing::dense::range::{Coder, Probability, RangeWriter};
 use crate::packing::dense::segment::Segment;
 use crate::packing::dense::{
     FULL_SEGMENT, Head, MAX_BASE_VALUES, MAX_BLOCK_VALUES, Model, STRETCH, Stretches, code_base,
-    code_rows, rows_per_segment,
+    code_row_count, rows_per_segment,
 };
 use crate::packing::plain;
 use tachometer_engine::Precision;
@@ -119,7 +119,8 @@ impl Packer {
             (self.row, self.done) = (row, plain_rows.len() - rest.len());
             rows.push((row, gain));
         }
-        let row_count = code_rows(&mut self.coder, &mut self.all, self.segment, rows.len() as u64);
+        let row_count =
+            code_row_count(&mut self.coder, &mut self.all, self.segment, rows.len() as u64);
         let work = self.done - from + ROW_WORK * rows.len();
         if row_count == 0 {
             return work;
