@@ -25,7 +25,7 @@ fn thread_cpu_time() -> Duration {
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// Returns the nanoseconds per update. One update in four is to the histogram.
+/// Returns the nanoseconds per update. Every fourth update records a value in the histogram.
 fn ns_per_update(counters: &[Counter], latency: &Histogram) -> f64 {
     let began = thread_cpu_time();
     let mut value = 1_u64;

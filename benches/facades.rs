@@ -1,6 +1,7 @@
 //! The overhead of the adapters: `cargo bench --bench facades --features
 //! metrics,opentelemetry-bound`.
 //!
+//! "own" is tachometer's native handle, and "kept" is a `metrics` handle that the caller retains.
 //! "nothing" is a `metrics` handle that discards updates, so it measures the virtual call alone.
 //! "no recorder" is a macro with a no-op recorder, so it measures building the key.
 

@@ -49,19 +49,19 @@ fn main() -> Result {
                 &["scrape", "1000"],
                 &["open", "1000", "660"],
             ];
-            all.into_iter().try_for_each(in_fresh_process)
+            all.into_iter().try_for_each(run_in_fresh_process)
         }
         ["watch", groups, seconds] => watch(groups.parse()?, seconds.parse()?),
         ["dashboard", groups, seconds] => dashboard(groups.parse()?, seconds.parse()?),
         ["scrape", groups] => {
-            scrape(groups.parse()?).and_then(|()| in_fresh_process(&["worst", groups]))
+            scrape(groups.parse()?).and_then(|()| run_in_fresh_process(&["worst", groups]))
         }
         ["worst", groups] => worst(groups.parse()?),
         ["open", groups, seconds] => {
             let name = format!("tachometer-groups-{}", std::process::id());
             let directory = std::env::temp_dir().join(name);
             let path = directory.to_str().ok_or("the temporary directory's name is not UTF-8")?;
-            let result = in_fresh_process(&["write", groups, seconds, path])
+            let result = run_in_fresh_process(&["write", groups, seconds, path])
                 .and_then(|()| open(groups.parse()?, &directory));
             std::fs::remove_dir_all(&directory)?;
             result
@@ -76,7 +76,7 @@ fn main() -> Result {
     }
 }
 
-fn in_fresh_process(args: &[&str]) -> Result {
+fn run_in_fresh_process(args: &[&str]) -> Result {
     let status = Command::new(std::env::current_exe()?).args(args).status()?;
     if status.success() { Ok(()) } else { Err(format!("{args:?} ended with {status}").into()) }
 }
@@ -168,7 +168,7 @@ fn shipped_rules() -> Result<RuleFile> {
     Ok(RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()])?)
 }
 
-/// Fails unless every evaluation succeeded and exactly the groups without a leader are firing.
+/// Fails unless every evaluation succeeded and one alert is firing per leaderless group.
 fn check_alerts(manager: &RuleManager, groups: usize) -> Result {
     manager.read(|rules| {
         let mut all = rules.status().flat_map(|(_, _, rules)| rules);
@@ -305,8 +305,8 @@ fn worst(groups: usize) -> Result {
     let mut node = Node::start_with(groups, engine)?;
     let responder = Listener::builder().responder(&node.engine)?;
     for second in 1..=5 * SCRAPE_INTERVAL.as_secs() {
-        let slow_groups = if second > 2 * SCRAPE_INTERVAL.as_secs() { COUNT } else { 0 };
-        for (raft, _) in node.groups.iter().rev().take(slow_groups) {
+        let slow_group_count = if second > 2 * SCRAPE_INTERVAL.as_secs() { COUNT } else { 0 };
+        for (raft, _) in node.groups.iter().rev().take(slow_group_count) {
             raft.commit_latency.record(100_000_000);
         }
         node.work(second);

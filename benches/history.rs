@@ -117,8 +117,8 @@ fn gauges(random: &mut Random, mut next: impl FnMut(&mut Random, f64) -> f64) ->
     })
 }
 
-/// The total includes one compression buffer that all series share, so more series give a more
-/// accurate cost per series.
+/// Measures the memory of `series` histograms. The total includes one shared compression buffer, so
+/// a larger `series` gives a more accurate cost per series.
 fn histograms(series: usize, values: usize, random: &mut Random) -> MemoryUse {
     let fixture = fixture();
     let histogram = |at: usize| {
@@ -153,7 +153,7 @@ fn small_program(random: &mut Random) -> MemoryUse {
     })
 }
 
-/// A row of the memory table. It has 20 series unless its name gives another number.
+/// A row of the memory table. Each row measures 20 series unless its name gives another number.
 type MemoryRow = (&'static str, fn(&mut Random) -> MemoryUse);
 
 const MEMORY_ROWS: [MemoryRow; 19] = [

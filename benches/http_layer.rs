@@ -38,7 +38,7 @@ impl Service<Request<()>> for Bare {
 fn poll_once<F: Future>(future: F) -> F::Output {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(output) => output,
-        Poll::Pending => unreachable!("nothing is waited for"),
+        Poll::Pending => unreachable!("the service responds immediately"),
     }
 }
 
@@ -46,7 +46,7 @@ fn layers(criterion: &mut Criterion) {
     let registry = Registry::new();
     let store = EventStoreMetrics::register(&registry).expect("an empty registry");
     let (plain, bundled) =
-        (HttpLayer::new(&registry).expect("free names"), HttpLayer::event_store(&store));
+        (HttpLayer::new(&registry).expect("the names are unused"), HttpLayer::event_store(&store));
 
     let mut bare = Bare;
     criterion.bench_function("bare", |b| {

@@ -88,7 +88,7 @@ fn snapshot_million_series() -> BenchResult<()> {
     };
     let counters = (0..SERIES).map(counter).collect::<Result<Vec<_>, _>>()?;
     let (engine, _clock) = manual_engine(&registry)?;
-    let time_snapshots = |recorded: &str, record: &mut dyn FnMut()| {
+    let measure_snapshots = |recorded: &str, record: &mut dyn FnMut()| {
         let mut times: Vec<Duration> = (0..41)
             .map(|_| {
                 record();
@@ -103,17 +103,17 @@ fn snapshot_million_series() -> BenchResult<()> {
     };
     let mut random = 1_u64;
     for _ in 0..3 {
-        time_snapshots("all recorded in:", &mut || counters.iter().for_each(Counter::inc));
-        time_snapshots("1 % of neighbours:", &mut || {
+        measure_snapshots("all recorded in:", &mut || counters.iter().for_each(Counter::inc));
+        measure_snapshots("1 % of neighbours:", &mut || {
             counters[SERIES / 2..][..SERIES / 100].iter().for_each(Counter::inc)
         });
-        time_snapshots("1 % here and there:", &mut || {
+        measure_snapshots("1 % here and there:", &mut || {
             for _ in 0..SERIES / 100 {
                 random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                 counters[(random >> 33) as usize % SERIES].inc();
             }
         });
-        time_snapshots("none:", &mut || ());
+        measure_snapshots("none:", &mut || ());
     }
     Ok(())
 }
@@ -276,8 +276,8 @@ fn raft_groups(intervals: usize) -> BenchResult<()> {
     Ok(())
 }
 
-/// Alternates `record` on each of `threads` threads with `snapshot` on this one. Calls `finish`
-/// while the threads are still alive.
+/// In each interval, runs `record` on `threads` threads and then `snapshot` on the calling thread.
+/// Calls `finish` while the threads are still alive.
 fn with_threads<T>(
     threads: usize,
     intervals: usize,

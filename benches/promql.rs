@@ -1,5 +1,5 @@
-//! PromQL benchmarks. Those over in-memory series measure the evaluator alone, and those over a
-//! history measure a whole query.
+//! PromQL benchmarks. Queries of in-memory series measure the evaluator alone, and queries of a
+//! history also measure reading the samples.
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
@@ -106,7 +106,7 @@ fn bench_over_history(
     for (text, series) in queries {
         let query = Query::parse(text).expect(text);
         let Answer::Vector(samples) = query.instant(&history, end, &settings).expect(text) else {
-            panic!("{text} is no vector")
+            panic!("{text} did not return a vector")
         };
         assert_eq!(samples.len(), *series, "{text}");
         let name = format!("a history with a generation each {interval:?}: {text}");
@@ -165,7 +165,7 @@ fn history(c: &mut Criterion) {
 fn dashboard(c: &mut Criterion) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = Engine::builder().registry(&registry).manual(&clock).start();
-    let engine = engine.expect("its own registry");
+    let engine = engine.expect("the registry has no other engine");
     let history = History::builder().start(&engine).expect("default settings");
     let raft = RaftMetrics::register(&registry).expect("a new registry");
     let peers = [raft.peer("n2"), raft.peer("n3")];

@@ -1,5 +1,5 @@
-//! Criterion benchmarks of the recording paths, for profiling and tracking a change. The figures
-//! that have limits come from `tacho bench`, which interleaves each path with its baseline.
+//! Criterion benchmarks of the recording paths, for profiling and tracking a change. Performance
+//! limits are checked by `tacho bench` instead, which interleaves each path with its baseline.
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
@@ -98,8 +98,8 @@ fn groups_and_families(c: &mut Criterion) {
     });
 }
 
-/// Hardware lower bounds: for an update with a store before and after it, and for timing a span and
-/// storing the result.
+/// Measures two hardware lower bounds: an increment between two marker stores, and timing a span
+/// and storing the result.
 #[cfg(target_arch = "x86_64")]
 fn lower_bounds(c: &mut Criterion) {
     // SAFETY: every x86-64 processor has the instruction.

@@ -59,8 +59,8 @@ fn start(registry: &Registry, node: &str) -> Result<Engine> {
     Ok(builder.manual(&ManualClock::at(Duration::ZERO)).start()?)
 }
 
-/// Registers `count` groups, and then adds and removes single ones. An empty `node` means that the
-/// engine adds no label.
+/// Registers `count` groups, and then adds and removes one group at a time. `node` is the engine's
+/// `instance` label, which is omitted if empty.
 fn scale(count: usize, node: &str) -> Result<()> {
     let registry = Registry::new();
     let engine = start(&registry, node)?;

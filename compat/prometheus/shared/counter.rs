@@ -58,7 +58,7 @@ impl<P: Atomic> GenericCounter<P> {
         self.inc_by(P::T::from_i64(1));
     }
 
-    /// Starts again from zero.
+    /// Resets the counter to zero.
     pub fn reset(&self) {
         match self.custom() {
             Some(custom) => custom.set(P::T::from_i64(0)),

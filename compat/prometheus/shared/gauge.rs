@@ -1,4 +1,4 @@
-//! Gauges. Each is one word that all threads share.
+//! Gauges. Each gauge is a single atomic value that all threads share.
 
 use super::metric::{Native, cast, desc_of, family, is_same_type, new_series, scalar};
 use crate::core::{

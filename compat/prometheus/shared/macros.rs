@@ -91,7 +91,8 @@ macro_rules! declare {
     ) => {
         #[doc = concat!("Creates a `", stringify!($type), "` and adds it to the default registry.")]
         ///
-        /// Takes options, or a name and a help text. A histogram's bounds may follow these two.
+        /// Takes options, or a name and a help text. For a histogram, the bounds may follow the
+        /// help text.
         #[macro_export]
         macro_rules! $single {
             ($d ($d argument:expr),+ $d (,)?) => {
@@ -115,8 +116,8 @@ macro_rules! declare {
 
         #[doc = concat!("Creates a `", stringify!($vec_type), "` and adds it to the default registry.")]
         ///
-        /// Takes options and label names, or a name, a help text and label names. A histogram's
-        /// bounds may follow these three.
+        /// Takes options and label names, or a name, a help text and label names. For a histogram,
+        /// the bounds may follow the label names.
         #[macro_export]
         macro_rules! $vec {
             ($d ($d argument:expr),+ $d (,)?) => {

@@ -8,15 +8,15 @@ use tachometer_engine::standalone::{self, HistogramValue, Series, Totals, Type};
 
 /// A source of metrics that can be added to a [`Registry`](crate::Registry).
 pub trait Collector: Sync + Send {
-    /// Returns the descriptors of its metrics.
+    /// Returns the descriptors of the collector's metrics.
     fn desc(&self) -> Vec<&Desc>;
 
     /// Returns the current values. Called by each [`gather`](crate::Registry::gather), and before
     /// each snapshot of an engine.
     fn collect(&self) -> Vec<MetricFamily>;
 
-    /// Returns the series if this is one of this crate's metrics, which are read from a cut instead
-    /// of being collected.
+    /// Returns the underlying series if the collector is one of this crate's metric types. Such
+    /// metrics are read from a consistent cut instead of through `collect`.
     #[doc(hidden)]
     fn tachometer_series(&self) -> Option<Native> {
         None
@@ -25,7 +25,7 @@ pub trait Collector: Sync + Send {
 
 /// A single series.
 pub trait Metric: Sync + Send + Clone {
-    /// Returns its labels and current value.
+    /// Returns the labels and current value of the series.
     fn metric(&self) -> proto::Metric;
 }
 

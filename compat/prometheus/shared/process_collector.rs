@@ -8,7 +8,8 @@ use std::fs;
 
 pub use libc::pid_t;
 
-/// The names and help texts that Prometheus's client libraries use. The first is a counter.
+/// The names and help texts that Prometheus's client libraries use. The first metric is a counter,
+/// and the others are gauges.
 const METRICS: [(&str, &str); 7] = [
     ("process_cpu_seconds_total", "Total user and system CPU time spent in seconds."),
     ("process_open_fds", "Number of open file descriptors."),

@@ -34,8 +34,8 @@ macro_rules! push_functions {
         $(#[$doc])*
         ///
         /// `url` is the gateway's address, with `http://` implied. Returns an error if the request
-        /// fails, if `job` or a value of `grouping` contains a `/`, or if a series has the label
-        /// `job` or one of `grouping`.
+        /// fails, if `job` or a value of `grouping` contains a `/`, or if a series already has the
+        /// label `job` or a label that is in `grouping`.
         pub fn $metrics<S: BuildHasher>(
             job: &str,
             grouping: HashMap<String, String, S>,

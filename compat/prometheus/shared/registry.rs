@@ -25,7 +25,7 @@ struct Inner {
 
 #[derive(Default)]
 struct Tables {
-    /// By the sorted IDs of their descriptors.
+    /// The collectors, keyed by the sorted IDs of their descriptors.
     collectors: BTreeMap<Vec<u64>, Registered>,
     ids: HashSet<u64>,
     /// The [`Desc::dim_hash`] of each name that was ever registered.
@@ -68,7 +68,7 @@ pub(super) struct Registered {
     pub(super) collector: Arc<dyn Collector>,
     /// `None` for a custom collector.
     pub(super) native: Option<Native>,
-    /// The names in its descriptors.
+    /// The metric names in the collector's descriptors.
     pub(super) names: Vec<String>,
     /// The collector's export to each target, with the target's ID.
     exports: Vec<(usize, Export)>,
@@ -174,7 +174,7 @@ impl Registry {
         for id in &ids {
             tables.ids.remove(id);
         }
-        // Clear these under the lock, so that the collector's series end before they can be
+        // Drop the exports under the lock, so that the collector's series end before they can be
         // registered again.
         removed.exports.clear();
         // Unlock first, because the collector's destructor may use the registry.
@@ -218,8 +218,8 @@ impl Registry {
     /// without series are left out.
     ///
     /// The counters, gauges and histograms that are registered directly are read as one consistent
-    /// cut: if one update happened before another, the result does not have the later one without
-    /// the earlier one. Custom collectors are called before the cut.
+    /// cut: if the result includes an update, it also includes every update that happened before
+    /// it. Custom collectors are called before the cut.
     pub fn gather(&self) -> Vec<MetricFamily> {
         let tables = self.tables();
         let custom = tables.collectors.values().filter(|entry| entry.native.is_none());
@@ -284,7 +284,7 @@ impl fmt::Debug for Registry {
     }
 }
 
-// Nothing is left half changed by a panic.
+// A panic cannot leave the tables in an inconsistent state.
 impl std::panic::UnwindSafe for Registry {}
 impl std::panic::RefUnwindSafe for Registry {}
 

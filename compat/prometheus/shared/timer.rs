@@ -1,4 +1,4 @@
-//! The millisecond clock by which local metrics flush themselves.
+//! The millisecond clock that decides when auto-flushing local metrics are flushed.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, Once};

@@ -82,12 +82,12 @@ struct Inner<T: MetricVecBuilder> {
 
 enum Storage<M> {
     Engine(Arc<SeriesMap>),
-    /// The series of another crate's builder or number type, whose code must not run during the
-    /// engine's lookups.
+    /// Series that use another crate's builder or number type. They are stored separately, because
+    /// that crate's code must not run during the engine's lookups.
     Custom(RwLock<BTreeMap<Vec<String>, Arc<M>>>),
 }
 
-// No code of the application runs while a map is being changed.
+// No application code runs while a map is being changed, so a panic cannot corrupt it.
 impl<M> std::panic::UnwindSafe for Storage<M> {}
 impl<M> std::panic::RefUnwindSafe for Storage<M> {}
 
@@ -95,7 +95,8 @@ fn owned(values: &[impl AsRef<str>]) -> Vec<String> {
     values.iter().map(|value| value.as_ref().to_owned()).collect()
 }
 
-/// The methods that take label values, which are generic over their type from version 0.14 on.
+/// Defines the methods that take label values. Since version 0.14, they are generic over the value
+/// type.
 macro_rules! label_methods {
     ([$($list:tt)*] [$($map:tt)*] $value:ty, $labels:ty) => {
         /// Returns the series with the label values `vals`, and creates it if necessary.
@@ -305,8 +306,8 @@ macro_rules! scalar_metric {
                 $builder(std::marker::PhantomData).series(&opts, &[""; 0])
             }
 
-            /// Returns the value. This takes no lock, but a counter reads one word of each thread
-            /// that records in it.
+            /// Returns the value. This takes no lock, but for a counter it reads one word per
+            /// recording thread.
             #[inline]
             pub fn get(&self) -> P::T {
                 if let Some(custom) = self.custom() {

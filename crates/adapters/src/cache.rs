@@ -76,7 +76,7 @@ impl<K: Clone, V: Clone> Cache<K, V> {
     }
 
     fn partition(&self, hash: u64) -> &ArcSwap<Partition<K, V>> {
-        // The map itself uses the top and the bottom bits.
+        // Use the middle bits, because `HashMap` uses the top and bottom bits of the hash.
         &self.partitions[(hash >> 32) as usize % PARTITIONS]
     }
 

@@ -178,7 +178,7 @@ impl Recorder {
             let reason = "set it once, before the first metric is recorded".to_owned();
             return Err(Error::InvalidSetting { setting: "prometheus_compat", reason });
         }
-        names.name_like_exporter();
+        names.use_exporter_names();
         Ok(self)
     }
 
@@ -349,7 +349,8 @@ impl<M: NativeMetric> HandleStore<M> {
                 self.cache.remove(handle.key.hash(), &handle.key);
                 stored.handle = Some(handle);
             } else {
-                // The handle has left the cache, so no thread can add it to its table again.
+                // The handle is no longer in the shared cache, so no thread can add it to its
+                // thread-local table again.
                 stored.handle = match Arc::try_unwrap(handle) {
                     Ok(last) => (!last.is_expired()).then(|| Arc::new(last)),
                     Err(handle) => Some(handle),

@@ -107,8 +107,8 @@ struct Table {
 /// Labels as [`Names::labels`] returns them.
 pub(crate) type Labels = Vec<(String, String)>;
 
-/// How many cache entries a series may take on average. Labels in another order, or with empty
-/// values, are another entry.
+/// How many cache entries a series may take on average. One series can have several entries, which
+/// differ in label order or in labels with empty values.
 const CACHE_ENTRIES_PER_SERIES: usize = 8;
 
 #[derive(Clone, Debug)]
@@ -175,7 +175,7 @@ impl Names {
     }
 
     /// Gives metrics the names that `metrics-exporter-prometheus` gives them.
-    pub(crate) fn name_like_exporter(&self) {
+    pub(crate) fn use_exporter_names(&self) {
         // Relaxed, here and in `is_like_exporter`: the flag publishes nothing else.
         self.like_exporter.store(true, Ordering::Relaxed);
     }
@@ -184,7 +184,7 @@ impl Names {
         self.like_exporter.load(Ordering::Relaxed)
     }
 
-    /// Whether a cache of one metric's series that has `entries` entries should keep `resolved`.
+    /// Whether `resolved` may be added to a per-metric cache that already has `entries` entries.
     pub(crate) fn may_cache<M>(&self, resolved: &ResolvedSeries<M>, entries: usize) -> bool {
         !resolved.overflow
             && (resolved.is_new || entries < self.limit().saturating_mul(CACHE_ENTRIES_PER_SERIES))
@@ -220,14 +220,14 @@ impl Names {
             && self.registry.upgrade().is_some_and(|registry| is_registered(&registry, &exported))
     }
 
-    /// Keeps the description of a metric until its first use.
+    /// Stores the description of a metric, to be applied when the metric is first used.
     pub(crate) fn describe(&self, kind: Kind, name: &str, help: &str, measure: Option<Measure>) {
         let help = truncate(help, MAX_HELP_BYTES).to_owned();
         self.table.lock().described.insert((kind, self.key(name)), (help, measure));
     }
 
-    /// Keeps the bounds of a histogram until its first use. They are in the caller's unit, which
-    /// `measure` describes.
+    /// Stores the bounds of a histogram, to be applied when it is first used. They are in the
+    /// caller's unit, which `measure` describes.
     pub(crate) fn set_bounds(&self, name: &str, bounds: &[f64], measure: Measure) {
         let scaled = bounds.iter().map(|bound| bound * measure.scale).collect();
         self.table.lock().bounds.insert(self.key(name), scaled);
@@ -332,8 +332,8 @@ impl Names {
 }
 
 impl Table {
-    /// Returns the known metric of a name, or derives a new one. Returns `None` if the name has
-    /// another type.
+    /// Returns the stored information for a metric name, or derives it if the name is new. Returns
+    /// `None` if the name has another type.
     fn find_or_derive(&self, kind: Kind, raw: &str, key: &str) -> Option<MetricInfo> {
         match self.names.get(key) {
             Some(info) => (info.kind == kind).then(|| info.clone()),

@@ -87,8 +87,8 @@ use tachometer_engine::{
     Counter, Error, FloatCounter, Gauge, Histogram, Kind, Registry, Unit, UpDownCounter,
 };
 
-/// How many instruments a provider caches. Further instruments work too, but each build of one
-/// starts with an empty cache of series.
+/// How many instruments a provider caches. Instruments beyond this limit still work, but get an
+/// empty series cache each time they are built.
 const CACHED_INSTRUMENTS: usize = 4_096;
 
 /// Creates meters whose instruments record into a [`Registry`]. See the [module
@@ -98,8 +98,8 @@ pub struct MeterProvider {
     instruments: Arc<Instruments>,
 }
 
-// The type-erased instruments hide these traits. The cache publishes only complete entries, so a
-// panic cannot leave it inconsistent.
+// These traits are not implemented automatically, because the instruments are type-erased. The
+// cache publishes only complete entries, so a panic cannot leave it inconsistent.
 impl std::panic::UnwindSafe for MeterProvider {}
 impl std::panic::RefUnwindSafe for MeterProvider {}
 
@@ -127,7 +127,7 @@ impl api::MeterProvider for MeterProvider {
     }
 }
 
-/// How a number of the API is recorded in a series.
+/// Records an OpenTelemetry value of type `T` in a series of type `M`.
 trait Record<M, T>: Copy + Send + Sync + 'static {
     /// Whether this value should create a series.
     #[inline(always)]

@@ -141,7 +141,7 @@ type Reading = [(&'static str, Option<&'static str>, Option<f64>); 16];
 
 impl ProcessSeries {
     fn update(&mut self) {
-        // A forked child counts from zero, as its counters do.
+        // In a forked child, both the kernel's statistics and the counters restart from zero.
         let process = std::process::id();
         let forked = std::mem::replace(&mut self.process, process) != process;
         if forked {
@@ -167,7 +167,7 @@ struct Procfs {
     directory: PathBuf,
     /// Whether `directory` belongs to this process.
     is_self: bool,
-    /// The boot time of the machine, and both clocks when it was read.
+    /// The boot time of the machine, and the wall and monotonic times at which it was read.
     boot: Option<(f64, SystemTime, Instant)>,
     /// The last reading and its time.
     last: Option<(Reading, Instant)>,
@@ -203,13 +203,13 @@ impl Procfs {
     }
 
     fn read(&mut self) -> Reading {
-        let used = self.is_self.then(usage).flatten();
+        let rusage = self.is_self.then(usage).flatten();
         if let Some((mut reading, at)) = self.last
-            && let Some(used) = used
+            && let Some(rusage) = rusage
             && is_tick()
             && at.elapsed() < FILES_INTERVAL
         {
-            let values = [used.cpu_ns, used.voluntary_switches, used.involuntary_switches];
+            let values = [rusage.cpu_ns, rusage.voluntary_switches, rusage.involuntary_switches];
             for (entry, value) in reading.iter_mut().zip(values) {
                 entry.2 = Some(value);
             }
@@ -241,9 +241,13 @@ impl Procfs {
         let start = field(22).and_then(|started| Some(self.boot()? + started / ticks));
         let switches = "context_switches_total";
         let reading = [
-            ("cpu_seconds_total", None, used.map(|used| used.cpu_ns).or_else(cpu_ns_from_ticks)),
-            (switches, Some("voluntary"), used.map(|used| used.voluntary_switches)),
-            (switches, Some("involuntary"), used.map(|used| used.involuntary_switches)),
+            (
+                "cpu_seconds_total",
+                None,
+                rusage.map(|rusage| rusage.cpu_ns).or_else(cpu_ns_from_ticks),
+            ),
+            (switches, Some("voluntary"), rusage.map(|rusage| rusage.voluntary_switches)),
+            (switches, Some("involuntary"), rusage.map(|rusage| rusage.involuntary_switches)),
             ("minor_page_faults_total", None, field(10)),
             ("major_page_faults_total", None, field(12)),
             ("disk_read_bytes_total", None, disk[0]),

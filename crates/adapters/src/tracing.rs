@@ -227,7 +227,7 @@ struct Timing {
     /// How many times the span is currently entered. Several threads may be in a span at once.
     depth: u32,
     busy: Duration,
-    /// The trace that the application's function returned.
+    /// The trace that the [`Builder::exemplars_from`] callback returned.
     trace: Option<TraceContext>,
     fields: TraceFields,
 }
@@ -325,8 +325,8 @@ impl MetricsLayer {
         }
     }
 
-    /// Calls the application's function to get a span's trace, unless the trace is already known.
-    /// No extensions are locked during the call, because the function may read them.
+    /// Calls the [`Builder::exemplars_from`] callback to get a span's trace, unless the trace is
+    /// already known. No extensions are locked during the call, because the function may read them.
     fn trace_from_callback<'a, R: LookupSpan<'a>>(
         &self,
         span: &SpanRef<'a, R>,
@@ -376,7 +376,7 @@ fn level_index(level: Level) -> usize {
 
 impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     fn on_register_dispatch(&self, subscriber: &Dispatch) {
-        // A layer is a part of one subscriber.
+        // A layer belongs to only one subscriber, so a second call can be ignored.
         let _ = self.dispatch.set(subscriber.downgrade());
     }
 

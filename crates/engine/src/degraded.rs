@@ -61,8 +61,8 @@ pub struct Degradation {
     pub since: Moment,
 }
 
-/// Reports one kind of problem. Dropping it removes the problem without logging, because the part
-/// that had it is gone.
+/// Reports one kind of problem. Dropping the condition removes the problem without logging, because
+/// the affected component no longer exists.
 #[derive(Debug)]
 pub struct Condition {
     list: Arc<Conditions>,
@@ -73,7 +73,7 @@ pub struct Condition {
 #[derive(Debug)]
 pub(crate) struct Conditions {
     clock: Arc<EngineClock>,
-    /// How long an event must not recur before its problem ends.
+    /// How long after its last [event](Condition::occurred) a problem ends.
     quiet: Duration,
     /// The fork generation of the engine. In a child, a thread that no longer exists may hold the
     /// lock.
@@ -95,7 +95,7 @@ struct Entry {
     /// The line that is logged when the problem ends.
     recovery: String,
     active: Option<Active>,
-    /// A problem that starts at a later time.
+    /// The start time and description of a problem from [`Condition::raise_after`].
     pending: Option<(Duration, String)>,
     /// When the problem last ended.
     ended: Option<Duration>,
@@ -111,7 +111,8 @@ struct Entry {
 struct Active {
     what: String,
     since: Moment,
-    /// When the problem ends unless it is reported again. `None` until it is cleared.
+    /// When the problem ends unless it is reported again. `None` for a raised problem that has not
+    /// been cleared.
     until: Option<Duration>,
 }
 
@@ -152,7 +153,7 @@ impl Conditions {
         interval: Duration,
         registry: Option<&Registry>,
     ) -> Conditions {
-        // Some events can only recur with the next snapshot.
+        // Wait for at least two intervals, because some events are only detected once per snapshot.
         let quiet = DEGRADATION_QUIET.max(interval.saturating_mul(2));
         let registry = registry.map(Registry::conditions);
         Conditions {
@@ -322,6 +323,6 @@ impl Drop for Condition {
     }
 }
 
-// A panic cannot leave an entry half changed.
+// A panic cannot leave an entry in an inconsistent state.
 impl std::panic::UnwindSafe for Condition {}
 impl std::panic::RefUnwindSafe for Condition {}

@@ -1,6 +1,6 @@
 //! Logs messages and reports degraded monitoring.
 //!
-//! [`log_message`] writes one line to the application's log. A problem that lasts, such as dropped data,
+//! [`log_message`] writes one line to the application's log. An ongoing problem, such as dropped data,
 //! is a [`Condition`]: it is logged when it starts and when it ends, and health lists it as a
 //! [`Degradation`] in between.
 

@@ -23,7 +23,8 @@ pub const MAX_REJECTED: usize = 64;
 pub const SLOWEST_OPERATIONS: usize = 8;
 /// How long a snapshot waits for a thread that is stuck inside an update or a group.
 pub const DEFAULT_CUT_TIMEOUT: Duration = Duration::from_millis(100);
-/// The maximum number of series that name a thread which delayed snapshots.
+/// The maximum number of `tachometer_straggler_seconds` series, each of which names a thread that
+/// delayed snapshots.
 pub const STRAGGLER_SERIES: usize = 64;
 /// How long a straggler's series remains after the thread continues.
 pub const STRAGGLER_SERIES_IDLE: Duration = Duration::from_secs(15 * 60);
@@ -37,8 +38,8 @@ pub const DEGRADATION_QUIET: Duration = Duration::from_secs(30);
 /// A degradation that returns within this time is flapping. It then ends only after it has been absent for twice
 /// [`DEGRADATION_QUIET`], a time that doubles with each relapse up to this limit.
 pub const DEGRADATION_RELAPSE: Duration = Duration::from_secs(10 * 60);
-/// The maximum number of sums over a label that keep the values of ended series. Beyond it, sums
-/// without a live series are dropped.
+/// The maximum number of summed series that retain the values of ended series. Beyond this limit,
+/// sums without a live series are dropped.
 pub const MAX_ENDED_SUMS: usize = 10_000;
 /// The default interval between snapshots.
 pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);

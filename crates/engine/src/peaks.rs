@@ -95,8 +95,8 @@ pub fn check_peaks(peaks: &Peaks) -> Result<(), Error> {
 /// The window and the histograms from [`configure_peaks`].
 static CONFIGURED: Mutex<(Option<Duration>, Vec<String>)> = Mutex::new((None, Vec::new()));
 
-/// Configures all engines that this process starts afterwards. `window` replaces an engine's own
-/// window, and `histograms` are added to its own.
+/// Configures all engines that this process starts afterwards. `window` replaces the builder's
+/// window, and `histograms` are added to the builder's list.
 pub fn configure_peaks(window: Option<Duration>, histograms: Vec<String>) {
     *CONFIGURED.lock() = (window, histograms);
 }

@@ -30,8 +30,8 @@ impl<T: Copy + PartialOrd> RecentMax<T> {
     ) {
         let (now, window) = (now.as_nanos(), window.as_nanos());
         let expiry = (now + window).next_multiple_of((window / STEPS).max(1));
-        // An entry that expires later than a new one is from an earlier engine, whose clock was
-        // ahead.
+        // Drop expired entries. Also drop entries that expire later than a new entry would, which
+        // are from an earlier engine whose clock was ahead.
         self.0.retain(|entry| (now..=expiry + window / STEPS).contains(&entry.1));
         for value in values {
             while self.0.back().is_some_and(|last| last.0 <= value) {

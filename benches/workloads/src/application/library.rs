@@ -97,7 +97,7 @@ impl<L: Library> Metrics for Registered<L> {
     }
 }
 
-/// Records nothing: its times are the overhead that every other row includes.
+/// A baseline that records nothing. It measures the timing overhead that all other results include.
 #[derive(Debug)]
 pub struct Nothing;
 
@@ -176,7 +176,8 @@ impl Tachometer {
         self.engine.registry()
     }
 
-    /// Returns the number of values in the histograms with these names, from a fresh snapshot.
+    /// Takes a snapshot and returns the total count of all histograms. `name` maps a histogram's
+    /// index to its name.
     pub fn observations_in(&self, name: impl Fn(usize) -> String) -> u64 {
         let snapshot = self.engine.refresh();
         (0..HISTOGRAMS).map(|index| snapshot.histogram(&name(index)).expect(VALID).count()).sum()

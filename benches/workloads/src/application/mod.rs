@@ -23,7 +23,7 @@ pub use library::{
 #[derive(Clone, Copy, Debug)]
 pub struct Scenario {
     pub name: &'static str,
-    /// Each step records to one of these, chosen at random.
+    /// The number of groups. Each step records to a randomly chosen group.
     pub groups: usize,
     /// KiB of its own memory that the application writes between two steps.
     pub work_kib: usize,
@@ -146,10 +146,10 @@ pub fn measure_case(case: &str, libraries: &[(&str, Register)]) -> io::Result<()
 ///
 /// # Panics
 ///
-/// If the library's histograms do not have every value afterwards.
+/// If the library's histograms have lost a recorded value.
 fn measure(scenario: Scenario, register: Register) -> Figures {
     let mut application = Application::new(scenario);
-    // Not zero, so that these pages are resident before memory is measured.
+    // Fill with a nonzero value, so that the pages are resident before memory is measured.
     let mut step_ticks = black_box(vec![1_u32; MAX_STEPS]);
     let peak_before_kib = Usage::of_process().peak_resident_kib;
     let mut metrics = black_box(register(scenario.groups));

@@ -11,7 +11,8 @@ pub const GAUGE: &str = "index";
 /// The names of their labels.
 pub const LABELS: [&str; 2] = ["region", "kind"];
 
-/// The bucket bounds of libraries that need some: 24 powers of two, from a microsecond.
+/// The bucket bounds for libraries that require explicit buckets: 24 bounds that double from one
+/// microsecond.
 pub fn bounds_seconds() -> Vec<f64> {
     (0..24).map(|power| 1e-6 * f64::from(1 << power)).collect()
 }
@@ -95,7 +96,7 @@ impl<L: Library, const LOOKS_UP: bool> Metrics for Registered<L, LOOKS_UP> {
     }
 }
 
-/// Records nothing: its times are the overhead that every other row includes.
+/// A baseline that records nothing. It measures the timing overhead that all other results include.
 #[derive(Debug)]
 pub struct Nothing;
 
@@ -152,7 +153,7 @@ impl Library for Tachometer {
     }
 
     fn prepare(&self) {
-        tachometer::prepare_thread().expect("there is room for a shard");
+        tachometer::prepare_thread().expect("a shard is available");
     }
 
     #[inline]

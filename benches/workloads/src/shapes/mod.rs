@@ -25,7 +25,8 @@ pub use library::{
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
     pub name: &'static str,
-    /// Each step records to one of these. They are chosen log-uniformly, so a few are hot.
+    /// The number of groups. Each step records to one group, chosen log-uniformly, so a few groups
+    /// are hot.
     pub groups: usize,
     /// KiB of its own memory that the application writes between two steps.
     pub work_kib: usize,
@@ -93,7 +94,7 @@ impl Application {
     pub fn new(shape: Shape) -> Self {
         let mut random = XorShift(0x2545_F491_4F6C_DD1D);
         let mut uniform = || random.next() as f64 / u64::MAX as f64;
-        // Two modes, a cache hit and a disk write, over five decades.
+        // A bimodal distribution (cache hits and disk writes) that spans five orders of magnitude.
         let value = |_| match uniform() < 0.8 {
             true => (2e3 * 30f64.powf(uniform())) as u64,
             false => (1e6 * 100f64.powf(uniform())) as u64,
@@ -169,11 +170,11 @@ pub fn measure_case(case: &str, libraries: &[(&str, Register)]) -> io::Result<()
     report::measure_case(case, &SHAPES.map(|shape| (shape.name, shape)), libraries, measure)
 }
 
-/// Measures one library in one shape. Returns `None` if it lacks what the shape needs.
+/// Measures one library in one shape. Returns `None` if the library does not support the shape.
 ///
 /// # Panics
 ///
-/// If the library's histograms do not have every value afterwards.
+/// If the library's histograms have lost a recorded value.
 fn measure(shape: Shape, register: Register) -> Option<Figures> {
     let mut application = Application::new(shape);
     let batch = application.batch();

@@ -1,5 +1,5 @@
-//! Memory and CPU time of a large program, with the original crate, with only the patch, and with a
-//! monitor.
+//! Memory and CPU time of a large program, with the original crate, with the drop-in replacement
+//! alone, and with the replacement and a monitor.
 //!
 //! The program has 190,000 counters and 10,000 histograms of 25 bounds, which 64 threads update
 //! about 100,000 times a second in all. Each variant runs in a fresh process. Linux only. Usage:

@@ -10,7 +10,7 @@ use std::thread::LocalKey;
 pub trait CounterDelegator<T: 'static + MayFlush, V: CounterWithValueType> {
     /// Returns the thread-local value.
     fn get_root_metric(&self) -> &'static LocalKey<T>;
-    /// Returns the counter in it.
+    /// Returns the counter inside `root_metric`.
     fn get_local<'a>(&self, root_metric: &'a T) -> &'a GenericLocalCounter<V::ValueType>;
 }
 
@@ -18,7 +18,7 @@ pub trait CounterDelegator<T: 'static + MayFlush, V: CounterWithValueType> {
 pub trait HistogramDelegator<T: 'static + MayFlush> {
     /// Returns the thread-local value.
     fn get_root_metric(&self) -> &'static LocalKey<T>;
-    /// Returns the histogram in it.
+    /// Returns the histogram inside `root_metric`.
     fn get_local<'a>(&self, root_metric: &'a T) -> &'a LocalHistogram;
 }
 

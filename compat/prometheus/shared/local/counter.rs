@@ -91,7 +91,7 @@ impl<P: Atomic> LocalMetric for GenericLocalCounter<P> {
 }
 
 impl<P: Atomic> Clone for GenericLocalCounter<P> {
-    /// Returns a local counter of the same shared one that starts at zero.
+    /// Returns a new local counter that starts at zero and flushes to the same shared counter.
     fn clone(&self) -> Self {
         self.shared.local()
     }

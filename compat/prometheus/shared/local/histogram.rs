@@ -11,7 +11,7 @@ use tachometer_engine::standalone::LocalDetail;
 #[derive(Debug)]
 pub struct LocalHistogram {
     shared: Histogram,
-    /// One for each bucket, including that of `+Inf`.
+    /// The count of each bucket, including the `+Inf` bucket.
     counts: Box<[Cell<u64>]>,
     count: Cell<u64>,
     sum: Cell<f64>,
@@ -101,7 +101,7 @@ impl LocalMetric for LocalHistogram {
 }
 
 impl Clone for LocalHistogram {
-    /// Returns an empty local histogram of the same shared one.
+    /// Returns an empty local histogram that flushes to the same shared histogram.
     fn clone(&self) -> Self {
         self.shared.local()
     }

@@ -83,7 +83,7 @@ macro_rules! local_vec {
         }
 
         impl<$($generics)*> Clone for $local {
-            /// Returns an empty local vector of the same shared one.
+            /// Returns an empty local vector that flushes to the same shared vector.
             fn clone(&self) -> Self {
                 self.shared.local()
             }

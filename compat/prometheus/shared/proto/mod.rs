@@ -146,7 +146,7 @@ impl Histogram {
 }
 
 message! {
-    /// One series: its labels, and the value that goes with the type of its family.
+    /// The labels and value of one series. The family's type determines which value field is set.
     Metric {
         1 label: List<LabelPair>,
         2 gauge: Child<Gauge>,

@@ -18,7 +18,7 @@ pub(crate) fn metric_type(field: TypeField) -> MetricType {
 
 /// A message that has a shared empty instance.
 pub trait Empty: Default + 'static {
-    /// Returns that instance.
+    /// Returns the shared empty instance.
     fn empty() -> &'static Self;
 }
 

@@ -1,7 +1,7 @@
 //! Sets the gauges that only a leader knows: the lag of each follower, and the number of replicas
 //! that are in sync.
 
-use super::marks::Marks;
+use super::marks::AppendHistory;
 use super::member::Peer;
 use tachometer_catalogue::raft::RaftMetrics;
 
@@ -10,13 +10,13 @@ const IN_SYNC_ENTRIES: u64 = 1_000;
 
 /// The state of a leader.
 pub(crate) struct Leader<'a> {
-    pub marks: &'a Marks,
+    pub marks: &'a AppendHistory,
     pub last_index: u64,
     /// The last index of the leader's log at its election.
     pub last_index_at_election: u64,
     /// Whether the election was too recent for the leader to know its followers' progress.
     pub is_new: bool,
-    pub votes: bool,
+    pub is_voter: bool,
     pub quorum_acked_index: u64,
 }
 
@@ -25,8 +25,8 @@ pub(crate) struct Follower<'a> {
     pub peer: &'a Peer,
     /// The last entry that the follower has confirmed to this leader.
     pub matched: Option<u64>,
-    pub votes: bool,
-    pub responds: bool,
+    pub is_voter: bool,
+    pub is_responsive: bool,
 }
 
 impl Leader<'_> {
@@ -35,18 +35,19 @@ impl Leader<'_> {
         metrics: &RaftMetrics,
         followers: impl Iterator<Item = Follower<'f>>,
     ) {
-        let (mut largest_lag, mut in_sync) = (0, u32::from(self.votes));
-        for Follower { peer, matched, votes, responds } in followers {
-            // A follower that has confirmed nothing is certainly missing this leader's entries.
-            // Only a follower that responds and still confirms nothing, such as a new member, is
-            // known to be missing the older ones too.
+        let (mut largest_lag, mut in_sync) = (0, u32::from(self.is_voter));
+        for Follower { peer, matched, is_voter, is_responsive } in followers {
+            // A follower that has confirmed nothing is missing at least the entries appended since
+            // the election. Count older entries as missing only if it has responded and still
+            // confirms nothing, as a new member does.
             let is_unknown = self.is_new || !peer.silence.has_answered();
             let replicated =
                 matched.or(is_unknown.then_some(self.last_index_at_election)).unwrap_or(0);
             let lag = self.last_index.saturating_sub(replicated);
             peer.publish_progress(matched, replicated + 1, lag, self.marks);
             largest_lag = largest_lag.max(lag);
-            in_sync += u32::from(votes && responds && matched.is_some() && lag <= IN_SYNC_ENTRIES);
+            in_sync +=
+                u32::from(is_voter && is_responsive && matched.is_some() && lag <= IN_SYNC_ENTRIES);
         }
         metrics.max_follower_lag_entries.set(largest_lag as f64);
         metrics.isr_size.set(in_sync.into());

@@ -1,8 +1,8 @@
-//! Remembers when entries of the log were appended, and their bytes, in bounded memory.
+//! Tracks the append times and sizes of log entries in bounded memory.
 //!
-//! A Raft library reports how many entries a follower lacks. The marks provide the age of those
-//! entries, the size of the log, and the time from append to commit. A mark represents consecutive
-//! entries, initially those of one millisecond. At
+//! A *mark* summarizes consecutive entries, initially those appended within one millisecond. A Raft
+//! library only reports how many entries a follower lacks. The marks add the age of those entries,
+//! the size of the log, and the time from append to commit. At
 //! [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS), neighbours are joined as long as the
 //! time that a mark spans stays a small fraction of its age. The age of an entry therefore has a
 //! small relative error, however old the log is.
@@ -19,17 +19,20 @@ use crate::limits::MAX_OPENRAFT_MARKS;
 /// Appends within this time of each other always share a mark.
 const RESOLUTION_NS: u64 = 1_000_000;
 
-/// A mark spans at most its age divided by the first of these that frees enough marks. The second
-/// suffices for a log that spans a year.
+/// A joined mark spans at most `age / divisor`. The divisors are tried in order until enough marks
+/// are freed. The second suffices for a log that spans a year.
 const AGE_DIVISORS: [u64; 2] = [16, 8];
 
-/// How many marks may remain after they were joined.
+/// The maximum number of marks that remain after joining.
 const MARKS_AFTER_JOINING: usize = MAX_OPENRAFT_MARKS * 7 / 8;
 
-/// The fields that every append updates come first, so that they share a cache line.
+/// The append times and sizes of one log's entries, as a list of marks.
+///
+/// The fields that every append updates come first, so that they share a
+/// cache line.
 #[derive(Debug, Default)]
 #[repr(C)]
-pub(crate) struct Marks {
+pub(crate) struct AppendHistory {
     list: VecDeque<Mark>,
     /// The number and the bytes of the entries appended since startup. Before the first append, the
     /// bytes are the assumed size of one entry.
@@ -77,7 +80,7 @@ impl Mark {
     }
 }
 
-impl Marks {
+impl AppendHistory {
     /// Called when a node starts with `entries` in its log. The marks from before a restart are
     /// kept if they cover exactly those entries. Otherwise, each entry is assumed to have `bytes`
     /// until an entry is appended.
@@ -169,7 +172,7 @@ impl Marks {
         }
     }
 
-    /// Restricts the entries from startup to `kept`.
+    /// Restricts the range of preexisting entries to `kept`.
     fn restrict_preexisting(&mut self, kept: Range<u64>) {
         self.preexisting = self.preexisting.take().and_then(|(preexisting, at)| {
             let remaining = preexisting.start.max(kept.start)..preexisting.end.min(kept.end);
@@ -203,9 +206,10 @@ impl Marks {
     }
 
     /// Called when entries up to and including `upto` are committed at `now`. Calls `record` with
-    /// times since their append, and the number of entries that each time represents.
+    /// each sampled append-to-commit latency in nanoseconds, and the number of entries that the
+    /// sample represents.
     pub fn committed(&mut self, upto: u64, now: Stamp, mut record: impl FnMut(u64, u64)) {
-        // The append times of the entries from startup are unknown.
+        // Skip preexisting entries, whose append times are unknown.
         self.last_committed = self
             .last_committed
             .max(self.preexisting.as_ref().map_or(0, |(preexisting, _)| preexisting.end - 1));
@@ -228,7 +232,7 @@ impl Marks {
         }
     }
 
-    /// Like [`Marks::committed`] without recording times, for a node that is not the leader.
+    /// Like [`AppendHistory::committed`] without recording times, for a node that is not the leader.
     pub fn skip(&mut self, upto: u64) {
         (self.last_committed, self.untimed_commits) = (self.last_committed.max(upto), 0);
     }

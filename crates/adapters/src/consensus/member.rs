@@ -1,6 +1,6 @@
 //! The series of one member of a Raft group.
 
-use super::marks::Marks;
+use super::marks::AppendHistory;
 use super::silence::Silence;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -78,7 +78,7 @@ impl Peer {
         matched: Option<u64>,
         first_missing: u64,
         lag: u64,
-        marks: &Marks,
+        marks: &AppendHistory,
     ) {
         let mut progress = self.progress.lock();
         if let (Some(before), Some(now)) = (progress.matched, matched) {

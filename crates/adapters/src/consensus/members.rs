@@ -70,8 +70,8 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         }
     }
 
-    /// Removes members that have left and have no open connection. A connection can precede the
-    /// membership that includes its peer.
+    /// Removes members that have left and have no open connection. A connected peer is kept,
+    /// because a connection can be opened before the peer appears in the membership.
     pub fn retain(&self, is_member: impl Fn(&Id) -> bool) {
         let has_left = |(id, member): &(_, _)| !is_member(id) && Arc::strong_count(member) == 1;
         // Hooks read the list, so it is only locked for writing if needed.
@@ -92,7 +92,7 @@ pub(crate) type Roles<Id> = BTreeMap<Id, bool>;
 pub(crate) fn count_changes<Id: Ord>(metrics: &RaftMetrics, before: &Roles<Id>, after: &Roles<Id>) {
     // The order is: absent (`None`), learner (`Some(false)`), voter (`Some(true)`).
     let count_promotions = |from: &Roles<Id>, to: &Roles<Id>| {
-        to.iter().filter(|(id, votes)| from.get(id) < Some(votes)).count() as u64
+        to.iter().filter(|(id, is_voter)| from.get(id) < Some(is_voter)).count() as u64
     };
     metrics.config_changes.at(ConfigChange::AddNode).add(count_promotions(before, after));
     metrics.config_changes.at(ConfigChange::RemoveNode).add(count_promotions(after, before));

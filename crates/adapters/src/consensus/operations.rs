@@ -55,7 +55,7 @@ impl<const N: usize> NodeOperations<N> {
         Stages::new(&self.metrics.write_duration, &self.metrics.write_stages)
     }
 
-    /// Sets the gauge that shows whether an error has stopped the node.
+    /// Sets the gauge that reports whether an error has stopped the node.
     pub fn set_failed(&self, has_failed: bool) {
         self.metrics.failed.set(u8::from(has_failed).into());
     }

@@ -1,9 +1,10 @@
 //! Measures how long a leader has waited for a response from one follower.
 //!
-//! That is the time since the last response, less the time in which the leader sent no requests:
-//! its group may be idle, or the leader itself may hang. The adapter reports when the leader is
-//! still waiting, and the time after the last such report counts for at most [`GRACE`]. If requests
-//! have no timeout, the adapter also reports open requests, whose whole duration counts.
+//! The waiting time is the time since the last response, minus periods in which the leader sent no
+//! requests, because its group was idle or the leader itself hung. The adapter reports when the
+//! leader is still waiting, and the time after the last such report counts for at most [`GRACE`].
+//! If requests have no timeout, the adapter also reports open requests, whose whole duration
+//! counts.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -21,11 +22,11 @@ const NO_REQUEST: u64 = u64::MAX;
 /// All accesses are relaxed: these are statistics that publish nothing else. A reading that
 /// overlaps an update can be off by [`GRACE`].
 pub(crate) struct Silence {
-    /// The bits of the stamp up to which `waited_ns` counts.
+    /// The time at which `waited_ns` was last updated, as the bits of a [`Stamp`].
     counted_at: AtomicU64,
     waited_ns: AtomicU64,
-    /// The bits of the stamp of the first open request since the last response or failure, or
-    /// [`NO_REQUEST`].
+    /// When the first open request since the last response or failure was sent, as the bits of a
+    /// [`Stamp`], or [`NO_REQUEST`].
     requested_at: AtomicU64,
     has_answered: AtomicBool,
 }
@@ -51,8 +52,8 @@ impl Silence {
         self.reset(true);
     }
 
-    /// Like [`Silence::answered`] for a call that began at `started`, but most calls of a busy
-    /// leader read no clock and write nothing.
+    /// Like [`Silence::answered`], for a call that began at `started`. On a busy leader, this
+    /// usually avoids the clock read and the stores.
     #[inline]
     pub fn answered_call(&self, started: Stamp) {
         let is_current = self.has_answered() && self.waited_ns.load(Relaxed) == 0;

@@ -20,12 +20,12 @@ pub(crate) struct Batch {
     indexes: Range<u64>,
     /// The sequence number of the append. Appends become durable in this order.
     number: u64,
-    /// The number of its entries whose writes have ended.
+    /// The number of entries in the batch whose client writes have ended.
     claimed: u64,
-    /// The time of its first proposal, or else that of the append.
+    /// The time of the batch's first proposal, or the time of the append if that is unknown.
     proposed: Stamp,
     appended: Stamp,
-    /// The value of [`Batches::log_ticks`] at its append.
+    /// The value of [`Batches::log_ticks`] when the batch was appended.
     log_ticks: u64,
     durable: Option<Stamp>,
     committed: Option<Stamp>,
@@ -33,14 +33,15 @@ pub(crate) struct Batch {
 }
 
 impl Batch {
-    /// Returns the stages of one of its writes, which lasted from `proposed` until `now`.
+    /// Returns the stages of one write in this batch, which lasted from `proposed` until `now`.
     /// `log_ticks` is the value of [`Batches::log_ticks`] at the proposal.
     ///
     /// A node may delay an append until earlier entries are written. That delay counts as part of
     /// the log write.
     ///
     /// A log write can overlap replication. The overlap counts as the log write, unless the
-    /// entry was applied before it was durable on this node, and so did not wait for that.
+    /// entry was applied before it was durable on this node, in which case the write did not wait
+    /// for the log.
     pub fn timer(&self, proposed: Stamp, log_ticks: u64, now: Stamp) -> StageTimer<WriteStage> {
         // A state machine may respond before it has finished the batch.
         let applied = self.applied.unwrap_or(now);
@@ -67,9 +68,9 @@ pub(crate) struct Batches {
     /// The number of the latest append that became durable, and the time. The log can report this
     /// before [`Batches::append`] is called for that append.
     durable: Option<(u64, Stamp)>,
-    /// The time that the log has spent on the batches that are durable, and the end of that time.
-    /// Both are in ticks of the clock.
+    /// The total time of finished log writes, in clock ticks.
     log_ticks: u64,
+    /// When the latest finished log write ended, in clock ticks.
     log_until: u64,
 }
 
@@ -83,8 +84,8 @@ impl Batches {
         let is_full = self.list.len() >= MAX_BATCHES && self.pop_applied().is_none();
         if let Some(last) = self.list.back_mut() {
             if is_full {
-                // Merge into the newest batch. The oldest have the slowest writes, so keep their
-                // times exact.
+                // Merge into the newest batch. The oldest batches hold the slowest writes, so their
+                // times must stay exact.
                 (last.number, last.indexes.end) = (number, indexes.end);
                 (last.durable, last.committed) = (None, None);
                 return;

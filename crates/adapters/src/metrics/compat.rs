@@ -24,8 +24,8 @@ use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 ///
 /// - Names are only sanitized. Units change neither names nor values.
 /// - A histogram is a [summary](tachometer_engine::Summary), with the quantiles 0, 0.5, 0.9, 0.95,
-///   0.99, 0.999 and 1 over one minute. They are 0 while that window is empty. If its name ends
-///   in `sum` or `count`, that sample has the bare name instead of a second suffix.
+///   0.99, 0.999 and 1 over one minute. They are 0 while that window is empty. If the metric's name
+///   already ends in `sum` or `count`, that suffix is not added again.
 /// - A histogram that has buckets is a [float histogram](tachometer_engine::FloatHistogram), with
 ///   exact counts at their bounds.
 /// - Values can be negative or of any size. NaN and infinite values are rejected.

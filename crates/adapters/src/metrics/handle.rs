@@ -2,8 +2,7 @@
 //! series is idle, and acquired again by the next update.
 //!
 //! With an [idle timeout](super::Recorder::idle_timeout) a series expires in two steps (see
-//! [`Idle`]): first the [`Lease`] of its slot is revoked, then the series is unregistered. An
-//! update that finds its lease revoked first restores the series, either with the same slot or with
+//! [`Idle`]): first the [`Lease`] of its slot is revoked, then the series is unregistered. If an update finds the lease revoked, it restores the series before recording, either with the same slot or with
 //! a new one that starts at zero, so no update is lost. Gauges do not expire.
 
 use super::super::names::{Measure, Names, NativeMetric, ResolvedSeries};
@@ -112,7 +111,7 @@ impl<M: NativeMetric> Handle<M> {
 
     /// Advances the series' expiry after a snapshot. Returns `true` when the series has expired.
     pub(super) fn advance_expiry(&self, idle: Duration, generation: &Generation<'_>) -> bool {
-        // The owner of the lock may be waiting for the snapshot that calls this.
+        // Do not block, because the lock's owner may be waiting for the current snapshot.
         let Some(mut registration) = self.registration.try_lock() else { return false };
         let Some(count) = registration.slot.as_ref().map(|slot| generation.count_of(slot)) else {
             return true;
@@ -160,7 +159,8 @@ impl Handle<Counter> {
     }
 
     pub(super) fn raise_to(&self, value: u64) {
-        // Relaxed: a single word, and each thread adds the increase that it made itself.
+        // Relaxed: the value publishes nothing else, and each thread adds only the increase that
+        // its own `fetch_max` made.
         let before = self.absolute.fetch_max(value, Ordering::Relaxed);
         self.add(value.saturating_sub(before));
     }

@@ -10,8 +10,8 @@ use tachometer_engine::adapter::{Summaries, has_expired};
 use tachometer_engine::{Counter, Kind, Summary};
 use tachometer_support::sync::Mutex;
 
-/// How many cached keys each series may have on average. Labels in another order, or with empty
-/// values, make another key.
+/// How many cached keys each series may have on average. One series can have several keys, which
+/// differ in label order or in labels with empty values.
 const CACHE_ENTRIES_PER_SERIES: usize = 8;
 
 #[derive(Debug)]
@@ -86,7 +86,7 @@ impl CompatSummaries {
 
     /// Drops the cached handles of expired series, so that the engine can free them.
     pub(super) fn sweep(&self) {
-        // The owner of the lock may be waiting for the snapshot that calls this.
+        // Do not block, because the lock's owner may be waiting for the current snapshot.
         let Some(mut cached) = self.cached.try_lock() else { return };
         for (key, ..) in cached.extract_if(.., |(_, handle, _)| has_expired(&handle.series)) {
             self.cache.remove(key.hash(), &key);

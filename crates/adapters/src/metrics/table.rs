@@ -33,7 +33,7 @@ struct CachedHandle<M, K> {
     handle: Weak<Handle<M>>,
 }
 
-/// A type of metric that threads have a table for, with keys of the type `K`.
+/// A metric type that has a thread-local table with keys of type `K`.
 pub(super) trait ThreadCached<K: Key>: NativeMetric {
     fn table() -> &'static LocalKey<RefCell<Table<Self, K>>>;
 }

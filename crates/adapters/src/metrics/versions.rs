@@ -106,7 +106,7 @@ macro_rules! impl_version {
 
         // These methods and their callers are `inline`, so that they are compiled into the
         // application, where reading a thread-local is one load. In a library, which may become
-        // part of a shared object, it is a call.
+        // part of a shared object, that read is a function call.
         impl api::CounterFn for Handle<Counter> {
             #[inline]
             fn increment(&self, value: u64) {

@@ -39,7 +39,7 @@ impl Measure {
     }
 
     /// Converts `value` to the nearest recorded unit. `None` if it is negative, infinite or NaN, or
-    /// too large for its unit; whole numbers are at most 2⁶⁴ - 1.
+    /// too large after scaling. Unscaled values saturate at 2⁶⁴ - 1 instead.
     #[inline]
     pub(crate) fn recorded(self, value: f64) -> Option<u64> {
         const TWO_POW_64: f64 = 18_446_744_073_709_551_616.0;
@@ -58,8 +58,8 @@ impl Measure {
         /// integer, with ties to even.
         const TWO_POW_52: f64 = (1_u64 << 52) as f64;
         let scaled = value * self.scale;
-        // Positive floats are ordered like their bits. The bits of negative, infinite and NaN
-        // values are larger than those.
+        // Positive floats are ordered like their bits. Negative, infinite and NaN values have
+        // larger bit patterns than any finite positive value.
         let is_in_range = scaled.to_bits() < TWO_POW_52.to_bits();
         is_in_range.then(|| (scaled + TWO_POW_52).to_bits() - TWO_POW_52.to_bits())
     }

@@ -127,7 +127,7 @@ pub(super) fn follow<C: RaftTypeConfig, K: Contents<C>>(
     state: &Arc<ProbeState<C::NodeId, K>>,
     raft: &Raft<C>,
 ) {
-    // Holding only the receiver lets the node end when the application drops it.
+    // Hold only the metrics receiver, so that the node stops when the application drops its `Raft`.
     let metrics = raft.metrics();
     let identity = std::ptr::from_ref(&*metrics.borrow()).addr();
     let read = move || {

@@ -40,8 +40,8 @@ where
     type LogReader = L::LogReader;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<C>> {
-        // openraft reads the vote through a reader. Reading it once more here avoids wrapping every
-        // reader.
+        // openraft reads the vote through a `LogReader`, which is not wrapped, so read the vote
+        // here too.
         if self.hooks.is_starting()
             && let Some(vote) = self.log.get_log_reader().await.read_vote().await?
         {

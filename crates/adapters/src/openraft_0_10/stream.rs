@@ -29,8 +29,8 @@ pub(super) struct AppendStream<Id, K> {
 
 #[derive(Default)]
 struct PendingRequests {
-    /// The attempt to open the stream, which counts as a request if it fails before the transport
-    /// has read one.
+    /// The attempt to open the stream. It counts as a failed request if the stream fails before the
+    /// transport has read any request.
     opening: Option<Request>,
     /// The requests that are not fully acknowledged, each with the index of its last entry. The
     /// `Request` is taken when its first response arrives.

@@ -25,7 +25,7 @@ pub(super) fn index_of<C: RaftTypeConfig>(id: &Option<LogIdOf<C>>) -> Option<u64
     id.as_ref().map(|id| id.index())
 }
 
-/// A term that does not fit into 64 bits becomes 0.
+/// Converts a vote. A term that does not fit into 64 bits becomes 0.
 pub(super) fn vote<C: RaftTypeConfig>(vote: &C::Vote) -> Vote<C::NodeId> {
     let leader = vote.leader_id();
     Vote {
@@ -110,7 +110,7 @@ pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
     state: &Arc<ProbeState<C::NodeId, K>>,
     raft: &Raft<C, M>,
 ) {
-    // Holding only the receiver lets the node end when the application drops it.
+    // Hold only the metrics receiver, so that the node stops when the application drops its `Raft`.
     let metrics = raft.metrics();
     let identity = std::ptr::from_ref(&*metrics.borrow_watched()).addr();
     let read = move || {

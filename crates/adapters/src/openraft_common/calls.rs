@@ -14,8 +14,8 @@ use tachometer_engine::{Counter, Stamp};
 pub(crate) struct Connection<Id, K> {
     pub state: Arc<ProbeState<Id, K>>,
     member: Arc<Member>,
-    // Copies of what a successful append-entries request updates, which is otherwise spread over
-    // several cache lines of `member`.
+    // Copies of the handles that a successful append-entries request updates. In `member`, they are
+    // spread over several cache lines.
     silence: Arc<Silence>,
     appends_sent: Counter,
     append_bytes_sent: Counter,
@@ -27,7 +27,7 @@ pub(crate) struct Request {
     rpc: Rpc,
     timeout: Duration,
     pub started: Stamp,
-    /// The number of requests that its duration represents, or 0 if it is not timed.
+    /// The sampling weight of the request's duration, or 0 if the request is not timed.
     weight: u32,
 }
 
@@ -89,13 +89,13 @@ impl<Id, K> Connection<Id, K> {
             self.appends_succeeded.inc();
             self.silence.answered_call(request.started);
         } else {
-            self.finish_slowly(request, result);
+            self.finish_slow(request, result);
         }
     }
 
     /// Records any result other than the success of an append-entries request that is not timed.
     #[cold]
-    fn finish_slowly(&self, request: Request, result: Result<(), RpcError>) {
+    fn finish_slow(&self, request: Request, result: Result<(), RpcError>) {
         let counters = self.peer().metrics.requests(request.rpc);
         match result {
             Ok(()) => {
@@ -169,7 +169,7 @@ pub(crate) struct Write<'a> {
     writes: &'a Writes,
     commands: u64,
     proposed: WriteStart,
-    /// The index of its entry, once it has succeeded.
+    /// The log index of the write, set when it succeeds.
     index: Option<u64>,
 }
 

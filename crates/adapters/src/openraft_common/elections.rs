@@ -23,7 +23,7 @@ pub(crate) struct Vote<Id> {
     pub is_committed: bool,
 }
 
-/// The atomics come first, because the hooks of every entry read them.
+/// The election state of one node. The atomics come first, because the per-entry hooks read them.
 #[repr(C)]
 pub(crate) struct Elections<Id> {
     is_leader: AtomicBool,

@@ -1,5 +1,5 @@
-//! Reads a node's metrics channel before each snapshot and sets the gauges. Subscribing to changes
-//! would cost more, because the channel changes with every entry.
+//! Reads a node's metrics channel before each metrics snapshot and sets the gauges. Subscribing to
+//! changes would cost more, because the channel changes with every entry.
 
 use super::NodeId;
 use super::state::{ProbeState, gauge_value};
@@ -130,7 +130,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         metrics.purged_index.set(status.purged_index as f64);
         metrics.log_entries.set(log_entries as f64);
         metrics.log_bytes.set(log_bytes as f64);
-        metrics.cluster_size.set(status.roles.values().filter(|votes| **votes).count() as f64);
+        metrics
+            .cluster_size
+            .set(status.roles.values().filter(|is_voter| **is_voter).count() as f64);
         self.publish_members(status, silence);
         self.publish_followers(status, silence);
         self.members.publish_last_responses();
@@ -150,7 +152,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         for (id, member) in self.members.all() {
             let is_silent = leads
                 && id != self.node
-                && !member.peer.get().is_some_and(|peer| responds(peer, silence));
+                && !member.peer.get().is_some_and(|peer| is_responsive(peer, silence));
             member.publish(match roles.get(&id).filter(|_| !is_silent) {
                 None => NodeState::None,
                 _ if id == self.node => status.state,
@@ -172,7 +174,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let matched = |id: &Id| replication.get(id).copied().flatten();
         let replicated =
             |id: &Id| if *id == self.node { last_index } else { matched(id).unwrap_or(0) };
-        let votes = |id: &Id| roles.get(id) == Some(&true);
+        let is_voter = |id: &Id| roles.get(id) == Some(&true);
         let (current, former): (Vec<_>, Vec<_>) =
             peers.partition(|(id, _)| **id != self.node && replication.contains_key(id));
         for (_, peer) in former {
@@ -184,20 +186,20 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             last_index,
             last_index_at_election: leadership.initial_last_index,
             is_new: Duration::from_nanos(leadership.began.elapsed_ns()) < silence,
-            votes: votes(&self.node),
+            is_voter: is_voter(&self.node),
             quorum_acked_index: quorum_index(&status.configs, replicated),
         };
         let followers = current.into_iter().map(|(id, peer)| Follower {
             peer,
             matched: matched(id),
-            votes: votes(id),
-            responds: responds(peer, silence),
+            is_voter: is_voter(id),
+            is_responsive: is_responsive(peer, silence),
         });
         leader.publish(&self.metrics, followers);
     }
 }
 
-fn responds(peer: &Peer, silence: Duration) -> bool {
+fn is_responsive(peer: &Peer, silence: Duration) -> bool {
     peer.silence.has_answered() && peer.silence.duration() <= silence
 }
 

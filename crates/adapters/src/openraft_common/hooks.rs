@@ -191,7 +191,7 @@ impl AppendTimer {
         AppendTimer { metrics, sampler: Sampler::one_in(SAMPLE_EVERY) }
     }
 
-    /// Marks the start of an append, which is then shown as in progress. One in [`SAMPLE_EVERY`]
+    /// Marks the start of an append, which then counts as in progress. One in [`SAMPLE_EVERY`]
     /// appends is timed.
     #[inline]
     pub fn start(&mut self) -> Appending {

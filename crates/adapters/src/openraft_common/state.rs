@@ -6,7 +6,7 @@ use super::elections::Elections;
 use super::watch::FollowedNode;
 use super::writes::Writes;
 use crate::consensus::NO_LEADER;
-use crate::consensus::marks::Marks;
+use crate::consensus::marks::AppendHistory;
 use crate::consensus::members::{Members, Roles, count_changes};
 use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_INSTALL};
 use std::collections::HashMap;
@@ -19,9 +19,11 @@ use tachometer_engine::{
 };
 use tachometer_support::sync::Mutex;
 
-/// The hooks run with cold caches, so the order of the fields is fixed. First come those that hooks
-/// only read, which fit one cache line if `Id` and `K` are one word each. The fields that hooks
-/// write are on later lines, so that they do not invalidate the first.
+/// The state of one probe.
+///
+/// The hooks run with cold caches, so the field order is fixed. The read-only fields come first,
+/// and fit in one cache line if `Id` and `K` are one word each. The fields that hooks write are on
+/// later cache lines, so that writes do not invalidate the first line.
 #[repr(C, align(64))]
 pub(crate) struct ProbeState<Id, K> {
     is_paused: AtomicBool,
@@ -37,7 +39,7 @@ pub(crate) struct ProbeState<Id, K> {
     // Written for each entry or request.
     pub members: Members<Id>,
     commit_index: AtomicU64,
-    pub marks: Mutex<Marks>,
+    pub marks: Mutex<AppendHistory>,
 
     pub metrics: RaftMetrics,
     pub operations: NodeOperations<3>,

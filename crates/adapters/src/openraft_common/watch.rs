@@ -5,9 +5,9 @@
 //! thread may read them. It does so before each snapshot that it takes, and in a task that runs
 //! every [`POLL_INTERVAL`] for snapshots taken on other threads.
 //!
-//! A dependency's features are not visible to `cfg`, but they are to the type system. Each adapter
-//! passes its updater as a trait object with openraft's `OptionalSend + OptionalSync`, which is
-//! `Send + Sync` exactly when openraft requires that of IDs.
+//! `cfg` cannot test a dependency's features, so the build mode is detected through trait bounds.
+//! Each adapter passes its updater as a trait object with openraft's `OptionalSend + OptionalSync`,
+//! which is `Send + Sync` exactly when openraft requires that of IDs.
 
 use std::cell::RefCell;
 use std::rc::Rc;

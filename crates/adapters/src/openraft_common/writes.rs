@@ -1,5 +1,5 @@
-//! Times each client write by stage. The log and the state machine note when they handle an entry,
-//! and the write looks those times up by its log index when it returns.
+//! Times each client write by stage. The log and state machine hooks record when they handle an
+//! entry, and the write looks those times up by its log index when it returns.
 
 use crate::consensus::writes::Batches;
 use std::ops::Range;
@@ -8,10 +8,11 @@ use tachometer_catalogue::raft::WriteStage;
 use tachometer_engine::{Stages, Stamp};
 use tachometer_support::sync::Mutex;
 
-/// The client writes of one node. While there are none, as on a follower, each hook is one load.
+/// The client writes of one node. While no write is in progress, as on a follower, each hook costs
+/// one atomic load.
 ///
-/// The atomics and the lock come first, so that they are next to the counts of the enclosing `Arc`.
-/// A hook updates several of these together.
+/// The atomics and the lock come first, next to the reference counts of the enclosing `Arc`,
+/// because a hook updates several of them together.
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct Writes {
@@ -56,7 +57,8 @@ impl Writes {
     pub fn end(&self, proposed: WriteStart, index: Option<u64>) {
         let mut batches = self.batches.lock();
         let claimed = index.and_then(|index| Some((index, batches.claim(index)?)));
-        // Under the lock, so that this does not remove the batch of a write that begins now.
+        // Decrement under the lock, so that `clear` cannot remove the batch of a write that starts
+        // concurrently.
         if self.open.fetch_sub(1, Ordering::Relaxed) == 1 {
             batches.clear();
         }

@@ -118,7 +118,8 @@ impl ObservableInstrument {
         }
     }
 
-    /// Bounds the memory and time that an instrument takes if it is built again and again.
+    /// Drops callbacks whose observations were all superseded, which bounds the memory and time of
+    /// an instrument that is built repeatedly.
     fn drop_replaced(&self, callbacks: &mut Vec<AnyCallback>, live_counts: &[Option<usize>]) {
         let before = callbacks.len();
         let (mut excess, mut live_counts) =

@@ -52,8 +52,8 @@ impl<T: Storage> ProbedNode<T> {
         self.track_proposal(1, |node| node.propose(context, data))
     }
 
-    /// Like [`propose`](Self::propose), for everything that `RawNode::propose` accepts on `raft`'s
-    /// master branch. The data is not copied if the codec stores entries as `Bytes`.
+    /// Like [`propose`](Self::propose), but accepts any `Into<Bytes>`, as `RawNode::propose` does
+    /// on `raft`'s master branch. The data is not copied if the codec stores entries as `Bytes`.
     #[allow(clippy::useless_conversion, reason = "the type of the fields depends on the codec")]
     pub fn propose_bytes(
         &mut self,

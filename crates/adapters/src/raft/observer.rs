@@ -6,7 +6,7 @@ mod gauges;
 use super::Probe;
 use super::proposals::Proposals;
 use super::requests::Requests;
-use crate::consensus::marks::Marks;
+use crate::consensus::marks::AppendHistory;
 use crate::consensus::member::{Member, Peer};
 use crate::consensus::members::{Roles, count_changes};
 use crate::consensus::writes::Batches;
@@ -30,14 +30,14 @@ const MAX_UNAPPLIED_BATCHES: usize = 1_024;
 /// The state that a probe keeps while its node restarts.
 #[derive(Default)]
 pub(super) struct RetainedState {
-    /// The number of nodes that the probe has followed. The newest may start before its predecessor
+    /// The number of nodes that the probe has followed. A new node may start before its predecessor
     /// is dropped.
     nodes_started: u64,
     /// The last entry that was counted as committed.
     last_counted_commit: u64,
-    /// The last term whose leader was counted as a change.
+    /// The last term for which a leader change was counted.
     last_leader_term: u64,
-    marks: Marks,
+    marks: AppendHistory,
 }
 
 /// The state of one member of the group, which can be this node.
@@ -118,7 +118,7 @@ fn is_response(kind: MessageType) -> bool {
 }
 
 /// Returns the contact `id`, whose series are registered if it is new.
-fn contact<'a>(
+fn get_or_insert_contact<'a>(
     contacts: &'a mut BTreeMap<u64, Contact>,
     probe: &Probe,
     id: u64,
@@ -253,7 +253,7 @@ impl Observer {
         self.publish(raft);
     }
 
-    /// Ends the campaign, unless the node is still its candidate.
+    /// Ends the campaign, unless the node is still a candidate in the campaign's term.
     fn end_campaign(&mut self, term: u64, role: StateRole) {
         let is_over =
             |campaign: &mut Campaign| (campaign.term, StateRole::Candidate) != (term, role);
@@ -277,8 +277,9 @@ impl Observer {
         if !is_known || from == self.id {
             return;
         }
-        let contact = contact(&mut self.contacts, &self.probe, from);
-        // A peer that cannot receive anything still sends requests of its own, such as for votes.
+        let contact = get_or_insert_contact(&mut self.contacts, &self.probe, from);
+        // Only a response proves that the peer is reachable. A peer that cannot receive anything
+        // still sends requests, such as for votes.
         if is_response(kind) {
             contact.last_response_tick = Some(self.tick);
             contact.peer(metrics, from).0.silence.answered();
@@ -297,8 +298,8 @@ impl Observer {
         }
     }
 
-    /// Called after `raft` accepted a proposal, with the last index before it. A follower has only
-    /// forwarded it.
+    /// Called after `raft` accepted a proposal. `before` is the last log index before the proposal.
+    /// On a follower, which only forwards proposals, the log does not grow.
     pub(super) fn proposed<T: Storage>(&mut self, raft: &Raft<T>, before: u64) {
         let last = raft.raft_log.last_index();
         if last > before {

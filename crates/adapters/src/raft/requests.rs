@@ -1,7 +1,8 @@
 //! Pairs the one-way messages between this node and one peer into requests and responses.
 //!
-//! Messages have no IDs, so a response is matched by what it repeats of its request. Every lookup
-//! takes logarithmic time, because an outage under load leaves thousands of requests waiting.
+//! Messages have no IDs, so a response is matched by the fields that it echoes from its request.
+//! Every lookup takes logarithmic time, because an outage under load leaves thousands of requests
+//! waiting.
 
 use raft::eraftpb::{Message, MessageType};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,13 +30,13 @@ pub(super) struct Requests {
 
 struct Request {
     key: Key,
-    /// The entry before those that an append carries.
+    /// For an append, the index of the entry that precedes its entries.
     previous: u64,
     tick: u64,
     sent: Stamp,
 }
 
-/// The part of a request that its response repeats.
+/// The part of a request that its response echoes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
     /// The index of the last entry.
@@ -110,14 +111,14 @@ impl Requests {
         }
     }
 
-    /// Finds the append whose index `response` repeats. An append that is older than an answered
+    /// Finds the append whose index `response` echoes. An append that is older than an answered
     /// request was probably lost and sent again, so newer appends are preferred.
     fn find_append_by_index(&self, response: &Message) -> Option<u64> {
         let key = Key::Append(response.index);
         if response.request_snapshot != raft::INVALID_INDEX {
             None
         } else if response.reject {
-            // A rejection repeats the index before the append's first entry. Appends are ordered by
+            // A rejection echoes the index before the append's first entry. Appends are ordered by
             // their last entry, so the rejected append is shortly after that index.
             let later = self.by_key.range((key, 0)..=(Key::Append(u64::MAX), u64::MAX));
             let numbers = later.map(|(_, number)| *number);
@@ -131,9 +132,9 @@ impl Requests {
         }
     }
 
-    /// Finds the request for a response that repeats nothing. A follower responds with its commit
-    /// index to entries that it has already committed, with a request for a snapshot to everything
-    /// while it waits for one, and with its term to a deposed leader.
+    /// Finds the request for a response that echoes no index. This happens in three cases: the
+    /// follower has already committed the entries and returns its commit index; it is waiting for a
+    /// snapshot and requests one; or it returns its term to a deposed leader.
     fn find_append_without_index(&self, response: &Message) -> Option<u64> {
         if response.request_snapshot != raft::INVALID_INDEX || response.index == 0 {
             let mut newest = self.pending.iter().rev();

@@ -1,4 +1,4 @@
-//! Follows a response body of any type to its end.
+//! Wraps a response body of any type, to record the request when the body ends.
 
 use super::HttpLayer;
 use super::request::{InFlightRequest, Phase, Streaming};

@@ -1,7 +1,8 @@
 //! Follows the boxed bodies of axum and tonic without changing the type of the response.
 //!
 //! [`HttpService`](super::HttpService) accepts any body type and returns the same one, so it cannot
-//! wrap bodies in general. It can wrap these two, and box the wrapper again.
+//! wrap bodies in general. These two types are an exception, because the wrapped body can be boxed
+//! into the same type again.
 
 use super::body::FollowedBody;
 use super::request::InFlightRequest;

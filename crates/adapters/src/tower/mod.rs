@@ -149,11 +149,15 @@ impl HttpLayer {
     /// ```
     /// use tachometer::{Registry, Unit, facade::tower::HttpLayer};
     /// let registry = Registry::new();
-    /// let requests = registry.metric("shop_requests_total", "Completed requests.").family(["verb",
-    /// "page", "code"])?; let durations = registry.metric("shop_request_seconds", "Time to
-    /// respond.").unit(Unit::Nanoseconds); let in_flight =
-    /// registry.up_down_counter("shop_requests", "Requests in progress.")?; let layer =
-    /// HttpLayer::recording(&requests, &durations.family(["verb", "page"])?).in_flight(&in_flight);
+    /// let requests = registry
+    ///     .metric("shop_requests_total", "Completed requests.")
+    ///     .family(["verb", "page", "code"])?;
+    /// let durations = registry
+    ///     .metric("shop_request_seconds", "Time to respond.")
+    ///     .unit(Unit::Nanoseconds)
+    ///     .family(["verb", "page"])?;
+    /// let in_flight = registry.up_down_counter("shop_requests", "Requests in progress.")?;
+    /// let layer = HttpLayer::recording(&requests, &durations).in_flight(&in_flight);
     /// # let _ = layer;
     /// # Ok::<(), tachometer::Error>(())
     /// ```

@@ -1,5 +1,5 @@
-//! An update through an adapter does not allocate once its series exists: neither in the lookup of a macro's handle, nor after
-//! a miss in the thread's cache, nor for an OpenTelemetry instrument.
+//! Tests that an update through an adapter does not allocate once its series exists. This covers
+//! the lookup of a macro's handle, a miss in the thread's cache, and OpenTelemetry instruments.
 
 use tachometer::Registry;
 use test_support::by_hand;

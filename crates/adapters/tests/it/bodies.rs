@@ -91,7 +91,7 @@ async fn respond(layer: &HttpLayer, body: Body) -> Response<Body> {
 }
 
 #[tokio::test]
-async fn a_request_ends_as_its_body_does() {
+async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
     let (plain, grpc) =
         (("content-type", "text/plain"), ("content-type", "application/grpc+proto"));
     let cases: [(_, &[Step], usize, &str); 13] = [

@@ -48,13 +48,13 @@ fn updates_from_several_crates_are_exported() {
         histogram!("store_value_bytes").record(4096.0);
         histogram!("batch").record(12.4);
     });
-    let page = page_of(&by_hand(&registry));
-    let samples = parse(&page);
+    let text = page_of(&by_hand(&registry));
+    let samples = parse(&text);
     let sample =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
     assert_eq!(sample("http_requests", &[("status", "200"), ("http_method", "get")]), "7");
     assert_eq!(sample("http_requests", &[("status", "500")]), "2");
-    assert!(page.contains("# HELP http_requests Requests\\nserved.\n"), "{page}");
+    assert!(text.contains("# HELP http_requests Requests\\nserved.\n"), "{text}");
     assert_eq!(sample("http_latency_seconds_count", &[]), "4");
     assert_eq!(sample("http_latency_seconds_sum", &[]).parse::<f64>().unwrap(), 0.7515);
     assert_eq!(sample("store_writes_total", &[]), "6");
@@ -116,8 +116,8 @@ fn colliding_names_stay_distinct_and_invalid_ones_are_sanitized() {
         counter!("many", many).increment(1);
         histogram!("h_count", "le" => "1").record(1.0);
     });
-    let page = page_of(&by_hand(&registry));
-    let samples = parse(&page);
+    let text = page_of(&by_hand(&registry));
+    let samples = parse(&text);
     let unlabelled = |name: &str| value(&samples, name, &[]).map(str::to_owned);
     assert_eq!(unlabelled("a_b").as_deref(), Some("2"), "the first keeps the name");
     let values: Vec<u64> = samples
@@ -127,14 +127,14 @@ fn colliding_names_stay_distinct_and_invalid_ones_are_sanitized() {
         .collect();
     let mut sorted = values.clone();
     sorted.sort();
-    assert_eq!(sorted, [4, 8, 32, 64], "{page}");
+    assert_eq!(sorted, [4, 8, 32, 64], "{text}");
     assert_eq!(
         (unlabelled("_").as_deref(), unlabelled("_9_").as_deref()),
         (Some("16"), Some("32"))
     );
     assert_eq!(value(&samples, "labels", &[("_name__", "n"), ("le", "1")]), Some("1"));
     assert_eq!(value(&samples, "h_count_values_count", &[("exported_le", "1")]), Some("1"));
-    assert_eq!(value(&samples, "twice", &[("a_b", "2")]), Some("1"), "the later wins");
+    assert_eq!(value(&samples, "twice", &[("a_b", "2")]), Some("1"), "the later label wins");
     assert!(unlabelled("many").is_some());
     assert_eq!(refused(&samples, "conflict"), 0);
 }

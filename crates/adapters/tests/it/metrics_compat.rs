@@ -49,7 +49,8 @@ fn apply_random_operations(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
         (state >> 33) % end
     };
     for step in 0..2_000 {
-        // The exporter leaves values out of its quantiles if it reads more than 64 of a new series at once.
+        // The exporter omits values from its quantiles if it reads more than 64 values of a new
+        // series at once.
         if step % 25 == 0 {
             upkeep();
         }
@@ -77,7 +78,7 @@ fn apply_random_operations(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
 fn the_output_has_the_series_of_the_exporter() {
     let (fine, coarse, signed) = ([30e-6, 1e-3, 0.25, 1.0], [1.0, 1e6, 25e9], [-1e3, 0.0, 0.75]);
     for (seed, has_default_buckets) in [(1, false), (2, false), (3, true)] {
-        // The window is long enough for any machine.
+        // Use a long window, so that no value expires on a slow machine.
         let mut builder =
             PrometheusBuilder::new().set_bucket_duration(Duration::from_secs(3_600)).unwrap();
         let mut settings = PrometheusCompat::new();
@@ -112,8 +113,8 @@ fn the_output_has_the_series_of_the_exporter() {
             with_local_recorder(&recorder, || {
                 apply_random_operations(seed * 10 + round, !has_default_buckets, || ())
             });
-            let (their_page, our_page) = (exporter.handle().render(), page_of(&engine));
-            let ((their_types, theirs), (our_types, ours)) = (parse(&their_page), parse(&our_page));
+            let (their_text, our_text) = (exporter.handle().render(), page_of(&engine));
+            let ((their_types, theirs), (our_types, ours)) = (parse(&their_text), parse(&our_text));
             assert_eq!(Vec::from_iter(ours.keys()), Vec::from_iter(theirs.keys()));
             assert_eq!(our_types, their_types);
             for ((series, ours), theirs) in ours.iter().zip(theirs.values()) {

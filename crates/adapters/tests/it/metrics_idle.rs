@@ -171,7 +171,8 @@ fn expired_series_no_longer_count_towards_the_limit() {
     assert_eq!(snapshot.counter_with("tachometer_facade_refused_total", &refused).unwrap(), 0);
 }
 
-/// A name is released when all of its series have expired, so that short-lived names do not accumulate. It can then have another type.
+/// A name is released when all of its series have expired, so that short-lived names do not
+/// accumulate. The name can then be reused with another type.
 #[test]
 fn an_expired_name_can_be_reused() {
     let test = Fixture::new(IDLE);
@@ -186,7 +187,7 @@ fn an_expired_name_can_be_reused() {
     test.with_recorder(|| gauge!("job_42").set(5.0));
     assert_eq!(test.snapshot_after(SECOND).gauge("job_42").unwrap(), 5.0);
     test.registry.counter("job_43", "A native counter.").unwrap();
-    // The old metric returns, and its exported name is now taken.
+    // The old metric is restored with a hash suffix, because its exported name is now taken.
     stored.increment(3);
     let snapshot = test.snapshot_after(SECOND);
     let restored =

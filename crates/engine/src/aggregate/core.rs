@@ -35,7 +35,7 @@ use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
 use tachometer_support::worker::Mailbox;
 
-/// The state shared by an engine, its thread and its handles.
+/// The state shared by an engine, its aggregator thread and its handles.
 #[derive(Debug)]
 pub(super) struct Core {
     pub(super) registry: Registry,
@@ -186,13 +186,13 @@ impl Core {
             let missed;
             (due, missed) = next_tick(tick, self.interval, Instant::now());
             if let (1.., Some(own)) = (missed, &self.own) {
-                own.drop_ticks(missed);
+                own.record_dropped_ticks(missed);
             }
         }
     }
 
-    /// Takes the final snapshot, or returns it if it was already taken. The thread must have
-    /// exited.
+    /// Takes the final snapshot, or returns it if it was already taken. The aggregator thread must
+    /// have exited.
     pub(super) fn finish(&self) -> Arc<Snapshot> {
         let state = self.lock();
         if self.is_stopped() {
@@ -206,7 +206,8 @@ impl Core {
         last
     }
 
-    /// Releases the registry, and stores in it the baseline from which the next engine continues.
+    /// Releases the registry, and hands it the last complete snapshot, from which the registry's
+    /// next engine continues.
     fn release_registry(&self) {
         let mut state = self.lock();
         state.generations.spare = None;

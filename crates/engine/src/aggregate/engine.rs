@@ -126,7 +126,8 @@ impl Engine {
     /// reported. Calling `stop` again returns the same snapshot.
     pub fn stop(&self) -> Arc<Snapshot> {
         if !self.thread.is_forked() && self.core.heartbeat.as_ref().is_some_and(is_helper_of) {
-            // The aggregator may be waiting for this callback.
+            // This was called from a metric callback, which the aggregator may be waiting for, so
+            // do not join the aggregator.
             self.thread.mailbox().stop();
             return self.snapshot();
         }
@@ -136,7 +137,7 @@ impl Engine {
             // final one.
             return self.snapshot();
         }
-        // This also runs if the thread panicked.
+        // The final snapshot is taken even if the aggregator thread panicked.
         let last = self.core.finish();
         flush_queue();
         last

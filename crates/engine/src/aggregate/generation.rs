@@ -40,8 +40,8 @@ pub(super) struct Generations {
     pub(super) sources: Sources,
     /// The last complete snapshot, which may be from the registry's previous engine.
     pub(super) base: Option<Arc<Snapshot>>,
-    /// The complete snapshot before `base`. The next snapshot reuses its columns if it has no
-    /// readers by then.
+    /// The complete snapshot before `base`. If no reader still holds it, its columns are reused for
+    /// the next snapshot.
     pub(super) spare: Option<Arc<Snapshot>>,
     /// Whether the columns of `spare` have caught up with those of `base`.
     pub(super) is_spare_current: bool,
@@ -121,7 +121,8 @@ impl Generations {
         let panics = self.read_callback_gauges(&mut columns, callbacks);
         self.peaks.update(&mut columns, moment.elapsed);
         columns.demand = self.demand.clone();
-        // A requested snapshot is likely to be encoded, and most periodic ones are not.
+        // Precompute what encoders need only for a requested snapshot, because most periodic
+        // snapshots are never encoded.
         if !is_tick() {
             columns.meet_demand();
         }

@@ -183,9 +183,8 @@ impl EngineHandle {
 
     /// Passes every snapshot that starts after this call to `subscriber`.
     ///
-    /// `on_subscribe` is called before the first of them, with the latest snapshot if there is one.
-    /// If there is none, the second argument indicates whether the series in the first snapshot
-    /// started with this engine.
+    /// `on_subscribe` is called first, with the latest snapshot if there is one. If there is none,
+    /// its second argument is `true` if no earlier engine has taken snapshots of this registry.
     pub fn subscribe(
         &self,
         subscriber: Weak<dyn Subscriber>,

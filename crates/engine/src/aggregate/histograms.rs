@@ -1,7 +1,7 @@
 //! Brings the histograms of a snapshot up to date.
 //!
-//! The columns start as those of the last complete snapshot. Most histograms have not changed
-//! since, and are reused without reading their memory.
+//! The columns start as those of the last complete snapshot. Most histograms have not changed since
+//! then, and are reused without reading their memory.
 
 use super::sources::{Column, Source, Sources};
 use super::{explicit, paired};
@@ -162,7 +162,7 @@ fn read_changed(
     columns: &mut Columns,
     mut gains: Option<&mut Gains>,
 ) {
-    // One level of pointers at a time, so that the cache misses of all rows overlap.
+    // Prefetch one level of pointers at a time, so that the cache misses of all rows overlap.
     for row in &*changed {
         prefetch::shared(&columns.histograms[row.index]);
         cutter.counts(row.slot).inspect(|counts| counts.prefetch());
@@ -209,15 +209,15 @@ fn read_changed(
     }
 }
 
-fn read_external(family: &FamilyLayout, read: &Versioned, index: usize, columns: &mut Columns) {
-    // The program's own series of this metric may have durations, and another source may have added
-    // bounds to it.
-    let is_same = columns.versions[index] == read.version
+fn read_external(family: &FamilyLayout, external: &Versioned, index: usize, columns: &mut Columns) {
+    // The row can be stale even if its version is unchanged: the metric's unit changes when one of
+    // its native series records a duration, and another source may have added bounds to it.
+    let is_up_to_date = columns.versions[index] == external.version
         && columns.histograms[index].unit() == family.definition.unit
         && columns.cumulative[index].get().is_none_or(|counts| counts.len() == family.bounds.len());
-    if !is_same {
-        let scaled = read.histogram.to_billionths(family.definition.unit);
-        let histogram = scaled.map_or_else(|| read.histogram.clone(), Arc::new);
-        columns.set(index, row(histogram, read.version));
+    if !is_up_to_date {
+        let scaled = external.histogram.to_billionths(family.definition.unit);
+        let histogram = scaled.map_or_else(|| external.histogram.clone(), Arc::new);
+        columns.set(index, row(histogram, external.version));
     }
 }

@@ -1,4 +1,5 @@
-//! Reports the engine's own limits as [conditions](crate::degraded), after each snapshot.
+//! Checks after each snapshot whether the engine has reached a limit or lost data, and reports that
+//! as a [condition](crate::degraded).
 
 use crate::budget::processor;
 use crate::degraded::{Condition, Conditions, Part};
@@ -191,7 +192,8 @@ impl FullFamilies {
         let changed = self.counts.iter().filter(|(name, sum)| before.get(*name) != Some(sum));
         let names = format_names(changed.map(|(name, _)| name.as_str()));
         if !names.is_empty() {
-            // A handle to an overflow series keeps updating it without being counted.
+            // Search again, because updates through a handle to an overflow series do not increment
+            // the process-wide counter.
             self.pending_searches = self.pending_searches.max(1);
             let description = format!(
                 "new label values are merged into the series overflow=\"true\" of {names}: the \

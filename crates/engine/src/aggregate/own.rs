@@ -175,12 +175,12 @@ impl OwnMetrics {
         self.stragglers.handle([name])
     }
 
-    pub(crate) fn drop_ticks(&self, ticks: u64) {
+    pub(crate) fn record_dropped_ticks(&self, ticks: u64) {
         self.dropped_ticks.add(ticks);
     }
 
-    /// Records wall clock jumps, of which `counted` were recorded before, and the clock's offset in
-    /// seconds.
+    /// Records the wall clock's total number of `jumps` and its `offset` in seconds. `counted` is
+    /// the number of jumps that were already recorded.
     pub(crate) fn record_clock(&self, (jumps, offset): (u64, f64), counted: u64) {
         self.clock_jumps.add(jumps - counted);
         self.clock_off.set(offset);

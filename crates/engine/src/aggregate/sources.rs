@@ -52,8 +52,8 @@ impl Sources {
         }
         let last = std::mem::replace(&mut self.layout, layout.clone());
         let changes = layout.changes.as_ref().filter(|changes| changes.since == last.id);
-        // Give up on a list that is longer than the layout. It grows that long only during a run of
-        // incomplete snapshots.
+        // Discard `reassigned` if it is longer than the layout, which forces a full read. It grows
+        // that long only during a run of incomplete snapshots.
         let reassigned = self.reassigned.take().filter(|reassigned| reassigned.len() <= last.len());
         self.reassigned = reassigned.zip(changes).map(|(mut all, changes)| {
             all.extend(changes.removed.iter().map(|position| column(&last, *position)));
@@ -83,7 +83,7 @@ impl Sources {
         self.others.shrink_to_fit();
     }
 
-    /// Applies `changes`, which leave the list of families as it is.
+    /// Applies `changes`, which must not add or remove a family.
     fn update(&mut self, last: &Layout, changes: &Changes) {
         let mut removed_others = Vec::new();
         for &position in &changes.removed {

@@ -8,18 +8,18 @@
 //! |---|---|
 //! | Differs by more than [`CLOCK_TOLERANCE`] | Continues, and the jump is counted |
 //! | Has differed for [`CLOCK_PATIENCE`], or was unset (decades behind) until now | Follows it |
-//! | Is followed and ahead | Steps forward immediately |
-//! | Is followed and behind | Runs 0.1 % slow until they agree, or steps back if the gap exceeds [`CLOCK_SLEW`] |
+//! | Is being followed, and is ahead | Steps forward immediately |
+//! | Is being followed, and is behind | Runs 0.1 % slow until they agree, or steps back if the gap exceeds [`CLOCK_SLEW`] |
 
 use crate::limits::{CLOCK_PATIENCE, CLOCK_SLEW, CLOCK_TOLERANCE};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-const TOLERANCE: u64 = CLOCK_TOLERANCE.as_nanos() as u64;
-const PATIENCE: u64 = CLOCK_PATIENCE.as_nanos() as u64;
-const SLEW: u64 = CLOCK_SLEW.as_nanos() as u64;
-/// While it catches up, the engine's clock runs slow by one part in this many. Rates are too high
-/// by the same fraction.
+const TOLERANCE_NS: u64 = CLOCK_TOLERANCE.as_nanos() as u64;
+const PATIENCE_NS: u64 = CLOCK_PATIENCE.as_nanos() as u64;
+const SLEW_NS: u64 = CLOCK_SLEW.as_nanos() as u64;
+/// While the engine's clock is ahead of the wall clock, it runs slow by one part in this many.
+/// Rates are too high by the same fraction.
 const SLEW_DIVISOR: u64 = 1_000;
 /// September 2001. A clock that shows an earlier time is assumed never to have been set.
 const MIN_PLAUSIBLE_TIME: u64 = 1_000_000_000_000_000_000;
@@ -90,20 +90,20 @@ impl State {
         let uptime = now.uptime.saturating_sub(self.reading.uptime);
         // After a long gap, the process may have migrated to a machine with a longer uptime.
         let elapsed = match now.wall.checked_sub(self.reading.wall) {
-            Some(wall_elapsed) if uptime > PATIENCE => uptime.min(wall_elapsed),
+            Some(wall_elapsed) if uptime > PATIENCE_NS => uptime.min(wall_elapsed),
             _ => uptime,
         };
         self.time = self.time.saturating_add(elapsed);
         let wall_offset = now.wall.wrapping_sub(self.time) as i64;
-        let jumped = wall_offset.abs_diff(self.wall_offset) > TOLERANCE;
+        let jumped = wall_offset.abs_diff(self.wall_offset) > TOLERANCE_NS;
         self.since = if jumped { now.uptime } else { self.since.min(now.uptime) };
-        let is_persistent = now.uptime - self.since >= PATIENCE;
-        if wall_offset.unsigned_abs() <= TOLERANCE
+        let is_persistent = now.uptime - self.since >= PATIENCE_NS;
+        if wall_offset.unsigned_abs() <= TOLERANCE_NS
             || is_persistent
             || self.time < MIN_PLAUSIBLE_TIME && MIN_PLAUSIBLE_TIME <= now.wall
         {
             self.time = match wall_offset.unsigned_abs() {
-                behind @ ..=SLEW if wall_offset < 0 => {
+                behind @ ..=SLEW_NS if wall_offset < 0 => {
                     self.time - behind.min(elapsed / SLEW_DIVISOR)
                 }
                 _ => now.wall,

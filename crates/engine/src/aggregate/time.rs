@@ -1,5 +1,5 @@
-//! The aggregator's time source: the system clock, or a manual clock in tests. `steady` filters out
-//! the jumps of both.
+//! The aggregator's time source: the system clock, or a manual clock in tests. The `steady` module
+//! filters out wall clock jumps for both.
 
 pub use tachometer_model::Moment;
 

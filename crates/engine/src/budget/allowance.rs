@@ -1,5 +1,5 @@
-//! A claim on the histories' share of the budget that grows on demand, so that a small consumer
-//! leaves more for the others.
+//! A claim on the part of the memory budget that is reserved for histories. The claim grows on
+//! demand, so that a small consumer leaves more memory for the others.
 
 use super::memory::{Claim, Kept};
 

@@ -53,7 +53,7 @@ pub(super) static LEDGER: ForkLock<Ledger> =
 /// The number of steps that requests hold, combined with their [`process_tag`]. All atomics in this
 /// file use `Relaxed`, because they publish no other data.
 static REQUESTS: AtomicU64 = AtomicU64::new(0);
-/// The part of [`REQUESTS`] that is not for scrapes.
+/// The part of [`REQUESTS`] that is held by queries rather than by scrapes.
 static QUERIES: AtomicU64 = AtomicU64::new(0);
 static REQUESTS_LIMIT: AtomicUsize = AtomicUsize::new(DEFAULT_REQUESTS_BYTES);
 
@@ -99,7 +99,8 @@ pub fn register_cache(cache: Weak<dyn Cache>) {
 }
 
 fn release_caches() {
-    // The caches of a parent process may be locked, and do not count here.
+    // Skip caches inherited through `fork`: they may be locked, and their memory does not count in
+    // this process.
     let in_this_process =
         |(tag, cache): &(u64, Weak<dyn Cache>)| (*tag == process_tag()).then(|| cache.clone());
     let caches: Vec<_> = ledger().caches.iter().filter_map(in_this_process).collect();
@@ -195,8 +196,8 @@ impl Room {
     ///
     /// `quarters` is the request's priority: 4 for scrapes, 3 for rules and 2 for other queries. A
     /// query succeeds only if all queries together fit in that many quarters of the pool, and all
-    /// queries and scrapes together fit in one quarter more. Scrapes that are being sent therefore
-    /// cannot starve rules, and other queries cannot take all the remaining memory.
+    /// queries and scrapes together fit in `quarters + 1` quarters. Scrapes that are being sent
+    /// therefore cannot starve rules, and other queries cannot take all the remaining memory.
     pub fn hold(&mut self, bytes: usize, quarters: usize) -> Result<(), usize> {
         let process = process_tag();
         if self.process != process {

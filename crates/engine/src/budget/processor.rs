@@ -143,10 +143,10 @@ impl Pace {
     }
 }
 
-/// Runs `make`, which takes the final snapshot, with throttling disabled.
-pub(crate) fn unthrottled<T>(make: impl FnOnce() -> T) -> T {
+/// Runs `take_snapshot`, which takes the final snapshot, with throttling disabled.
+pub(crate) fn unthrottled<T>(take_snapshot: impl FnOnce() -> T) -> T {
     IS_FINAL.set(true);
-    let result = make();
+    let result = take_snapshot();
     IS_FINAL.set(false);
     result
 }
@@ -254,7 +254,8 @@ impl Planner {
                 from_fn(|counter| (counted[counter][work] - before[counter][work]) as f64);
             self.load[work] += (spent * 1e-9 / seconds - self.load[work]) * weight;
             self.rate[work] += (requested / seconds - self.rate[work]) * weight;
-            // Runs may be far apart, so average their cost per run rather than over time.
+            // Runs may be far apart, so the cost uses a fixed weight instead of one that depends on
+            // the elapsed time.
             if started > 0.0 {
                 self.cost[work] += (spent * 1e-9 / started - self.cost[work]) / 2.0;
             }

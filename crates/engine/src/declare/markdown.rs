@@ -112,7 +112,7 @@ fn describe_panel(panel: &Panel) -> String {
 
 fn kind_and_unit(series: &Series) -> String {
     let kind = match series.kind() {
-        // Document the exported type.
+        // An up-down counter is exported as a gauge.
         Kind::UpDownCounter => "gauge",
         kind => kind.name(),
     };

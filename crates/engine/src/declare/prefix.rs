@@ -42,6 +42,7 @@ impl<'a> Rename<'a> {
         out
     }
 
+    /// Returns `token` with the new prefix, or `None` if it is not a series of the bundle.
     fn name(&self, token: &str) -> Option<String> {
         let is_declared = |name: &str| self.names.contains(&name);
         if let Some(name) = token.strip_prefix(self.from) {

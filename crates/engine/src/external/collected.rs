@@ -12,11 +12,11 @@ use tachometer_model::snapshot::histogram::HistogramExt as _;
 /// The current values of one metric.
 #[derive(Clone, Debug)]
 pub struct CollectedFamily {
-    /// The name of its samples; for a histogram or summary, without their suffixes.
+    /// The metric name, without suffixes such as `_sum` or `_bucket`.
     pub name: String,
-    /// Its description.
+    /// The help text.
     pub help: String,
-    /// Its series, which must all have the same type.
+    /// The series, which must all have the same type.
     pub series: Vec<(LabelPairs, CollectedValue)>,
 }
 
@@ -66,8 +66,8 @@ impl Collected {
     /// Replaces all series by those of `families`, and returns the refused series. A series
     /// that is removed or reset stays until a snapshot has its last value.
     ///
-    /// If it is called from [`Registry::before_snapshots`], the values are in that snapshot. A
-    /// [`Sweep`](crate::adapter::Sweep) must not call it.
+    /// If this is called from a [`Registry::before_snapshots`] callback, the values appear in the
+    /// snapshot that is being taken. A [`Sweep`](crate::adapter::Sweep) must not call it.
     pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Refusal> {
         let omits = self.omits_repeated_suffixes;
         self.table.update(|update| {

@@ -1,8 +1,8 @@
 //! Publishes values that were counted elsewhere, in another library or another process.
 //!
-//! A [`Table`] holds a set of external series, and works out from their values which have started,
-//! ended or were reset. [`Collected`] fills a table from whole metric families, and a [`Publisher`]
-//! lets threads share one.
+//! A [`Table`] holds a set of external series, and detects from their values which series have
+//! started, ended or been reset. [`Collected`] fills a table from whole metric families, and a
+//! [`Publisher`] lets threads share one.
 
 mod collected;
 mod publisher;

@@ -20,8 +20,8 @@ pub struct Publisher {
 #[derive(Debug)]
 struct State {
     collected: Collected,
-    /// Created when a series is first refused. It only works in the fork generation that created
-    /// it.
+    /// The condition that reports refused series, created on the first refusal, and the fork
+    /// generation in which it is valid.
     refused: Option<(u64, Arc<Condition>)>,
     is_closed: bool,
 }
@@ -40,8 +40,8 @@ impl Publisher {
     /// Calls `change` under the locks, unless the publisher is closed or the registry was dropped.
     /// `change` must not log, because a logger may record metrics.
     fn change<T>(&self, change: impl FnOnce(&Registry, &mut State) -> T) -> Option<T> {
-        // Dropped after the locks: the last reference to a registry runs the application's
-        // destructors.
+        // Declared first so that it is dropped after the locks are released, because dropping the
+        // last reference to a registry runs the application's destructors.
         let registry = self.registry.upgrade()?;
         let _no_fork = locks::external();
         let mut state = self.state.lock();
@@ -70,9 +70,9 @@ impl Publisher {
         condition.raise(Level::Warn, description);
     }
 
-    /// Removes all series because their values cannot be read. The counters and histograms of the
-    /// next [`publish`](Publisher::publish) resume them, so that their earlier values are not
-    /// counted again.
+    /// Removes all series because their values cannot be read. The next
+    /// [`publish`](Publisher::publish) resumes the counters and histograms, so that their earlier
+    /// values are not counted again.
     pub fn interrupt(&self) {
         self.change(|_, state| state.collected.table.interrupt(|_| ()));
     }

@@ -1,4 +1,5 @@
-//! Keeps track of which external series exist, and where their values are on the page.
+//! Keeps track of which external series exist, and where their values are stored in the table's
+//! [`Page`].
 
 use super::update::{SeriesKey, Update};
 use crate::registry::external::{Cause, ExternalHandle, Refusal};
@@ -14,12 +15,12 @@ type ByKey<T> = HashMap<Box<[u8]>, T, foldhash::fast::RandomState>;
 /// Where the values of a [`Table`] come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// This process has counted them from zero. A series that ends stays until a snapshot has its
-    /// last value.
+    /// The values were counted from zero in this process. A series that ends stays until a snapshot
+    /// has its last value.
     Collected,
     /// A callback of this process reports totals that may be older than the series.
     Observed,
-    /// Another process has reported them.
+    /// The values were reported by another process.
     Scraped,
 }
 
@@ -52,15 +53,15 @@ pub struct Table {
 pub(super) struct Entry {
     pub(super) kind: Kind,
     pub(super) place: Place,
-    /// `None` until the registry has accepted it.
-    pub(super) placed: Option<ExternalHandle>,
+    /// The registry's handle for the series. `None` until the registry has accepted the series.
+    pub(super) handle: Option<ExternalHandle>,
     /// The number of the last update that set it.
     pub(super) update_number: u64,
     /// For a scalar that accumulates, the highest [total](super::ExternalValue::total) so far.
     pub(super) total: Option<f64>,
 }
 
-/// The last state of a series that accumulates.
+/// The last state of a cumulative series, from which it can be resumed.
 #[derive(Debug)]
 pub(super) struct Interrupted {
     pub(super) kind: Kind,
@@ -119,7 +120,7 @@ impl Table {
     }
 
     /// Removes all series except those that `fill` sets, because their values cannot be read. The
-    /// counters and histograms of the next update resume them, so that their earlier values are not
+    /// next update resumes the counters and histograms, so that their earlier values are not
     /// counted again.
     pub fn interrupt(&mut self, fill: impl Fn(&mut Update<'_>)) {
         let values = self.page.values();
@@ -147,13 +148,14 @@ impl Table {
         self.series.contains_key(&bytes[..])
     }
 
-    /// Keeps the values behind the quantile `key`, which is about to [end](Table::end).
+    /// Stores the observations from which the quantile series `key` is computed, because the series
+    /// is about to [end](Table::end).
     pub(crate) fn keep_quantile(&self, key: SeriesKey<'_>, values: FinalQuantile) {
         let mut bytes = Vec::new();
         key.write(&mut bytes);
-        let placed = self.series.get(&bytes[..]).and_then(|entry| entry.placed.as_ref());
-        if let Some((registry, placed)) = self.registry().zip(placed) {
-            registry.keep_quantile(placed, values);
+        let handle = self.series.get(&bytes[..]).and_then(|entry| entry.handle.as_ref());
+        if let Some((registry, handle)) = self.registry().zip(handle) {
+            registry.keep_quantile(handle, values);
         }
     }
 
@@ -170,7 +172,7 @@ impl Table {
     /// Ends all series. The next snapshot is the last to include them, and the table must not be
     /// updated again.
     pub(super) fn end(&mut self) {
-        let all: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.placed).collect();
+        let all: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.handle).collect();
         if let Some(registry) = self.registry() {
             registry.end_external(&all);
         }
@@ -181,7 +183,7 @@ impl Table {
         let mut all = Vec::new();
         for entry in std::mem::take(&mut self.series).into_values() {
             self.free(entry.place);
-            all.extend(entry.placed);
+            all.extend(entry.handle);
         }
         if let Some(registry) = self.registry().filter(|_| !all.is_empty()) {
             registry.replace_external(all, Vec::new(), || ());

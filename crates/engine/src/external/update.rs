@@ -127,7 +127,7 @@ pub struct Update<'a> {
 #[derive(Debug)]
 struct Pending {
     key: Box<[u8]>,
-    /// The [name](SeriesKey::name) of a histogram.
+    /// The [metric name](SeriesKey::name), if the series is a histogram.
     histogram: Option<String>,
     /// The interrupted histogram that it resumes.
     resumed: Option<Arc<HistogramSnapshot>>,
@@ -195,8 +195,8 @@ impl<'a> Update<'a> {
         self.table.split.contains_key(name)
     }
 
-    /// Sets a histogram as `_bucket`, `_sum` and `_count` series. Its metric stays in that form for
-    /// as long as it has series.
+    /// Sets a histogram as `_bucket`, `_sum` and `_count` series. The metric stays split for as
+    /// long as it has series.
     pub(super) fn set_parts(
         &mut self,
         histogram_key: SeriesKey<'_>,
@@ -217,8 +217,8 @@ impl<'a> Update<'a> {
             let key = SeriesKey { suffix, bound, ..histogram_key };
             self.set_series(key, kind, ExternalValue::Number(value), &describe, false);
         };
-        for (bound, below) in buckets.chain([(f64::INFINITY, count)]) {
-            set("_bucket", Some(bound), Kind::FloatCounter, below as f64);
+        for (bound, cumulative_count) in buckets.chain([(f64::INFINITY, count)]) {
+            set("_bucket", Some(bound), Kind::FloatCounter, cumulative_count as f64);
         }
         set("_sum", None, Kind::Gauge, sum);
         set("_count", None, Kind::FloatCounter, count as f64);
@@ -243,8 +243,8 @@ impl<'a> Update<'a> {
                 return;
             }
             let was_exported =
-                |placed: &ExternalHandle| placed.is_evicted() && placed.value().was_read();
-            if entry.placed.as_ref().is_some_and(was_exported) {
+                |handle: &ExternalHandle| handle.is_evicted() && handle.value().was_read();
+            if entry.handle.as_ref().is_some_and(was_exported) {
                 let last = entry.interrupted(&self.values);
                 interrupted.extend(last.map(|last| (self.key[..].into(), last)));
             }
@@ -253,7 +253,7 @@ impl<'a> Update<'a> {
         let (total, update_number) = (value.total(kind), *update_number);
         // Use a new place, because a snapshot may still read the last value of the replaced series.
         let place = self.store(value);
-        let entry = Entry { kind, place, placed: None, update_number, total };
+        let entry = Entry { kind, place, handle: None, update_number, total };
         self.removed.extend(self.table.series.insert(self.key[..].into(), entry));
 
         let accumulates = total.is_some() || is_histogram(kind);
@@ -313,12 +313,12 @@ impl<'a> Update<'a> {
             return refusals;
         };
 
-        let needs_final_snapshot = |placed: &ExternalHandle| {
+        let needs_final_snapshot = |handle: &ExternalHandle| {
             table.origin == Origin::Collected
-                && !placed.is_evicted()
-                && placed.value().freeze_if_unread()
+                && !handle.is_evicted()
+                && handle.value().freeze_if_unread()
         };
-        let all = removed.iter_mut().filter_map(|entry| entry.placed.take());
+        let all = removed.iter_mut().filter_map(|entry| entry.handle.take());
         let (ended, discarded): (Vec<_>, Vec<_>) = all.partition(needs_final_snapshot);
         if !ended.is_empty() {
             registry.end_external(&ended);
@@ -327,8 +327,8 @@ impl<'a> Update<'a> {
         let results = registry.replace_external(discarded, added, || table.page.set(values));
         for (Pending { key, histogram, resumed }, result) in pending.into_iter().zip(results) {
             match result {
-                Ok(placed) => {
-                    table.series.entry(key).and_modify(|entry| entry.placed = Some(placed));
+                Ok(handle) => {
+                    table.series.entry(key).and_modify(|entry| entry.handle = Some(handle));
                 }
                 Err(refusal) => {
                     match (histogram, refusal.cause) {
@@ -364,8 +364,8 @@ impl Entry {
     /// Stores the next value of the series. Returns `false` and changes nothing if a new series
     /// must replace it.
     fn advance(&mut self, kind: Kind, value: ExternalValue<'_>, values: &mut Values) -> bool {
-        let is_live = |placed: &&ExternalHandle| kind == self.kind && !placed.is_evicted();
-        let Some(placed) = self.placed.as_ref().filter(is_live) else { return false };
+        let is_live = |handle: &&ExternalHandle| kind == self.kind && !handle.is_evicted();
+        let Some(handle) = self.handle.as_ref().filter(is_live) else { return false };
         match (self.place, value, value.number()) {
             (Place::Histogram(index), ExternalValue::Histogram(current), _) => {
                 let previous = &values.histograms[index].histogram;
@@ -384,7 +384,7 @@ impl Entry {
                 // A NaN must not hide a later reset.
                 self.total = total.zip(self.total).map(|(current, previous)| current.max(previous));
                 // An integer counter cannot represent NaN, and zero would look like a reset.
-                if !(number.is_nan() && placed.definition().kind == Kind::Counter) {
+                if !(number.is_nan() && handle.definition().kind == Kind::Counter) {
                     values.scalars[index] = number;
                 }
             }

@@ -162,7 +162,8 @@ impl MetricBuilder<'_> {
             let gauge = gauge.clone();
             move || f64::from_bits(gauge.0.tracker.exported[index].load(Relaxed)) / divisor as f64
         };
-        // These names do not end in the unit, so their values are converted here.
+        // `NAME_min` and `NAME_max` do not end in the unit suffix, so they are registered without a
+        // unit and converted here.
         let divisor = self.options.unit.divisor();
         let extremes = [("min", "smallest"), ("max", "largest")].map(|(suffix, adjective)| {
             let help = format!("The {adjective} recent value of {}.", self.name);

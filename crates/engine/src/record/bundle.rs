@@ -157,8 +157,8 @@ pub struct Fields(std::vec::IntoIter<Box<dyn Any>>);
 impl Fields {
     /// Registers the `fields` of the bundle `name` under `prefix`.
     ///
-    /// The declaration, with its panels and alerts, costs about as much as the registration. It is
-    /// built only if the registry lacks it.
+    /// Building the declaration, with its panels and alerts, costs about as much as the
+    /// registration, so it is skipped if the registry already has the declaration.
     ///
     /// # Errors
     /// As [`MetricBuilder::counter`].

@@ -69,7 +69,7 @@ impl Stamp {
 /// Nanoseconds per tick, times 2³². Zero until the clock is calibrated.
 static RATE: AtomicU64 = AtomicU64::new(0);
 /// A rate of one nanosecond per tick, which means that the system clock is in use.
-const SYSTEM: u64 = 1 << 32;
+const SYSTEM_CLOCK_RATE: u64 = 1 << 32;
 /// The duration of the initial calibration.
 const INITIAL_MEASUREMENT: Duration = Duration::from_millis(2);
 /// The minimum duration of each later measurement.
@@ -81,7 +81,7 @@ pub(crate) fn ticks() -> u64 {
     // Relaxed: the rate publishes no other data.
     match RATE.load(Ordering::Relaxed) {
         0 => first_ticks(),
-        SYSTEM => system_ns(),
+        SYSTEM_CLOCK_RATE => system_ns(),
         _ => counter(),
     }
 }
@@ -127,7 +127,7 @@ pub(crate) fn calibrate() {
         return;
     }
     if !counter_is_usable() {
-        RATE.store(SYSTEM, Ordering::Relaxed);
+        RATE.store(SYSTEM_CLOCK_RATE, Ordering::Relaxed);
         return;
     }
     // No lock is needed: threads may race here, and any of their results is good enough.
@@ -136,7 +136,7 @@ pub(crate) fn calibrate() {
         std::hint::spin_loop();
     }
     // If the counter did not advance, use a placeholder that the next measurement corrects.
-    let rate = rate(first, reading()).unwrap_or(SYSTEM + 1);
+    let rate = rate(first, reading()).unwrap_or(SYSTEM_CLOCK_RATE + 1);
     // Relaxed: as above.
     let _ = RATE.compare_exchange(0, rate, Ordering::Relaxed, Ordering::Relaxed);
 }
@@ -160,7 +160,7 @@ pub(crate) fn refine() {
     // Relaxed, here and below: the rate publishes no other data.
     let current_rate = RATE.load(Ordering::Relaxed);
     let rate = calibration.get_or_insert(Calibration::from(now)).update(now, current_rate);
-    if rate != current_rate && current_rate != SYSTEM {
+    if rate != current_rate && current_rate != SYSTEM_CLOCK_RATE {
         // Fails if another thread has just switched to the system clock.
         let _ = RATE.compare_exchange(current_rate, rate, Ordering::Relaxed, Ordering::Relaxed);
     }
@@ -170,7 +170,7 @@ pub(crate) fn refine() {
 pub(super) fn use_system_clock() {
     // Relaxed: neither value publishes other data.
     IS_USABLE.store(1, Ordering::Relaxed);
-    RATE.store(SYSTEM, Ordering::Relaxed);
+    RATE.store(SYSTEM_CLOCK_RATE, Ordering::Relaxed);
 }
 
 /// A simultaneous reading of both clocks.
@@ -200,8 +200,8 @@ impl Calibration {
     /// determined.
     ///
     /// The initial calibration is accurate to about 50 ppm. If the rate since the last reading
-    /// differs by more than 0.1%, either a clock has jumped or the known rate is wrong. The next
-    /// reading decides.
+    /// differs by more than 0.1%, either a clock has jumped or the known rate is wrong. The
+    /// measurement then restarts, and its next result is accepted.
     fn update(&mut self, now: Reading, current_rate: u64) -> u64 {
         if now.instant.saturating_duration_since(self.last.instant) < MIN_MEASUREMENT {
             return current_rate;
@@ -224,8 +224,8 @@ fn rate(from: Reading, to: Reading) -> Option<u64> {
         (to.tick.wrapping_sub(from.tick), to.instant.saturating_duration_since(from.instant));
     let is_forward = ticks > 0 && ticks < 1 << 62;
     let rate = is_forward.then(|| ((span.as_nanos() << 32) / u128::from(ticks)) as u64)?;
-    // Avoid the sentinel values, zero and `SYSTEM`.
-    Some(if rate == SYSTEM { SYSTEM + 1 } else { rate.max(1) })
+    // Avoid the sentinel values, zero and `SYSTEM_CLOCK_RATE`.
+    Some(if rate == SYSTEM_CLOCK_RATE { SYSTEM_CLOCK_RATE + 1 } else { rate.max(1) })
 }
 
 /// Reads both clocks several times and returns the tightest reading, to filter out preemption.

@@ -58,7 +58,7 @@ impl CounterRef<'_> {
     }
 }
 
-/// Adds to a counter of either kind.
+/// Adds to a counter or an up-down counter.
 #[inline(always)]
 pub(crate) fn add(slot: u32, n: u64) {
     if !try_add(slot, n) {
@@ -66,8 +66,8 @@ pub(crate) fn add(slot: u32, n: u64) {
     }
 }
 
-/// `extern "C"` guarantees that this does not unwind, so a caller need not keep its group in
-/// memory.
+/// The slow path of [`add`]. `extern "C"` guarantees that it does not unwind, so a caller can keep
+/// an open group in registers instead of spilling it for cleanup.
 #[cold]
 #[inline(never)]
 pub(crate) extern "C" fn add_slowly(slot: u32, n: u64) {

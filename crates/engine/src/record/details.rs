@@ -1,7 +1,7 @@
 //! A handle's data other than its route, packed into 20 bytes.
 //!
-//! An update reads only the route. With many handles, the cost depends on how many cache lines the
-//! routes span, so everything else is kept as small as possible.
+//! An update reads only the route. Smaller handles put more routes in each cache line, so
+//! everything else is kept as small as possible.
 
 use super::ignored::{IgnoredSetters, Setter};
 use crate::limits::{MAX_HELP_BYTES, MAX_NAME_BYTES};
@@ -35,8 +35,8 @@ const IS_HELD: Field = Field { shift: 31, width: 1 };
 const _: () = assert!(NAME_LEN.max() as usize > MAX_NAME_BYTES + 4);
 const _: () = assert!(HELP_LEN.max() as usize > MAX_HELP_BYTES + 4);
 
-/// The declaration of a `static` handle or the [`HeldSlot`] of any other handle, and the setters
-/// that were ignored.
+/// Holds the declaration of a `static` handle, or the [`HeldSlot`] of any other handle. It also
+/// records which setters were ignored.
 #[repr(C, packed(4))]
 pub(super) struct Details {
     bits: u32,
@@ -139,7 +139,7 @@ impl Details {
 }
 
 /// # Safety
-/// `start` is not null, and begins `len` bytes of static UTF-8.
+/// `start` must be non-null and point to `len` bytes of static UTF-8.
 unsafe fn text(start: *const u8, len: u32) -> &'static str {
     // SAFETY: guaranteed by the caller.
     unsafe { std::str::from_utf8_unchecked(std::slice::from_raw_parts(start, len as usize)) }

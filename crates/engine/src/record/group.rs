@@ -9,9 +9,10 @@ use tachometer_kernel::record;
 /// Updates that a complete snapshot contains together or not at all. Created by [`group`].
 ///
 /// A group counts as one update at the moment when it closes. A complete snapshot that contains the
-/// group also contains every update that happened before that moment, including those that the
-/// thread learned of through a message while the group was open. For messages that are *sent*
-/// inside a group, see [`Snapshot::deferred_groups`](crate::Snapshot::deferred_groups).
+/// group also contains every update that happened before that moment, including updates that
+/// another thread made before sending a message that was received while the group was open. For
+/// messages that are *sent* inside a group, see
+/// [`Snapshot::deferred_groups`](crate::Snapshot::deferred_groups).
 ///
 /// Every update that the thread makes while the group is open is part of it, including updates
 /// through a plain handle, which are slower than the group's methods. Groups nest: the inner one
@@ -22,7 +23,7 @@ use tachometer_kernel::record;
 /// same gauge or float metric may be added up first, which can change the rounding of the result.
 ///
 /// A group can have up to [`MAX_STAGED_UPDATES`](crate::limits::MAX_STAGED_UPDATES) updates without
-/// the risk of an incomplete snapshot, but keep it short in time, and do not block in it. A
+/// the risk of an incomplete snapshot. Close it quickly, and do not block while it is open. A
 /// snapshot waits for an open group until the [cut timeout](crate::EngineBuilder::cut_timeout), and
 /// is then marked incomplete. If a group is leaked with `std::mem::forget`, every later snapshot is
 /// incomplete. A group cannot be sent to another thread.
@@ -52,13 +53,13 @@ impl Group {
     /// Adds `n` to a counter.
     #[inline(always)]
     pub fn add<'a>(&self, counter: impl Into<CounterRef<'a>>, n: u64) {
-        self.bump(counter.into().slot, n);
+        self.add_to_slot(counter.into().slot, n);
     }
 
     /// Adds `n`, which may be negative, to an up-down counter.
     #[inline(always)]
     pub fn add_signed<'a>(&self, counter: impl Into<UpDownCounterRef<'a>>, n: i64) {
-        self.bump(counter.into().slot, n as u64);
+        self.add_to_slot(counter.into().slot, n as u64);
     }
 
     /// Records `value` in a histogram.
@@ -103,7 +104,7 @@ impl Group {
     }
 
     #[inline(always)]
-    fn bump(&self, slot: u32, n: u64) {
+    fn add_to_slot(&self, slot: u32, n: u64) {
         if !self.open.try_add(slot, n) {
             add_slowly(slot, n);
         }

@@ -120,11 +120,11 @@ impl HandleSlot {
         Ok(())
     }
 
-    /// Returns a usable route. Registers an unbound handle, and logs the ignored setters of a
-    /// diverted one.
+    /// Returns a usable route. Registers the handle if it is unbound, and logs a warning if its
+    /// route was diverted by an ignored setter.
     ///
-    /// Both allocate, so neither is done while the thread is already inside the engine, as it is
-    /// when a global allocator records. An unbound handle then discards the update.
+    /// Both steps allocate, so they are skipped on reentry into the engine, which happens when a
+    /// global allocator records a metric. An unbound handle then discards the update.
     ///
     /// `extern "C"` guarantees that this does not unwind. Registration never panics.
     #[cold]
@@ -266,8 +266,7 @@ macro_rules! scalar_handle {
                 Self { place }
             }
 
-            /// Returns a borrowed reference to the series, for use in a [`Group`](crate::Group) or
-            /// for repeated updates.
+            /// Returns a borrowed reference to the series, and registers a `static` if necessary.
             #[inline(always)]
             pub(crate) fn as_ref(&self) -> $reference<'_> {
                 let slot = self.place.scalar($crate::Kind::$kind, $crate::record::handle::single);

@@ -322,16 +322,16 @@ fn record(slot: u32, value: u64, n: u64) {
     }
 }
 
-/// Records a duration that is not stored as nanoseconds in `slot`. Takes no [`HistogramRef`], which
-/// callers would have to keep in memory.
+/// Records a duration in a histogram that does not store nanoseconds in `slot`. It takes the fields
+/// separately, because passing a [`HistogramRef`] would force callers to spill it to the stack.
 #[cold]
 #[inline]
 fn record_converted(slot: u32, scale: DurationScale, duration: Duration, n: u64) {
     record(scale.slot(slot), scale.value(duration), n);
 }
 
-/// `extern "C"` guarantees that this does not unwind, so a caller need not keep its group in
-/// memory.
+/// The slow path of [`record`]. `extern "C"` guarantees that it does not unwind, so a caller can
+/// keep an open group in registers instead of spilling it for cleanup.
 #[cold]
 #[inline(never)]
 pub(crate) extern "C" fn record_slowly(slot: u32, value: u64, n: u64) {

@@ -42,14 +42,14 @@ impl Lease {
         self.0.renew(held.slot() as u32);
     }
 
-    /// Adds to a counter by the fast path. Returns `false` without an effect if the caller must use
-    /// [`Lease::add`].
+    /// Tries to add to a counter on the fast path. If this returns `false`, nothing was recorded
+    /// and the caller must use [`Lease::add`].
     #[inline(always)]
     pub fn add_fast(&self, n: u64) -> bool {
         try_add_leased(&self.0, n)
     }
 
-    /// Records in a histogram by the fast path, like [`Lease::add_fast`].
+    /// Tries to record in a histogram on the fast path, like [`Lease::add_fast`].
     #[inline(always)]
     pub fn record_fast(&self, value: u64, n: u64) -> bool {
         let Some(entry) = Entry::try_enter() else { return false };

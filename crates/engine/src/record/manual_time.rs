@@ -140,8 +140,8 @@ fn with_installed<T>(f: impl FnOnce(&InstalledClock) -> T) -> Option<T> {
     if !IS_USED.load(Ordering::Relaxed) {
         return None;
     }
-    // The list is in use if the clock's function or the allocator starts a timer. That timer reads
-    // the system clock instead of recursing.
+    // `CLOCKS` is already borrowed if the clock's function or the allocator starts a timer. That
+    // timer reads the system clock instead of recursing.
     CLOCKS.try_with(|clocks| clocks.try_borrow_mut().ok()?.last().map(|clock| f(clock))).ok()?
 }
 

@@ -1,4 +1,4 @@
-//! The metrics under test: each kind in each API that has it.
+//! The metrics under test: one for each supported combination of kind and API.
 
 /// The values of the label `key`.
 pub const KEYS: [&str; 2] = ["a", "b"];
@@ -17,7 +17,7 @@ pub enum Api {
 }
 
 impl Api {
-    /// The bounds of its explicit-bucket histogram.
+    /// The bounds of this API's explicit-bucket histogram.
     pub fn bounds(self) -> &'static [f64] {
         match self {
             Api::Native => &[-1.5, 0.0, 0.5, 2.0, 100.0],
@@ -54,7 +54,7 @@ impl Kind {
         matches!(self, Kind::UpDownCounter | Kind::Gauge | Kind::IntGauge)
     }
 
-    /// Its type in the Prometheus formats.
+    /// The name of this kind in the Prometheus formats.
     pub fn prometheus_type(self) -> &'static str {
         match self {
             Kind::Counter | Kind::FloatCounter => "counter",

@@ -41,8 +41,8 @@ pub fn for_state(state: &State) -> Expected {
     state.iter().flat_map(|(series, current)| for_values(*series, &current.values)).collect()
 }
 
-/// The samples of a difference. Its minimum and maximum are only bucket bounds, and unchanged
-/// samples may be missing.
+/// Returns the expected samples of a delta between snapshots. The minimum and maximum are only
+/// accurate to a bucket, and unchanged samples may be missing.
 pub fn for_increase(series: Series, increase: &Increase) -> Expected {
     let mut expected = for_values(series, &increase.values);
     for ((_, part), allowed) in &mut expected {

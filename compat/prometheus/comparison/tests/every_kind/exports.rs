@@ -1,4 +1,4 @@
-//! An encoder of each format, and what its receiver should get.
+//! Encodes snapshots in each format, and compares the decoded samples with the model.
 
 use crate::catalogue::Kind;
 use crate::expected::{self, compare};

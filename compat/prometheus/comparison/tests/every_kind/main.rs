@@ -29,7 +29,7 @@ use tachometer_engine::columns::{LabelSums, SumOver};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::random::Random;
 
-/// How many snapshots a delta or a window of the history spans at most.
+/// The maximum number of snapshots that a delta or a history window spans.
 const LONGEST_SPAN: usize = 6;
 /// The number of snapshots after the idle timeout by which a series must be gone.
 const EXPIRY_SNAPSHOTS: usize = 5;

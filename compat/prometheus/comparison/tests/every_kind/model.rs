@@ -54,8 +54,8 @@ impl Model {
         }
     }
 
-    /// A series that is removed again before the next snapshot adds to the final values, so nothing
-    /// is lost.
+    /// Removes a series. If it is recreated and removed again before the next snapshot, its new
+    /// values are appended to the pending final values, so nothing is lost.
     pub fn remove(&mut self, series: Series) {
         self.detect_reset(series);
         let Some(SeriesValues { id, values, baseline }) = self.live.remove(&series) else { return };
@@ -124,13 +124,14 @@ impl Model {
 #[derive(Debug, Default)]
 pub struct Increase {
     pub values: Vec<f64>,
-    /// Whether the sum of the series was NaN before, which hides how much it rose.
+    /// Whether the sum was already NaN at the start of the period, so that its increase is unknown.
     pub follows_nan: bool,
 }
 
 pub type Increases = BTreeMap<Series, Increase>;
 
-/// What each series of `later` received after `earlier`. Gauges and up-down counters are left out.
+/// Returns the values that each series in `later` received since `earlier`. Gauges and up-down
+/// counters are left out.
 pub fn increases(earlier: &State, later: &State) -> Increases {
     let increase = |(series, current): (&Series, &SeriesValues)| {
         let previous = earlier.get(series).filter(|before| before.id == current.id);

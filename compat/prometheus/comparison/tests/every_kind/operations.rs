@@ -10,7 +10,7 @@ const OPERATIONS: usize = 400;
 pub enum Operation {
     /// Creates the series if it does not exist, and updates it.
     Update(Series, Update),
-    /// The same, on a thread that then exits.
+    /// Like `Update`, but on a thread that then exits.
     UpdateOnThread(Series, Update),
     /// Removes the series if it exists. The adapter cannot do this.
     Remove(Series),
@@ -33,12 +33,13 @@ pub enum Update {
 }
 
 pub fn generate(random: &mut Random) -> Vec<Operation> {
-    // Negative values and NaN hide a histogram's quantiles, so some runs have few.
+    // A negative value or NaN makes a histogram's quantiles unknown, so such values are rare in
+    // some runs.
     let unusual_one_in = [4, 40][random.below(2) as usize];
     let (mut operations, mut elapsed) = (Vec::new(), 0);
     let mut series = (METRICS[0], KEYS[0]);
     while operations.len() < OPERATIONS {
-        // Staying with a series makes sequences such as remove, update, remove likely.
+        // Reusing the previous series makes sequences such as remove, update, remove likely.
         if random.below(2) == 0 {
             series = (pick(random, &METRICS), pick(random, &KEYS));
         }

@@ -67,7 +67,7 @@ impl Program {
     }
 }
 
-/// The window is longer than any run.
+/// Returns settings whose window is longer than any run, so that no value expires.
 fn summary_settings() -> SummarySettings {
     SummarySettings::new().quantiles(&SUMMARY_QUANTILES).window(Duration::from_secs(1 << 20))
 }
@@ -203,7 +203,7 @@ impl DropIn {
 
 struct Adapter {
     default: Recorder,
-    /// Has the explicit-bucket histogram and the summary.
+    /// The recorder for the explicit-bucket histogram and the summary.
     compat: Recorder,
 }
 

@@ -7,7 +7,8 @@ use crate::samples::{Part, Samples, identify};
 use std::collections::BTreeMap;
 use tachometer::{Snapshot, Unit, Value};
 
-/// The parts that a [`tachometer::HistogramSnapshot`] reports, and all parts of other kinds.
+/// Whether a snapshot reports `part`. It omits the `+Inf` bucket and the bucket counts of HDR
+/// histograms.
 pub fn has_part(kind: Kind, part: Part) -> bool {
     !matches!((kind, part), (Kind::Hdr, Part::Bucket(_)) | (_, Part::InfiniteBucket))
 }
@@ -60,7 +61,7 @@ pub fn check_sums(summed: &Snapshot, state: &State, totals: Increases) {
     compare("the sum over `key`", &read(summed), expected, has_part);
 }
 
-/// Also asserts that the kind and unit of each series depend only on its metric.
+/// Converts a snapshot to samples, and asserts that each series has the expected kind and unit.
 fn read(snapshot: &Snapshot) -> Samples {
     let mut samples = Samples::default();
     for view in snapshot.series() {

@@ -43,8 +43,8 @@ impl Random {
         bounds
     }
 
-    /// Usually two values. The original crate confuses lists whose values concatenate to the same
-    /// text, so the second value comes from a separate set.
+    /// Returns a list of label values, usually two. The original crate confuses lists whose values
+    /// concatenate to the same text, so the second value comes from a separate set.
     fn label_values(&mut self) -> Vec<&'static str> {
         let values = [self.pick(&LABEL_VALUES), self.pick(&["1", "2"]), "extra"];
         values[..self.pick(&[2, 2, 2, 2, 2, 2, 1, 3])].to_vec()
@@ -234,8 +234,8 @@ runner!(ours14);
 runner!(real13);
 runner!(real14);
 
-/// Whether two lines differ only by the rounding of the number that they end in. Counts are too
-/// small to be affected.
+/// Whether two lines differ only by a rounding error in their final number. The tolerance is too
+/// small to hide a wrong count.
 fn differs_only_by_rounding(ours: &str, real: &str) -> bool {
     let split = |line: &str| {
         let (start, number) = line.rsplit_once(' ')?;

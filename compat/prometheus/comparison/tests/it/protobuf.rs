@@ -1,4 +1,4 @@
-//! The messages with the `protobuf` crate.
+//! Tests that the data model interoperates with the `protobuf` crate.
 
 macro_rules! round_trip {
     ($name:ident, $ours:ident, $real:ident, $protobuf:ident) => {

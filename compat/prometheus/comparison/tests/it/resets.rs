@@ -62,7 +62,7 @@ fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
 }
 
 #[test]
-fn a_vector_that_is_refilled_with_less_starts_again_and_loses_nothing() {
+fn a_vector_refilled_with_a_lower_total_restarts_without_losing_updates() {
     let (registry, engine) = included_registry();
     let jobs = register_int_counter_vec_with_registry!("jobs", "Help.", &["k"], registry).unwrap();
     jobs.with_label_values(&["x"]).inc_by(5);
@@ -97,8 +97,8 @@ fn counters_stay_in_the_cut_after_a_reset() {
 
 #[test]
 fn a_counter_that_is_registered_again_continues_unless_it_was_reset() {
-    // The counter is not reset, or is reset before (`false`) or after (`true`) it is registered
-    // again.
+    // `None`: never reset. `Some(false)`: reset while unregistered. `Some(true)`: reset after it is
+    // registered again.
     for reset in [None, Some(false), Some(true)] {
         for gap in 0..4 {
             let (registry, engine) = included_registry();
@@ -154,7 +154,7 @@ fn a_metric_in_two_included_registries_is_one_series_until_it_has_left_both() {
 }
 
 #[test]
-fn a_histogram_that_is_refilled_with_other_values_starts_again() {
+fn a_histogram_refilled_with_different_values_restarts() {
     let (registry, engine) = included_registry();
     let sizes = register_histogram_vec_with_registry!("sizes", "Help.", &["k"], registry).unwrap();
     for _ in 0..10 {
@@ -162,7 +162,7 @@ fn a_histogram_that_is_refilled_with_other_values_starts_again() {
     }
     let first = engine.refresh();
     sizes.reset();
-    // These are in the same exported bucket.
+    // The new values fall in the same exported bucket as the old ones.
     for _ in 0..11 {
         sizes.with_label_values(&["x"]).observe(0.3125);
     }

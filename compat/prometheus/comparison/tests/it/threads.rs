@@ -77,8 +77,8 @@ fn a_histogram_that_does_not_fit_the_shards_is_still_exact() {
 
 #[test]
 fn no_scrape_shows_more_jobs_finished_than_started() {
-    // This histogram uses up the slots that record in shards from the start, so the other series
-    // begin in the shared buffers.
+    // Only the first slots get per-thread storage immediately. This histogram uses them up, so the
+    // other series begin in the shared buffers.
     let wide = linear_buckets(0.0, 1.0, 20_000).unwrap();
     let _wide = Histogram::with_opts(histogram_opts!("wide", "Help.", wide)).unwrap();
     let registry = Registry::new();

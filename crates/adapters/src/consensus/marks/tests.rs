@@ -1,8 +1,8 @@
 use super::*;
 
 /// Returns a log whose entries of 10 bytes were appended one by one, `RESOLUTION_NS` apart.
-fn marks_with_entries(entries: u64) -> Marks {
-    let mut marks = Marks::default();
+fn history_with_entries(entries: u64) -> AppendHistory {
+    let mut marks = AppendHistory::default();
     for index in 1..=entries {
         marks.append(index, 1, 10, at(index * RESOLUTION_NS));
     }
@@ -19,7 +19,7 @@ fn at(ns: u64) -> Stamp {
 
 #[test]
 fn the_size_follows_appends_truncation_and_purges() {
-    let mut marks = marks_with_entries(10);
+    let mut marks = history_with_entries(10);
     marks.append(11, 4, 100, at(11 * RESOLUTION_NS));
     assert_eq!(marks.size(), (14, 200));
     marks.truncate(13);
@@ -34,7 +34,7 @@ fn the_size_follows_appends_truncation_and_purges() {
 #[test]
 fn marks_are_bounded_and_cover_every_entry() {
     let entries = 20 * MAX_OPENRAFT_MARKS as u64;
-    let mut marks = marks_with_entries(entries);
+    let mut marks = history_with_entries(entries);
     assert!(marks.list.capacity() <= MAX_OPENRAFT_MARKS, "{}", marks.list.capacity());
     assert_eq!(marks.size(), (entries, 10 * entries));
     marks.purge(entries / 2);
@@ -43,7 +43,7 @@ fn marks_are_bounded_and_cover_every_entry() {
 
 #[test]
 fn timed_entries_represent_all_commits() {
-    let mut marks = Marks::default();
+    let mut marks = AppendHistory::default();
     let (mut count, mut timed) = (0, 0);
     for batch in 0..100 {
         marks.append(1 + batch * 7, 7, 70, at(batch * RESOLUTION_NS / 100));
@@ -61,8 +61,8 @@ fn timed_entries_represent_all_commits() {
 }
 
 #[test]
-fn entries_from_startup_have_the_mean_size_of_later_ones() {
-    let mut marks = Marks::default();
+fn preexisting_entries_have_the_mean_size_of_appended_ones() {
+    let mut marks = AppendHistory::default();
     marks.open(10..110, 8, at(0));
     assert_eq!((marks.size(), marks.appended_at(5)), ((100, 800), Some(at(0))));
     marks.append(110, 2, 60, at(1));
@@ -76,8 +76,8 @@ fn entries_from_startup_have_the_mean_size_of_later_ones() {
 }
 
 #[test]
-fn an_entry_is_as_old_as_its_append() {
-    let mut marks = Marks::default();
+fn appended_at_returns_the_time_of_the_append() {
+    let mut marks = AppendHistory::default();
     marks.append(5, 2, 0, Stamp::now());
     let appended = marks.appended_at(6).expect("entry 6 was appended");
     assert_eq!(marks.appended_at(7), None);
@@ -90,13 +90,13 @@ fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
     let mut random = test_support::random::Random::new(7);
     // Steady loads from minutes to months, and gaps of every magnitude, which need the most marks.
     for gap_bits in [Some(20), Some(30), Some(38), None] {
-        let (mut marks, mut times, mut now) = (Marks::default(), Vec::new(), 0);
+        let (mut marks, mut times, mut now) = (AppendHistory::default(), Vec::new(), 0);
         for index in 0..20_000 {
             now += gap_bits.map_or_else(|| random.magnitude(40), |bits| 1 << bits);
             marks.append(index, 1, 10, at(now));
             times.push(at(now));
             let entry = index - random.magnitude(15).min(index);
-            // In ticks, because their rate can be refined between two conversions.
+            // Compare in ticks, because the tick rate can be recalibrated between two conversions.
             let [age, reported] = [times[entry as usize], marks.appended_at(entry).unwrap()]
                 .map(|time| at(now).to_bits() - time.to_bits());
             assert!(
@@ -110,7 +110,7 @@ fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
 
 #[test]
 fn a_restart_keeps_the_marks() {
-    let mut marks = marks_with_entries(10);
+    let mut marks = history_with_entries(10);
     marks.open(3..9, 1, at(20 * RESOLUTION_NS));
     assert_eq!((marks.size(), marks.appended_at(3)), ((6, 60), Some(at(3 * RESOLUTION_NS))));
     // If the log differs from the marks, its entries get the mean size of the earlier appends.

@@ -1,14 +1,14 @@
 //! Sets the gauges from the state of a node.
 
-use super::{Observer, contact};
+use super::{Observer, get_or_insert_contact};
 use crate::consensus::NO_LEADER;
 use crate::consensus::leader::{Follower, Leader, publish_no_followers};
 use raft::{INVALID_ID, Raft, StateRole, Storage};
 use tachometer_catalogue::raft::NodeState;
 
 impl Observer {
-    /// Sets the gauges that must be right even if no tick follows, because the loop hangs or the
-    /// group is idle.
+    /// Sets the log index gauges. They must not wait for the next tick, which may never come if the
+    /// loop hangs or the group is idle.
     pub(super) fn publish_indexes<T: Storage>(&self, raft: &Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         metrics.last_log_index.set(log.last_index() as f64);
@@ -31,10 +31,12 @@ impl Observer {
         metrics.current_leader.set(leader);
         self.publish_indexes(raft);
         metrics.purged_index.set(purged as f64);
-        // Entries are only purged behind a snapshot, even if the application has not reported it.
+        // Purged entries are always covered by a Raft snapshot, so the snapshot index is at least
+        // `purged`, even if the application has not reported that snapshot.
         metrics.snapshot_index.set(metrics.snapshot_index.value().max(purged as f64));
         metrics.log_entries.set(last.saturating_sub(purged) as f64);
-        metrics.log_bytes.set(retained.marks.size().1 as f64);
+        let (_, log_bytes) = retained.marks.size();
+        metrics.log_bytes.set(log_bytes as f64);
         drop(retained);
         metrics.cluster_size.set(raft.prs().conf().voters().ids().len() as f64);
         self.publish_members(raft);
@@ -52,7 +54,7 @@ impl Observer {
         self.contacts.retain(|id, _| is_kept(*id));
         self.probe.shared.members.retain(|id| is_kept(*id));
         for id in progress.iter().map(|(id, _)| *id).chain([raft.id]) {
-            contact(&mut self.contacts, &self.probe, id);
+            get_or_insert_contact(&mut self.contacts, &self.probe, id);
         }
         for (&id, contact) in &self.contacts {
             let is_this_node = id == raft.id;
@@ -87,14 +89,14 @@ impl Observer {
             last_index,
             last_index_at_election,
             is_new: self.is_recent(raft, Some(elected_tick)),
-            votes: voters.contains(self.id),
+            is_voter: voters.contains(self.id),
             quorum_acked_index: acked.min(last_index),
         };
         let followers = others.map(|(id, last_response_tick, peer)| Follower {
             peer,
             matched: raft.prs().get(id).map(|progress| progress.matched).filter(|index| *index > 0),
-            votes: voters.contains(id),
-            responds: self.is_recent(raft, last_response_tick),
+            is_voter: voters.contains(id),
+            is_responsive: self.is_recent(raft, last_response_tick),
         });
         leader.publish(metrics, followers);
     }

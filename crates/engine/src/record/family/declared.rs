@@ -66,8 +66,8 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
     pub(super) const fn accepts(&mut self, setter: Setter) -> bool {
         if mem::replace(&mut self.is_bound, AtomicBool::new(false)).into_inner() {
             let members = mem::replace(&mut self.members, OnceBox::new());
-            // A `const fn` cannot drop the old cell. It is empty, so nothing leaks, unless an
-            // earlier setter was ignored and logged.
+            // A `const fn` cannot drop the old cell. The cell is normally empty, so this leaks only
+            // if an earlier setter was already ignored and logged.
             mem::forget(mem::replace(&mut self.parked, members));
         } else if self.ignored.is_empty() {
             return true;
@@ -134,16 +134,16 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         })
     }
 
-    /// Returns a handle for the slot that `join` returns. If the thread is already inside the
-    /// engine, `join` would deadlock on the thread's own locks, so this returns a handle for the
+    /// Returns a handle for the slot that `get_slot` returns. If the thread is already inside the
+    /// engine, `get_slot` would deadlock on the thread's own locks, so this returns a handle for the
     /// overflow series instead.
     pub(super) fn handle_from<M: Metric>(
         &self,
-        join: impl FnOnce(&Members) -> Option<HeldSlot>,
+        get_slot: impl FnOnce(&Members) -> Option<HeldSlot>,
     ) -> M {
         M::handle(match (Busy::begin(), self.registered()) {
             (Some(_busy), _) => {
-                let held = join(self.members());
+                let held = get_slot(self.members());
                 self.members().settle();
                 held.map_or_else(|| HandleSlot::discarding(M::KIND), HandleSlot::bound)
             }

@@ -193,8 +193,9 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// if there is no such series.
     ///
     /// The series ends as described for [`Registry::unregister`](crate::Registry::unregister): its
-    /// final value appears in one more snapshot, and its handles are detached. Its place in the
-    /// family is free at once, and using the same values again starts a new series from zero.
+    /// final value appears in one more snapshot, and its handles are detached. It immediately stops
+    /// counting towards the family's limit, and using the same values again starts a new series
+    /// from zero.
     ///
     /// ```
     /// use std::time::Duration;

@@ -17,9 +17,9 @@ use tachometer_kernel::sync::held::Busy;
 #[derive(Clone, Copy)]
 #[must_use = "the series is not looked up until a value is recorded"]
 pub struct Lookup<'a, M: Metric, const N: usize> {
-    /// `None` discards the update.
+    /// The family's series. If this is `None`, the update is discarded.
     members: Option<&'a Members>,
-    /// Plain data, so no code of the application runs during the lookup.
+    /// The values are already packed, so no application code runs during the lookup.
     labels: LabelSet<'a, N>,
     metric: PhantomData<fn() -> M>,
 }

@@ -32,7 +32,7 @@ pub trait Metric: sealed::Sealed + fmt::Debug + Sized + 'static {
     type Ref<'a>: Copy + fmt::Debug;
     #[doc(hidden)]
     const KIND: Kind;
-    // Other crates cannot call these two, because they cannot construct the arguments.
+    // Other crates cannot call `at` or `handle`, because they cannot construct the arguments.
     #[doc(hidden)]
     fn at(series: SeriesAt<'_>) -> Self::Ref<'_>;
     #[doc(hidden)]

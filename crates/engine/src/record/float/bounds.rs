@@ -17,8 +17,8 @@ const COARSEST_SHIFT: u32 = 52;
 /// The ascending upper bounds of a histogram's buckets, without `+Inf`.
 ///
 /// The bit patterns of positive floats are ordered like their values. A table indexed by a value's
-/// leading bits gives the bounds to compare it with. The table is just fine enough to have one bound
-/// in each entry, so it takes few cache lines, and a lookup has no unpredictable branch.
+/// leading bits holds the candidate bounds for that value. The table has the lowest resolution that
+/// separates all bounds, so it takes few cache lines, and a lookup has no unpredictable branch.
 #[derive(Debug)]
 pub struct Bounds {
     bounds: Box<[f64]>,

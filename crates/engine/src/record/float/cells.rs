@@ -59,7 +59,7 @@ impl BucketCells {
         }
         let exact = value * self.scale;
         let rounded = (exact + 0.5) as i64;
-        // From 256 on, rounding to a whole number is always accurate enough.
+        // For values of at least 256, rounding to a whole number is always accurate enough.
         let is_accurate = exact >= 256.0 || (rounded as f64 - exact).abs() <= exact / 512.0;
         let fits = is_accurate && exact < i64::MAX as f64;
         fits.then_some(rounded as u64)

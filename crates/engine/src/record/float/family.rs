@@ -68,7 +68,7 @@ pub struct FloatFamily<M: FloatMetric> {
     metric: PhantomData<fn() -> M>,
 }
 
-// No code of the application runs while the family changes.
+// No application code runs while the family changes, so a panic cannot corrupt it.
 impl<M: FloatMetric> UnwindSafe for FloatFamily<M> {}
 impl<M: FloatMetric> RefUnwindSafe for FloatFamily<M> {}
 

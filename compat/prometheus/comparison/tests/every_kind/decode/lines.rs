@@ -12,8 +12,8 @@ fn pairs(text: &str, separator: char, assignment: char) -> impl Iterator<Item = 
     text.split(separator).map(move |pair| pair.split_once(assignment).unwrap())
 }
 
-/// Returns the part that a line's field holds. `part` is what the line's name and labels identify,
-/// which applies to the field "value".
+/// Returns the part that the field `name` holds. The field "value" holds `part`, which the caller
+/// derives from the line's metric name and labels.
 fn field_part(name: &str, part: Part) -> Part {
     match name {
         "value" => part,

@@ -87,7 +87,7 @@ fn list(json: &Json) -> impl Iterator<Item = &Json> {
     json.as_array().into_iter().flatten()
 }
 
-/// `serde_json` turns the NaN of a decoded protobuf message into null.
+/// Parses a number. Null means NaN, because `serde_json` serializes a decoded NaN as null.
 fn number(json: &Json) -> f64 {
     match json {
         Json::Null => f64::NAN,
