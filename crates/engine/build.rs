@@ -1,4 +1,4 @@
-//! Follows the kernel's choice of the portable back end.
+//! Enables `tachometer_portable` if the kernel crate uses its portable back end.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

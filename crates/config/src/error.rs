@@ -43,8 +43,8 @@ impl KeyError {
         }
     }
 
-    /// Attributes a component's error to the key of the same name as the setting, in the table at
-    /// `path`. `names` maps settings to keys where the two differ.
+    /// Attributes a component's error about a setting to that setting's key in the table at `path`.
+    /// `names` lists the settings whose key has a different name.
     pub(super) fn for_setting(
         path: &[&str],
         error: tachometer_engine::Error,
@@ -57,7 +57,7 @@ impl KeyError {
         KeyError::at(&[path, &[key]].concat(), reason)
     }
 
-    /// Converts to the error of a function that builds a component from the section `setting`.
+    /// Converts to an `InvalidSetting` error for the section named `setting`.
     #[cfg(any(
         feature = "backend",
         feature = "http",

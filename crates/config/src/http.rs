@@ -22,7 +22,7 @@ pub(super) struct ConnectionKeys<'a> {
     pub(super) connection: ConnectionSettings,
 }
 
-/// The kind of table that has the keys. It determines which credentials conflict.
+/// The kind of table that contains the connection keys. It determines which credentials conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TableKind {
     /// A push target, which also has the key `token`.

@@ -48,8 +48,8 @@ const OPEN_TABLES: [&str; 15] = [
     "users",
 ];
 
-/// The keys of a table, where `*` stands for any operator-chosen key. A key that holds a plain
-/// value has no keys below it.
+/// The keys of a table, where `*` stands for any operator-chosen key. A key with a plain value has
+/// no children.
 #[derive(Debug, Default)]
 pub(super) struct Keys(pub(super) BTreeMap<String, Keys>);
 

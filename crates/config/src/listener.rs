@@ -119,7 +119,7 @@ impl ListenerConfig {
     }
 }
 
-/// Attributes an error of the builder to its key.
+/// Attributes a listener builder's error to the key that caused it.
 #[cfg(feature = "http")]
 fn attribute_error(error: Error) -> KeyError {
     KeyError::for_setting(

@@ -139,7 +139,7 @@ fn override_variables(
     Ok(override_variables)
 }
 
-/// Attributes a problem to the variable that set its key, or else to a line of the text.
+/// Attributes an error to the variable that set its key, or else to a line of `text`.
 fn attribute_error(key_error: &KeyError, overrides: &[Override], text: &str) -> ConfigError {
     // One path is a prefix of the other.
     let is_related = |o: &&Override| o.path.iter().zip(&key_error.path).all(|(a, b)| a == b);
@@ -230,8 +230,8 @@ fn key_path(name: &str, table: &Table) -> Option<Vec<String>> {
     best.map(|(path, _)| path).or_else(section)
 }
 
-/// Collects every way to split `rest` into keys, each with its number of operator-chosen keys that
-/// already exist in the text.
+/// Collects every way to split `rest` into keys. Each split is paired with the number of its
+/// operator-chosen keys that the configuration already has.
 fn collect_splits(
     keys: &Keys,
     rest: &str,

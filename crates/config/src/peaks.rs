@@ -21,7 +21,8 @@ settings! {
 
 impl PeaksConfig {
     /// Applies these settings to all engines that this process starts afterwards. The histograms
-    /// are added to those of `EngineBuilder::peaks`, and the window, if set, replaces its window.
+    /// are added to those passed to `EngineBuilder::peaks`. If `window` is set, it overrides the
+    /// application's window.
     ///
     /// # Errors
     /// Returns an error if a setting is invalid.

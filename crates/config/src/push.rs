@@ -173,8 +173,8 @@ fn missing_feature(name: &str, key: &str, feature: &str) -> KeyError {
 }
 
 impl TargetConfig {
-    /// Returns the key whose TLS file the error `text` mentions, or `url` if it mentions no such
-    /// file.
+    /// Returns the key of the TLS file that the error message `text` mentions, or `url` if it
+    /// mentions none.
     fn key_of_mentioned_file(&self, text: &str) -> &'static str {
         let files = [
             ("client_key", &self.client_key),
@@ -187,7 +187,7 @@ impl TargetConfig {
         files.iter().find(|(_, file)| is_mentioned(file)).map_or("url", |(key, _)| key)
     }
 
-    /// Attributes an error of the pusher to a key.
+    /// Attributes a pusher's error to the key that caused it.
     fn attribute_error(&self, name: &str, error: Error) -> KeyError {
         let Error::InvalidSetting { setting, reason } = error else {
             let text = error.to_string();

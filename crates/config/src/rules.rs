@@ -186,7 +186,7 @@ impl Config {
         Ok(Some(file.sampled_every(self.engine.interval.0)))
     }
 
-    /// Returns a line for each rule that reads further back than the history reaches.
+    /// Returns a warning line for each rule that needs older data than the history retains.
     pub(super) fn retention_warnings(&self) -> String {
         let longest = self.history.tiers.last().map(|tier| tier.span.0);
         let retention = longest.unwrap_or(DEFAULT_HISTORY_TIERS[DEFAULT_HISTORY_TIERS.len() - 1].1);

@@ -25,12 +25,12 @@ impl Config {
         Ok((config, description))
     }
 
-    /// Like [`Config::load_all`], but also makes the checks of [`Config::check_for_startup`].
+    /// Like [`Config::load_all`], but also runs the checks of [`Config::check_for_startup`].
     ///
     /// `address` is used for the listener if neither the file nor the environment sets one.
     ///
     /// # Errors
-    /// Returns the errors of [`Config::load`] and [`Config::check_for_startup`], with their line.
+    /// Returns the errors of [`Config::load`] and [`Config::check_for_startup`], with line numbers.
     pub fn load_checked(
         path: Option<&Path>,
         address: Option<&str>,

@@ -29,8 +29,8 @@ macro_rules! settings {
             }
         }
     };
-    // A released table cannot get new fields, because programs may name all of them. Its newer keys
-    // are fields of `$all`, which is the form in which the table is read and written.
+    // Adding a field to a released struct would break struct literals. Newer keys are therefore
+    // fields only of `$all`, the private struct that is serialized and deserialized.
     ($(#[$attribute:meta])* pub struct $name:ident {
         $($(#[$item_attribute:meta])* pub $key:ident: $type:ty $(= $default:expr)?,)+
     } $all:ident adds { $($(#[$new_attribute:meta])* $new:ident: $new_type:ty,)+ }) => {
@@ -61,8 +61,8 @@ macro_rules! settings {
             }
         }
     };
-    // As above, for newer keys that are fields of `ConnectionSettings`. They are stored in the URL
-    // in `$url`.
+    // As above, for newer keys that are fields of `ConnectionSettings`. They are stored inside the
+    // `TargetUrl` in the field `$url`.
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      $all:ident adds to $url:ident { $($(#[$new_attribute:meta])* $new:ident: $new_type:ty,)+ }) => {
         $crate::tables::settings! {
@@ -129,9 +129,9 @@ pub(crate) trait Type: Copy + PartialEq + 'static {
 
 /// Returns the type of the table at `path`, after checking its keys against that type.
 ///
-/// `specific_keys` lists the type-specific keys with the types that accept them, and `required`
-/// those of them that must be set. `misplaced` formats the error for a key of another type, given
-/// the table's type and the types that accept the key.
+/// `specific_keys` lists the type-specific keys with the types that accept them. A key in
+/// `required` must be set if the table's type accepts it. `misplaced` formats the error for a key
+/// of another type, given the table's type and the types that accept the key.
 pub(super) fn check_type<T: Type>(
     path: &[&str],
     table: &impl Table,

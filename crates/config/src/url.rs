@@ -7,12 +7,13 @@ use std::path::PathBuf;
 
 /// A URL that is displayed without its credentials and query string, which may contain secrets.
 ///
-/// A URL that was read from a file also carries those connection keys of its section that have no
-/// field in the section's type.
+/// A URL that was read from a file also stores the connection settings, such as `proxy`, for which
+/// its section's struct has no field.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TargetUrl(String, Box<ConnectionSettings>);
 
-/// The keys that belong to a section's URL but are not fields of the section.
+/// The connection settings that are stored in a URL, because its section's struct has no fields for
+/// them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ConnectionSettings {
     pub(super) ca_file: Option<PathBuf>,
@@ -24,14 +25,14 @@ pub(super) struct ConnectionSettings {
 }
 
 impl ConnectionSettings {
-    /// Returns the keys that the first of `urls` carries.
+    /// Returns the settings stored in the first of `urls`.
     pub(super) fn of<'a>(urls: impl IntoIterator<Item = &'a TargetUrl>) -> ConnectionSettings {
         urls.into_iter().next().map(|url| (*url.1).clone()).unwrap_or_default()
     }
 
-    /// Stores these keys in `urls`, which are the values of `key`.
+    /// Stores these settings in each of `urls`. `key` names the URLs in the error message.
     ///
-    /// Returns an error if a key is set but there is no URL to store it in.
+    /// Returns an error if a setting is present but there is no URL to store it in.
     pub(super) fn attach<'a>(
         self,
         key: &str,

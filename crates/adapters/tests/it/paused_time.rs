@@ -23,7 +23,7 @@ async fn simulate() -> String {
     let histogram = |name| registry.metric(name, "Time.").unit(Unit::Nanoseconds).histogram();
     let [guard, future, sampled] =
         ["guard_seconds", "future_seconds", "sampled_seconds"].map(|name| histogram(name).unwrap());
-    // Leave a countdown behind, as an earlier test on this thread could.
+    // Start this thread's sampling countdown, as an earlier test on the thread might have done.
     sampled.start_sampled(ONE_IN).discard();
 
     let start = Instant::now();

@@ -48,7 +48,7 @@ fn a_requested_snapshot_has_current_values() {
                 barrier.wait();
                 assert!(now >= 21.0, "20 spawned threads and this thread, but found {now}");
             });
-            // Values that need no file are current in every snapshot.
+            // Values that are not read from a file are refreshed in every snapshot.
             let has_used_more_cpu = |now: &tachometer::Snapshot| {
                 black_box((0..100_000).sum::<u64>());
                 cpu_ns(now) > cpu_ns(&before)

@@ -1,4 +1,5 @@
-//! Instruments, adapters and collectors that are created more than once record into the same series, once.
+//! Instruments, adapters and collectors that are created more than once share their series, and
+//! count nothing twice.
 
 use metrics::{counter, with_local_recorder};
 use opentelemetry::KeyValue;

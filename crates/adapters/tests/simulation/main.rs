@@ -117,7 +117,7 @@ for_each_library! {
     a_deposed_leader_times_its_last_commits: Setup { seed: 12, voters: 5, checks_quorum: false, ..DEFAULT_SETUP }, [RequestSnapshot, ReplaceMember, HungDisk];
 }
 
-/// openraft 0.9 is left out: it has no pre-votes, which keep such a follower from disrupting the leader.
+/// openraft 0.9 is not tested, because without pre-votes such a follower disrupts the leader.
 #[test]
 fn a_follower_that_only_sends_is_silent() {
     let setup = Setup { load: Load::None, ..DEFAULT_SETUP };

@@ -43,7 +43,7 @@ pub trait Cluster {
 pub enum Episode {
     // Healthy: no alert may fire.
     Steady,
-    /// Seconds without snapshots, which pass much faster.
+    /// Runs for this many seconds without taking snapshots, which is much faster to simulate.
     Unobserved(u64),
     SlowFollower,
     OccasionalLoss,
@@ -288,7 +288,7 @@ impl<C: Cluster> Run<C> {
                 for id in members.keys() {
                     self.inject(*id, NodeFault::SlowDisk);
                 }
-                // Slow disks can also cost the leader its role.
+                // Slow disks can also cause a leader change.
                 let names = &["RaftCommitLatencyHigh"];
                 self.await_alerts(None, vec![Expected { names, labels: Vec::new(), seconds: 50 }]);
             }

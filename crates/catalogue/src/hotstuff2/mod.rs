@@ -23,7 +23,7 @@
 //!
 //! Durations are recorded in nanoseconds and exported in seconds. Recording rules
 //! (`RuleFile::of_bundles`) derive throughput, ratios and efficiency from the counters of all five
-//! parts.
+//! bundles.
 
 mod consensus;
 mod labels;

@@ -24,7 +24,7 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! [`RaftOperationMetrics`] adds the stages of writes, the operations that are in progress, and an alert for a node that hangs.
+//! [`RaftOperationMetrics`] adds the time that writes spend in each stage, the operations in progress, and an alert for a stuck node.
 //!
 //! With thousands of groups, [`Worst::new("group", 10)`](tachometer_engine::Worst) exports only ten
 //! groups, and one remainder that combines the others. It selects the groups with an alert first,
@@ -295,10 +295,10 @@ bundle! {
         pub rpc_requests: Family<Counter, 3> = "rpc_requests_total", keys(["rpc", "peer", "result"])
             => asks("How many RPCs do nodes send, and do they fail?"), titled("RPC error ratio"),
                shown_in(PanelUnit::Ratio),
-               // The one-minute ratio stays high after a peer has recovered or was removed. So the alert also requires that the
-               // series still exists and, if there are enough samples to check it, that requests
-               // are still failing at half the threshold or more. An occasional lost message must
-               // not fire the alert again after an outage has ended.
+               // The one-minute ratio stays high after a peer has recovered or was removed, so the
+               // alert has two more conditions. The series must still exist. And if the last 4 s
+               // have enough samples, their error ratio must exceed half the threshold, so that an
+               // occasional lost message after an outage does not fire the alert again.
                alert(Alert::when(
                        "RaftRpcErrors",
                        "raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result=\"error\"} unless \

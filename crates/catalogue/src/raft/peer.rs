@@ -18,7 +18,8 @@ pub struct PeerMetrics {
     pub lag_entries: Gauge,
     /// The age of the oldest entry that the peer is missing, or zero if it is up to date.
     pub lag_seconds: Gauge,
-    /// The Unix time of the peer's last response, in seconds, or 0 if it has never responded.
+    /// The Unix time of the peer's last response, in seconds. See
+    /// [`RaftMetrics::follower_last_heartbeat`].
     pub last_heartbeat: Gauge,
     /// The index of the last entry that the peer is known to have.
     pub matched_index: Gauge,

@@ -1,5 +1,5 @@
-//! Checks the five artefacts of a declaration against it: handles, exported series, panels
-//! (built-in dashboard and Grafana), rules and documentation.
+//! Compares a bundle's declaration with the five artefacts that are generated from it: handles,
+//! exported series, panels (built-in dashboard and Grafana), rules and documentation.
 
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

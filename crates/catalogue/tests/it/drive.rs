@@ -102,7 +102,7 @@ impl DriveOne for Histogram {
     }
 }
 
-macro_rules! drive_scalar {
+macro_rules! impl_drive_for_handles {
     ($($handle:ident)+) => {$(
         impl Drive for $handle {
             fn drive(&self, series: &Series, recording: &mut Recording) {
@@ -111,7 +111,7 @@ macro_rules! drive_scalar {
         }
     )+};
 }
-drive_scalar!(Counter UpDownCounter Gauge Histogram);
+impl_drive_for_handles!(Counter UpDownCounter Gauge Histogram);
 
 impl<M: Metric + DriveOne, L: EnumLabels> Drive for EnumFamily<M, L> {
     fn drive(&self, series: &Series, recording: &mut Recording) {

@@ -21,7 +21,7 @@ const BYTES: Dimension = Dimension { count: 0, bytes: 1, seconds: 0 };
 const SECONDS: Dimension = Dimension { count: 0, bytes: 0, seconds: 1 };
 const RATIO: Dimension = Dimension { count: 0, bytes: 0, seconds: 0 };
 
-/// The dimensions of series that declare no unit, because their original names have no unit suffix.
+/// The dimensions of series whose declared unit is missing or does not give their dimension.
 const IMPLICIT_UNITS: [(&str, Dimension); 9] = [
     ("allsource_compaction_bytes_saved", BYTES),
     ("hotstuff_bandwidth_limit_bytes", Dimension { count: 0, bytes: 1, seconds: -1 }),

@@ -116,7 +116,7 @@ fn an_invalid_value_reports_its_line_and_key() {
 }
 
 #[test]
-fn thresholds_of_alerts_are_read_and_checked() {
+fn alert_thresholds_are_read_and_checked() {
     let text =
         "[alerts]\nconsensus = \"raft\"\nmax_block_time = \"250ms\"\nliveness_timeouts = 3\n";
     let config = Config::parse(text).unwrap();

@@ -12,8 +12,7 @@ const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const LONGEST_POLL: Duration = Duration::from_millis(100);
 /// The poll period adapts so that journals are read at about this fill ratio.
 const TARGET_FILL: f64 = 0.25;
-/// Journals are read between snapshots if this much of a journal was written in the previous
-/// interval.
+/// Journals count as busy if this fraction of a journal was written in the previous interval.
 const BUSY_FILL: f64 = 0.75;
 
 /// The state of the mailbox that wakes the aggregator thread.
@@ -96,7 +95,8 @@ impl Sleeper {
     }
 }
 
-/// The time to the next read, if the fullest journal reached `fill` within `period`.
+/// Returns the next poll period, given that the fullest journal reached the ratio `fill` during
+/// `period`.
 fn next_period(period: Duration, fill: f64) -> Duration {
     period.mul_f64((TARGET_FILL / fill).min(2.0)).clamp(SHORTEST_POLL, LONGEST_POLL)
 }

@@ -23,16 +23,16 @@ use std::time::Duration;
 use tachometer_kernel::time::Instant;
 use tachometer_support::worker::{Mailbox, Worker};
 
-/// A timeout is this many waits without progress, so that a pause of the whole process counts as
-/// only one of them.
+/// The timeout is split into this many short waits. A pause of the whole process then uses up only
+/// one wait, instead of causing a timeout.
 const WAITS_PER_TIMEOUT: u32 = 20;
-/// The shorter timeout that applies once a call has timed out in the current snapshot, because
+/// The number of waits once a call has timed out in the current snapshot. It is lower because
 /// callbacks often block on the same lock.
 const WAITS_AFTER_TIMEOUT: u32 = 4;
 /// After this many calls of a snapshot have timed out, the timeout is a single wait.
 const MANY_TIMEOUTS: usize = 16;
-/// The number of blocked callbacks of one metric at which its other callbacks are skipped, which
-/// leaves threads for other metrics.
+/// Once this many callbacks of one metric are blocked, its other callbacks are skipped. This leaves
+/// threads for other metrics.
 const BLOCKED_PER_METRIC: usize = 4;
 
 thread_local! {
@@ -110,7 +110,7 @@ pub(super) struct Callbacks {
     helper: Option<Helper>,
     /// Calls that timed out, and the helpers that they block.
     blocked: Vec<(Callback, Helper)>,
-    /// Calls that timed out and returned before the current snapshot, and their values.
+    /// Calls that timed out earlier but have since returned, and their values.
     late: Vec<(Callback, f64)>,
     condition: Condition,
 }
@@ -165,8 +165,8 @@ impl Callbacks {
             }
             let helper = self.helper.take().or_else(|| Helper::start(self.heartbeat.as_ref()?));
             let (Some(helper), Some(heartbeat)) = (helper, &self.heartbeat) else {
-                // If no thread can be started while callbacks are blocked, this one could stop the
-                // snapshot too.
+                // There is no helper, so call it directly. Skip it if other callbacks are blocked,
+                // because it could block too and stall the snapshot.
                 results.push(if self.blocked.is_empty() { next.call() } else { Some(f64::NAN) });
                 continue;
             };

@@ -1,6 +1,6 @@
 //! A cluster of real openraft 0.9 nodes, and helpers that wait for its exported series.
 
-use super::LIMIT;
+use super::TIMEOUT;
 use super::network::{Node, Switchboard};
 use super::store::{Log, Machine, Types};
 use openraft::{Config, Raft, RaftMetrics as NodeMetrics, SnapshotPolicy};
@@ -111,7 +111,7 @@ impl Cluster {
             if let Some(found) = check() {
                 return found;
             }
-            if began.elapsed() > LIMIT {
+            if began.elapsed() > TIMEOUT {
                 panic!("timed out waiting until {what}\n{}", page_of(&self.engine));
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -122,7 +122,7 @@ impl Cluster {
     pub async fn retry_on_leader(&self, what: &str, action: impl AsyncFn(&Node) -> bool) {
         let began = Instant::now();
         while !action(&self.nodes[&self.leader().await]).await {
-            assert!(began.elapsed() < LIMIT, "timed out retrying {what}");
+            assert!(began.elapsed() < TIMEOUT, "timed out retrying {what}");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }

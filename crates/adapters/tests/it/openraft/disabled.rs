@@ -1,6 +1,6 @@
 //! Probes that are paused or off.
 
-use super::LIMIT;
+use super::TIMEOUT;
 use super::cluster::{Cluster, sample_value, state};
 use super::network::Switchboard;
 use super::store::{Log, Machine, Types};
@@ -65,7 +65,7 @@ async fn a_probe_that_is_off_records_nothing() {
     let raft = Raft::new(1, config, network, log, machine).await.expect("a node");
     let node = probe.follow(raft);
     node.initialize(BTreeMap::from([(1, ())])).await.expect("a new cluster");
-    let limit = Some(LIMIT);
+    let limit = Some(TIMEOUT);
     node.wait(limit)
         .metrics(|status| status.current_leader == Some(1), "the node is elected")
         .await

@@ -1,6 +1,6 @@
 //! `Probe::follow`: its signature, when it reads a node, and several probes of one node.
 
-use super::LIMIT;
+use super::TIMEOUT;
 use super::network::Switchboard;
 use super::store::{Log, Machine, Types};
 use openraft::{Config, Raft, RaftTypeConfig};
@@ -26,15 +26,15 @@ async fn two_probes_of_one_node_count_its_commits_once() {
     let (network, log) = (Switchboard::default().of(1), probes[0].log(Log::default()));
     let config = Arc::new(Config::default());
     let raft = Raft::new(1, config, network, log, Machine::default()).await.unwrap();
-    // Needs no runtime: the node is read by the thread that makes the snapshot.
+    // `follow` works outside a runtime, because the thread that takes a snapshot reads the node.
     std::thread::scope(|scope| {
         scope.spawn(|| [0, 1, 0].map(|at| drop(follow(&probes[at], raft.clone()))));
     });
     raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
-    raft.wait(Some(LIMIT)).current_leader(1, "elected").await.unwrap();
+    raft.wait(Some(TIMEOUT)).current_leader(1, "elected").await.unwrap();
     for number in 0..5 {
         let index = raft.client_write(number).await.unwrap().log_id.index;
-        raft.wait(Some(LIMIT)).applied_index(Some(index), "applied").await.unwrap();
+        raft.wait(Some(TIMEOUT)).applied_index(Some(index), "applied").await.unwrap();
         let now = engine.refresh();
         assert_eq!(now.gauge("raft_last_applied"), Ok(index as f64));
         assert_eq!(now.counter("raft_entries_committed_total"), Ok(index));

@@ -17,4 +17,4 @@ mod writes;
 use std::time::Duration;
 
 /// A timeout that is long enough for a loaded machine.
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);

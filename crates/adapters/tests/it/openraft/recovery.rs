@@ -1,7 +1,7 @@
 //! Three nodes go through isolation, snapshots and restarts. The exported series must match the
 //! nodes' own metrics.
 
-use super::LIMIT;
+use super::TIMEOUT;
 use super::cluster::{Cluster, at_least, equals, sample_value, state, wait_for_matching_gauges};
 use openraft::Vote;
 use openraft::network::{RPCOption, RaftNetwork, RaftNetworkFactory};
@@ -18,7 +18,7 @@ async fn the_metrics_follow_three_nodes_through_failures() {
     let mut cluster = Cluster::with_three_nodes().await;
     let mut missing: BTreeSet<&str> = RaftMetrics::NAMES.iter().copied().collect();
 
-    // A leader, and writes.
+    // Elect a leader and write to it.
     let leader = cluster.leader().await;
     cluster.write(0..50).await;
     for id in 1..=3 {
@@ -38,7 +38,8 @@ async fn the_metrics_follow_three_nodes_through_failures() {
     assert_eq!(sum("election_duration_seconds_count", &[]), campaigns);
     assert!(sample_value(&page, leader, "votes_received", &[]) >= Some(2.0));
     assert_eq!(sum("proposals_total", &[("result", "ok")]), 50.0);
-    // Each write is counted once, on the node that proposed it. Timed entries represent the others.
+    // Each write is counted once, on the node that proposed it. Only some entries are timed, and
+    // they stand in for the others.
     assert!(sum("commit_batch_entries_sum", &[]) >= 50.0);
     assert!(sum("commit_latency_seconds_count", &[]) >= 40.0);
     cluster.wait_for_sample(leader, "isr_size", &[], equals(3)).await;
@@ -108,7 +109,7 @@ async fn the_metrics_follow_three_nodes_through_failures() {
     cluster.wait_for_sample(current_leader, "follower_lag_entries", &follower, equals(0)).await;
     wait_for_matching_gauges(&cluster, isolated).await;
 
-    // A snapshot on request.
+    // Trigger a snapshot manually.
     cluster.write(0..10).await;
     let current_leader = cluster.leader().await;
     let manual = SnapshotTrigger::Manual;
@@ -246,6 +247,6 @@ async fn send_stale_entries(cluster: &Cluster, from: u64, to: u64) {
     let vote = Vote::new_committed(0, from);
     let (prev_log_id, leader_commit) = (None, None);
     let request = AppendEntriesRequest { vote, prev_log_id, entries: Vec::new(), leader_commit };
-    let answer = link.append_entries(request, RPCOption::new(LIMIT)).await;
+    let answer = link.append_entries(request, RPCOption::new(TIMEOUT)).await;
     assert!(matches!(answer, Ok(AppendEntriesResponse::HigherVote(_))), "{answer:?}");
 }

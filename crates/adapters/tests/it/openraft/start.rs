@@ -1,6 +1,6 @@
 //! The log reads of a starting node, with and without a probe.
 
-use crate::openraft::LIMIT;
+use crate::openraft::TIMEOUT;
 use crate::openraft::network::Switchboard;
 use crate::openraft::store::{Log, Machine, Types};
 use openraft::storage::{
@@ -106,7 +106,7 @@ async fn a_start_does_not_read_the_log() {
                 |name: &str| value(&parse(&page_of(&engine)), name, &[]).map(str::to_owned);
             let wanted = (ENTRIES * size_of::<Entry<Types>>() as u64).to_string();
             while sample("raft_log_bytes") != Some(wanted.clone()) {
-                assert!(began.elapsed() < LIMIT, "{:?}", sample("raft_log_bytes"));
+                assert!(began.elapsed() < TIMEOUT, "{:?}", sample("raft_log_bytes"));
                 tokio::time::sleep(Duration::from_millis(20)).await;
                 engine.refresh();
             }

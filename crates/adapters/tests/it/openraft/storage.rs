@@ -33,7 +33,7 @@ impl RaftLogReader<Types> for CombinedStorage {
     }
 }
 
-/// Implements each method by the method of the log or the state machine that has the given name.
+/// Implements each method by forwarding it to the named method of the log or the state machine.
 macro_rules! forward {
     ($($name:ident($($argument:ident: $type:ty),*) -> $result:ty = $part:tt $to:ident;)*) => { $(
         async fn $name(&mut self, $($argument: $type),*) -> $result {

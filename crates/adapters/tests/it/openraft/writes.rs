@@ -1,6 +1,6 @@
 //! Writes that the client cancels.
 
-use super::LIMIT;
+use super::TIMEOUT;
 use super::network::Switchboard;
 use super::store::{Log, Machine, Types};
 use openraft::{Config, Raft};
@@ -26,7 +26,7 @@ async fn writes_that_time_out_are_errors() {
         board.ports().nodes.extend(nodes.last().map(|node| (id, node.clone())));
     }
     nodes[0].initialize(BTreeMap::from([(1, ()), (2, ())])).await.unwrap();
-    nodes[0].wait(Some(LIMIT)).current_leader(1, "elected").await.unwrap();
+    nodes[0].wait(Some(TIMEOUT)).current_leader(1, "elected").await.unwrap();
     nodes[0].client_write(1).await.unwrap();
     board.ports().isolated.insert(1);
     for number in 0..20 {

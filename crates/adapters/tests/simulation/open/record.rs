@@ -142,7 +142,7 @@ impl NodeTruth {
             (status.is_candidate, status.leader) = (true, None);
         }
         let (status, members) = (&status, &status.members);
-        // The series of a later member begin when this node first hears of it.
+        // The series of a member that joined later start when this node first learns of it.
         for peer in members
             .keys()
             .filter(|peer| **peer != status.id && status.id.max(**peer) <= setup.voters)
@@ -180,7 +180,7 @@ impl NodeTruth {
         check.equals("cluster_size", "", members.values().filter(|votes| **votes).count() as u64);
         self.check_roles(status, members, check);
         match &status.replication {
-            // A node that has just lost its vote has not reported that yet.
+            // The status of a leader that has just been deposed is out of date.
             Some(_) if !self.leads() => {}
             Some(_) => self.check_followers(status, disk, members, check),
             None => check.leader_gauges_are_reset(members),

@@ -262,7 +262,7 @@ impl NodeTruth {
         check: &mut Check<'_>,
     ) {
         self.check_events(check);
-        // The series of a later member begin when this node first hears of it.
+        // The series of a member that joined later start when this node first learns of it.
         let id = check.id;
         for peer in
             self.members.keys().filter(|peer| **peer != id && id.max(**peer) <= setup.voters)
