@@ -11,7 +11,7 @@ use tachometer::{
     Counter, EnumFamily, Family, FloatCounter, FloatFamily, Gauge, Histogram, ManualClock,
     Precision, Registry, StateSet, Unit, UpDownCounter, group,
 };
-use test_support::{by_hand_with, own_process};
+use test_support::{manual_engine_with_clock, own_process};
 
 tachometer::labels! {
     /// The size class of an allocation.
@@ -80,7 +80,7 @@ fn recording_works_in_the_global_allocator() {
         IS_ENABLED.store(true, Relaxed);
         allocate(100);
         std::thread::spawn(|| allocate(100)).join().unwrap();
-        let engine = test_support::by_hand(Registry::global());
+        let engine = test_support::manual_engine(Registry::global());
         // While the counts are read, only the test harness can allocate, and at most twice.
         let counts = || {
             IS_ENABLED.store(false, Relaxed);
@@ -120,7 +120,7 @@ static SUMMARY: OnceLock<tachometer::Summary> = OnceLock::new();
 fn a_summary_works_in_the_allocator() {
     own_process(|| {
         let (registry, settings) = (Registry::new(), tachometer::SummarySettings::new());
-        let engine = by_hand_with(&registry, &ManualClock::at(Duration::ZERO));
+        let engine = manual_engine_with_clock(&registry, &ManualClock::at(Duration::ZERO));
         SUMMARY.set(registry.summary("size", "Sizes.", settings).unwrap()).unwrap();
         allocate(100);
         assert!(engine.refresh().counter("size_count").unwrap() >= 100);
@@ -177,7 +177,7 @@ fn every_kind_of_handle_works_in_the_allocator() {
         EVERY_KIND_IS_ENABLED.store(true, Relaxed);
         let registry = Registry::global();
         let clock = ManualClock::at(Duration::ZERO);
-        let engine = by_hand_with(registry, &clock);
+        let engine = manual_engine_with_clock(registry, &clock);
         for pool in 0..8 {
             NEXT_POOL.store(pool, Relaxed);
             std::thread::scope(|scope| {
@@ -249,7 +249,7 @@ fn recording_works_in_panic_hooks_signal_handlers_and_destructors() {
         let threads: Vec<_> = threads.collect();
         assert!(threads.into_iter().all(|thread| thread.join().is_err()));
         drop(std::panic::take_hook());
-        let now = test_support::by_hand(Registry::global()).refresh();
+        let now = test_support::manual_engine(Registry::global()).refresh();
         let counts = ["panics_total", "signals_total", "thread_ends_total"];
         assert_eq!(counts.map(|name| now.counter(name).unwrap()), [THREADS, THREADS, 2 * THREADS]);
     });
@@ -263,7 +263,7 @@ fn an_allocator_can_read_a_counter_and_record_in_a_float_family() {
         let floats = metric("halves_total").float_counter_family(&["size"]).unwrap();
         let (live, peak) = (metric("live").up_down_counter(), metric("peak").gauge());
         READING_METRICS.set((floats, live.unwrap(), peak.unwrap())).unwrap();
-        let engine = test_support::by_hand(&registry);
+        let engine = test_support::manual_engine(&registry);
         allocate(5_000);
         let now = engine.refresh();
         assert!(now.float_counter_with("halves_total", &[("size", "large")]).unwrap() >= 450.0);

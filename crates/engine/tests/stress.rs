@@ -25,7 +25,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use tachometer::{Counter, Engine, Family, Group, Histogram, Registry, UpDownCounter, group};
 use test_support::own_process;
-use test_support::{by_hand, causality, conservation, stress_time};
+use test_support::{causality, conservation, manual_engine, stress_time};
 
 #[test]
 fn tokens() {
@@ -142,7 +142,7 @@ thread_local! {
 #[test]
 fn destructors_of_thread_locals_still_count() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     const THREADS: u64 = 300;
     for number in 0..THREADS {
         let handles = handles(&registry);

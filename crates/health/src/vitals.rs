@@ -29,7 +29,7 @@ impl Vitals {
         let (now, latest, interval) = (engine.now(), engine.latest(), engine.interval());
         let has_snapshot = latest.generation() > 0;
         let snapshot_at = latest.elapsed();
-        let mut status = engine.vital();
+        let mut status = engine.current_status();
         let has_manual_clock = status == EngineStatus::Manual;
         // An engine with a manual clock is late if it is not refreshed as the clock advances.
         if has_manual_clock && has_snapshot && Vitals::is_late(now.elapsed, snapshot_at, interval) {

@@ -5,7 +5,7 @@
 //! add up to exactly the sum in that row. The sum of a range of rows is the difference of two such
 //! floats; see [`SeriesData::float_sum`](crate::reading::SeriesData::float_sum).
 
-use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, most_ordinals};
+use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, bucket_count_of};
 use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;
 use tachometer_engine::{Definition, ExplicitBuckets, HistogramSnapshot, Kind, Precision};
 
@@ -17,7 +17,7 @@ pub(crate) fn buckets(definition: &Definition) -> Option<usize> {
 
 /// The largest number of ordinals that a histogram of any kind has.
 pub(crate) fn ordinal_limit(precision: Precision) -> usize {
-    MAX_ADAPTER_BUCKETS + 1 + most_ordinals(precision)
+    MAX_ADAPTER_BUCKETS + 1 + bucket_count_of(precision)
 }
 
 /// Returns the number of values in a gain of the histogram `definition`.

@@ -3,7 +3,7 @@
 use crate::explicit::{self, Split};
 use crate::packing::plain::ShortGain;
 use std::ops::Range;
-use tachometer_engine::columns::{Gain, Parts, Sums, ends, most_ordinals, recorded_bounds};
+use tachometer_engine::columns::{Gain, Parts, Sums, bucket_count_of, ends, recorded_bounds};
 use tachometer_engine::{Definition, HistogramSnapshot, Precision};
 #[cfg(feature = "promql")]
 use tachometer_query::{Bucket, Distribution, explicit_distribution};
@@ -214,7 +214,7 @@ fn convert_buckets(
     for (ordinal, count) in buckets {
         let (low, high) = ends(from.precision, ordinal);
         let value = (low as f64 + high as f64) / 2.0 * (to_divisor as f64 / from_divisor as f64);
-        let (mut index, mut after) = (0, most_ordinals(to.precision) - 1);
+        let (mut index, mut after) = (0, bucket_count_of(to.precision) - 1);
         while index < after {
             let middle = (index + after) / 2;
             let is_before = (ends(to.precision, middle).1 as f64) < value.floor();

@@ -84,7 +84,7 @@ impl FileWatch {
             return Ok(FileWatch { _thread: None, _reloader: reloader });
         }
         let poll = move || {
-            weak.upgrade().filter(|_| engine.vital() != EngineStatus::Stopped)?.poll();
+            weak.upgrade().filter(|_| engine.current_status() != EngineStatus::Stopped)?.poll();
             Some(POLL_INTERVAL)
         };
         let attempt = "start the thread that watches the rule files";

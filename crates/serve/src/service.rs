@@ -163,7 +163,8 @@ impl Service {
     /// includes every update that happened before this call.
     pub(super) fn snapshot(&self, allow_cached: bool) -> Option<TimedSnapshot> {
         let latest = self.engine.latest();
-        let is_usable = latest.generation() > 0 && self.engine.vital() != EngineStatus::Stopped;
+        let is_usable =
+            latest.generation() > 0 && self.engine.current_status() != EngineStatus::Stopped;
         let snapshot = if allow_cached && is_usable {
             latest
         } else {
@@ -294,7 +295,7 @@ impl Service {
             return Reply::text(code, "application/json", json + "\n");
         }
         let engine = self.engine.if_alive();
-        let engine_status = self.engine.vital();
+        let engine_status = self.engine.current_status();
         let latest = engine.map(EngineHandle::latest);
         let is_starting = latest.as_ref().is_none_or(|snapshot| snapshot.generation() == 0);
         let interval = engine.map(EngineHandle::interval);

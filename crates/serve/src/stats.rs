@@ -111,7 +111,7 @@ fn engine(handle: &EngineHandle) -> impl Value {
         let counter = |name| latest.counter(name).ok();
         let histograms =
             layout.families.iter().filter(|family| is_histogram(family.definition.kind));
-        out.field("state", handle.vital().state())
+        out.field("state", handle.current_status().state())
             .field("generation", latest.generation())
             .field("age_seconds", handle.age(latest))
             .field("complete", latest.is_complete())

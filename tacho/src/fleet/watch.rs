@@ -288,7 +288,7 @@ mod tests {
         let text = "groups: [{name: g, rules: [{alert: Down, expr: 'absent(up)', for: 20s}]}]";
         let file = RuleFile::parse("own.yml", text).unwrap();
         let mut rules = Rules::new([file], RuleSettings::default());
-        let engine = test_support::by_hand(&Registry::new());
+        let engine = test_support::manual_engine(&Registry::new());
         let history = History::builder().start(&engine).unwrap();
         rules.evaluate(1_000, &history);
         assert!(!has_due_alert(&rules, 20_999));

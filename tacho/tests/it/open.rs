@@ -282,7 +282,7 @@ fn a_node_between_two_of_its_snapshots_has_not_ended() {
         let (registry, directory) = (Registry::new(), folder.path().join(name));
         let requests = registry.counter("kv_requests_total", "Requests.").expect("a counter");
         let clock = ManualClock::at(Duration::from_secs(START + first_second));
-        let engine = test_support::by_hand_with(&registry, &clock);
+        let engine = test_support::manual_engine_with_clock(&registry, &clock);
         let history = History::builder().directory(&directory).start(&engine).expect("a history");
         for _ in 0..10 {
             requests.inc();
@@ -360,7 +360,7 @@ fn a_stop_that_an_earlier_release_recorded_as_a_failure_is_ignored() {
     for (states, status) in [([0.0, 0.0, 3.0], "healthy"), ([0.0, 3.0, 3.0], "failing")] {
         let folder = tempfile::tempdir().expect("a folder");
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
-        let engine = test_support::by_hand_with(&registry, &clock);
+        let engine = test_support::manual_engine_with_clock(&registry, &clock);
         let history =
             History::builder().directory(folder.path()).start(&engine).expect("a history");
         let metric = registry.metric("tachometer_health_state", "Health.");

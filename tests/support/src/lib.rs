@@ -50,18 +50,18 @@ pub fn stress_time() -> Duration {
 const CUT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts an engine with no thread and no self-monitoring, which only takes snapshots on `refresh`.
-pub fn by_hand(registry: &Registry) -> Engine {
-    by_hand_with(registry, &ManualClock::at(Duration::from_secs(1_700_000_000)))
+pub fn manual_engine(registry: &Registry) -> Engine {
+    manual_engine_with_clock(registry, &ManualClock::at(Duration::from_secs(1_700_000_000)))
 }
 
-/// Like [`by_hand`], with a clock that the test controls.
-pub fn by_hand_with(registry: &Registry, clock: &ManualClock) -> Engine {
+/// Like [`manual_engine`], with a clock that the test controls.
+pub fn manual_engine_with_clock(registry: &Registry, clock: &ManualClock) -> Engine {
     let builder = Engine::builder().registry(registry).manual(clock).cut_timeout(CUT_TIMEOUT);
     builder.start().expect("a registry of its own")
 }
 
-/// Like [`by_hand`], with self-monitoring metrics.
-pub fn by_hand_with_own_metrics(registry: &Registry) -> Engine {
+/// Like [`manual_engine`], with self-monitoring metrics.
+pub fn manual_engine_with_own_metrics(registry: &Registry) -> Engine {
     let clock = ManualClock::at(Duration::ZERO);
     let builder = Engine::builder().registry(registry).manual(&clock).cut_timeout(CUT_TIMEOUT);
     builder.own_metrics(true).start().expect("a registry of its own")

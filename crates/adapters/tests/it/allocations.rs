@@ -2,8 +2,8 @@
 //! the lookup of a macro's handle, a miss in the thread's cache, and OpenTelemetry instruments.
 
 use tachometer::Registry;
-use test_support::by_hand;
 use test_support::counting::allocations;
+use test_support::manual_engine;
 
 #[test]
 fn macros_and_handles_of_the_metrics_crate_do_not_allocate() {
@@ -32,7 +32,7 @@ fn macros_and_handles_of_the_metrics_crate_do_not_allocate() {
             assert_eq!(allocations(with_owned_label), macro_allocations);
         }
     });
-    assert_eq!(by_hand(&registry).refresh().counter("kept_total").unwrap(), 101);
+    assert_eq!(manual_engine(&registry).refresh().counter("kept_total").unwrap(), 101);
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn misses_in_the_thread_cache_do_not_allocate() {
         round();
     }
     assert_eq!(allocations(|| (0..3).for_each(|_| round())), 0);
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     assert_eq!(snapshot.select("c_total", &[]).count() as u64, series);
     assert_eq!(snapshot.counter("c_total").unwrap(), 6 * series);
     assert_eq!(snapshot.counter_with("c_total", &[("i", "7")]).unwrap(), 6);
@@ -74,5 +74,5 @@ fn opentelemetry_instruments_do_not_allocate() {
     };
     round();
     assert_eq!(allocations(|| (0..100).for_each(|_| round())), 0);
-    assert_eq!(by_hand(&registry).refresh().counter("c").unwrap(), 202);
+    assert_eq!(manual_engine(&registry).refresh().counter("c").unwrap(), 202);
 }

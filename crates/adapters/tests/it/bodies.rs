@@ -10,7 +10,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use tachometer::facade::tower::HttpLayer;
 use tachometer::{Engine, Registry, Value};
-use test_support::by_hand;
+use test_support::manual_engine;
 use tower::{Layer as _, ServiceExt as _, service_fn};
 
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +52,7 @@ impl http_body::Body for Scripted {
 
 fn set_up() -> (Engine, HttpLayer) {
     let registry = Registry::new();
-    (by_hand(&registry), HttpLayer::new(&registry).unwrap())
+    (manual_engine(&registry), HttpLayer::new(&registry).unwrap())
 }
 
 fn in_flight(engine: &Engine) -> i64 {

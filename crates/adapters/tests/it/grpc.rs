@@ -5,7 +5,7 @@ use http::uri::PathAndQuery;
 use std::convert::Infallible;
 use tachometer::Registry;
 use tachometer::facade::tower::HttpLayer;
-use test_support::by_hand;
+use test_support::manual_engine;
 use tokio_stream::StreamExt as _;
 use tonic::body::Body;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
@@ -77,7 +77,7 @@ async fn serve(call: http::Request<Body>) -> Result<http::Response<Body>, Infall
 async fn calls_are_counted_by_the_status_in_headers_and_trailers() {
     for wraps_bodies in [false, true] {
         let registry = Registry::new();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let layer = HttpLayer::new(&registry).unwrap().grpc_routes(true);
         let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();
         let address = format!("http://{}", incoming.local_addr().unwrap());

@@ -7,7 +7,7 @@ use tachometer::{ManualClock, Precision, Registry, RegistrySettings};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::own_process;
 use test_support::page::{parse, value};
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 
 fn recorder() -> (Registry, Recorder) {
     let registry = Registry::new();
@@ -48,7 +48,7 @@ fn updates_from_several_crates_are_exported() {
         histogram!("store_value_bytes").record(4096.0);
         histogram!("batch").record(12.4);
     });
-    let text = page_of(&by_hand(&registry));
+    let text = page_of(&manual_engine(&registry));
     let samples = parse(&text);
     let sample =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
@@ -85,7 +85,7 @@ fn fractions_are_kept_whatever_the_unit() {
         describe_histogram!("disk", Unit::Percent, "Use.");
         histogram!("disk").record(12.5);
     });
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let snapshot = engine.refresh();
     let sum = |name: &str| snapshot.histogram(name).unwrap().sum_exported();
     assert_eq!(["http_request_duration", "cache_hit", "disk"].map(sum), [0.25, 1.4, 12.5]);
@@ -116,7 +116,7 @@ fn colliding_names_stay_distinct_and_invalid_ones_are_sanitized() {
         counter!("many", many).increment(1);
         histogram!("h_count", "le" => "1").record(1.0);
     });
-    let text = page_of(&by_hand(&registry));
+    let text = page_of(&manual_engine(&registry));
     let samples = parse(&text);
     let unlabelled = |name: &str| value(&samples, name, &[]).map(str::to_owned);
     assert_eq!(unlabelled("a_b").as_deref(), Some("2"), "the first keeps the name");
@@ -159,7 +159,7 @@ fn a_type_conflict_is_counted_and_does_not_panic() {
         describe_histogram!("amounts", Unit::Count, "Amounts.");
         histogram!("amounts").record(1e15);
     });
-    let samples = parse(&page_of(&by_hand(&registry)));
+    let samples = parse(&page_of(&manual_engine(&registry)));
     assert_eq!(value(&samples, "x", &[]), Some("1"));
     assert_eq!(value(&samples, "native", &[]), Some("3"));
     assert_eq!(refused(&samples, "conflict"), 4);
@@ -180,7 +180,7 @@ fn a_flood_of_label_values_ends_in_the_overflow_series() {
             }
         }
     });
-    let samples = parse(&page_of(&by_hand(&registry)));
+    let samples = parse(&page_of(&manual_engine(&registry)));
     assert_eq!(samples.keys().filter(|(name, _)| name == "logins").count(), 11);
     assert_eq!(value(&samples, "logins", &[("overflow", "true")]), Some("270"));
     assert_eq!(value(&samples, "logins", &[("user", "9")]), Some("3"));
@@ -206,7 +206,7 @@ fn threads_that_race_to_create_series_lose_nothing() {
             });
         }
     });
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     assert_eq!(snapshot.counter("c").unwrap(), THREADS * ROUNDS);
     assert_eq!(snapshot.select("c", &[]).count(), ROUNDS as usize);
     assert!(snapshot.counter_with("c", &[("i", "77")]).unwrap() == THREADS);
@@ -225,7 +225,7 @@ fn one_recorder_is_installed_and_a_second_is_an_error() {
         std::thread::spawn(|| counter!("global_total").increment(1)).join().unwrap();
         let error = Recorder::new(&Registry::new()).unwrap().install().unwrap_err().to_string();
         assert!(error.contains("already"), "{error}");
-        assert_eq!(by_hand(&registry).refresh().counter("global_total").unwrap(), 1);
+        assert_eq!(manual_engine(&registry).refresh().counter("global_total").unwrap(), 1);
     });
 }
 
@@ -242,7 +242,7 @@ fn histograms_use_the_precision_of_the_registry() {
                 neighbour.record(7);
             }
         });
-        let snapshot = by_hand(&registry).refresh();
+        let snapshot = manual_engine(&registry).refresh();
         let values = snapshot.histogram("values").unwrap();
         assert_eq!(values.precision(), precision);
         assert_eq!((values.count(), values.sum_exported()), (5_000, 12_497_500.0));
@@ -263,7 +263,7 @@ fn refused_updates_degrade_monitoring() {
     for (refused, expected) in cases {
         let (registry, recorder) = recorder();
         let (recorder, clock) = (recorder.limit(1), ManualClock::at(std::time::Duration::ZERO));
-        let engine = test_support::by_hand_with(&registry, &clock);
+        let engine = test_support::manual_engine_with_clock(&registry, &clock);
         let problems = || {
             engine.refresh();
             let all =

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Engine, History, ManualClock, Registry, RegistrySettings, SummarySettings};
-use test_support::{by_hand, by_hand_with, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, page_of};
 
 /// The `# TYPE` lines of a scrape response, and its values by series, with normalized bounds.
 fn parse(page: &str) -> (BTreeSet<&str>, BTreeMap<String, f64>) {
@@ -104,7 +104,7 @@ fn the_output_has_the_series_of_the_exporter() {
         }
         let (registry, exporter) = (Registry::new(), builder.build_recorder());
         let recorder = Recorder::new(&registry).unwrap().prometheus_compat(settings).unwrap();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         for round in 0..3 {
             let upkeep = || exporter.handle().run_upkeep();
             with_local_recorder(&exporter, || {
@@ -137,7 +137,7 @@ fn compat_recorder(registry: &Registry) -> Recorder {
 /// second.
 fn engine_with_manual_clock(registry: &Registry) -> (Engine, impl Fn(&Engine, u32) + use<>) {
     let clock = ManualClock::at(Duration::ZERO);
-    (by_hand_with(registry, &clock), move |engine: &Engine, seconds| {
+    (manual_engine_with_clock(registry, &clock), move |engine: &Engine, seconds| {
         for _ in 0..seconds {
             clock.advance(Duration::from_secs(1));
             engine.refresh();
@@ -205,7 +205,7 @@ fn bad_settings_and_conflicts_are_reported() {
         counter!("taken").increment(1);
         histogram!("taken").record(1.0);
     });
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     assert_eq!(
         now.counter_with("tachometer_facade_refused_total", &[("reason", "conflict")]),
         Ok(1)
@@ -230,7 +230,7 @@ fn both_modes_obey_the_settings_of_the_registry() {
                 histogram!("step_duration").record(value);
             }
         });
-        let page = page_of(&by_hand(&registry));
+        let page = page_of(&manual_engine(&registry));
         assert_eq!(page.matches("lag{partition").count(), 1_100);
         let buckets =
             "step_duration_bucket{le=\"5e-05\"} 1\nstep_duration_bucket{le=\"0.0005\"} 2\n";
@@ -260,7 +260,7 @@ fn evaluate(engine: &Engine, history: &History, query: &str) -> Vec<f64> {
 fn a_histogram_with_buckets_has_precise_quantiles() {
     let registry = Registry::new();
     let recorder = recorder(&registry, Some(PrometheusCompat::new().buckets(&[0.25, 0.5])));
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     with_local_recorder(&recorder, || {
         describe_histogram!("job_seconds", "Jobs.");
         [0.25, 0.3, 0.49, f64::NAN]
@@ -346,7 +346,7 @@ fn a_second_copy_of_a_process_metric_is_not_a_conflict() {
         let registry = Registry::new();
         registry.gauge("process_open_fds", "Files.").unwrap().set(7.0);
         registry.gauge("open_orders", "Orders.").unwrap();
-        let (recorder, engine) = (recorder(&registry, mode), by_hand(&registry));
+        let (recorder, engine) = (recorder(&registry, mode), manual_engine(&registry));
         let refused = || engine.refresh().counter("tachometer_facade_refused_total").unwrap();
         with_local_recorder(&recorder, || {
             gauge!("process.open_fds").set(12.0);
@@ -366,7 +366,7 @@ fn a_histogram_may_have_more_bounds_than_a_native_one() {
     let (registry, bounds) = (Registry::new(), Vec::from_iter((1..=2_000).map(f64::from)));
     let settings = PrometheusCompat::new().buckets(&bounds);
     let recorder = Recorder::new(&registry).unwrap().prometheus_compat(settings).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     with_local_recorder(&recorder, || histogram!("size").record(1_499.5));
     let text = test_support::page_of(&engine);
     assert!(text.contains("size_bucket{le=\"1499.0\"} 0\nsize_bucket{le=\"1500.0\"} 1\n"));

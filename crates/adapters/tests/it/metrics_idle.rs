@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer::facade::metrics::Recorder;
 use tachometer::{Counter, Engine, ManualClock, Registry, Snapshot};
-use test_support::by_hand_with;
 use test_support::causality::SetOnDrop;
+use test_support::manual_engine_with_clock;
 use test_support::own_process;
 use test_support::random::Random;
 
@@ -28,7 +28,7 @@ struct Fixture {
 impl Fixture {
     fn new(idle: Duration) -> Self {
         let (registry, clock) = (Registry::new(), ManualClock::at(START));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let recorder = Recorder::new(&registry).unwrap().idle_timeout(idle);
         Fixture { registry, clock, engine, recorder }
     }
@@ -204,7 +204,7 @@ fn a_series_shared_with_a_static_does_not_expire() {
         static SHARED: Counter = Counter::new("static_total", "static_total");
         SHARED.inc();
         let clock = ManualClock::at(Duration::ZERO);
-        let engine = by_hand_with(Registry::global(), &clock);
+        let engine = manual_engine_with_clock(Registry::global(), &clock);
         let recorder = Recorder::new(Registry::global()).unwrap().idle_timeout(IDLE);
         with_local_recorder(&recorder, || counter!("static_total").increment(1));
         for _ in 0..8 {
@@ -288,7 +288,7 @@ fn slots_of_recorders_that_were_dropped_are_used_again() {
                     counter!("c", "i" => i.to_string()).increment(1);
                 }
             });
-            let snapshot = test_support::by_hand(&registry).refresh();
+            let snapshot = test_support::manual_engine(&registry).refresh();
             assert_eq!(snapshot.counter("c").unwrap(), SERIES as u64, "round {round}");
             assert_eq!(series(&snapshot, "c"), SERIES);
         }

@@ -5,7 +5,7 @@ use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
 use tachometer::{ManualClock, Registry};
 use test_support::counting::allocations;
 use test_support::process::stderr_of;
-use test_support::{by_hand, by_hand_with, own_process, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, own_process, page_of};
 
 /// Records with every kind of macro of one version.
 macro_rules! record {
@@ -34,7 +34,7 @@ fn both_versions_give_the_same_series() {
                 recorder = recorder.prometheus_compat(compat.clone()).unwrap();
             }
             record(&recorder);
-            let page = page_of(&by_hand(&registry));
+            let page = page_of(&manual_engine(&registry));
             Vec::from_iter(
                 page.lines().filter(|line| !line.contains("_created")).map(str::to_owned),
             )
@@ -60,7 +60,7 @@ fn install_serves_both_versions() {
         Recorder::new(&registry).unwrap().limit(1).install().unwrap();
         record!(metrics);
         record!(metrics_0_25);
-        let now = by_hand(&registry).refresh();
+        let now = manual_engine(&registry).refresh();
         assert_eq!(now.counter_with("jobs_total", &[("queue", "a"), ("kind", "b")]), Ok(6));
         assert_eq!((now.counter("read_total"), now.gauge("open")), (Ok(10), Ok(4.0)));
         assert_eq!(now.histogram("wait_seconds").unwrap().sum(), 6_000_000);
@@ -76,7 +76,7 @@ fn another_recorder_of_0_25_is_kept_with_a_warning() {
         Recorder::new(&registry).unwrap().install().unwrap();
         record!(metrics);
         record!(metrics_0_25);
-        assert_eq!(by_hand(&registry).refresh().counter("jobs_total"), Ok(3));
+        assert_eq!(manual_engine(&registry).refresh().counter("jobs_total"), Ok(3));
     });
     assert!(log.is_none_or(|log| log.contains("0.25 already has another recorder")));
 }
@@ -85,7 +85,7 @@ fn another_recorder_of_0_25_is_kept_with_a_warning() {
 fn a_series_of_both_versions_expires_and_is_restored() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     let recorder = Recorder::new(&registry).unwrap().idle_timeout(Duration::from_secs(60));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let new = metrics_0_25::with_local_recorder(
         &recorder,
         || metrics_0_25::counter!("n_total", "a" => "b"),
@@ -115,7 +115,7 @@ fn shared_label_sets_of_0_25_are_looked_up_without_allocating() {
     update(&keys[1]);
     assert_eq!(allocations(|| update(&keys[2])), 0);
     assert_eq!(
-        by_hand(&registry).refresh().counter_with("n_total", &[("a", "1"), ("b", "2")]),
+        manual_engine(&registry).refresh().counter_with("n_total", &[("a", "1"), ("b", "2")]),
         Ok(3)
     );
 }

@@ -17,7 +17,7 @@ use std::time::Duration;
 use store::{Log, Machine, Types};
 use tachometer::facade::openraft_0_10::Probe;
 use tachometer::{Engine, Registry};
-use test_support::by_hand;
+use test_support::manual_engine;
 
 /// A log that cannot append if `fails` is set.
 struct FailingLog {
@@ -85,7 +85,8 @@ async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -
 #[tokio::test]
 async fn a_storage_error_is_a_failure_and_a_shutdown_is_not() {
     let registry = Registry::new();
-    let (engine, probe) = (by_hand(&registry), Probe::<Types>::register(&registry, 1).unwrap());
+    let (engine, probe) =
+        (manual_engine(&registry), Probe::<Types>::register(&registry, 1).unwrap());
     assert_eq!(failed_after_stop(&probe, &engine, true).await, 1.0);
     assert_eq!(failed_after_stop(&probe, &engine, false).await, 0.0);
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer::facade::opentelemetry::MeterProvider;
 use tachometer::{Gauge, Precision, Registry, RegistrySettings};
 use test_support::page::{parse, value};
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 
 #[test]
 fn every_kind_of_instrument_is_exported() {
@@ -37,7 +37,7 @@ fn every_kind_of_instrument_is_exported() {
     millis.record(250, std::slice::from_ref(&b));
     meter.u64_histogram("body.size").with_unit("By").build().record(4096, &[]);
 
-    let page = page_of(&by_hand(&registry));
+    let page = page_of(&manual_engine(&registry));
     let samples = parse(&page);
     let at =
         |name: &str, labels: &[(&str, &str)]| value(&samples, name, labels).unwrap().to_owned();
@@ -66,7 +66,7 @@ fn counters_of_floats_are_float_counters() {
         .f64_observable_counter("joules")
         .with_callback(|observer| observer.observe(1.5, &[]))
         .build();
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     for (name, value) in [("euros", 0.5), ("joules", 1.5)] {
         let kind = now.select(name, &[]).next().unwrap().definition.kind;
         assert_eq!((kind, now.float_counter(name)), (tachometer::Kind::FloatCounter, Ok(value)));
@@ -95,7 +95,7 @@ fn observables_run_once_per_snapshot() {
         .i64_observable_up_down_counter("open")
         .with_callback(|observer| observer.observe(-4, &[]))
         .build();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     for round in 1..=3 {
         let now = engine.refresh();
         assert_eq!(calls.load(Ordering::Relaxed), round);
@@ -149,7 +149,7 @@ fn a_snapshot_has_only_the_current_observations() {
     for value in [0.25, 0.4] {
         ratio.record(value, &[]);
     }
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     for (at, queued, since_reset) in [(0, 2, 1_000), (1, 1, 10), (2, 0, 20)] {
         round.store(at, Ordering::Relaxed);
         let now = engine.refresh();
@@ -179,7 +179,7 @@ fn conflicts_and_concurrent_label_floods_are_counted() {
             });
         }
     });
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let now = engine.refresh();
     assert_eq!(now.counter("x").unwrap(), 3, "one metric, whichever meter");
     assert_eq!(now.counter("flooded").unwrap(), 2_000, "nothing is lost");
@@ -200,7 +200,7 @@ fn metrics_whose_every_series_is_beyond_the_limit_stay_apart() {
             counter.add(n, &[KeyValue::new("round", round as i64)]);
         }
     }
-    let samples = parse(&page_of(&by_hand(&registry)));
+    let samples = parse(&page_of(&manual_engine(&registry)));
     let both_metrics = samples.iter().filter(|((name, _), _)| name.starts_with("a_b"));
     let mut totals: Vec<_> = both_metrics.map(|(_, value)| value.as_str()).collect();
     totals.sort_unstable();
@@ -243,7 +243,7 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
     // This name belongs to a counter, so the update is a conflict.
     meter.u64_gauge("placed").build().bind(&[]).record(9);
 
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let now = engine.refresh();
     let placed = |labels: &[(&str, &str)]| now.counter_with("placed", labels).unwrap();
     assert_eq!(placed(&[("a", "x"), ("b", "7")]), 7);
@@ -274,7 +274,7 @@ fn histograms_use_the_precision_of_the_registry() {
         for value in 0..5_000 {
             sizes.record(value, &[]);
         }
-        let sizes = by_hand(&registry).refresh().histogram("size").unwrap();
+        let sizes = manual_engine(&registry).refresh().histogram("size").unwrap();
         assert_eq!((sizes.precision(), sizes.count(), sizes.sum()), (precision, 5_000, 12_497_500));
         assert_eq!(sizes.buckets().map(|(_, _, count)| count).sum::<u64>(), 5_000);
     }
@@ -306,7 +306,7 @@ fn a_dropped_registry_is_freed() {
             let registry = weak.upgrade().expect("the registry is alive during its snapshot");
             registry.gauge("late", "Registered during a snapshot.").unwrap().set(2.0);
         });
-        let now = by_hand(&registry).refresh();
+        let now = manual_engine(&registry).refresh();
         let values = ["level", "by_key", "late"].map(|name| now.gauge(name).unwrap());
         assert_eq!((values, Arc::strong_count(&alive)), ([1.0, 1.0, 2.0], 3));
         drop((registry, now));
@@ -325,7 +325,7 @@ fn boundaries_are_exported_in_the_exported_unit() {
     let bounds_of = |name: &'static str, unit: &'static str, bounds: &[f64]| {
         let builder = meter.f64_histogram(name).with_unit(unit).with_boundaries(bounds.to_vec());
         builder.build().record(90.0, &[]);
-        let now = test_support::by_hand(&registry).refresh();
+        let now = test_support::manual_engine(&registry).refresh();
         let series = now.series().find(|series| series.definition.name.starts_with(name)).unwrap();
         series.definition.buckets.bounds(series.definition.unit)
     };
@@ -339,7 +339,7 @@ fn boundaries_are_exported_in_the_exported_unit() {
     for n in 0..3 {
         rows.record(5, &[opentelemetry::KeyValue::new("table", n)]);
     }
-    let page = test_support::page_of(&test_support::by_hand(&registry));
+    let page = test_support::page_of(&test_support::manual_engine(&registry));
     assert!(page.contains("rows_bucket{table=\"1\",le=\"1e+06\"} 1\n"), "{page}");
     assert!(page.contains("rows_count{overflow=\"true\"} 1\n"), "{page}");
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer::facade::tower::HttpLayer;
 use tachometer::facade::tracing::MetricsLayer;
 use tachometer::{Operations, Registry, Sampler, Stamp, TimerClock, Unit};
-use test_support::{by_hand, own_process, page_of};
+use test_support::{manual_engine, own_process, page_of};
 use tokio::time::{Instant, sleep};
 use tower::{Layer as _, ServiceExt as _, service_fn};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -19,7 +19,7 @@ const ONE_IN: NonZeroU32 = NonZeroU32::new(1_000).unwrap();
 /// Times one sleep in every way, checks the durations, and returns the encoded snapshot.
 async fn simulate() -> String {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let histogram = |name| registry.metric(name, "Time.").unit(Unit::Nanoseconds).histogram();
     let [guard, future, sampled] =
         ["guard_seconds", "future_seconds", "sampled_seconds"].map(|name| histogram(name).unwrap());

@@ -9,7 +9,7 @@ use tachometer::{Registry, facade::process};
 use test_support::loopback::wait_for;
 use test_support::own_process;
 use test_support::process::cpu_time;
-use test_support::{by_hand, by_hand_with_own_metrics, page, page_of};
+use test_support::{manual_engine, manual_engine_with_own_metrics, page, page_of};
 
 fn status(name: &str) -> f64 {
     let text = fs::read_to_string("/proc/self/status").unwrap();
@@ -63,7 +63,7 @@ fn values_match_the_kernel() {
     own_process(|| {
         let registry = Registry::new();
         process::register(&registry).unwrap();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let before_snapshot = cpu_time();
         let first = engine.refresh();
         let after_snapshot = cpu_time();
@@ -122,7 +122,7 @@ fn counters_match_the_kernel_over_many_snapshots() {
     own_process(|| {
         let registry = Registry::new();
         process::register(&registry).unwrap();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         for _ in 0..50 {
             engine.refresh();
         }
@@ -139,7 +139,7 @@ fn a_missing_value_has_no_series() {
     own_process(|| {
         let registry = Registry::new();
         process::register_at(&registry, Path::new("/nonexistent/proc/self")).unwrap();
-        assert_eq!(page_of(&by_hand(&registry)), "");
+        assert_eq!(page_of(&manual_engine(&registry)), "");
     });
 }
 
@@ -160,7 +160,7 @@ fn files_may_be_malformed_or_disappear() {
         fs::write(process_directory.join("net/netstat"), netstat).unwrap();
         let registry = Registry::new();
         process::register_at(&registry, &process_directory).unwrap();
-        let engine = by_hand_with_own_metrics(&registry);
+        let engine = manual_engine_with_own_metrics(&registry);
         let now = engine.refresh();
         let samples = page::parse(&page_of(&engine));
         let exported = |name: &str| page::value(&samples, name, &[]).map(str::to_owned);
@@ -196,7 +196,7 @@ fn a_panic_before_a_snapshot_is_counted_and_stops_nothing() {
         registry.before_snapshots(|| panic!("on purpose"));
         let late = registry.counter("late_total", "Late.").unwrap();
         registry.before_snapshots(move || late.inc());
-        let engine = by_hand_with_own_metrics(&registry);
+        let engine = manual_engine_with_own_metrics(&registry);
         assert_eq!(
             engine.refresh().counter("late_total").unwrap(),
             1,

@@ -11,7 +11,7 @@ use tachometer::catalogue::raft::{NodeState, RaftMetrics, SnapshotTrigger};
 use tachometer::facade::raft::Probe;
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::{Engine, History, ManualClock, Registry};
-use test_support::{by_hand, by_hand_with};
+use test_support::{manual_engine, manual_engine_with_clock};
 
 type Labels<'a> = &'a [(&'a str, &'a str)];
 
@@ -26,7 +26,7 @@ impl Group {
     fn new() -> Group {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let (cluster, engine) =
-            (Cluster::of_three(&registry).unwrap(), by_hand_with(&registry, &clock));
+            (Cluster::of_three(&registry).unwrap(), manual_engine_with_clock(&registry, &clock));
         let mut group = Group { cluster, engine, clock };
         group.run(ELECTION_TICKS + 1);
         group.propose(1, 10);
@@ -240,7 +240,7 @@ fn a_sole_voter_wins_its_election_and_a_dropped_node_fails_its_proposals() {
     node.campaign().unwrap();
     node.propose(Vec::new(), vec![1]).unwrap();
     drop(node);
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let now = engine.refresh();
     assert_eq!(now.counter_with("raft_elections_total", &[("result", "won")]), Ok(1));
     assert_eq!(now.counter_with("raft_proposals_total", &[("result", "error")]), Ok(1));
@@ -261,7 +261,7 @@ fn work_that_bypasses_the_wrapper_does_not_look_stalled() {
     let (registry, storage) =
         (Registry::new(), raft::storage::MemStorage::new_with_conf_state(([1], [])));
     let mut node = Probe::register(&registry).unwrap().follow(sole_voter(&storage));
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let in_progress = || {
         let now = engine.refresh();
         ["ready", "log_write"].map(|name| {
@@ -287,7 +287,7 @@ fn a_new_process_that_finds_the_same_leader_counts_no_change() {
         probe.follow(raft::RawNode::new(&raft::Config::new(3), storage, &logger).unwrap());
     group.propose(1, 2);
     group.run(3);
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     assert_eq!(now.gauge("raft_current_leader"), Ok(1.0));
     assert_eq!(now.counter("raft_leader_changes_total"), Ok(0));
     assert_eq!(now.counter("raft_entries_committed_total"), Ok(2));
@@ -348,7 +348,7 @@ impl<F: Fn()> raft::Storage for NotifyingStorage<F> {
 #[test]
 fn a_read_of_the_storage_is_shown_in_progress() {
     let registry = Registry::new();
-    let (engine, during_reads) = (by_hand(&registry), std::cell::RefCell::new(Vec::new()));
+    let (engine, during_reads) = (manual_engine(&registry), std::cell::RefCell::new(Vec::new()));
     let in_progress = || {
         let now = engine.refresh();
         now.gauge_with("raft_operations_in_progress", &[("operation", "ready")]).unwrap()

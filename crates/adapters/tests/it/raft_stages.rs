@@ -6,7 +6,7 @@ use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::facade::raft::{Probe, ProbedNode};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{History, ManualClock, Registry};
-use test_support::{by_hand_with, own_process};
+use test_support::{manual_engine_with_clock, own_process};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -48,7 +48,7 @@ impl Leader {
 fn a_write_has_the_time_of_each_step_of_the_loop() {
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let snapshot = clock.drive_timers(|| {
             Leader::start(&registry, "a", &clock).write([2, 30, 400]);
             engine.refresh()
@@ -72,7 +72,7 @@ fn a_write_has_the_time_of_each_step_of_the_loop() {
 fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
         let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
         let rules = RuleManager::builder().file(file).start(&engine, &history).unwrap();

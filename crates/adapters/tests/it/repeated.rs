@@ -10,7 +10,7 @@ use tachometer::facade::metrics::Recorder;
 use tachometer::facade::opentelemetry::MeterProvider;
 use tachometer::facade::tracing::MetricsLayer;
 use tachometer::{Engine, ManualClock, Registry, Snapshot, Unit, facade};
-use test_support::by_hand;
+use test_support::manual_engine;
 use tracing_subscriber::layer::SubscriberExt as _;
 
 fn meter(registry: &Registry, limit: usize) -> Meter {
@@ -43,7 +43,7 @@ fn instruments_built_at_the_call_site_count_distinct_series() {
             meter.u64_histogram("items").build().record(3, attributes);
             meter.f64_histogram("price").build().record(0.5, attributes);
         }
-        let (now, error) = (by_hand(&registry).refresh(), [("result", "error")]);
+        let (now, error) = (manual_engine(&registry).refresh(), [("result", "error")]);
         assert_eq!(refused(&now), 0);
         assert_eq!(now.counter_with("orders", &[("result", "ok")]), Ok(30));
         assert_eq!(
@@ -66,7 +66,7 @@ fn the_limit_holds_across_providers_and_spares_existing_series() {
     for user in [0, 1, 2, 3, 0, 1] {
         meter(&registry, 2).u64_counter("orders").build().add(1, &[KeyValue::new("user", user)]);
     }
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     let labels = [("user", "0"), ("user", "1"), ("overflow", "true")];
     assert_eq!(labels.map(|label| now.counter_with("orders", &[label]).unwrap()), [2; 3]);
     assert_eq!(refused(&now), 2);
@@ -79,7 +79,7 @@ fn an_instrument_that_is_built_again_keeps_its_description_and_its_own_scale() {
     first.f64_histogram("wait").with_unit("ms").with_description("Waits.").build();
     meter(&registry, 1).f64_histogram("wait").build().record(250.0, &[]);
     first.f64_histogram("wait").with_unit("s").build().record(2.0, &[]);
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     assert_eq!(now.histogram("wait_seconds").unwrap().sum_exported(), 2.25);
     assert_eq!(now.select("wait_seconds", &[]).next().unwrap().definition.help, "Waits.");
 }
@@ -87,7 +87,7 @@ fn an_instrument_that_is_built_again_keeps_its_description_and_its_own_scale() {
 #[test]
 fn a_histogram_of_floats_keeps_its_unit_whatever_it_records() {
     let registry = Registry::new();
-    let (engine, recorder) = (by_hand(&registry), Recorder::new(&registry).unwrap());
+    let (engine, recorder) = (manual_engine(&registry), Recorder::new(&registry).unwrap());
     let (price, mut sum) = (meter(&registry, 1).f64_histogram("price").build(), 0.0);
     for value in [7.0, 200.5, 300.5] {
         price.record(value, &[]);
@@ -104,7 +104,7 @@ fn a_histogram_of_floats_keeps_its_unit_whatever_it_records() {
 #[test]
 fn observables_built_at_the_call_site_show_the_newest_value_in_bounded_memory() {
     let registry = Registry::new();
-    let (engine, alive) = (by_hand(&registry), Arc::new(()));
+    let (engine, alive) = (manual_engine(&registry), Arc::new(()));
     let build = |meter: &Meter, pool: &'static str, value: u64| {
         let alive = alive.clone();
         let polls = meter.u64_observable_counter("polls").with_callback(move |observer| {
@@ -144,7 +144,7 @@ fn a_callback_may_panic_or_build_instruments_without_affecting_the_others() {
         again.f64_observable_gauge("load").with_callback(|inner| inner.observe(4.5, &[])).build();
     });
     load.build();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     assert_eq!([(); 2].map(|()| engine.refresh().gauge("load").unwrap()), [3.0, 4.5]);
 }
 
@@ -180,7 +180,7 @@ fn recorders_and_layers_created_repeatedly_share_one_limit() {
         let subscriber = tracing_subscriber::registry().with(layer);
         tracing::subscriber::with_default(subscriber, || drop(tracing::info_span!("call", user)));
     }
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     let label_sets: [&[_]; 3] =
         [&[("user", ""), ("overflow", "")], &[("user", "a")], &[("overflow", "true")]];
     assert_eq!(
@@ -207,7 +207,7 @@ fn a_process_that_is_registered_again_is_counted_once() {
             facade::process::register_at(scope, directory).unwrap();
         }
     }
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     let faults = |name| now.counter_with("process_minor_page_faults_total", &[("process", name)]);
     assert_eq!(["a", "b"].map(faults), [Ok(700), Ok(700)]);
     std::fs::remove_dir_all(root).unwrap();
@@ -225,6 +225,6 @@ fn a_runtime_that_is_registered_again_is_counted_once() {
     }
     // After the shutdown the count no longer changes.
     drop(runtime);
-    let parks = by_hand(&registry).refresh().counter("tokio_worker_parks_total");
+    let parks = manual_engine(&registry).refresh().counter("tokio_worker_parks_total");
     assert_eq!(parks, Ok(metrics.worker_park_count(0)));
 }

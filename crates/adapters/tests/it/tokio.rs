@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 use tachometer::{Registry, Snapshot, facade};
 use test_support::loopback::wait_for;
-use test_support::{by_hand, page, page_of};
+use test_support::{manual_engine, page, page_of};
 
 #[test]
 fn tasks_and_workers_are_counted() {
@@ -15,7 +15,7 @@ fn tasks_and_workers_are_counted() {
         .unwrap();
     let registry = Registry::new();
     facade::tokio::register(&registry, runtime.handle()).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     assert_eq!(engine.refresh().gauge("tokio_workers").unwrap(), 2.0);
     let tasks: Vec<_> = (0..7).map(|_| runtime.spawn(std::future::pending::<()>())).collect();
     let busy = runtime.spawn(async {

@@ -6,13 +6,13 @@ use std::time::Duration;
 use tachometer::facade::TraceContext;
 use tachometer::facade::tower::{HttpLayer, traceparent};
 use tachometer::{Encoder as _, Engine, OpenMetricsEncoder, Registry, Snapshot};
-use test_support::by_hand;
+use test_support::manual_engine;
 use tower::{Layer as _, ServiceExt as _, service_fn};
 
 fn set_up() -> (Engine, HttpLayer) {
     let registry = Registry::new();
     let layer = HttpLayer::new(&registry).unwrap();
-    (by_hand(&registry), layer)
+    (manual_engine(&registry), layer)
 }
 
 fn in_flight(now: &Snapshot) -> i64 {
@@ -166,7 +166,7 @@ async fn the_layer_records_into_a_bundle() {
     let registry = Registry::new();
     let store = EventStoreMetrics::register(&registry).unwrap();
     let control = ControlPlaneMetrics::register(&registry).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let route: tachometer::facade::tower::RouteOf =
         |extensions| Some(&extensions.get::<Template>()?.0);
     let users_request = |method: &str| {

@@ -5,7 +5,7 @@ use tachometer::facade::TraceContext;
 use tachometer::facade::tracing::{Builder, MetricsLayer};
 use tachometer::{Encoder as _, OpenMetricsEncoder, Registry};
 use test_support::page::{parse, value};
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan as _;
 
@@ -27,7 +27,7 @@ fn spans_are_timed_by_name_and_chosen_fields() {
         }
         tracing::debug_span!("commit").in_scope(|| {});
     });
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let now = engine.refresh();
     let a =
         now.histogram_with(DURATION, &[("span", "query"), ("table", "a"), ("rows", "3")]).unwrap();
@@ -50,7 +50,7 @@ fn events_are_counted_by_level_and_by_target() {
             tracing::info!(i, "three");
         }
     });
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     let events = |level| now.counter_with("tracing_events_total", &[("level", level)]).unwrap();
     assert_eq!(["error", "warn", "info", "debug", "trace"].map(events), [1, 0, 3, 0, 0]);
 
@@ -61,7 +61,7 @@ fn events_are_counted_by_level_and_by_target() {
         }
         tracing::warn!("one");
     });
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     let store = [("level", "warn"), ("target", "store::log")];
     assert_eq!(now.counter_with("tracing_events_total", &store).unwrap(), 2);
     assert_eq!(now.counter("tracing_events_total").unwrap(), 3);
@@ -75,7 +75,7 @@ fn busy_time_counts_while_the_span_is_entered() {
         span.in_scope(|| span.in_scope(|| std::thread::sleep(Duration::from_millis(5))));
         std::thread::sleep(Duration::from_millis(30));
     });
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     let total = now.histogram(DURATION).unwrap().sum();
     let busy = now.histogram("tracing_span_busy_seconds").unwrap().sum();
     assert!(busy >= 5_000_000 && total >= busy + 30_000_000, "{busy} of {total}");
@@ -89,7 +89,7 @@ fn a_flood_of_values_ends_in_the_overflow_series() {
             tracing::info_span!("login", user).in_scope(|| {});
         }
     });
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let now = engine.refresh();
     assert_eq!(now.select(DURATION, &[]).count(), 6);
     assert_eq!(now.histogram_with(DURATION, &[("overflow", "true")]).unwrap().count(), 45);
@@ -114,7 +114,7 @@ fn spans_of_many_threads_are_all_recorded() {
             });
         }
     });
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     assert_eq!(now.histogram(DURATION).unwrap().count(), 2_000);
     assert_eq!(now.select(DURATION, &[]).count(), 50);
 }
@@ -125,7 +125,7 @@ const SPAN: &str = "00f067aa0ba902b7";
 /// Returns the exemplars of a span's durations in the OpenMetrics output, without their values.
 fn exemplars_of(registry: &Registry, span: &str) -> Vec<String> {
     let mut page = Vec::new();
-    OpenMetricsEncoder::new().encode(&by_hand(registry).refresh(), &mut page);
+    OpenMetricsEncoder::new().encode(&manual_engine(registry).refresh(), &mut page);
     let page = String::from_utf8(page).unwrap();
     let name = format!("tracing_span_duration_seconds_bucket{{span=\"{span}\"");
     let lines = page.lines().filter(|line| line.starts_with(&name));
@@ -161,7 +161,7 @@ fn exemplars_come_from_span_fields() {
     for without in ["wrong", "half", "none"] {
         assert!(exemplars_of(&registry, without).is_empty(), "{without}");
     }
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     assert_eq!(
         now.histogram(DURATION).unwrap().count(),
         10,
@@ -231,7 +231,7 @@ fn exemplars_come_from_another_layer() {
             "{is_telemetry_first}"
         );
         assert!(exemplars_of(&registry, "unsampled").is_empty());
-        let now = by_hand(&registry).refresh();
+        let now = manual_engine(&registry).refresh();
         assert_eq!(now.histogram(DURATION).unwrap().count(), 2);
         assert_eq!(now.histogram("tracing_span_busy_seconds").unwrap().count(), 2);
     }

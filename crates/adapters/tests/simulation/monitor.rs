@@ -7,7 +7,7 @@ use tachometer::declare::Bundle;
 use tachometer::query::Labels;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules, causes_by_state};
 use tachometer::{Clock as _, Engine, History, ManualClock, Registry, catalogue};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 
 pub struct Monitor {
     clock: ManualClock,
@@ -22,7 +22,7 @@ pub fn bundles() -> Vec<Bundle> {
 
 impl Monitor {
     pub fn new(registry: &Registry, clock: &ManualClock) -> Monitor {
-        let engine = by_hand_with(registry, clock);
+        let engine = manual_engine_with_clock(registry, clock);
         let history = History::builder().start(&engine).unwrap();
         let file = RuleFile::of_bundles("raft.yml", &bundles()).unwrap();
         let rules = Rules::new([file], RuleSettings::default());

@@ -8,8 +8,8 @@ use tachometer::declare::{Bundle, Condition, Panel, PanelKind, PanelUnit};
 use tachometer::query::Settings;
 use tachometer::rules::RuleFile;
 use tachometer::{History, Kind, Listener, Registry, generate};
-use test_support::by_hand;
 use test_support::http::client::get;
+use test_support::manual_engine;
 
 /// The artefacts of a bundle.
 #[derive(Clone)]
@@ -186,7 +186,7 @@ impl Artefacts {
 
 /// Returns the listener's description of a bundle for the built-in dashboard.
 fn fetch_builtin_dashboard(bundle: &Bundle) -> String {
-    let engine = by_hand(&Registry::new());
+    let engine = manual_engine(&Registry::new());
     let history = History::builder().start(&engine).unwrap();
     let listener = Listener::builder().query(Arc::new(history), Settings::default());
     let listener = listener.bundles([bundle.clone()]).bind(&engine, "127.0.0.1:0").unwrap();

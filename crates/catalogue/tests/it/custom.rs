@@ -6,7 +6,7 @@ use crate::drive::Recording;
 use std::time::Duration;
 use tachometer::declare::{Alert, Bound, PanelKind, PanelUnit, Severity};
 use tachometer::{Counter, EnumFamily, Family, Gauge, Histogram, Registry, Unit, generate};
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 
 tachometer::labels! {
     /// The grade of a sack of grain.
@@ -48,7 +48,7 @@ fn artefacts() -> Artefacts {
     let registry = Registry::new();
     let (recording, declared) = (&mut Recording::default(), MillMetrics::declaration());
     drive!(recording, &registry, MillMetrics { sacks, grinding, water });
-    let page = page_of(&by_hand(&registry));
+    let page = page_of(&manual_engine(&registry));
     assert_eq!(*registry.bundles()[0], declared, "the registry must list the bundle");
     Artefacts::new(&declared, MillMetrics::NAMES, &page, &declared.to_markdown())
 }

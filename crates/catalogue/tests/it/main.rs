@@ -17,14 +17,14 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer::{History, ManualClock, Registry, catalogue};
-use test_support::{by_hand, by_hand_with, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, page_of};
 
 /// Records through every handle once, and returns the resulting scrape response.
 fn record_and_scrape() -> (Recording, String) {
     let registry = Registry::new();
     let mut recording = Recording::default();
     drive::record_all(&registry, &mut recording);
-    let page = page_of(&by_hand(&registry));
+    let page = page_of(&manual_engine(&registry));
     (recording, page)
 }
 
@@ -146,7 +146,7 @@ fn derived_series_have_the_expected_values() {
     let registry = Registry::new();
     let start = Duration::from_secs(1_700_000_000);
     let clock = ManualClock::at(start);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();
     let file = RuleFile::of_bundles("all.yml", &catalogue::declarations()).unwrap();
     let mut rules = Rules::new([file], RuleSettings::default());

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use tachometer::Registry;
 use tachometer::config::Config;
 use tachometer::serve::Responder;
-use test_support::{by_hand, own_process};
+use test_support::{manual_engine, own_process};
 
 #[test]
 fn configured_sums_apply_to_later_listeners() {
@@ -17,7 +17,7 @@ fn configured_sums_apply_to_later_listeners() {
             let scope = registry.scope([("group", group)]).unwrap();
             scope.counter("raft_commits_total", "Commits.").unwrap().add(2);
         }
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let answer = Responder::new(&engine).unwrap().respond("GET", "/metrics", []);
         assert!(answer.body().ends_with(b"\nraft_commits_total 4\n"));
         let (_, description) = Config::check_file(&path).unwrap();

@@ -16,7 +16,7 @@ use tachometer_kernel::publish::Publisher;
 use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
 
-/// A weak handle to an engine. After the engine is dropped, [`vital`](EngineHandle::vital) returns
+/// A weak handle to an engine. After the engine is dropped, [`current_status`](EngineHandle::current_status) returns
 /// [`EngineStatus::Stopped`] and its final snapshot remains available.
 #[derive(Clone, Debug)]
 pub struct EngineHandle {
@@ -122,7 +122,7 @@ impl EngineHandle {
     }
 
     /// Returns the engine's status without blocking.
-    pub fn vital(&self) -> EngineStatus {
+    pub fn current_status(&self) -> EngineStatus {
         self.core.upgrade().map_or(EngineStatus::Stopped, |core| core.status())
     }
 

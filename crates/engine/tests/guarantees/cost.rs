@@ -8,7 +8,9 @@ use std::time::Duration;
 use tachometer::{Engine, Family, Histogram, ManualClock, Registry};
 use test_support::counting::allocations;
 use test_support::process::resident_bytes;
-use test_support::{by_hand, by_hand_with, by_hand_with_own_metrics, own_process};
+use test_support::{
+    manual_engine, manual_engine_with_clock, manual_engine_with_own_metrics, own_process,
+};
 
 fn histograms(registry: &Registry, count: usize) -> Vec<Histogram> {
     let metric = |id: usize| registry.metric("values", "Values.").label("id", id.to_string());
@@ -39,7 +41,7 @@ fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
         let registry = Registry::new();
         let (series, jobs) =
             (histograms(&registry, 100), registry.counter("jobs_total", "Jobs.").unwrap());
-        let engine = by_hand_with_own_metrics(&registry);
+        let engine = manual_engine_with_own_metrics(&registry);
         // A snapshot reports the value for the previous cut.
         let shards_read = || engine.refresh().gauge("tachometer_shards_read").unwrap();
         thread::scope(|scope| {
@@ -83,7 +85,7 @@ fn a_snapshot_does_not_allocate_for_unchanged_series() {
     own_process(|| {
         let [few, many] = [10, 2_000].map(|count| {
             let registry = Registry::new();
-            let (series, engine) = (histograms(&registry, count), by_hand(&registry));
+            let (series, engine) = (histograms(&registry, count), manual_engine(&registry));
             for histogram in series.iter() {
                 histogram.record(1_000);
             }
@@ -102,7 +104,7 @@ fn expiry_lowers_memory() {
         const IDLE: Duration = Duration::from_secs(60);
         const SERIES: usize = 2_000;
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let metric = registry.metric("sizes", "Sizes.").limit(SERIES).expire_after(IDLE);
         let sizes: Family<Histogram, 1> = metric.family(["client"]).unwrap();
         refresh_until_idle(&engine);
@@ -135,7 +137,7 @@ fn the_memory_of_ended_threads_is_returned() {
     own_process(|| {
         const THREADS: usize = 32;
         let registry = Registry::new();
-        let (series, engine) = (histograms(&registry, 200), by_hand(&registry));
+        let (series, engine) = (histograms(&registry, 200), manual_engine(&registry));
         let record = || {
             series
                 .iter()

@@ -4,7 +4,7 @@ use crate::support::{OpenGroup, Step, check_while_busy, snapshot_during};
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer::{Counter, Engine, Family, Gauge, Group, Registry, Snapshot, StateSet, group};
 use test_support::loopback::NEVER;
-use test_support::{by_hand, own_process};
+use test_support::{manual_engine, own_process};
 
 const SNAPSHOTS: usize = 40;
 
@@ -172,7 +172,7 @@ fn gauges_in_the_groups_of_a_busy_thread_change_together() {
 #[test]
 fn gauges_in_a_group_that_spans_a_cut_change_together() {
     own_process(|| {
-        let engine = by_hand(register());
+        let engine = manual_engine(register());
         for (set, index) in SETTERS.into_iter().cycle().zip(1..=12) {
             let value = f64::from(index);
             let last = move |group: &Group| {
@@ -195,7 +195,7 @@ fn gauges_in_a_group_that_spans_a_cut_change_together() {
 #[test]
 fn a_gauge_set_during_a_cut_does_not_overtake_a_counter() {
     own_process(|| {
-        let engine = by_hand(register());
+        let engine = manual_engine(register());
         for index in 1..=4 {
             let open = OpenGroup::empty();
             let now = snapshot_during(&engine, || {

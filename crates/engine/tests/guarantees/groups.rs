@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use tachometer::{Counter, Engine, Group, Histogram, Registry, Snapshot, UpDownCounter, group};
 use test_support::loopback::NEVER;
-use test_support::{by_hand, own_process};
+use test_support::{manual_engine, own_process};
 
 static STARTED: Counter = Counter::new("started_total", "Started.");
 static FINISHED: Counter = Counter::new("finished_total", "Finished.");
@@ -64,7 +64,7 @@ fn check_no_partial_job(now: &Snapshot) {
 #[test]
 fn a_job_received_in_a_group_opened_before_the_cut_stays_causal() {
     own_process(|| {
-        let engine = by_hand(register());
+        let engine = manual_engine(register());
         for (finisher, jobs) in FINISHERS.into_iter().cycle().zip(1..=6) {
             let worker = OpenGroup::new(|_| (), finisher);
             check_no_partial_job(&snapshot_during(&engine, || {
@@ -79,7 +79,7 @@ fn a_job_received_in_a_group_opened_before_the_cut_stays_causal() {
 #[test]
 fn a_job_received_in_a_group_opened_during_the_cut_stays_causal() {
     own_process(|| {
-        let engine = by_hand(register());
+        let engine = manual_engine(register());
         for (finisher, jobs) in FINISHERS.into_iter().cycle().zip(1..=6) {
             let earlier = OpenGroup::empty();
             check_no_partial_job(&snapshot_during(&engine, || {
@@ -96,7 +96,7 @@ fn a_job_received_in_a_group_opened_during_the_cut_stays_causal() {
 #[test]
 fn a_job_sent_in_a_group_opened_before_the_cut_stays_causal() {
     own_process(|| {
-        let engine = by_hand(register());
+        let engine = manual_engine(register());
         let client = OpenGroup::new(start_in, |_| ());
         finish();
         let now = snapshot_during(&engine, || client.close());
@@ -107,7 +107,7 @@ fn a_job_sent_in_a_group_opened_before_the_cut_stays_causal() {
 #[test]
 fn a_job_sent_in_a_group_opened_during_the_cut_stays_causal() {
     own_process(|| {
-        let engine = by_hand(register());
+        let engine = manual_engine(register());
         for jobs in 1..=6 {
             let earlier = OpenGroup::empty();
             let now = snapshot_during(&engine, || {

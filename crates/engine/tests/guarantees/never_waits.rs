@@ -14,7 +14,7 @@ use tachometer::{
     StateSet, UpDownCounter, group,
 };
 use test_support::loopback::NEVER;
-use test_support::{by_hand, by_hand_with, counting, own_process};
+use test_support::{counting, manual_engine, manual_engine_with_clock, own_process};
 
 const IDLE: Duration = Duration::from_secs(60);
 
@@ -43,7 +43,7 @@ fn record(
         engine.refresh();
         recorder.wait_for_rounds(1);
     }
-    (recorder.finish(), engine.unwrap_or_else(|| by_hand(registry)).stop())
+    (recorder.finish(), engine.unwrap_or_else(|| manual_engine(registry)).stop())
 }
 
 fn every_kind_of_update(with_engine: bool) {
@@ -160,7 +160,7 @@ fn series_that_are_registered_after_the_thread_was_prepared() {
         late.set((0..2_000).map(register).collect()).unwrap();
         recorder.wait_for_rounds(1);
         recorder.finish();
-        let last = by_hand(&registry).stop();
+        let last = manual_engine(&registry).stop();
         assert_eq!(last.counter("late_total").unwrap(), 2_000);
         assert_eq!(last.histogram("late_sizes").unwrap().count(), 2_000);
     });
@@ -190,7 +190,7 @@ fn unknown_labels_of_a_full_family() {
 fn a_known_label_while_other_series_are_added_and_expire() {
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let requests: Family<Counter, 1> = family(&registry, "requests_total", 1_000);
         let recorder_requests = requests.clone();
         let recorder = Recorder::start(move |_| recorder_requests.at(["known"]).inc());
@@ -227,7 +227,7 @@ fn a_known_label_that_is_about_to_expire() {
     own_process(|| {
         static SHOULD_UPDATE: AtomicBool = AtomicBool::new(false);
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let requests: Family<Counter, 1> = family(&registry, "requests_total", 10);
         let recorder = Recorder::start(move |_| {
             if SHOULD_UPDATE.swap(false, Ordering::SeqCst) {

@@ -4,7 +4,7 @@ use std::sync::Barrier;
 use std::thread;
 use tachometer::Registry;
 use test_support::process::virtual_bytes;
-use test_support::{by_hand, own_process};
+use test_support::{manual_engine, own_process};
 
 /// The bytes of the process's mappings that a core dump includes, and of those that it leaves out.
 fn mapped_bytes() -> (u64, u64) {
@@ -44,7 +44,7 @@ fn reserved_memory_is_left_out_of_core_dumps() {
         let record = || (0..64).for_each(|bit| sizes.record(1 << bit));
         thread::scope(|scope| scope.spawn(|| check_excluded(record)).join().unwrap());
         // The memory of the ended thread stays excluded from core dumps after it is returned.
-        let (engine, excluded) = (by_hand(&registry), mapped_bytes().1);
+        let (engine, excluded) = (manual_engine(&registry), mapped_bytes().1);
         for _ in 0..6 {
             drop(engine.refresh());
         }
@@ -89,7 +89,7 @@ fn two_thousand_threads_leave_half_of_a_39_bit_address_space() {
             shards
         });
         assert!(shared + shards < 1 << 38, "{shared} shared bytes, {shards} for shards");
-        let last = by_hand(&registry).stop();
+        let last = manual_engine(&registry).stop();
         assert_eq!(last.counter("jobs_total").unwrap(), THREADS as u64);
         assert_eq!(last.histogram("sizes").unwrap().count(), THREADS as u64);
     });

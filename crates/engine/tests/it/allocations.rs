@@ -8,8 +8,8 @@ use tachometer::{
     Counter, Encoder, EnumFamily, Family, Gauge, Histogram, Mode, OpenMetricsEncoder, Precision,
     ProcessSettings, ProtobufEncoder, Registry, Stamp, TextEncoder, UpDownCounter, group, labels,
 };
-use test_support::by_hand;
 use test_support::counting::allocations;
+use test_support::manual_engine;
 use test_support::own_process;
 
 labels! {
@@ -152,7 +152,7 @@ impl Metrics {
 #[test]
 fn recording_does_not_allocate() {
     let metrics = Metrics::new();
-    let engine = by_hand(&metrics.registry);
+    let engine = manual_engine(&metrics.registry);
     assert!(allocations(|| drop(std::hint::black_box(Box::new(1)))) == 1, "the allocator counts");
     for _ in 0..3 {
         // Use new threads, which reuse shards, with cuts in between.
@@ -200,7 +200,7 @@ fn an_unknown_label_in_a_full_family_allocates_little() {
     let allocated = allocations(|| peers.handle(["second unknown"]).inc());
     assert!(allocated < 50, "{allocated} allocations");
     handles.iter().for_each(Counter::inc);
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     assert_eq!(now.counter_with("peers_total", &[("overflow", "true")]).unwrap(), 1);
     assert_eq!(now.counter("peers_total").unwrap(), 1_001);
 }
@@ -220,7 +220,7 @@ fn assert_warm_encoder_does_not_allocate(encoder: &mut dyn Encoder) {
         metrics.sizes.at([&peer]).record(peer.len() as u64);
         metrics.levels.at([&peer]).set(0.1);
     }
-    let engine = by_hand(&metrics.registry);
+    let engine = manual_engine(&metrics.registry);
     let mut body = Vec::with_capacity(1 << 20);
     metrics.exemplars(1);
     // Warm up with the largest number of buckets that the test will use.
@@ -246,7 +246,7 @@ fn assert_warm_encoder_does_not_allocate(encoder: &mut dyn Encoder) {
 fn reading_the_latest_snapshot_does_not_allocate() {
     let metrics = Metrics::new();
     metrics.scalars(5);
-    let engine = by_hand(&metrics.registry);
+    let engine = manual_engine(&metrics.registry);
     engine.refresh();
     drop(engine.snapshot());
     let count = allocations(|| {

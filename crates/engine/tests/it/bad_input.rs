@@ -4,7 +4,7 @@
 
 use tachometer::limits::{MAX_BUCKETS, MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer::{Buckets, Counter, Engine, Error, Family, Histogram, Precision, Registry, Unit};
-use test_support::{by_hand, by_hand_with_own_metrics, page, page_of};
+use test_support::{manual_engine, manual_engine_with_own_metrics, page, page_of};
 
 #[test]
 fn invalid_metric_names_are_rejected() {
@@ -29,7 +29,11 @@ fn invalid_metric_names_are_rejected() {
     }
     registry.counter("job:requests:rate5m", "A recording rule's name.").unwrap().inc();
     registry.counter("_x9", "Odd, and allowed.").unwrap().inc();
-    assert_eq!(by_hand(&registry).refresh().len(), 2, "rejected metrics must leave no series");
+    assert_eq!(
+        manual_engine(&registry).refresh().len(),
+        2,
+        "rejected metrics must leave no series"
+    );
 }
 
 #[test]
@@ -140,7 +144,7 @@ fn a_conflict_reports_both_definitions() {
         assert!(text.contains(existing) && text.contains(refused), "{text}");
         assert!(text.contains("rename one of them, or make the definitions identical"), "{text}");
     }
-    assert_eq!(by_hand(&registry).refresh().len(), 2);
+    assert_eq!(manual_engine(&registry).refresh().len(), 2);
 }
 
 #[test]
@@ -159,7 +163,7 @@ fn a_histogram_reserves_its_sample_names() {
         let error =
             registry.histogram("size", "Sizes.").expect_err("one of its sample names is taken");
         assert!(matches!(&error, Error::Conflict { existing, .. } if existing.contains(&name)));
-        page::parse(&page_of(&by_hand(&registry)));
+        page::parse(&page_of(&manual_engine(&registry)));
     }
 }
 
@@ -215,7 +219,7 @@ fn invalid_bucket_bounds_are_rejected() {
     }
     let none = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[]));
     none.histogram().unwrap().record(3);
-    let samples = page::parse(&page_of(&by_hand(&registry)));
+    let samples = page::parse(&page_of(&manual_engine(&registry)));
     assert_eq!(page::value(&samples, "size_bucket", &[("le", "+Inf")]), Some("1"));
 }
 
@@ -259,7 +263,7 @@ fn unusual_texts() -> Vec<String> {
 #[test]
 fn unusual_label_values_and_help_texts_are_escaped() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let family: Family<Counter, 2> =
         registry.metric("texts_total", "Texts.").family(["text", "again"]).unwrap();
     for (index, text) in unusual_texts().iter().enumerate() {
@@ -293,7 +297,7 @@ fn unusual_label_values_and_help_texts_are_escaped() {
 #[test]
 fn panicking_and_non_finite_callbacks_are_exported_safely() {
     let registry = Registry::new();
-    let engine = by_hand_with_own_metrics(&registry);
+    let engine = manual_engine_with_own_metrics(&registry);
     let original_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| ()));
     let gauge = |name: &str| registry.metric(name, "Read after each cut.");

@@ -89,7 +89,7 @@ fn losing_membarrier_after_startup_falls_back_to_fences() {
         let registry = Registry::new();
         let metrics = conservation::Metrics::new(&registry);
         // The next cut must run on this thread, which is in the sandbox.
-        let engine = test_support::by_hand_with_own_metrics(&registry);
+        let engine = test_support::manual_engine_with_own_metrics(&registry);
         let mut random = Random::new(1);
         let mut expected_totals = conservation::record(&metrics, &mut random, 1_000);
         let before_sandbox = engine.refresh();

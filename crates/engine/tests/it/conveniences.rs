@@ -3,7 +3,7 @@
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tachometer::{Counter, Family, Histogram, Registry, Unit};
-use test_support::by_hand;
+use test_support::manual_engine;
 
 #[test]
 fn handles_read_back_before_and_after_a_snapshot() {
@@ -20,7 +20,7 @@ fn handles_read_back_before_and_after_a_snapshot() {
     let read = || (sent.value(), open.value(), wait.count(), wait.sum());
     record();
     assert_eq!(read(), (3, -1, 2, 2.25));
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     assert_eq!(engine.refresh().counter("sent").unwrap(), 3);
     std::thread::scope(|scope| drop(scope.spawn(record)));
     assert_eq!(read(), (6, -2, 4, 4.5));
@@ -89,7 +89,7 @@ fn a_duration_needs_no_suffix_but_must_not_name_another_unit() {
     let registry = Registry::new();
     let register = |name| registry.metric(name, "D.").unit(Unit::Nanoseconds).histogram();
     register("apply_duration").unwrap().record_duration(Duration::from_millis(250));
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     assert_eq!(snapshot.histogram("apply_duration").unwrap().sum_exported(), 0.25);
     for name in ["wait_ms", "wait_ns", "wait_minutes", "size_bytes"] {
         assert!(register(name).unwrap_err().to_string().contains("must end in _seconds"), "{name}");

@@ -160,7 +160,7 @@ fn a_bundle_is_registered_with_all_settings_and_names_of_its_declaration() {
         mixed.level.set(1.5);
     }
     assert_eq!(registry.bundles(), [MixedMetrics::declaration_as("other_").into()]);
-    let now = test_support::by_hand(&registry).refresh();
+    let now = test_support::manual_engine(&registry).refresh();
     let overflow = [("kind", "rpc"), ("overflow", "true")];
     assert_eq!(now.counter_with("other_calls_total", &overflow).unwrap(), 2);
     assert_eq!(now.gauge("other:level").unwrap(), 3.0);

@@ -7,13 +7,13 @@ use tachometer::{Counter, Engine, Family, ManualClock, Registry};
 use tachometer_engine::diagnostics::{Level, Part, registry_condition};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::process::stderr_of;
-use test_support::{by_hand_with, own_process};
+use test_support::{manual_engine_with_clock, own_process};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 fn engine() -> (Engine, ManualClock) {
     let clock = ManualClock::at(Duration::from_secs(1_000));
-    (by_hand_with(&Registry::new(), &clock), clock)
+    (manual_engine_with_clock(&Registry::new(), &clock), clock)
 }
 
 pub fn problems(engine: &Engine) -> Vec<String> {
@@ -112,7 +112,7 @@ fn an_engine_lists_the_problems_of_its_registry() {
     let condition =
         registry_condition(&registry.scope([("a", "b")]).unwrap(), Part::Engine, "exported again");
     condition.raise(Level::Error, "not exported");
-    assert_eq!(problems(&test_support::by_hand(&registry)), ["not exported"]);
+    assert_eq!(problems(&test_support::manual_engine(&registry)), ["not exported"]);
     assert_eq!(problems(&engine().0), [""; 0]);
 }
 
@@ -146,7 +146,7 @@ fn a_full_family_degrades_only_its_own_engine() {
 fn a_refused_static_and_a_panicking_callback_degrade_monitoring() {
     own_process(|| {
         static REFUSED: Counter = Counter::new("has a space", "Refused.");
-        let engine = test_support::by_hand(Registry::global());
+        let engine = test_support::manual_engine(Registry::global());
         REFUSED.inc();
         engine.refresh();
         let [refused] = &problems(&engine)[..] else { panic!("one problem") };

@@ -9,7 +9,7 @@ use tachometer::{
 use tachometer::{JsonEncoder, JsonSnapshot, JsonValue};
 use tachometer_engine::columns::{Outgoing, RemovedSeries};
 use test_support::process::stderr_of;
-use test_support::{by_hand, by_hand_with, own_process, page, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, own_process, page, page_of};
 
 tachometer::labels! { enum Side("side") { Left = "left", Right = "right" } }
 
@@ -48,7 +48,7 @@ fn every_handle_converts_to_the_unit_of_the_name() {
             by_text.handle(["right"]).record_duration(QUARTER);
             by_text.at(["over the limit"]).record_duration(QUARTER);
 
-            let now = by_hand(&registry).refresh();
+            let now = manual_engine(&registry).refresh();
             assert_eq!(now.select(name, &[]).count(), 6);
             for series in now.select(name, &[]) {
                 let tachometer::Value::Histogram(recorded) = series.value else { unreachable!() };
@@ -65,7 +65,7 @@ fn a_quantile_is_read_back_as_the_same_duration() {
         for unit in [Unit::None, Unit::Billionths] {
             let registry = Registry::new();
             let wait = registry.metric(name, "Wait.").unit(unit).histogram().unwrap();
-            let engine = by_hand(&registry);
+            let engine = manual_engine(&registry);
             let before = engine.refresh();
             wait.record_duration(QUARTER);
             let now = engine.refresh();
@@ -92,7 +92,7 @@ fn statics_and_bundles_convert_to_the_unit_of_the_name() {
         BY_ENUM.at(Side::Right).record_duration(QUARTER);
         BY_TEXT.at(["left"]).record_duration(QUARTER);
         Bundled::register(Registry::global()).unwrap().wait.record_duration(QUARTER);
-        let now = by_hand(Registry::global()).refresh();
+        let now = manual_engine(Registry::global()).refresh();
         for name in ["a_seconds", "b_seconds", "c_seconds", "d_seconds"] {
             assert_eq!(totals(&now, name, &[]), (1, 0.25), "{name}");
         }
@@ -105,7 +105,7 @@ fn buckets_and_sums_have_fractional_seconds() {
     let fixed = registry.metric("fixed_seconds", "F.").buckets(Buckets::Fixed(&[0.1, 0.5]));
     fixed.unit(Unit::Seconds).histogram().unwrap().record_duration(QUARTER);
     registry.histogram("auto_seconds", "A.").unwrap().record_duration(QUARTER);
-    let samples = page::parse(&page_of(&by_hand(&registry)));
+    let samples = page::parse(&page_of(&manual_engine(&registry)));
     for name in ["fixed_seconds", "auto_seconds"] {
         let at = |part, labels| page::value(&samples, &format!("{name}_{part}"), labels);
         assert_eq!(at("sum", &[]), Some("0.25"));
@@ -118,7 +118,7 @@ fn buckets_and_sums_have_fractional_seconds() {
 fn timers_convert_to_the_unit_of_the_name() {
     for (name, units_per_nanosecond) in [("wait_seconds", 1), ("wait_milliseconds", 1_000)] {
         let registry = Registry::new();
-        let (wait, engine) = (registry.histogram(name, "Wait.").unwrap(), by_hand(&registry));
+        let (wait, engine) = (registry.histogram(name, "Wait.").unwrap(), manual_engine(&registry));
         let measured = wait.start().stop() + wait.start().stop_with_exemplar([1; 16], [1; 8]);
         let now = engine.refresh();
         assert_eq!(now.histogram(name).unwrap().sum(), measured.as_nanos() * units_per_nanosecond);
@@ -151,7 +151,7 @@ fn integers_alone_stay_in_the_declared_unit() {
         let ages = registry.metric(name, "Ages.").unit(unit).histogram().unwrap();
         ages.record(3);
         group().record(&ages, u64::MAX);
-        let recorded = by_hand(&registry).refresh().histogram(name).unwrap();
+        let recorded = manual_engine(&registry).refresh().histogram(name).unwrap();
         assert_eq!(
             (recorded.unit(), recorded.min(), recorded.max()),
             (unit, Some(3), Some(u64::MAX))
@@ -166,7 +166,7 @@ fn integers_and_durations_add_up_in_either_order() {
         for integer_first in [true, false] {
             let registry = Registry::new();
             let wait = registry.metric("wait_seconds", "Wait.").unit(unit).histogram().unwrap();
-            let engine = by_hand(&registry);
+            let engine = manual_engine(&registry);
             let mut before = engine.refresh();
             let (mut count, mut sum) = (0, 0.0);
             for is_integer in [integer_first, !integer_first, true, false] {
@@ -202,7 +202,7 @@ fn large_integers_keep_their_exact_sum_beside_durations() {
     let integers: Vec<u64> = (0..2_000).map(|at| at * at + 1).collect();
     wait.record_all(&integers);
     wait.record_duration(QUARTER);
-    let all = by_hand(&registry).refresh().histogram("wait_seconds").unwrap();
+    let all = manual_engine(&registry).refresh().histogram("wait_seconds").unwrap();
     assert_eq!(all.sum(), u128::from(integers.iter().sum::<u64>()) * 1_000_000_000 + 250_000_000);
     let median = all.quantile_duration(0.5).unwrap().as_secs_f64();
     assert!((median / 998_002.0 - 1.0).abs() < 0.012, "{median}");
@@ -211,7 +211,8 @@ fn large_integers_keep_their_exact_sum_beside_durations() {
 #[test]
 fn delta_exporters_send_nothing_twice_when_the_unit_changes() {
     let registry = Registry::new();
-    let (wait, engine) = (registry.histogram("wait_seconds", "Wait.").unwrap(), by_hand(&registry));
+    let (wait, engine) =
+        (registry.histogram("wait_seconds", "Wait.").unwrap(), manual_engine(&registry));
     let mut statsd = StatsdEncoder::new();
     let mut otlp = OtlpEncoder::json().temporality(Temporality::Delta);
     wait.record(3);
@@ -232,7 +233,7 @@ fn delta_exporters_send_nothing_twice_when_the_unit_changes() {
 #[test]
 fn durations_keep_a_series_from_expiring() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let wait = registry.metric("wait_seconds", "Wait.").expire_after(Duration::from_secs(2));
     let wait = wait.family::<Histogram, 1>(["side"]).unwrap();
     let tick = || {
@@ -261,7 +262,7 @@ fn durations_keep_a_series_from_expiring() {
 #[test]
 fn a_removed_series_is_sent_in_the_new_unit() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let wait = registry.metric("wait_seconds", "Wait.").family::<Histogram, 1>(["side"]).unwrap();
     wait.member(["left"]).record(3);
     let (mut removed, mut last) = (RemovedSeries::default(), engine.refresh());
@@ -285,7 +286,7 @@ fn a_removed_series_is_sent_in_the_new_unit() {
 fn conversion_problems_are_logged_once() {
     let log = stderr_of(|| {
         let registry = Registry::new();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let sizes = registry.metric("size_bytes", "Sizes.").unit(Unit::Bytes).histogram().unwrap();
         let [long, mixed, plain] = ["long_microseconds", "mixed_seconds", "plain_seconds"]
             .map(|name| registry.histogram(name, "Wait.").unwrap());
@@ -307,7 +308,7 @@ fn conversion_problems_are_logged_once() {
 #[test]
 fn otlp_does_not_end_a_series_at_its_first_duration() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let wait = registry.histogram("wait_seconds", "Wait.").unwrap();
     let mut encoder = OtlpEncoder::json();
     encoder.to_vec(&engine.refresh());
@@ -322,7 +323,7 @@ fn otlp_does_not_end_a_series_at_its_first_duration() {
 fn statsd_and_json_keep_milliseconds() {
     let registry = Registry::new();
     registry.histogram("wait_ms", "Wait.").unwrap().record_duration(QUARTER);
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     assert_eq!(StatsdEncoder::plain().to_vec(&now), b"wait_ms:250|ms\n");
     let read = JsonSnapshot::parse(&JsonEncoder::new().to_vec(&now)).unwrap();
     let JsonValue::Histogram(wait) = &read.families[0].series[0].value else { panic!("{read:?}") };
@@ -336,7 +337,7 @@ fn different_units_of_time_are_not_merged() {
     for name in names {
         registry.histogram(name, "Wait.").unwrap().record_duration(QUARTER);
     }
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     let [millis, micros] = names.map(|name| now.histogram(name).unwrap());
     let error = (*millis).clone().merge(&micros).unwrap_err();
     assert!(error.to_string().contains("different units of time"), "{error}");
@@ -346,7 +347,7 @@ fn different_units_of_time_are_not_merged() {
 #[test]
 fn the_sum_of_durations_stays_exact_beyond_64_bits() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let wait = registry.histogram("wait_us", "Wait.").unwrap();
     // 20 s are 2e16 billionths of a microsecond, so 1,000 of them exceed 64 bits.
     for round in 1..=2_600 {

@@ -4,7 +4,7 @@ use std::time::Duration;
 use tachometer::{
     Counter, Engine, EnumFamily, Error, Family, Gauge, Histogram, ManualClock, Registry,
 };
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 
 tachometer::labels! {
     enum User("user") { Anonymous = "", Root = "root" }
@@ -47,14 +47,18 @@ fn builders_scopes_and_families_record_into_one_series() {
         for recorder in recorders.iter().cycle().skip(first).take(recorders.len()) {
             recorder(&registry);
         }
-        assert_eq!(lines(&by_hand(&registry)), ["calls_total 63"], "starting with route {first}");
+        assert_eq!(
+            lines(&manual_engine(&registry)),
+            ["calls_total 63"],
+            "starting with route {first}"
+        );
     }
 }
 
 #[test]
 fn lookups_match_an_empty_value_against_a_missing_label() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let before = engine.refresh();
     let calls: EnumFamily<Counter, User> =
         registry.metric("calls_total", "Calls.").enum_family().unwrap();
@@ -79,7 +83,7 @@ fn an_enum_family_that_overlaps_an_existing_series_is_rejected() {
     registry.counter("calls_total", "Calls.").unwrap().inc();
     let family = registry.metric("calls_total", "Calls.").enum_family::<Counter, User>();
     assert!(matches!(family, Err(Error::Conflict { .. })), "{family:?}");
-    assert_eq!(lines(&by_hand(&registry)), ["calls_total 1"]);
+    assert_eq!(lines(&manual_engine(&registry)), ["calls_total 1"]);
 }
 
 #[test]
@@ -113,7 +117,7 @@ fn a_callback_gauge_does_not_make_a_family_full() {
     family.at([""]).set(2.0);
     family.at(["a"]).set(3.0);
     let expected = ["level 1", "level{overflow=\"true\"} 2", "level{tank=\"a\"} 3"];
-    assert_eq!(lines(&by_hand(&registry)), expected);
+    assert_eq!(lines(&manual_engine(&registry)), expected);
 }
 
 #[test]
@@ -133,5 +137,8 @@ fn a_family_that_is_registered_for_each_update_stays_within_its_limit() {
         let family: Family<Counter, 1> = family.unwrap();
         family.at([["", "root"][call % 2]]).inc();
     }
-    assert_eq!(lines(&by_hand(&registry)), ["calls_total 50", "calls_total{user=\"root\"} 50"]);
+    assert_eq!(
+        lines(&manual_engine(&registry)),
+        ["calls_total 50", "calls_total{user=\"root\"} 50"]
+    );
 }

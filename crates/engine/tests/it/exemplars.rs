@@ -13,7 +13,9 @@ use tachometer::{
 use test_support::causality::SetOnDrop;
 use test_support::own_process;
 use test_support::random::Random;
-use test_support::{by_hand, by_hand_with, by_hand_with_own_metrics, stress_time};
+use test_support::{
+    manual_engine, manual_engine_with_clock, manual_engine_with_own_metrics, stress_time,
+};
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
@@ -53,7 +55,7 @@ fn the_last_exemplar_of_each_power_of_two_is_kept() {
     own_process(|| {
         let registry = Registry::new();
         let clock = ManualClock::at(START);
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let histogram = registry.histogram("values", "Values.").unwrap();
         assert!(exemplars_of(&engine.refresh(), "values").is_empty());
         for value in [0, 1, 2, 3, 1_000, 700, 513, u64::MAX] {
@@ -83,7 +85,7 @@ fn the_last_exemplar_of_each_power_of_two_is_kept() {
 #[test]
 fn a_zero_trace_id_records_only_the_value() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let histogram = registry.histogram("values", "Values.").unwrap();
     histogram.record_with_exemplar(5, [0; 16], [1; 8]);
     let now = engine.refresh();
@@ -94,7 +96,7 @@ fn a_zero_trace_id_records_only_the_value() {
 #[test]
 fn a_timer_keeps_the_trace_that_it_timed() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     let wait = wait.histogram().unwrap();
     let (trace, span) = ids(40, 9);
@@ -113,7 +115,7 @@ labels! { enum Color("color") { Red = "red", Blue = "blue" } }
 #[test]
 fn every_way_to_record_takes_exemplars() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let plain = registry.histogram("plain", "Values.").unwrap();
     let colors: EnumFamily<Histogram, Color> =
         registry.metric("colors", "Values.").enum_family().unwrap();
@@ -148,7 +150,7 @@ fn every_way_to_record_takes_exemplars() {
 fn the_largest_exemplar_wins_among_threads() {
     own_process(|| {
         let registry = Registry::new();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let histogram = registry.histogram("values", "Values.").unwrap();
         // Keep all threads alive at once, so that each has its own shard.
         let all_recorded = Barrier::new(8);
@@ -174,7 +176,7 @@ fn the_largest_exemplar_wins_among_threads() {
 fn concurrent_exemplars_are_never_torn() {
     own_process(|| {
         let registry = Registry::new();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let histogram = registry.histogram("values", "Values.").unwrap();
         let stop = AtomicBool::new(false);
         let mut new_exemplars = 0;
@@ -263,7 +265,7 @@ fn a_reused_slot_has_no_old_exemplars() {
     const IDLE: Duration = Duration::from_secs(60);
     let registry = Registry::new();
     let clock = ManualClock::at(START);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let family: Family<Histogram, 1> =
         registry.metric("values", "By key.").expire_after(IDLE).family(["key"]).unwrap();
     for round in 0..20u64 {
@@ -297,19 +299,19 @@ fn a_new_engine_keeps_existing_exemplars() {
     let registry = Registry::new();
     let histogram = registry.histogram("values", "Values.").unwrap();
     let clock = ManualClock::at(START);
-    let first = by_hand_with(&registry, &clock);
+    let first = manual_engine_with_clock(&registry, &clock);
     record(&histogram, 10, 1);
     let before = first.refresh();
     drop(first);
     clock.advance(Duration::from_secs(60));
-    let second = by_hand_with(&registry, &clock);
+    let second = manual_engine_with_clock(&registry, &clock);
     assert_eq!(exemplars_of(&second.refresh(), "values"), exemplars_of(&before, "values"));
 }
 
 /// Returns the number of dropped exemplars and the number of recorded values.
 fn dropped_and_counted(records: u64) -> (u64, u64) {
     let registry = Registry::new();
-    let engine = by_hand_with_own_metrics(&registry);
+    let engine = manual_engine_with_own_metrics(&registry);
     let histogram = registry.histogram("values", "Values.").unwrap();
     for value in 0..records {
         record(&histogram, value, 1);

@@ -8,8 +8,8 @@ use std::time::Duration;
 use tachometer::{
     Counter, Engine, Family, Gauge, Histogram, ManualClock, Registry, Snapshot, UpDownCounter,
 };
-use test_support::by_hand_with;
 use test_support::causality::SetOnDrop;
+use test_support::manual_engine_with_clock;
 use test_support::own_process;
 use test_support::random::Random;
 
@@ -44,7 +44,7 @@ struct Fixture {
 impl Fixture {
     fn new() -> Self {
         let (registry, clock) = (Registry::new(), ManualClock::at(START));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         Fixture { registry, clock, engine }
     }
 

@@ -10,11 +10,11 @@ use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{
     Buckets, Counter, Definition, Engine, Kind, Precision, Registry, Snapshot, Unit,
 };
-use test_support::by_hand;
+use test_support::manual_engine;
 
 fn registry_and_engine() -> (Registry, Engine) {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     (registry, engine)
 }
 
@@ -376,7 +376,7 @@ fn a_child_can_publish_after_a_fork_that_raced_with_a_publisher() {
             });
             let child = || {
                 publisher.publish(&gauges(2.0));
-                assert_eq!(by_hand(&registry).refresh().gauge("level_7"), Ok(2.0));
+                assert_eq!(manual_engine(&registry).refresh().gauge("level_7"), Ok(2.0));
             };
             let ends = (0..10).map(|_| in_child(child)).collect();
             is_done.store(true, Ordering::Relaxed);

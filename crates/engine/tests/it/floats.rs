@@ -7,7 +7,7 @@ use tachometer::{
     SummarySettings, TextEncoder, Unit, Unregister as _,
 };
 use tachometer_engine::columns::SnapshotExt as _;
-use test_support::{by_hand, by_hand_with};
+use test_support::{manual_engine, manual_engine_with_clock};
 
 #[track_caller]
 fn assert_exports(engine: &Engine, lines: &[&str]) {
@@ -23,7 +23,7 @@ fn assert_exports(engine: &Engine, lines: &[&str]) {
 fn a_float_counter_adds_up_across_threads_and_snapshots() {
     let registry = Registry::new().scope([("node", "n1")]).unwrap();
     let register = || registry.metric("spent_total", "Spent.").label("shop", "a").float_counter();
-    let (spent, engine) = (register().unwrap(), by_hand(&registry));
+    let (spent, engine) = (register().unwrap(), manual_engine(&registry));
     spent.add(0.25);
     assert_exports(
         &engine,
@@ -46,7 +46,7 @@ fn a_float_histogram_counts_exactly_at_its_bounds() {
     wait.record_duration(Duration::from_millis(1_002));
     assert_eq!((wait.count(), wait.sum()), (2, 1.0 + 1.002));
     let lines = ["# TYPE wait histogram", r#"wait_bucket{le="1.0"} 1"#, "wait_sum 2.002"];
-    assert_exports(&by_hand(&registry), &lines);
+    assert_exports(&manual_engine(&registry), &lines);
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_float_histogram_takes_negative_values() {
     }
     assert_eq!(scores.buckets(), [(-16e3, 1), (0.0, 2), (f64::INFINITY, 3)]);
     let lines = [r#"score_bucket{le="-16000.0"} 1"#, "score_sum -19997.5", "score_count 3"];
-    assert_exports(&by_hand(&registry), &lines);
+    assert_exports(&manual_engine(&registry), &lines);
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn rejected_float_labels_go_to_the_overflow_series() {
     spent.at(&["x".repeat(5_000)]).add(1.0);
     spent.at(&["a"]).add(2.0);
     spent.at(&["b"]).add(4.0);
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     assert_exports(&engine, &[r#"spent{shop="a"} 2"#, r#"spent{overflow="true"} 5.5"#]);
     assert_eq!([spent.remove(&["a"]), spent.remove(&["a"])], [true, false]);
     spent.at(&["b"]).add(8.0);
@@ -109,7 +109,7 @@ fn invalid_float_metrics_are_refused() {
 #[test]
 fn float_metrics_and_summaries_show_their_final_values_once() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let scope = registry.scope([("group", "a")]).unwrap();
     let record = |value: f64| {
         scope.metric("spent_total", "Spent.").float_counter().unwrap().add(value);
@@ -144,7 +144,7 @@ fn float_metrics_and_summaries_show_their_final_values_once() {
 #[test]
 fn a_float_counter_can_have_a_fraction_in_only_some_scopes() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let [whole, fractional, later] = ["a", "b", "c"].map(|group| {
         let scope = registry.scope([("group", group)]).unwrap();
         scope.metric("spent_total", "Spent.").float_counter().unwrap()
@@ -176,7 +176,7 @@ fn a_removed_float_series_shows_its_final_value_once() {
     // Without an engine, nothing is kept.
     record(0.5);
     remove();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     assert!(engine.refresh().is_empty());
 
     let assert_totals = |sum: f64, count: u64| {
@@ -213,7 +213,7 @@ fn a_removed_float_series_shows_its_final_value_once() {
 #[test]
 fn a_float_series_removed_before_its_first_snapshot_shows_its_final_value() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let scope = registry.scope([("group", "a")]).unwrap();
     let record = |value: f64, is_removed: bool| {
         let spent = scope.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
@@ -245,7 +245,7 @@ fn a_float_series_removed_before_its_first_snapshot_shows_its_final_value() {
 #[test]
 fn a_removed_float_series_survives_unregistration_just_before_its_last_snapshot() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let scope = registry.scope([("group", "a")]).unwrap();
     let spent = scope.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
     spent.at(&["x"]).add(0.25);
@@ -261,7 +261,7 @@ fn a_removed_float_series_survives_unregistration_just_before_its_last_snapshot(
 #[test]
 fn the_unit_of_a_float_counter_does_not_depend_on_its_values() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
     spent.at(&["idle"]).add(2e10);
     spent.at(&["busy"]).add(5.0);
@@ -279,7 +279,7 @@ fn the_unit_of_a_float_counter_does_not_depend_on_its_values() {
 #[test]
 fn a_float_histogram_has_precise_quantiles_for_the_values_that_it_can_hold() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let wait = registry.metric("wait", "Waits.").float_histogram(&[0.25, 0.5]).unwrap();
     wait.record(-1.0);
     let coarse = engine.refresh();
@@ -304,7 +304,7 @@ fn a_float_histogram_has_precise_quantiles_for_the_values_that_it_can_hold() {
 #[test]
 fn a_float_series_expires_only_without_handles_and_restarts_from_zero() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let metric = registry.metric("wait", "Waits.").expire_after(Duration::from_secs(5));
     let waits = metric.float_histogram_family(&["route"], &[1.0]).unwrap();
     let held = waits.at(&["held"]);
@@ -340,7 +340,7 @@ tachometer::bundle! {
 #[test]
 fn float_metrics_can_be_fields_of_a_bundle() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let costs = Costs::register(&registry).unwrap();
     costs.spent.add(0.5);
     costs.margin.record(-2.0);
@@ -358,7 +358,7 @@ fn float_metrics_can_be_fields_of_a_bundle() {
 #[test]
 fn float_metrics_are_in_the_same_cut_as_integer_metrics() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let metric = |name| registry.metric(name, "Help.");
     let (first, last) = (metric("first").counter().unwrap(), metric("last").counter().unwrap());
     let spent = metric("spent").float_counter().unwrap();

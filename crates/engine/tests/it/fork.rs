@@ -13,8 +13,8 @@ use tachometer::{
     UpDownCounter, group,
 };
 use tachometer_engine::resources::{Memory, Processor, Room};
-use test_support::by_hand;
 use test_support::forked::{End, in_child};
+use test_support::manual_engine;
 use test_support::own_process;
 
 /// One metric of each kind.
@@ -117,13 +117,13 @@ fn a_child_of_a_child_starts_from_zero_again() {
     own_process(|| {
         let metrics = Metrics::new();
         metrics.record(3, 10);
-        let engine = by_hand(&metrics.registry);
+        let engine = manual_engine(&metrics.registry);
         let end = in_child(|| {
             metrics.record(4, 20);
-            let child_engine = by_hand(&metrics.registry);
+            let child_engine = manual_engine(&metrics.registry);
             let end = in_child(|| {
                 metrics.record(5, 30);
-                metrics.check(&by_hand(&metrics.registry).refresh(), 5, 30);
+                metrics.check(&manual_engine(&metrics.registry).refresh(), 5, 30);
                 assert!(!child_engine.is_running() && !engine.is_running());
             });
             assert_eq!(end, End::Well);
@@ -155,7 +155,7 @@ fn an_inherited_engine_never_blocks() {
             metrics.check(&last, 5, 10);
             assert!(std::sync::Arc::ptr_eq(&last, &engine.stop()));
             drop(engine);
-            let child_engine = by_hand(&metrics.registry);
+            let child_engine = manual_engine(&metrics.registry);
             metrics.check(&child_engine.refresh(), 1, 10);
         });
         assert_eq!(end, End::Well);
@@ -179,7 +179,7 @@ fn a_group_can_be_open_across_a_fork() {
             open.add(&metrics.counter, 10);
             drop(open);
             metrics.counter.add(100);
-            let child_engine = by_hand(&metrics.registry);
+            let child_engine = manual_engine(&metrics.registry);
             for _ in 0..3 {
                 let now = child_engine.refresh();
                 assert!(now.is_complete(), "the group was closed");
@@ -189,7 +189,7 @@ fn a_group_can_be_open_across_a_fork() {
         });
         assert_eq!(end, End::Well);
         open.take().expect("only the child took it").add(&metrics.counter, 2);
-        let now = by_hand(&metrics.registry).refresh();
+        let now = manual_engine(&metrics.registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 3);
         assert_eq!(now.histogram("values").unwrap().sum(), 7);
     });
@@ -255,7 +255,7 @@ fn forking_is_safe_while_collectors_are_read() {
         for _ in 0..50_000 {
             metrics.registry.before_snapshots(|| ());
         }
-        let engine = by_hand(&metrics.registry);
+        let engine = manual_engine(&metrics.registry);
         let should_stop = AtomicBool::new(false);
         let outcomes: Vec<End> = std::thread::scope(|scope| {
             scope.spawn(|| {
@@ -295,7 +295,7 @@ fn a_group_without_a_shard_can_be_open_across_a_fork() {
         });
         assert_eq!(end, End::Well);
         open.take().expect("only the child took it").add(&metrics.counter, 2);
-        let now = by_hand(&metrics.registry).refresh();
+        let now = manual_engine(&metrics.registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 2);
     });
 }
@@ -389,7 +389,7 @@ fn forking_is_safe_during_stop_and_wait_for() {
             1.0
         })
         .unwrap();
-        let engine = by_hand(&metrics.registry);
+        let engine = manual_engine(&metrics.registry);
         let (predicate_entered, in_predicate) = mpsc::channel();
         let (release_predicate, predicate_released) = mpsc::channel::<()>();
         std::thread::scope(|scope| {
@@ -431,10 +431,10 @@ fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
             .map(|value_type| Handle::from(Metric::new_series(value_type, (), &[""; 0])));
         gauge.add_to_integer_gauge(-7_i64 as u64);
         counter.add(3);
-        by_hand(&registry).refresh();
+        manual_engine(&registry).refresh();
         let end = in_child(|| {
             spent.at(&["north"]).add(0.5);
-            assert_eq!(by_hand(&registry).refresh().float_counter("spent").unwrap(), 0.5);
+            assert_eq!(manual_engine(&registry).refresh().float_counter("spent").unwrap(), 0.5);
             let totals = Totals::of_all();
             assert_eq!((totals.number(&gauge), totals.number(&counter)), (-7.0, 0.0));
             assert_eq!((gauge.bits() as i64, counter.bits()), (-7, 0));

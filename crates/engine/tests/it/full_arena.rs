@@ -10,7 +10,7 @@ use tachometer::{
     Counter, Engine, Error, Family, Histogram, ManualClock, Precision, ProcessSettings, Registry,
 };
 use test_support::own_process;
-use test_support::{by_hand_with_own_metrics, causality, conservation, stress_time};
+use test_support::{causality, conservation, manual_engine_with_own_metrics, stress_time};
 
 fn fast_engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).interval(Duration::from_millis(1)).start().unwrap()
@@ -30,7 +30,7 @@ fn histograms_are_exact_without_arena_space() {
     own_process(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         let registry = Registry::new();
-        let engine = by_hand_with_own_metrics(&registry);
+        let engine = manual_engine_with_own_metrics(&registry);
         let counter = registry.counter("count_total", "Counted.").unwrap();
         let precision = [Precision::One, Precision::Two, Precision::Three];
         let histograms = precision.map(|precision| {
@@ -74,7 +74,7 @@ fn histograms_are_exact_without_arena_space() {
         let before = overflow();
         assert!((records..=records + 6).contains(&before), "{before} of {records}");
         drop(engine);
-        let engine = by_hand_with_own_metrics(&registry);
+        let engine = manual_engine_with_own_metrics(&registry);
         engine.refresh();
         let after = engine.refresh().counter("tachometer_overflow_records_total").unwrap();
         assert!((before..before + 10).contains(&after), "{after} with the next engine");
@@ -86,7 +86,7 @@ fn a_family_that_found_no_slot_grows_again_when_slots_are_free() {
     own_process(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         let (registry, other) = (Registry::new(), Registry::new());
-        let engine = by_hand_with_own_metrics(&registry);
+        let engine = manual_engine_with_own_metrics(&registry);
         let sizes: Family<Histogram, 1> =
             registry.metric("size", "Sizes.").family(["peer"]).unwrap();
         let register = |index: &usize| other.histogram(&format!("other_{index}"), "Other.").is_ok();
@@ -117,7 +117,7 @@ fn histograms_are_exact_when_the_arena_fills_up() {
         let bytes = ProcessSettings::MIN_ARENA_BYTES + (96 << 10);
         ProcessSettings::new().arena_bytes(bytes).apply().unwrap();
         let registry = Registry::new();
-        let engine = by_hand_with_own_metrics(&registry);
+        let engine = manual_engine_with_own_metrics(&registry);
         let values = registry.metric("values", "Values.").precision(Precision::Three);
         let values = values.histogram().unwrap();
         // The values fill the journal and the thread's buckets, and then go to the shared buckets.
@@ -140,7 +140,7 @@ fn an_exemplar_that_does_not_fit_is_dropped_and_its_value_is_kept() {
         let bytes = ProcessSettings::MIN_ARENA_BYTES + (16 << 10);
         ProcessSettings::new().arena_bytes(bytes).apply().unwrap();
         let registry = Registry::new();
-        let engine = by_hand_with_own_metrics(&registry);
+        let engine = manual_engine_with_own_metrics(&registry);
         let family: Family<Histogram, 1> =
             registry.metric("values", "Values.").family(["id"]).unwrap();
         for id in 0..50 {

@@ -8,7 +8,7 @@ use tachometer::{
     Counter, EnumFamily, Family, Gauge, Histogram, Precision, Registry, Snapshot, Stamp, Unit,
     UpDownCounter, labels,
 };
-use test_support::by_hand;
+use test_support::manual_engine;
 use test_support::own_process;
 
 labels! {
@@ -75,7 +75,7 @@ fn check(now: &Snapshot, times: u64) {
 fn every_handle_of_a_series_reaches_it() {
     own_process(|| {
         let registry = Registry::global();
-        let engine = by_hand(registry);
+        let engine = manual_engine(registry);
         // In a field, registered before the static's first use.
         let component = Component::new(registry);
         component.record();
@@ -179,7 +179,7 @@ fn concurrent_first_uses_of_a_static_lose_nothing() {
                 });
             }
         });
-        let now = by_hand(Registry::global()).refresh();
+        let now = manual_engine(Registry::global()).refresh();
         for round in 0..ROUNDS {
             check_first_uses(&now, round, THREADS as u64);
         }
@@ -202,7 +202,7 @@ fn check_first_uses(now: &Snapshot, round: usize, threads: u64) {
 #[test]
 fn gauges_add_up_over_threads() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let level = registry.gauge("level", "Set and added to.").unwrap();
     level.set(0.5);
     std::thread::scope(|scope| {
@@ -222,7 +222,7 @@ fn gauges_add_up_over_threads() {
 #[test]
 fn timers_record_the_duration_that_they_return() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let waits = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     let waits = waits.histogram().unwrap();
     let (mut sum, mut longest) = (Duration::ZERO, Duration::ZERO);
@@ -277,7 +277,7 @@ fn sampled_timers_count_without_bias() {
 
 fn check_sampled_counts() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let warm_up = registry.counter("warm_total", "First records of threads.").unwrap();
     for one_in in [1, 2, 10, 100, 1_000u32] {
         let name = format!("sampled_{one_in}");
@@ -313,7 +313,7 @@ fn sampled_timers_that_are_rarely_started_count_without_bias() {
     const TIMERS: u64 = 3_000;
     const CALLS: u64 = 30;
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let one_in = NonZeroU32::new(100).unwrap();
     registry.counter("warm_total", "The thread's first record.").unwrap().inc();
     for index in 0..TIMERS {
@@ -332,7 +332,7 @@ fn sampled_timers_that_are_rarely_started_count_without_bias() {
 #[test]
 fn sampled_timers_of_different_rates_share_a_histogram() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let histogram = registry.histogram("sampled", "At two rates.").unwrap();
     let (often, seldom) = (NonZeroU32::new(5).unwrap(), NonZeroU32::new(200).unwrap());
     const CALLS: u64 = 400_000;
@@ -358,7 +358,7 @@ fn a_handle_outlives_its_registry() {
     drop(registry);
     // Another registry registers and cuts meanwhile, and must not reuse the handles' slots.
     let other = Registry::new();
-    let engine = by_hand(&other);
+    let engine = manual_engine(&other);
     for round in 0..20u64 {
         counter.inc();
         values.record(round);
@@ -386,7 +386,7 @@ fn reading_a_counter_does_not_need_the_lock_of_a_snapshot() {
             sizes.record(0.5);
         };
         record();
-        test_support::by_hand(&registry).refresh();
+        test_support::manual_engine(&registry).refresh();
         record();
         let _cutter = tachometer_kernel::locks::cutter();
         assert_eq!((jobs.value(), sizes.count(), sizes.sum()), (4, 2, 1.0));

@@ -2,7 +2,7 @@
 //! units.
 
 use tachometer::{Error, HistogramSnapshot, Precision, Registry, Unit};
-use test_support::by_hand;
+use test_support::manual_engine;
 
 const BILLION: u64 = 1_000_000_000;
 
@@ -13,13 +13,13 @@ fn histogram(unit: Unit, values: &[u64]) -> HistogramSnapshot {
     for &value in values.iter() {
         histogram.record(value);
     }
-    HistogramSnapshot::clone(&by_hand(&registry).refresh().histogram(&name).unwrap())
+    HistogramSnapshot::clone(&manual_engine(&registry).refresh().histogram(&name).unwrap())
 }
 
 #[test]
 fn fractions_with_a_whole_sum_keep_their_unit_and_extremes() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let prices = registry.metric("prices", "Prices.").unit(Unit::Billionths).histogram().unwrap();
     let mut snapshots = vec![engine.refresh()];
     for value in [200_500_000_000, 300_500_000_000, 7 * BILLION] {

@@ -15,12 +15,12 @@ use tachometer::{
 };
 use test_support::own_process;
 use test_support::random::Random;
-use test_support::{by_hand, page, page_of};
+use test_support::{manual_engine, page, page_of};
 
 #[test]
 fn a_zero_count_records_nothing() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let histogram = registry.histogram("values", "Values.").unwrap();
     histogram.record_n(5, 0);
     histogram.record_n(1 << 40, 0);
@@ -37,7 +37,7 @@ fn a_zero_count_records_nothing() {
 #[test]
 fn a_batch_equals_its_single_values() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let mut random = Random::new(7);
     let random_values: Vec<u64> = (0..10_000).map(|_| random.next() >> random.below(64)).collect();
     for precision in [Precision::One, Precision::Two, Precision::Three] {
@@ -71,7 +71,7 @@ fn a_batch_equals_its_single_values() {
 fn a_batch_is_atomic() {
     own_process(|| {
         let registry = Registry::new();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let histogram = registry.histogram("values", "Values.").unwrap();
         let (values, done) = ([3, 70_000, 5, 9, 1 << 33], AtomicBool::new(false));
         std::thread::scope(|scope| {
@@ -94,7 +94,7 @@ fn a_batch_is_atomic() {
 #[test]
 fn a_lap_ends_one_span_and_begins_the_next() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let span =
         |name: &str| registry.metric(name, "A span.").unit(Unit::Nanoseconds).histogram().unwrap();
     let (first, second) = (span("first_seconds"), span("second_seconds"));
@@ -117,7 +117,7 @@ fn a_lap_ends_one_span_and_begins_the_next() {
 #[test]
 fn a_sum_beyond_64_bits_is_exact() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     for (name, precision) in
         [("rough", Precision::One), ("fair", Precision::Two), ("fine", Precision::Three)]
     {
@@ -148,7 +148,7 @@ fn a_sum_beyond_64_bits_is_exact() {
 #[test]
 fn retained_snapshots_never_change() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let value = |at: usize| registry.metric("values", "Values.").label("at", at.to_string());
     let histograms: Vec<_> = (0..4).map(|at| value(at).histogram().unwrap()).collect();
     let histograms_in = |now: &Snapshot| -> Vec<Arc<HistogramSnapshot>> {
@@ -197,7 +197,7 @@ fn record_in_both(precision: Precision, values: &[u64]) -> (HistogramSnapshot, H
         histogram.record(*value);
         hdr.record(*value).unwrap();
     }
-    let ours = by_hand(&registry).refresh().histogram("values").unwrap();
+    let ours = manual_engine(&registry).refresh().histogram("values").unwrap();
     (HistogramSnapshot::clone(&ours), hdr)
 }
 
@@ -316,7 +316,7 @@ proptest! {
         let registry = Registry::new();
         let metric = registry.metric("values", "Values.").precision(precision);
         let histogram = metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let hdr = Hdr::<u64>::new_with_bounds(1, u64::MAX, precision.figures()).unwrap();
         let mut all = Vec::new();
         for values in rounds {
@@ -369,7 +369,7 @@ fn quantiles_handle_empty_histograms_and_invalid_ranks() {
 #[test]
 fn overflowing_weights_do_not_panic() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let mut encoders: Vec<Box<dyn Encoder>> = vec![
         Box::new(TextEncoder::new()),
         Box::new(OpenMetricsEncoder::new()),

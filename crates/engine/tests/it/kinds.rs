@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer::{Error, Kind, MetricBuilder, Registry, Snapshot, StateSet, Unit, bundle, labels};
 use test_support::own_process;
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 
 labels! {
     /// The role of a node.
@@ -27,7 +27,7 @@ fn active_states(now: &Snapshot, name: &str) -> Vec<String> {
 #[test]
 fn a_state_set_has_one_state_from_the_start() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let role: StateSet<Role> = registry.state_set("raft_role", "The role.").unwrap();
     assert!(role.is(Role::Follower));
     assert_eq!(active_states(&engine.refresh(), "raft_role"), ["follower"]);
@@ -54,7 +54,7 @@ fn a_state_set_has_one_state_from_the_start() {
 #[test]
 fn state_sets_of_different_labels_are_different() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let role_of_group = |group: &str| -> StateSet<Role> {
         registry.metric("raft_role", "The role.").label("group", group).state_set().unwrap()
     };
@@ -78,7 +78,7 @@ fn state_sets_of_different_labels_are_different() {
 fn every_snapshot_has_exactly_one_state() {
     own_process(|| {
         let registry = Registry::new();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let role: StateSet<Role> = registry.state_set("raft_role", "The role.").unwrap();
         let stop = AtomicBool::new(false);
         std::thread::scope(|scope| {
@@ -109,7 +109,7 @@ fn static_state_sets_register_or_are_listed_as_rejected() {
         assert!(STATIC.is(Role::Candidate));
         assert!(REFUSED.register().is_err());
         assert!(Registry::global().rejected().iter().any(|r| r.name == "refused role"));
-        let engine = by_hand(Registry::global());
+        let engine = manual_engine(Registry::global());
         let now = engine.refresh();
         assert_eq!(active_states(&now, "static_role"), ["candidate"]);
         assert!(
@@ -132,14 +132,14 @@ fn a_bundle_has_state_sets() {
     let registry = Registry::new();
     let node = Node::register(&registry).unwrap();
     node.role.set(Role::Leader);
-    assert_eq!(active_states(&by_hand(&registry).refresh(), "node_role"), ["leader"]);
+    assert_eq!(active_states(&manual_engine(&registry).refresh(), "node_role"), ["leader"]);
 }
 
 #[test]
 fn a_dropped_state_set_leaves_a_clean_slot() {
     for _ in 0..3 {
         let registry = Registry::new();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let role: StateSet<Role> = registry.state_set("raft_role", "The role.").unwrap();
         assert!(role.is(Role::Follower), "a reused slot starts in the first state");
         role.set(Role::Leader);
@@ -153,7 +153,7 @@ fn a_dropped_state_set_leaves_a_clean_slot() {
 #[test]
 fn an_info_metric_has_one_series_per_label_set() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let labels = [("version", "1.2"), ("commit", "0a1b")];
     registry.info("build_info", "What runs.", labels).unwrap();
     registry.info("build_info", "What runs.", labels).unwrap();
@@ -194,6 +194,6 @@ fn invalid_info_metrics_and_state_sets_are_rejected() {
     ] {
         assert!(matches!(error, Some(Error::Conflict { .. })), "{error:?}");
     }
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     assert_eq!(engine.refresh().len(), 3, "rejected metrics must leave no series");
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer::{Engine, Error, Histogram, ManualClock, Registry, TextEncoder, Unit};
 use test_support::own_process;
 use test_support::process::{thread_id, wait_until_blocked};
-use test_support::{by_hand, by_hand_with};
+use test_support::{manual_engine, manual_engine_with_clock};
 
 #[test]
 fn a_registry_has_one_engine_at_a_time() {
@@ -22,8 +22,8 @@ fn a_registry_has_one_engine_at_a_time() {
     let scope = registry.scope([("shard", "1")]).unwrap();
     assert_eq!(Engine::builder().registry(&scope).start().unwrap_err(), Error::AlreadyRunning);
     let clock = ManualClock::at(Duration::ZERO);
-    let by_hand = Engine::builder().registry(&registry).manual(&clock).start();
-    assert_eq!(by_hand.unwrap_err(), Error::AlreadyRunning);
+    let manual_engine = Engine::builder().registry(&registry).manual(&clock).start();
+    assert_eq!(manual_engine.unwrap_err(), Error::AlreadyRunning);
     assert!(first.is_running());
     first.stop();
     assert!(!first.is_running());
@@ -195,7 +195,7 @@ fn recording_continues_when_an_engine_is_dropped() {
 #[test]
 fn idle_threads_are_in_every_snapshot() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let histograms: Vec<Histogram> =
         (0..5).map(|n| registry.histogram(&format!("values_{n}"), "Values.").unwrap()).collect();
     let counter = registry.counter("records_total", "Records.").unwrap();
@@ -255,7 +255,7 @@ fn the_next_engine_continues_from_the_previous_totals() {
         family.at(["a"]).inc();
         histogram.record(round * 1_000);
         expected += u128::from(round) * 1_000;
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let now = engine.refresh();
         assert_eq!(now.generation(), 1, "each engine numbers its snapshots from one");
         assert_eq!(now.counter("count_total").unwrap(), 10 * round);
@@ -267,7 +267,7 @@ fn the_next_engine_continues_from_the_previous_totals() {
         // One more snapshot, without new updates.
         assert_eq!(*engine.refresh().histogram("values").unwrap(), *values);
     }
-    let values = by_hand(&registry).refresh().histogram("values").unwrap();
+    let values = manual_engine(&registry).refresh().histogram("values").unwrap();
     assert_eq!((values.min(), values.max()), (Some(1_000), Some(4_000)), "without new updates");
     assert!(values.quantile(0.5).is_some());
 }
@@ -280,7 +280,7 @@ fn sums_beyond_64_bits_stay_exact_across_engines() {
     let value = (1 << 60) + (1 << 53) - 1;
     let mut count = 0;
     for _ in 0..3 {
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         for _ in 0..40 {
             for _ in 0..500 {
                 histogram.record(value);
@@ -300,7 +300,7 @@ fn registries_are_independent() {
     let right_values = right.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     let right_values = right_values.histogram().unwrap();
     let left_engine = Engine::builder().registry(&left).start().unwrap();
-    let right_engine = by_hand(&right);
+    let right_engine = manual_engine(&right);
     left_counter.add(1);
     right_counter.add(2);
     right_values.record(5);
@@ -356,7 +356,7 @@ fn wait_for_returns_on_the_condition_or_the_timeout() {
 fn a_condition_may_use_the_engine_itself() {
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let matching = engine.wait_for(Duration::from_secs(60), |previous| {
         counter.inc();
         engine.refresh();
@@ -381,7 +381,7 @@ fn concurrent_refreshes_share_a_snapshot() {
         1.0
     })
     .unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let requests = AtomicU64::new(0);
     let (thread_ids, threads) = mpsc::channel();
     std::thread::scope(|scope| {
@@ -418,7 +418,7 @@ fn a_snapshot_outlives_its_engine_and_registry() {
     let registry = Registry::new();
     registry.counter("count_total", "Counted.").unwrap().add(6);
     registry.histogram("values", "Values.").unwrap().record(77);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     clock.advance(Duration::from_secs(5));
     let kept = engine.refresh();
     drop(engine);
@@ -427,8 +427,8 @@ fn a_snapshot_outlives_its_engine_and_registry() {
     let next = Registry::new();
     next.counter("other_total", "Another.").unwrap().add(1_000);
     next.histogram("others", "Others.").unwrap().record(1);
-    by_hand(&next).refresh();
-    by_hand(&next).refresh();
+    manual_engine(&next).refresh();
+    manual_engine(&next).refresh();
     assert_eq!(kept.counter("count_total").unwrap(), 6);
     assert_eq!(kept.histogram("values").unwrap().max(), Some(77));
     assert_eq!(kept.unix_time(), Duration::from_secs(1_005));
@@ -443,7 +443,7 @@ fn a_snapshot_outlives_its_engine_and_registry() {
 fn before_the_first_snapshot_there_is_an_empty_one() {
     let registry = Registry::new();
     registry.counter("count_total", "Counted.").unwrap().inc();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let initial = engine.snapshot();
     assert_eq!((initial.generation(), initial.len()), (0, 0));
     assert!(initial.is_empty() && initial.is_complete());

@@ -7,7 +7,7 @@ use tachometer::{
     UpDownCounter,
 };
 use test_support::process::{few_slots, own_process};
-use test_support::{by_hand, by_hand_with_own_metrics, page, page_of};
+use test_support::{manual_engine, manual_engine_with_own_metrics, page, page_of};
 
 tachometer::labels! {
     /// A label with fixed values.
@@ -41,13 +41,13 @@ fn too_many_labels_and_overlong_texts_are_rejected() {
     assert!(text.contains("in the value of label \"text\" (4097): the limit is 4096"), "{text}");
     assert!(registry.scope([("text", &value)]).is_err());
     assert!(Engine::builder().registry(&registry).label("text", &*value).start().is_err());
-    page::parse(&page_of(&by_hand(&registry)));
+    page::parse(&page_of(&manual_engine(&registry)));
 }
 
 #[test]
 fn a_family_past_its_limit_counts_in_its_overflow_series() {
     let registry = Registry::new();
-    let engine = by_hand_with_own_metrics(&registry);
+    let engine = manual_engine_with_own_metrics(&registry);
     let metric = |name: &str| registry.metric(name, "By peer.").limit(3);
     let counters: Family<Counter, 1> = metric("count_total").family(["peer"]).unwrap();
     let up_down: Family<UpDownCounter, 1> = metric("balance").family(["peer"]).unwrap();
@@ -90,7 +90,7 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
 #[test]
 fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
     let registry = Registry::new();
-    let engine = by_hand_with_own_metrics(&registry);
+    let engine = manual_engine_with_own_metrics(&registry);
     let family: Family<Counter, 2> =
         registry.metric("count_total", "By peer.").family(["peer", "kind"]).unwrap();
     let text = "z".repeat(10_000);
@@ -135,7 +135,7 @@ fn more_than_a_hundred_thousand_series_are_exact() {
         };
         record();
         std::thread::scope(|scope| drop(scope.spawn(record)));
-        let now = by_hand(&registry).refresh();
+        let now = manual_engine(&registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 2 * COUNTERS as u64 + 1);
         assert_eq!(now.histogram("values").unwrap().sum(), 2 * 5 * HISTOGRAMS as u128);
         assert_eq!(now.len(), COUNTERS + HISTOGRAMS);
@@ -147,8 +147,8 @@ fn running_out_of_slots_loses_no_updates() {
     own_process(|| {
         let slots = few_slots();
         let registry = Registry::new();
-        let engine = by_hand_with_own_metrics(&registry);
-        let global_engine = by_hand(Registry::global());
+        let engine = manual_engine_with_own_metrics(&registry);
+        let global_engine = manual_engine(Registry::global());
         let kept = registry.counter("kept_total", "From before.").unwrap();
         let family: Family<Counter, 1> =
             registry.metric("by_peer_total", "By peer.").family(["peer"]).unwrap();
@@ -254,7 +254,7 @@ fn an_out_of_range_enum_index_records_in_no_series() {
             levels.at(OutOfRange(at)).set(1.0);
             sizes.at(OutOfRange(at)).record(5);
         }
-        let now = by_hand(&registry).refresh();
+        let now = manual_engine(&registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 4);
         assert_eq!(now.histogram("size").unwrap().count(), 2);
         assert_eq!(now.gauge("level").unwrap(), 2.0);

@@ -7,7 +7,7 @@ use tachometer::{
     Counter, EnumFamily, Family, Histogram, ManualClock, Registry, UpDownCounter, labels,
 };
 use test_support::process::{few_slots, own_process};
-use test_support::{by_hand, by_hand_with};
+use test_support::{manual_engine, manual_engine_with_clock};
 
 labels! {
     /// A label with fixed values.
@@ -26,7 +26,7 @@ const IDLE: Duration = Duration::from_secs(60);
 #[cfg(target_os = "linux")]
 fn dropped_families_leak_nothing_in_a_long_lived_thread() {
     own_process(|| {
-        let other_engine = by_hand(&Registry::new());
+        let other_engine = manual_engine(&Registry::new());
         let mut resident = Vec::new();
         for round in 0..30_000 {
             let registry = Registry::new();
@@ -35,7 +35,7 @@ fn dropped_families_leak_nothing_in_a_long_lived_thread() {
             family.at(["a"]).inc();
             family.at(["a"]).add(2);
             if round % 500 == 0 {
-                assert_eq!(by_hand(&registry).refresh().counter("sent_total").unwrap(), 3);
+                assert_eq!(manual_engine(&registry).refresh().counter("sent_total").unwrap(), 3);
                 other_engine.refresh();
             }
             if round % 10_000 == 9_999 {
@@ -63,7 +63,7 @@ fn a_family_that_reuses_an_id_has_its_own_series() {
             sizes.at(["a"]).record(value);
             sizes.at([&format!("{}", value % 3)]).record(value);
         }
-        let now = by_hand(&registry).refresh();
+        let now = manual_engine(&registry).refresh();
         let sizes = now.histogram_with("size", &[("peer", "a")]).unwrap();
         assert_eq!((sizes.count(), sizes.max()), (round, Some(round - 1)));
     }
@@ -94,12 +94,15 @@ fn slots_are_reused_between_enum_families_and_single_series() {
         for _ in 0..2 {
             let registry = Registry::new();
             register_pairs(&registry, many / 2);
-            let now = by_hand(&registry).refresh();
+            let now = manual_engine(&registry).refresh();
             assert_eq!(now.counter("pair_total").unwrap(), 5 * (many as u64 / 2));
             drop((registry, now));
             let registry = Registry::new();
             register_singles(&registry, many);
-            assert_eq!(by_hand(&registry).refresh().counter("single_total").unwrap(), many as u64);
+            assert_eq!(
+                manual_engine(&registry).refresh().counter("single_total").unwrap(),
+                many as u64
+            );
         }
     });
 }
@@ -120,7 +123,7 @@ fn a_static_keeps_the_series_that_it_shares() {
         let unlabelled: Family<Counter, 0> = metric("alone_total", "Alone.").family([]).unwrap();
         unlabelled.at([]).inc();
         let clock = ManualClock::at(Duration::ZERO);
-        let engine = by_hand_with(Registry::global(), &clock);
+        let engine = manual_engine_with_clock(Registry::global(), &clock);
         for _ in 0..8 {
             clock.advance(IDLE);
             engine.refresh();
@@ -147,13 +150,13 @@ fn series_expire_on_time_under_a_new_engine() {
     let metric = registry.metric("count_total", "By key.").expire_after(IDLE);
     let family: Family<Counter, 1> = metric.family(["key"]).unwrap();
     let clock = ManualClock::at(Duration::ZERO);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     clock.advance(Duration::from_secs(30 * 86_400));
     family.at(["a"]).inc();
     assert_eq!(engine.refresh().counter("count_total").unwrap(), 1);
     drop(engine);
     let clock = ManualClock::at(Duration::ZERO);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     assert_eq!(engine.refresh().counter("count_total").unwrap(), 1);
     clock.advance(IDLE / 2);
     assert_eq!(engine.refresh().len(), 1, "idle under this engine for half a minute");
@@ -170,7 +173,7 @@ fn a_non_zero_up_down_counter_does_not_expire() {
     let metric = registry.metric("connections_open", "By peer.").expire_after(IDLE);
     let open: Family<UpDownCounter, 1> = metric.family(["peer"]).unwrap();
     let clock = ManualClock::at(Duration::ZERO);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let expire_idle = || {
         for _ in 0..4 {
             clock.advance(IDLE);

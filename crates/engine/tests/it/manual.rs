@@ -7,7 +7,7 @@ use tachometer::{
     Counter, Engine, Error, Family, Gauge, Histogram, ManualClock, Registry, Snapshot, Unit,
 };
 use test_support::random::Random;
-use test_support::{by_hand, by_hand_with, page, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, page, page_of};
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 const IDLE: Duration = Duration::from_secs(60);
@@ -63,7 +63,7 @@ fn the_same_updates_give_the_same_scrape_responses() {
 #[test]
 fn a_single_handle_and_a_family_share_a_series() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let alone = registry.metric("count_total", "Counted.").label("peer", "a").counter().unwrap();
     alone.add(1);
     let family: Family<Counter, 1> =
@@ -131,7 +131,7 @@ fn series_get_the_labels_of_their_engine_and_scopes() {
 #[test]
 fn delta_contains_the_updates_between_two_snapshots() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let histogram = registry.histogram("values", "Values.").unwrap();
     counter.add(10);
@@ -162,7 +162,7 @@ fn delta_contains_the_updates_between_two_snapshots() {
 #[test]
 fn generation_extremes_cover_only_the_values_since_the_last_snapshot() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let histogram = registry.histogram("values", "Values.").unwrap();
     let extremes = |now: &Snapshot| now.select("values", &[]).next().unwrap().generation_extremes();
     let mut random = Random::new(3);
@@ -192,7 +192,7 @@ fn generation_extremes_cover_only_the_values_since_the_last_snapshot() {
 #[test]
 fn numbers_are_shown_in_their_exported_unit() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let seconds = |name: &str| registry.metric(name, "In nanoseconds.").unit(Unit::Nanoseconds);
     seconds("busy_seconds_total").counter().unwrap().add(1_234_567_890_123_456_789);
     seconds("whole_seconds_total").counter().unwrap().add(3_000_000_000);
@@ -248,7 +248,7 @@ fn constant_labels_never_give_two_series_the_same_labels() {
 #[test]
 fn threads_that_were_idle_over_many_cuts_are_not_forgotten() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let histogram = registry.histogram("values", "Values.").unwrap();
     let mut random = Random::new(11);

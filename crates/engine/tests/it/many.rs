@@ -5,7 +5,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use tachometer::{Counter, Engine, Family, Gauge, Registry, Snapshot, UpDownCounter, group};
 use tachometer_engine::columns::SnapshotExt as _;
-use test_support::by_hand;
+use test_support::manual_engine;
 use test_support::own_process;
 
 /// A third of these lie beyond the range that every cut reads.
@@ -41,7 +41,7 @@ fn many_series_are_exact_in_every_snapshot() {
         let (registry, other) = (Registry::new(), Registry::new());
         let metric = |at: usize| registry.metric("many_total", "Many.").label("at", at.to_string());
         let counters: Vec<Counter> = (0..SERIES).map(|at| metric(at).counter().unwrap()).collect();
-        let (engine, other) = (by_hand(&registry), by_hand(&other));
+        let (engine, other) = (manual_engine(&registry), manual_engine(&other));
         let mut expected = vec![0; SERIES];
         let (mut random, mut retained) = (Random(7), Vec::new());
         for round in 0..48 {
@@ -134,7 +134,7 @@ fn late_series_expire_and_restart_from_zero() {
             .collect();
         let late: Family<Counter, 1> =
             registry.metric("late_total", "Late.").family(["at"]).unwrap();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         for (round, gauge) in first.iter().enumerate().take(6) {
             let member = late.member(["7"]);
             gauge.set(round as f64);

@@ -4,7 +4,7 @@
 use tachometer::catalogue::hotstuff2::{HotStuffMetrics, Message, VotePhase};
 use tachometer::catalogue::raft::{NodeState, RaftMetrics, Rpc, RpcError};
 use tachometer::{Counter, Engine, Family, Registry};
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 
 /// Enough snapshots for a series to be detected, retired and removed.
 const SNAPSHOTS_TO_REMOVE: usize = 4;
@@ -25,7 +25,7 @@ fn lines(engine: &Engine, value: &str) -> Vec<String> {
 fn a_raft_peers_series_live_with_its_handles() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry.scope([("group", "orders/0")]).unwrap()).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let (second, third) = (raft.peer("n2"), raft.peer("n3"));
     second.append_entries_sent.add(7);
     second.lag_entries.set(12.0);
@@ -71,7 +71,7 @@ fn a_raft_peers_series_live_with_its_handles() {
 fn a_member_that_returns_immediately_keeps_its_values() {
     let registry = Registry::new();
     let sent: Family<Counter, 1> = registry.metric("sent_total", "Sent.").family(["peer"]).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     sent.member(["n2"]).add(5);
     engine.refresh();
     let recreated = sent.member(["n2"]);
@@ -84,7 +84,7 @@ fn a_member_that_returns_immediately_keeps_its_values() {
 fn series_recorded_by_label_are_removed_by_label() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     for node in ["n1", "n2"] {
         raft.node_state.at([node]).set(NodeState::Follower.value());
         raft.rpc_requests.at(["vote", node, "ok"]).inc();
@@ -111,7 +111,7 @@ fn series_recorded_by_label_are_removed_by_label() {
 fn hotstuff_peer_and_validator_series_live_with_their_handles() {
     let registry = Registry::new();
     let hotstuff = HotStuffMetrics::register(&registry).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let (peer, validator) = (hotstuff.peer("p2"), hotstuff.validator("v2"));
     peer.sent(Message::Vote).inc();
     peer.latency.record(1_000_000);
@@ -131,7 +131,7 @@ fn hotstuff_peer_and_validator_series_live_with_their_handles() {
 fn removing_members_does_not_affect_the_others() {
     let registry = Registry::new();
     let sent: Family<Counter, 1> = registry.metric("sent_total", "Sent.").family(["peer"]).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let threads: u64 = 3;
     let rounds: u64 = 2_000;
     std::thread::scope(|scope| {
@@ -159,7 +159,7 @@ fn remote_write_marks_a_removed_peer_as_stale_once() {
     const STALE: [u8; 8] = 0x7ff0_0000_0000_0002_u64.to_le_bytes();
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
     let mut markers = |engine: &Engine| -> usize {
         let mut found = 0;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer::{ManualClock, Operations, Registry, Stamp};
 use test_support::counting::allocations;
 use test_support::process::stderr_of;
-use test_support::{by_hand_with, own_process};
+use test_support::{manual_engine_with_clock, own_process};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -16,7 +16,7 @@ const SECOND: Duration = Duration::from_secs(1);
 fn a_snapshot_has_the_count_and_the_oldest_age() {
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let count_and_age = || {
             let now = engine.refresh();
             ["in_progress", "oldest_age_seconds"]
@@ -43,7 +43,7 @@ fn a_snapshot_has_the_count_and_the_oldest_age() {
 fn operations_beyond_the_capacity_are_counted_and_logged_once() {
     let errors = stderr_of(|| {
         let registry = Registry::new();
-        let engine = test_support::by_hand(&registry);
+        let engine = test_support::manual_engine(&registry);
         let writes = Operations::register(&registry, "writes", "Writes.", 2).unwrap();
         let open: Vec<_> = (0..5).map(|_| writes.start()).collect();
         for _ in 0..2 {
@@ -64,7 +64,10 @@ fn an_operation_without_an_age_is_logged_after_the_burst_has_ended() {
         let writes = Operations::register(&registry, "writes", "Writes.", 2).unwrap();
         let [first, second, _hung] = [(); 3].map(|()| writes.start());
         drop((first, second));
-        assert_eq!(test_support::by_hand(&registry).refresh().gauge("writes_in_progress"), Ok(1.0));
+        assert_eq!(
+            test_support::manual_engine(&registry).refresh().gauge("writes_in_progress"),
+            Ok(1.0)
+        );
     });
     if let Some(errors) = errors {
         assert!(errors.contains("writes has had more than 2 operations in progress"), "{errors}");

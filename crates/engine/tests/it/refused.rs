@@ -8,7 +8,7 @@ use tachometer::{
     UpDownCounter,
 };
 use test_support::own_process;
-use test_support::{by_hand_with_own_metrics, page, page_of};
+use test_support::{manual_engine_with_own_metrics, page, page_of};
 
 tachometer::labels! {
     /// A label with fixed values.
@@ -33,7 +33,7 @@ static BY_NODE: Family<Counter, 1> = Family::new("by_peer_total", "By peer.", ["
 fn a_static_handle_that_is_refused_still_counts() {
     own_process(|| {
         let registry = Registry::global();
-        let engine = by_hand_with_own_metrics(registry);
+        let engine = manual_engine_with_own_metrics(registry);
         GOOD.add(1);
         BAD_HELP.add(20);
         BAD_HELP.clone().add(1);
@@ -132,7 +132,7 @@ fn record_through_refused_handles(count: usize) {
 #[test]
 fn rejections_beyond_the_listing_limit_are_still_counted() {
     own_process(|| {
-        let engine = by_hand_with_own_metrics(Registry::global());
+        let engine = manual_engine_with_own_metrics(Registry::global());
         let handles = MAX_REJECTED as u64;
         record_through_refused_handles(MAX_REJECTED);
         let now = engine.refresh();

@@ -6,7 +6,7 @@ use tachometer::{
 };
 use tachometer_engine::adapter::register_slot;
 use tachometer_engine::naming::registered_names;
-use test_support::{by_hand, by_hand_with, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, page_of};
 
 fn family<M: Metric>(registry: &Registry, limit: usize) -> Family<M, 1> {
     let metric = registry.metric("m", "Help.").limit(limit).expire_after(Duration::from_secs(60));
@@ -20,7 +20,7 @@ fn lines(engine: &Engine) -> Vec<String> {
 #[test]
 fn a_removed_series_shows_its_final_value_and_frees_capacity_at_once() {
     let registry = Registry::new();
-    let (engine, sent) = (by_hand(&registry), family::<Counter>(&registry, 1));
+    let (engine, sent) = (manual_engine(&registry), family::<Counter>(&registry, 1));
     let handle = sent.handle(["a"]);
     handle.add(5);
     assert_eq!([["a"], ["a"], ["b"]].map(|values| sent.remove(values)), [true, false, false]);
@@ -38,7 +38,7 @@ fn a_removed_series_shows_its_final_value_and_frees_capacity_at_once() {
 #[test]
 fn gauges_that_are_set_after_clear_have_no_gap() {
     let registry = Registry::new();
-    let (engine, up) = (by_hand(&registry), family::<Gauge>(&registry, 9));
+    let (engine, up) = (manual_engine(&registry), family::<Gauge>(&registry, 9));
     ["a", "b"].into_iter().for_each(|peer| up.at([peer]).set(1.0));
     engine.refresh();
     up.clear();
@@ -50,7 +50,7 @@ fn gauges_that_are_set_after_clear_have_no_gap() {
 #[test]
 fn a_member_that_is_unregistered_by_a_handle_can_join_again() {
     let registry = Registry::new();
-    let (engine, sent) = (by_hand(&registry), family::<Counter>(&registry, 9));
+    let (engine, sent) = (manual_engine(&registry), family::<Counter>(&registry, 9));
     let adopted = registry.metric("m", "Help.").label("k", "a").counter().unwrap();
     ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).add(5));
     adopted.unregister();
@@ -64,7 +64,7 @@ fn a_member_that_is_unregistered_by_a_handle_can_join_again() {
 #[test]
 fn an_unregistered_family_ends_its_overflow_series_and_discards_updates() {
     let registry = Registry::new();
-    let (engine, sent) = (by_hand(&registry), family::<Counter>(&registry, 1));
+    let (engine, sent) = (manual_engine(&registry), family::<Counter>(&registry, 1));
     ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).inc());
     sent.unregister();
     ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).inc());
@@ -77,7 +77,7 @@ fn an_unregistered_family_ends_its_overflow_series_and_discards_updates() {
 fn a_gauge_that_is_set_after_forget_stays() {
     for (same_thread, snapshots) in [(true, 0), (false, 0), (true, 1), (false, 1), (true, 3)] {
         let registry = Registry::new();
-        let (engine, up) = (by_hand(&registry), family::<Gauge>(&registry, 9));
+        let (engine, up) = (manual_engine(&registry), family::<Gauge>(&registry, 9));
         ["stays", "goes"].into_iter().for_each(|peer| up.at([peer]).set(0.0));
         engine.refresh();
         up.at(["goes"]).set(5.0);
@@ -101,7 +101,7 @@ fn a_decrement_goes_to_the_overflow_series_if_its_increment_did() {
     let by_handle = |open: &Family<UpDownCounter, 1>, client: &str, n| open.handle([client]).add(n);
     for add in [by_lookup, by_handle] {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
-        let (engine, open) = (by_hand_with(&registry, &clock), family(&registry, 1));
+        let (engine, open) = (manual_engine_with_clock(&registry, &clock), family(&registry, 1));
         let expire = || {
             for _ in 0..5 {
                 clock.advance(Duration::from_secs(60));
@@ -147,7 +147,7 @@ fn removed_series_free_their_slots_without_an_engine() {
 #[test]
 fn a_running_timer_does_not_revive_a_removed_series() {
     let registry = Registry::new();
-    let (engine, latency) = (by_hand(&registry), family::<Histogram>(&registry, 10));
+    let (engine, latency) = (manual_engine(&registry), family::<Histogram>(&registry, 10));
     let timers = ["removed", "forgotten", "kept"].map(|route| latency.at([route]).start());
     assert!(latency.remove(["removed"]));
     latency.forget("k", "forgotten");
@@ -166,7 +166,8 @@ fn a_running_timer_does_not_revive_a_removed_series() {
 #[test]
 fn a_running_timer_does_not_revive_a_removed_series_when_another_expires() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
-    let (engine, latency) = (by_hand_with(&registry, &clock), family::<Histogram>(&registry, 10));
+    let (engine, latency) =
+        (manual_engine_with_clock(&registry, &clock), family::<Histogram>(&registry, 10));
     latency.at(["idle"]).record(1);
     let timer = latency.at(["removed"]).start();
     assert!(latency.remove(["removed"]));
@@ -181,7 +182,8 @@ fn a_running_timer_does_not_revive_a_removed_series_when_another_expires() {
 #[test]
 fn a_timer_recreates_its_expired_series_even_if_another_series_was_removed() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
-    let (engine, latency) = (by_hand_with(&registry, &clock), family::<Histogram>(&registry, 10));
+    let (engine, latency) =
+        (manual_engine_with_clock(&registry, &clock), family::<Histogram>(&registry, 10));
     let timer = latency.at(["slow"]).start();
     for _ in 0..5 {
         engine.refresh();

@@ -65,7 +65,7 @@ fn measure_ten_counters(threads: usize, measure: fn() -> u64) -> (u64, Vec<u64>)
     // The threads' memory is released only when the kernel has reaped them, which the scope does
     // not wait for.
     wait_until("the threads have exited", || tasks() <= initial_tasks);
-    let engine = test_support::by_hand(&registry);
+    let engine = test_support::manual_engine(&registry);
     let counted = engine.refresh().counter("counted_9_total").unwrap();
     assert_eq!(counted, threads as u64 + 1);
     (first, used)
@@ -142,7 +142,7 @@ fn a_small_address_space_is_enough() {
             );
             checked.wait();
         });
-        let now = test_support::by_hand(&registry).refresh();
+        let now = test_support::manual_engine(&registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), THREADS as u64);
         assert_eq!(now.histogram("values").unwrap().count(), THREADS as u64);
         let overflow = ShardUse::now().overflow_records;

@@ -8,7 +8,7 @@ use tachometer::{
     Registry, Snapshot, Unit, UpDownCounter, group,
 };
 use test_support::process::stderr_of;
-use test_support::{by_hand, by_hand_with, own_process};
+use test_support::{manual_engine, manual_engine_with_clock, own_process};
 
 tachometer::labels! { enum Side("side") { Left = "left", Right = "right" } }
 
@@ -63,7 +63,7 @@ fn precision_has_no_effect_on_a_registered_handle() {
         }
         record_in_every_way(&by_text.precision(late).handle(["right"]).precision(late));
 
-        let now = by_hand(&registry).refresh();
+        let now = manual_engine(&registry).refresh();
         for (name, times) in [("single", 15), ("by_enum", 7), ("by_text", 6)] {
             assert_values(&now, name, registered, times);
         }
@@ -90,7 +90,7 @@ fn setters_have_no_effect_on_a_static_handle_after_its_first_use() {
         by_text.register().unwrap();
         record_in_every_way(&by_text.handle(["left"]));
 
-        let now = by_hand(Registry::global()).refresh();
+        let now = manual_engine(Registry::global()).refresh();
         for (name, times) in [("single", 10), ("by_enum", 5), ("by_text", 5)] {
             assert_values(&now, name, Precision::Two, times);
         }
@@ -124,7 +124,7 @@ fn an_ignored_setter_logs_one_warning() {
         Histogram::new("h_bytes", "Help.").unit(Unit::Bytes).precision(Precision::One).record(1);
         Family::<Counter, 1>::new("i_total", "Help.", ["side"]).limit(1).at(["left"]).inc();
 
-        let now = by_hand(&registry).refresh();
+        let now = manual_engine(&registry).refresh();
         assert_eq!(now.counter("a_total"), Ok(6));
         assert_eq!(now.counter_with("e_total", &[("side", "right")]), Ok(3));
         assert_eq!((now.gauge("b"), now.gauge("f")), (Ok(0.5), Ok(1.0)));
@@ -151,7 +151,7 @@ fn an_enum_family_keeps_adopted_series_from_expiring() {
     // In a fresh process the two series get neighbouring slots.
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let expire_idle = || {
             for _ in 0..10 {
                 clock.advance(Duration::from_secs(1));
@@ -226,7 +226,7 @@ fn an_index_out_of_range_records_in_no_series() {
         }
         state.set(wrong);
     }
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     assert_eq!((now.counter("calls_total"), now.gauge("level")), (Ok(0), Ok(0.0)));
     assert_eq!(now.histogram("sizes").unwrap().count(), 0);
     assert_eq!(now.gauge_with("state", &[("state", "b")]), Ok(1.0));
@@ -242,7 +242,7 @@ fn a_slot_makes_only_a_handle_of_its_own_kind() {
     .unwrap();
     assert!(slot.clone().into_handle::<Histogram>().is_none());
     slot.into_handle::<Counter>().unwrap().inc();
-    assert_eq!(by_hand(&registry).refresh().counter("calls_total"), Ok(1));
+    assert_eq!(manual_engine(&registry).refresh().counter("calls_total"), Ok(1));
 }
 
 /// Threads record while one of them registers the handle. The loom model `binding` covers the
@@ -274,7 +274,7 @@ fn threads_that_race_for_the_first_update_lose_nothing() {
                 });
             }
         });
-        let now = by_hand(Registry::global()).refresh();
+        let now = manual_engine(Registry::global()).refresh();
         for at in 0..handles.len() {
             for kind in ["single", "family"] {
                 assert_values(&now, &format!("{kind}_{at}"), PRECISIONS[at % 3], THREADS);
@@ -295,7 +295,7 @@ fn a_label_value_is_read_once_and_before_the_lookup() {
 
     own_process(|| {
         let registry = Registry::new();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["shop"]);
         let spent = spent.unwrap();
         spent.at(&["north"]).add(1.0);

@@ -9,7 +9,7 @@ use tachometer::{
     Registry, SlowOperation, Snapshot, StageTimer, Stages, Stamp, Unit, labels,
 };
 use test_support::counting::allocations;
-use test_support::{by_hand, own_process};
+use test_support::{manual_engine, own_process};
 
 labels! {
     enum Stage("stage") { Queue = "queue", Disk = "disk", Reply = "reply" }
@@ -84,7 +84,7 @@ fn an_operation_has_its_id_labels_start_and_stages() {
 #[test]
 fn each_snapshot_has_the_slowest_of_its_interval_without_allocating() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let groups = ["1", "2"].map(|id| with_histograms(&registry.scope([("group", id)]).unwrap()));
     finish(&groups[0], 0, 0);
     // Each interval is faster than the one before it.
@@ -103,7 +103,7 @@ fn each_snapshot_has_the_slowest_of_its_interval_without_allocating() {
 #[test]
 fn the_last_operations_of_a_removed_scope_are_kept() {
     let registry = Registry::new();
-    let (engine, scope) = (by_hand(&registry), registry.scope([("group", "1")]).unwrap());
+    let (engine, scope) = (manual_engine(&registry), registry.scope([("group", "1")]).unwrap());
     finish(&with_histograms(&scope), 1, 1_000);
     scope.unregister();
     assert_eq!(ids(&engine.refresh()), [1]);
@@ -116,7 +116,8 @@ fn the_last_operations_of_a_removed_scope_are_kept() {
 fn an_unregistered_series_displaces_no_operations() {
     let registry = Registry::new();
     let scopes = ["1", "2"].map(|group| registry.scope([("group", group)]).unwrap());
-    let (engine, [removed, live]) = (by_hand(&registry), scopes.each_ref().map(with_histograms));
+    let (engine, [removed, live]) =
+        (manual_engine(&registry), scopes.each_ref().map(with_histograms));
     scopes[0].unregister();
     (0..SLOWEST_OPERATIONS).for_each(|_| _ = finish(&removed, 1, 9_000));
     finish(&live, 2, 1_000);
@@ -130,7 +131,7 @@ fn static_handles_have_stages() {
         EnumFamily::new("stage_seconds", "Stages.").unit(Unit::Nanoseconds);
     own_process(|| {
         finish(&Stages::new(&TOTAL, &STAGES).unwrap(), 9, 1_000);
-        assert_eq!(ids(&by_hand(Registry::global()).refresh()), [9]);
+        assert_eq!(ids(&manual_engine(Registry::global()).refresh()), [9]);
     });
 }
 
@@ -162,7 +163,7 @@ fn check_concurrent_operations() {
     const THREADS: u64 = 4;
     const OPERATIONS_PER_THREAD: u64 = 20_000;
     let registry = Registry::new();
-    let (engine, writes) = (by_hand(&registry), with_histograms(&registry));
+    let (engine, writes) = (manual_engine(&registry), with_histograms(&registry));
     let mut reported_ids = BTreeSet::new();
     let mut check = |snapshot: &Snapshot| {
         let sum = |name| snapshot.histogram(name).unwrap().sum();

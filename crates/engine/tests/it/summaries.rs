@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 use tachometer::{ManualClock, Registry, SummarySettings};
-use test_support::{by_hand, by_hand_with, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, page_of};
 
 #[test]
 fn a_summary_is_one_family_in_the_text_format() {
@@ -18,7 +18,7 @@ fn a_summary_is_one_family_in_the_text_format() {
         skew{peer=\"a\",quantile=\"1\"} 25000000000\n\
         skew_sum{peer=\"a\"} 24999999997.5\nskew_count{peer=\"a\"} 3\n\
         # HELP skew_limit Limit.\n# TYPE skew_limit gauge\nskew_limit 1\n";
-    assert_eq!(page_of(&by_hand(&registry)), expected);
+    assert_eq!(page_of(&manual_engine(&registry)), expected);
     assert!(scope.summary("skew", "Skew.", settings).is_ok());
     assert!(scope.summary("skew", "Skew.", SummarySettings::new()).is_err());
     assert!(registry.summary("a b", "", SummarySettings::new()).is_err());
@@ -28,7 +28,7 @@ fn a_summary_is_one_family_in_the_text_format() {
 fn no_value_is_lost_to_snapshots_and_the_window_empties() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     let summary = registry.summary("size", "Size.", SummarySettings::new()).unwrap();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     std::thread::scope(|scope| {
         let record = || (1..=10_000).for_each(|n| assert!(summary.record(n.into())));
         let threads = [scope.spawn(record), scope.spawn(record)];
@@ -49,7 +49,7 @@ fn no_value_is_lost_to_snapshots_and_the_window_empties() {
 #[test]
 fn summaries_that_end_before_one_snapshot_are_merged() {
     let registry = Registry::new();
-    let (engine, scope) = (by_hand(&registry), registry.scope([("peer", "a")]).unwrap());
+    let (engine, scope) = (manual_engine(&registry), registry.scope([("peer", "a")]).unwrap());
     for values in [&[5.0][..], &[], &[-1.0, 900.0], &[7.0, 6.0]] {
         let summary = scope.summary("wait", "Wait.", SummarySettings::new()).unwrap();
         assert!(values.iter().all(|value| summary.record(*value)));

@@ -6,7 +6,7 @@ use tachometer::{
     TypedFamily, TypedLabels, Unit, bundle, group, labels,
 };
 use test_support::counting::allocations;
-use test_support::{by_hand, by_hand_with, own_process, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, own_process, page_of};
 
 labels! { enum Kind("kind") { Vote = "vote", Append = "append" } }
 
@@ -28,7 +28,7 @@ fn lines(engine: &Engine) -> Vec<String> {
 #[test]
 fn each_type_is_exported_as_its_text() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     type All = (u64, i8, bool, Kind, Existing, &'static str);
     let sent = counters::<All>(&registry, ["a", "b", "c", "d", "e", "f"]);
     let long = String::from("a value of more than 15 bytes");
@@ -51,7 +51,7 @@ fn updating_an_existing_series_does_not_allocate() {
         static LATENCY: TypedFamily<Histogram, (u64, Kind, &str)> =
             TypedFamily::new("latency_seconds", "Latency.", ["peer", "kind", "zone"])
                 .unit(Unit::Nanoseconds);
-        let engine = by_hand(Registry::global());
+        let engine = manual_engine(Registry::global());
         drop(LATENCY.handle((2, Kind::Vote, "north")));
         tachometer::prepare_thread().unwrap();
         for _ in 0..2 {
@@ -72,7 +72,7 @@ fn updating_an_existing_series_does_not_allocate() {
 #[test]
 fn series_are_removed_by_value_by_text_and_by_expiry() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let metric = registry.metric("sent_total", "Messages.").expire_after(Duration::from_secs(60));
     let sent: TypedFamily<Counter, (i32, Kind)> = metric.typed_family(["peer", "kind"]).unwrap();
     let settle = || {
@@ -95,7 +95,7 @@ fn series_are_removed_by_value_by_text_and_by_expiry() {
 #[test]
 fn a_series_that_was_registered_by_its_text_is_shared_until_it_ends() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let plain = registry.metric("sent_total", "Messages.").label("peer", "7").counter().unwrap();
     let sent = counters::<u16>(&registry, ["peer"]);
     plain.inc();
@@ -122,7 +122,7 @@ impl<const DISTINCT: bool> LabelEnum for Index<DISTINCT> {
 #[test]
 fn excess_or_invalid_values_go_to_the_overflow_series() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let metric = registry.metric("sent_total", "Messages.").limit(1);
     let sent: TypedFamily<Counter, Index<true>> = metric.typed_family(["index"]).unwrap();
     [(2, 1), (1, 2), (0, 4)].into_iter().for_each(|(index, n)| sent.at(Index(index)).add(n));
@@ -141,7 +141,7 @@ fn ambiguous_or_conflicting_types_are_refused() {
     let signed = metric().typed_family::<Counter, i64>(["peer"]);
     assert!(matches!(signed, Err(Error::Conflict { .. })));
     assert!(matches!(metric().family::<Counter, 1>(["peer"]), Err(Error::Conflict { .. })));
-    assert_eq!(lines(&by_hand(&registry)), [r#"sent_total{peer="1"} 2"#]);
+    assert_eq!(lines(&manual_engine(&registry)), [r#"sent_total{peer="1"} 2"#]);
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn a_bundle_can_have_a_typed_family() {
         }
     }
     let registry = Registry::new();
-    let (engine, peers) = (by_hand(&registry), Peers::register(&registry).unwrap());
+    let (engine, peers) = (manual_engine(&registry), Peers::register(&registry).unwrap());
     peers.lag.at((1, true)).set(3.0);
     peers.lag.at((2, false)).set(4.0);
     peers.forget("voter", "false");
@@ -164,7 +164,7 @@ fn a_bundle_can_have_a_typed_family() {
 #[test]
 fn a_label_set_selects_the_same_series_as_its_values() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let [sent, lost] = ["sent_total", "lost_total"].map(|name| -> Family<Counter, 2> {
         registry.metric(name, "Messages.").family(["peer", "kind"]).unwrap()
     });

@@ -11,7 +11,7 @@ use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::registered_names;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Class;
-use test_support::{by_hand, own_process};
+use test_support::{manual_engine, own_process};
 
 fn group(registry: &Registry, name: &str) -> Registry {
     registry.scope([("group", name)]).unwrap()
@@ -27,7 +27,7 @@ fn a_group_shows_its_final_values_once_and_is_then_gone() {
     let by_bundle = |_: &Registry, raft: &RaftMetrics| raft.unregister();
     for unregister in [by_scope, by_bundle] {
         let registry = Registry::new();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let remaining = RaftMetrics::register(&group(&registry, "a")).unwrap();
         remaining.commit_latency.record(5);
         let others = engine.refresh().len();
@@ -54,7 +54,7 @@ fn a_group_shows_its_final_values_once_and_is_then_gone() {
 #[test]
 fn dropping_handles_and_scopes_removes_nothing() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     RaftMetrics::register(&group(&registry, "a")).unwrap().commit_index.set(10.0);
     registry.unregister();
     group(&registry, "").unregister();
@@ -65,7 +65,7 @@ fn dropping_handles_and_scopes_removes_nothing() {
 #[test]
 fn a_scope_includes_every_view_that_has_its_labels() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     for (node, name) in [("1", "a"), ("2", "a"), ("1", "b"), ("1", "ab")] {
         let node = registry.scope([("node", node)]).unwrap();
         HotStuffMetrics::register(&group(&node, name)).unwrap();
@@ -89,7 +89,7 @@ fn a_scope_includes_every_view_that_has_its_labels() {
 #[test]
 fn stale_handles_do_not_affect_later_registrations() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let old = RaftMetrics::register(&group(&registry, "a")).unwrap();
     let peer = old.peer("2");
     old.entries_committed.add(5);
@@ -119,7 +119,7 @@ fn stale_handles_do_not_affect_later_registrations() {
 #[test]
 fn registering_again_before_the_next_snapshot_loses_nothing() {
     let registry = Registry::new();
-    let (engine, scope) = (by_hand(&registry), group(&registry, "a"));
+    let (engine, scope) = (manual_engine(&registry), group(&registry, "a"));
     for value in [1, 20, 300, 4_000] {
         scope.unregister();
         scope.counter("sent_total", "Sent.").unwrap().add(value);
@@ -139,7 +139,7 @@ fn registering_again_before_the_next_snapshot_loses_nothing() {
 #[test]
 fn a_name_is_free_once_its_last_series_is_gone() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     registry.counter("jobs", "Jobs.").unwrap().unregister();
     assert!(matches!(registry.gauge("jobs", "Jobs."), Err(Error::Conflict { .. })));
     engine.refresh();
@@ -150,7 +150,7 @@ fn a_name_is_free_once_its_last_series_is_gone() {
 #[test]
 fn a_callback_is_called_once_more_and_dropped() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let start = |queue: &Arc<Vec<u8>>| {
         let queue = queue.clone();
         registry.metric("queue_depth", "Depth.").gauge_from(move || queue.len() as f64)
@@ -186,7 +186,7 @@ fn the_destructor_of_a_callback_may_use_the_registry() {
         scope.unregister();
     };
     add_and_remove();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     add_and_remove();
     for _ in 0..2 {
         drop(engine.refresh());
@@ -197,7 +197,7 @@ fn the_destructor_of_a_callback_may_use_the_registry() {
 #[test]
 fn a_collector_stops_with_its_handle_or_its_scope() {
     let registry = Registry::new();
-    let (engine, calls) = (by_hand(&registry), Arc::new(AtomicU64::new(0)));
+    let (engine, calls) = (manual_engine(&registry), Arc::new(AtomicU64::new(0)));
     let adder = |n| {
         let calls = calls.clone();
         move || _ = calls.fetch_add(n, Ordering::Relaxed)
@@ -217,7 +217,7 @@ fn statics_stay_registered() {
     static JOBS: Counter = Counter::new("jobs_total", "Jobs.");
     static SENT: Family<Counter, 1> = Family::new("sent_total", "Sent.", ["peer"]);
     own_process(|| {
-        let engine = by_hand(Registry::global());
+        let engine = manual_engine(Registry::global());
         JOBS.inc();
         SENT.at(["a"]).inc();
         JOBS.unregister();
@@ -235,7 +235,7 @@ fn statics_stay_registered() {
 fn every_update_before_an_unregistration_is_in_some_snapshot() {
     const ROUNDS: u64 = 500;
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let (mut latest, mut total) = (None, 0);
     let mut count_increase = || {
         let now = engine.refresh();
@@ -273,7 +273,7 @@ fn unregistered_groups_leak_no_slots_or_names() {
             [Class::Scalar, Class::Histogram(2)]
                 .map(|class| locks::setup().allot(class, 9).unwrap().slot)
         };
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let add_and_remove_groups = |ids: std::ops::Range<usize>| {
             for id in ids {
                 let scope = group(&registry, &id.to_string());
@@ -307,7 +307,7 @@ fn the_twenty_thousandth_group_fits_with_default_settings() {
         raft.entries_committed.add(3);
         raft.node_state.at(["1"]).set(2.0);
         raft.rpc_duration.at(Rpc::Vote).record(9);
-        let now = by_hand(&registry).refresh();
+        let now = manual_engine(&registry).refresh();
         assert_eq!(now.counter("raft_entries_committed_total").unwrap(), 3);
         assert_eq!(now.gauge_with("raft_node_state", &[("node", "1")]).unwrap(), 2.0);
         assert_eq!(now.histogram("raft_rpc_duration_seconds").unwrap().sum(), 9);
@@ -329,7 +329,8 @@ fn a_bundle_can_have_its_own_unregister_method() {
         }
     }
     let registry = Registry::new();
-    let (jobs, engine) = (Jobs::register(&registry).unwrap(), test_support::by_hand(&registry));
+    let (jobs, engine) =
+        (Jobs::register(&registry).unwrap(), test_support::manual_engine(&registry));
     jobs.unregister();
     engine.refresh();
     assert_eq!(engine.refresh().counter("jobs_done_total"), Ok(1));

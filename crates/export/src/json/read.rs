@@ -112,7 +112,8 @@ pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
     // Parsing charges the larger of the in-memory size (8 bytes per bucket) and the decompressed
     // size (at most 9, with smaller headers). One extra byte per bucket therefore covers both.
     let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
-    let histograms = histograms.map(|cells| cells.widest_heap() + cells.stored_buckets());
+    let histograms =
+        histograms.map(|cells| cells.heap_bytes_at_full_width() + cells.stored_buckets());
     let explicit = columns.histograms.iter().filter_map(|histogram| histogram.explicit());
     series.chain(histograms).chain(explicit.map(|buckets| explicit_bytes(buckets.bounds()))).sum()
 }
@@ -335,6 +336,6 @@ fn read_histogram(
     // Charge for buckets as if they had 64-bit counts, because merging can widen them. Charge at
     // least the decompressed size, because runs of empty buckets take time to decompress although
     // they use no memory.
-    charge(allowance, histogram.cells().widest_heap().max(inflated_bytes), node)?;
+    charge(allowance, histogram.cells().heap_bytes_at_full_width().max(inflated_bytes), node)?;
     Ok(histogram)
 }

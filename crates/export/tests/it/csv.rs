@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use tachometer::{CsvEncoder, Encoder, Engine, Registry, Snapshot, Value};
-use test_support::by_hand;
+use test_support::manual_engine;
 use test_support::servers::odd_registry;
 
 type Labels = Vec<(String, String)>;
@@ -53,7 +53,7 @@ fn page(encoder: &mut CsvEncoder, engine: &Engine) -> (std::sync::Arc<Snapshot>,
 
 #[test]
 fn a_csv_reader_finds_every_number() {
-    let engine = by_hand(&odd_registry());
+    let engine = manual_engine(&odd_registry());
     let (snapshot, page) = page(&mut CsvEncoder::new(), &engine);
     let rows = parse_rows(&page);
     let mut seen = BTreeSet::new();
@@ -97,7 +97,7 @@ fn a_csv_reader_finds_every_number() {
 
 #[test]
 fn rows_match_the_documented_format() {
-    let engine = by_hand(&odd_registry());
+    let engine = manual_engine(&odd_registry());
     let page = String::from_utf8(page(&mut CsvEncoder::new(), &engine).1).unwrap();
     for row in [
         "huge_total,counter,,,value,18446744073709551615",
@@ -121,7 +121,7 @@ fn quantiles_are_configurable() {
     let registry = Registry::new();
     registry.histogram("size", "Sizes.").unwrap().record(3);
     let mut encoder = CsvEncoder::new().quantiles(&[0.25]).unwrap();
-    let rows = parse_rows(&page(&mut encoder, &by_hand(&registry)).1);
+    let rows = parse_rows(&page(&mut encoder, &manual_engine(&registry)).1);
     let statistics: Vec<_> = rows.keys().map(|(_, _, statistic)| statistic.as_str()).collect();
     assert_eq!(statistics, ["count", "max", "min", "p25", "sum"]);
     assert!(CsvEncoder::new().quantiles(&[-1.0]).is_err());
@@ -130,7 +130,7 @@ fn quantiles_are_configurable() {
 #[test]
 fn the_hdr_column_decodes_with_hdrhistogram() {
     use hdrhistogram::serialization::Deserializer;
-    let engine = by_hand(&odd_registry());
+    let engine = manual_engine(&odd_registry());
     let (snapshot, page) = page(&mut CsvEncoder::new().with_hdr(true), &engine);
     let rows = parse_rows(&page);
     for (name, labels) in [

@@ -10,8 +10,8 @@ use tachometer::{
     ManualClock, OtlpEncoder, Precision, Registry, Snapshot, StatsdEncoder, Temporality, Unit,
     UpDownCounter,
 };
-use test_support::by_hand_with;
 use test_support::counting::allocations;
+use test_support::manual_engine_with_clock;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
@@ -43,7 +43,7 @@ impl Workload {
             level: registry.gauge("level", "Set.").unwrap(),
             busy: busy.counter().unwrap(),
             histograms,
-            engine: by_hand_with(&registry, &clock),
+            engine: manual_engine_with_clock(&registry, &clock),
             clock,
         }
     }

@@ -8,9 +8,9 @@ use tachometer::{
     Encoder as _, Exemplar, Family, Histogram, ManualClock, ProtobufEncoder, Registry,
     RemoteWriteEncoder, RemoteWriteVersion, Snapshot, Unit,
 };
-use test_support::by_hand_with;
 use test_support::http::client::Client;
 use test_support::loopback;
+use test_support::manual_engine_with_clock;
 use test_support::prometheus::page::Page;
 use test_support::prometheus::server::Prometheus;
 use test_support::protobuf;
@@ -58,7 +58,7 @@ fn checked_value(exemplar: &protobuf::Exemplar, unit: f64) -> u64 {
 fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::new(1_700_000_000, 250_000_001));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let wait = wait(&registry);
     let plain = registry.histogram("plain", "Without.").unwrap();
     plain.record(7);
@@ -143,7 +143,7 @@ fn sent(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<(String, u
 fn an_exemplar_is_sent_once_and_resent_after_a_loss() {
     for version in [V1, V2] {
         let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let wait = wait(&registry);
         let mut encoder = RemoteWriteEncoder::new(version);
         let next = || {
@@ -198,7 +198,7 @@ fn an_exemplar_is_sent_once_and_resent_after_a_loss() {
 fn classic_histogram_exemplars_are_sent_with_their_buckets() {
     for version in [V1, V2] {
         let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let wait = wait(&registry);
         for value in [600, 2_600_000, 4_500_000, 20_000_000_000] {
             record(&wait, value);
@@ -223,7 +223,7 @@ fn classic_histogram_exemplars_are_sent_with_their_buckets() {
 #[test]
 fn symbols_are_not_duplicated_however_requests_are_split() {
     let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let peers: Family<Histogram, 1> = registry.metric("peers", "By.").family(["peer"]).unwrap();
     for peer in 0..40u64 {
         // Several series share the same IDs.
@@ -295,7 +295,7 @@ fn now() -> Duration {
 #[ignore = "needs Prometheus"]
 fn prometheus_scrapes_exemplars_from_protobuf() {
     let (registry, clock) = (Registry::new(), ManualClock::at(now() - 10 * SECOND));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     // This Prometheus version keeps only the first bucket exemplar of a native histogram, so each
     // series gets one. The last is in the `+Inf` bucket.
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
@@ -336,7 +336,7 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
     let address = prometheus.address();
     for classic in [false, true] {
         let (registry, clock) = (Registry::new(), ManualClock::at(now() - 60 * SECOND));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let wait = wait(&registry);
         let mut encoder = RemoteWriteEncoder::new(V1).classic_histograms(classic);
         let mut next = |values: &[u64], is_lost: bool| {

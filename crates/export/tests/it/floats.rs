@@ -10,7 +10,7 @@ use tachometer::{
 use tachometer_export::remote_write::downgrade;
 use test_support::floats::{self, BOUNDS, Operation};
 use test_support::random::Random;
-use test_support::{by_hand, protobuf};
+use test_support::{manual_engine, protobuf};
 
 fn text(mut encoder: impl Encoder, snapshot: &Snapshot) -> String {
     String::from_utf8(encoder.to_vec(snapshot)).unwrap()
@@ -45,7 +45,7 @@ fn every_format_delivers_the_recorded_values() {
 #[test]
 fn a_fractional_increase_does_not_resend_other_series() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let spent = registry.metric("spent_total", "").float_counter_family(&["shop"]).unwrap();
     let (mut exact, mut whole) = (StatsdEncoder::new(), StatsdEncoder::new().whole_counters());
     let mut add = |shop: &str, value: f64| {
@@ -64,7 +64,7 @@ fn a_fractional_increase_does_not_resend_other_series() {
 #[test]
 fn extremes_and_quantiles_cover_only_intervals_whose_values_are_all_known() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let size = registry.metric("size", "").float_histogram(&[10.0, 100.0]).unwrap();
     let mut otlp = OtlpEncoder::json().temporality(Temporality::Delta);
     let (mut statsd, mut graphite) = (StatsdEncoder::new(), GraphiteEncoder::new());
@@ -98,7 +98,7 @@ fn extremes_and_quantiles_cover_only_intervals_whose_values_are_all_known() {
 #[test]
 fn a_non_finite_sum_is_omitted_by_formats_that_cannot_represent_it() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     registry.metric("size", "").float_histogram(&[1.0]).unwrap().record(f64::INFINITY);
     let snapshot = engine.refresh();
     assert_eq!(
@@ -117,7 +117,7 @@ fn a_non_finite_sum_is_omitted_by_formats_that_cannot_represent_it() {
 #[test]
 fn openmetrics_uses_the_unknown_type_for_forbidden_values() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let size = registry.metric("size", "").float_histogram(&[1.0]).unwrap();
     let wait = registry.summary("wait", "", SummarySettings::new().quantiles(&[0.0])).unwrap();
     let mut encoder = OpenMetricsEncoder::new();
@@ -162,7 +162,7 @@ wait_sum -1.5
 #[test]
 fn a_summary_without_a_count_is_exported_as_gauges() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     registry.summary("wait", "", SummarySettings::new().quantiles(&[0.5])).unwrap().record(2.0);
     let subset = engine.refresh().filtered(|name, _| name != "wait_count");
     let families = protobuf::families(&ProtobufEncoder::new().to_vec(&subset)).unwrap();
@@ -176,7 +176,7 @@ fn a_summary_without_a_count_is_exported_as_gauges() {
 #[test]
 fn remote_write_describes_a_summary_once_after_falling_back() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     registry.summary("queue_count", "Queued.", SummarySettings::new()).unwrap().record(2.0);
     let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V2);
     let body = downgrade::body(encoder.encode(&engine.refresh()).next().unwrap()).unwrap();
@@ -188,7 +188,7 @@ fn remote_write_describes_a_summary_once_after_falling_back() {
 #[test]
 fn json_round_trips_float_metrics_and_uses_version_2_only_for_them() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let version = |snapshot: &Snapshot| {
         serde_json::from_slice::<Json>(&JsonEncoder::new().to_vec(snapshot)).unwrap()["version"]
             .clone()

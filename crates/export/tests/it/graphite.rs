@@ -9,7 +9,7 @@ use tachometer::{
 };
 use test_support::servers;
 use test_support::servers::{Server, odd_registry, wait_for};
-use test_support::{by_hand, by_hand_with};
+use test_support::{manual_engine, manual_engine_with_clock};
 
 fn page(engine: &Engine) -> String {
     String::from_utf8(GraphiteEncoder::new().to_vec(&engine.refresh())).unwrap()
@@ -17,7 +17,7 @@ fn page(engine: &Engine) -> String {
 
 #[test]
 fn lines_are_plain_and_escaped() {
-    let page = page(&by_hand(&odd_registry()));
+    let page = page(&manual_engine(&odd_registry()));
     for line in [
         "odd_total;odd=plain 1",
         "odd_total;odd=/api/v1/a%20b 2",
@@ -60,7 +60,7 @@ fn an_overlong_path_uses_a_hash_instead_of_labels() {
         metric = metric.label(format!("l{index}"), "ü".repeat(limits::MAX_LABEL_VALUE_BYTES / 2));
     }
     metric.histogram().unwrap().record(3);
-    let page = page(&by_hand(&registry));
+    let page = page(&manual_engine(&registry));
     let hash = page.strip_prefix("long.count;collision=").unwrap();
     assert_eq!(&hash[16..28], " 1 170000000");
     assert!(page.lines().all(|line| line.len() < 60), "{page}");
@@ -70,7 +70,7 @@ fn an_overlong_path_uses_a_hash_instead_of_labels() {
 fn quantiles_are_configurable() {
     let registry = Registry::new();
     registry.histogram("size", "Sizes.").unwrap().record(3);
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     let mut encoder = GraphiteEncoder::new().quantiles(&[0.75]).unwrap();
     let page = String::from_utf8(encoder.to_vec(&snapshot)).unwrap();
     let names: Vec<_> = page.lines().map(|line| line.split(' ').next().unwrap()).collect();
@@ -203,7 +203,7 @@ fn parse_path(path: &str) -> (String, Vec<String>) {
 #[test]
 #[ignore = "needs Graphite"]
 fn carbon_stores_what_was_recorded() {
-    let engine = by_hand_with(&odd_registry(), &ManualClock::at(servers::now()));
+    let engine = manual_engine_with_clock(&odd_registry(), &ManualClock::at(servers::now()));
     let snapshot = engine.refresh();
     let page = String::from_utf8(GraphiteEncoder::new().to_vec(&snapshot)).unwrap();
     let carbon = Server::start("carbon", 3, carbon_command);

@@ -10,7 +10,7 @@ use tachometer::{
 };
 use test_support::servers;
 use test_support::servers::{Server, encoded, odd_registry, wait_for};
-use test_support::{by_hand, by_hand_with};
+use test_support::{manual_engine, manual_engine_with_clock};
 
 fn text(encoder: &mut InfluxEncoder, snapshot: &Snapshot) -> String {
     String::from_utf8(encoder.to_vec(snapshot)).unwrap()
@@ -18,7 +18,7 @@ fn text(encoder: &mut InfluxEncoder, snapshot: &Snapshot) -> String {
 
 #[test]
 fn lines_are_typed_and_escaped() {
-    let engine = by_hand(&odd_registry());
+    let engine = manual_engine(&odd_registry());
     let page = text(&mut InfluxEncoder::new().with_buckets(true), &engine.refresh());
     let time = " 1700000000000000000";
     for line in [
@@ -56,7 +56,7 @@ fn quantiles_are_configurable() {
     for value in 1..=100 {
         histogram.record(value);
     }
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let mut encoder = InfluxEncoder::new().quantiles(&[0.05, 1.0]).unwrap();
     let page = text(&mut encoder, &engine.refresh());
     assert_eq!(page, "size count=100i,sum=5050,min=1,max=100,p05=5,p100=100 1700000000000000000\n");
@@ -77,7 +77,7 @@ fn an_overlong_key_uses_a_hash_instead_of_labels() {
         metric = metric.label(format!("l{index}"), "x,".repeat(limits::MAX_LABEL_VALUE_BYTES / 2));
     }
     metric.counter().unwrap().add(3);
-    let page = text(&mut InfluxEncoder::new(), &by_hand(&registry).refresh());
+    let page = text(&mut InfluxEncoder::new(), &manual_engine(&registry).refresh());
     let hash = page.strip_prefix("long_total,collision=").unwrap();
     assert_eq!(&hash[16..], " value=3i 1700000000000000000\n");
 }
@@ -86,7 +86,7 @@ fn an_overlong_key_uses_a_hash_instead_of_labels() {
 fn a_layout_change_is_rendered_again() {
     let registry = Registry::new();
     registry.counter("a_total", "A.").unwrap().add(1);
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let mut encoder = InfluxEncoder::new();
     assert_eq!(text(&mut encoder, &engine.refresh()).lines().count(), 1);
     registry.counter("b_total", "B.").unwrap().add(2);
@@ -239,7 +239,7 @@ fn stored(influx: &Server, measurement: &str) -> (Stored, BTreeSet<i64>) {
 #[ignore = "needs InfluxDB"]
 fn influxdb_stores_what_was_recorded() {
     let registry = odd_registry();
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     let body = InfluxEncoder::new().to_vec(&snapshot);
     let influx = Server::start("influxd", 2, influxd_command);
     let create = format!("/query?q={}", encoded("CREATE DATABASE test"));
@@ -274,7 +274,7 @@ fn influxdb_stores_what_was_recorded() {
 #[ignore = "needs VictoriaMetrics"]
 fn victoria_metrics_accepts_both_write_paths() {
     let clock = ManualClock::at(servers::now());
-    let engine = by_hand_with(&odd_registry(), &clock);
+    let engine = manual_engine_with_clock(&odd_registry(), &clock);
     let victoria = servers::victoria_metrics();
     for path in ["/write?db=v1", "/api/v2/write?bucket=b&org=o&db=v2"] {
         clock.advance(Duration::from_millis(1));

@@ -7,7 +7,7 @@ use tachometer::{
     Encoder, Error, HistogramSnapshot, JsonEncoder, JsonSnapshot, JsonValue, Precision, Registry,
     Snapshot, Unit, Value, limits,
 };
-use test_support::by_hand;
+use test_support::manual_engine;
 use test_support::random::Random;
 use test_support::servers::odd_registry;
 
@@ -52,7 +52,7 @@ fn a_snapshot_round_trips() {
     registry.gauge("zero", "Minus zero.").unwrap().set(-0.0);
     let help = "Quotes \" and \\, a\nline, \t, \u{1}, \u{7f} and ünïcödé.";
     registry.counter("helped_total", help).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let snapshot = engine.refresh();
     assert_same(&JsonSnapshot::parse(&to_json(&snapshot)).unwrap(), &snapshot);
     // The encoder caches its template, and renders it again when series are added.
@@ -66,13 +66,13 @@ fn a_snapshot_round_trips() {
         assert_eq!(snapshot.len(), initial_len + round + 1);
         assert_same(&JsonSnapshot::parse(&encoder.to_vec(&snapshot)).unwrap(), &snapshot);
     }
-    let empty_snapshot = by_hand(&Registry::new()).refresh();
+    let empty_snapshot = manual_engine(&Registry::new()).refresh();
     assert_same(&JsonSnapshot::parse(&to_json(&empty_snapshot)).unwrap(), &empty_snapshot);
 }
 
 #[test]
 fn integers_beyond_float_precision_are_strings() {
-    let text = String::from_utf8(to_json(&by_hand(&odd_registry()).refresh())).unwrap();
+    let text = String::from_utf8(to_json(&manual_engine(&odd_registry()).refresh())).unwrap();
     for value in [
         "\"value\":\"18446744073709551615\"}",
         "\"value\":\"-9223372036854775808\"}",
@@ -86,7 +86,7 @@ fn integers_beyond_float_precision_are_strings() {
         assert!(text.contains(value), "{value}\n{text}");
     }
     let exact = registry_with_counters([1 << 53, (1 << 53) + 1]);
-    let text = String::from_utf8(to_json(&by_hand(&exact).refresh())).unwrap();
+    let text = String::from_utf8(to_json(&manual_engine(&exact).refresh())).unwrap();
     assert!(text.contains("\"value\":9007199254740992}"), "{text}");
     assert!(text.contains("\"value\":\"9007199254740993\"}"), "{text}");
 }
@@ -112,7 +112,7 @@ fn histograms() -> Vec<HistogramSnapshot> {
                 let value = random.next() >> (random.next() % 64);
                 histogram.record_n(value, 1 << (random.next() % 20));
             }
-            all.push((*by_hand(&registry).refresh().histogram("all").unwrap()).clone());
+            all.push((*manual_engine(&registry).refresh().histogram("all").unwrap()).clone());
         }
         all.push(HistogramSnapshot::empty(precision, Unit::None));
     }
@@ -153,7 +153,7 @@ fn histograms_from_two_processes_merge() {
         all.record(value);
     }
     let round_trip = |registry: &Registry| {
-        let json = to_json(&by_hand(registry).refresh());
+        let json = to_json(&manual_engine(registry).refresh());
         let mut families = JsonSnapshot::parse(&json).unwrap().families;
         match families.remove(0).series.remove(0).value {
             JsonValue::Histogram(histogram) => histogram,
@@ -162,7 +162,7 @@ fn histograms_from_two_processes_merge() {
     };
     let mut merged = round_trip(&one);
     merged.merge(&round_trip(&two)).unwrap();
-    let all = by_hand(&both).refresh().histogram("wait_seconds").unwrap();
+    let all = manual_engine(&both).refresh().histogram("wait_seconds").unwrap();
     assert_eq!(merged, *all);
     assert_eq!(merged.quantile(0.99), all.quantile(0.99));
     // Subtracting one input leaves the other.
@@ -254,7 +254,7 @@ fn invalid_documents_are_rejected_with_a_location() {
 
 #[test]
 fn corrupt_documents_and_histograms_never_panic() {
-    let intact = to_json(&by_hand(&odd_registry()).refresh());
+    let intact = to_json(&manual_engine(&odd_registry()).refresh());
     for end in (0..intact.len() - 2).step_by(31) {
         assert!(JsonSnapshot::parse(&intact[..end]).is_err(), "cut at {end}");
     }

@@ -8,7 +8,7 @@ use tachometer::{
     Buckets, Encoder, Engine, Kind, ManualClock, OpenMetricsEncoder, Registry, StateSet,
     SummarySettings, Unit, Value, labels,
 };
-use test_support::{by_hand, by_hand_with};
+use test_support::{manual_engine, manual_engine_with_clock};
 
 const START: Duration = Duration::from_millis(1_700_000_000_250);
 
@@ -42,7 +42,7 @@ fn output_matches_exactly() {
     let role: StateSet<Role> = registry.state_set("h", "A state.").unwrap();
     role.set(Role::Leader);
     let clock = ManualClock::at(START);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let expected = r##"# TYPE a counter
 # HELP a A count, \"quoted\", back\\slash.
 a_total 3
@@ -106,7 +106,7 @@ fn a_bucket_shows_the_latest_of_its_exemplars() {
     let histogram = registry.metric("h", "Values.").buckets(Buckets::Fixed(&[10.0, 1_000.0]));
     let histogram = histogram.histogram().unwrap();
     let clock = ManualClock::at(START);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     histogram.record_with_exemplar(900, [1; 16], [1; 8]);
     engine.refresh();
     clock.advance(Duration::from_secs(1));
@@ -144,7 +144,7 @@ task_created 2
 task_total 1
 # EOF
 "#;
-    assert_eq!(page_of(&by_hand(&registry)), expected);
+    assert_eq!(page_of(&manual_engine(&registry)), expected);
 }
 
 #[test]
@@ -152,7 +152,7 @@ task_total 1
 fn the_strict_parser_reads_float_metrics_with_any_values() {
     for (bound, value) in [(1.0, 0.5), (1.0, -0.5), (-1.0, 0.5), (1.0, f64::NAN)] {
         let registry = Registry::new();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         registry.metric("spent_total", "").float_counter().unwrap().add(0.5);
         registry.metric("size", "").float_histogram(&[bound]).unwrap().record(value);
         registry.summary("wait", "", SummarySettings::new()).unwrap().record(value);
@@ -201,7 +201,7 @@ fn registry_with_every_type() -> Registry {
 #[ignore = "needs Python's prometheus_client"]
 fn the_strict_parser_reads_every_number() {
     let registry = registry_with_every_type();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     engine.refresh();
     let now = engine.refresh();
     let page = OpenMetricsEncoder::new().to_vec(&now);
@@ -234,7 +234,7 @@ fn the_strict_parser_reads_every_number() {
 #[ignore = "needs Python's prometheus_client"]
 fn the_strict_parser_reads_the_self_monitoring_metrics() {
     let registry = Registry::new();
-    let engine = test_support::by_hand_with_own_metrics(&registry);
+    let engine = test_support::manual_engine_with_own_metrics(&registry);
     engine.refresh();
     let parsed = parse(page_of(&engine).as_bytes());
     assert_eq!(parsed.families["tachometer"].0, "info");

@@ -8,7 +8,7 @@ use tachometer::{
     Counter, Encoder, Engine, Error, Family, Gauge, Histogram, ManualClock, OtlpEncoder, Precision,
     Registry, Sink, Snapshot, Temporality, Unit, UpDownCounter, limits,
 };
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 use test_support::otlp::oracle::{Receiver, decode};
 use test_support::own_process;
 use test_support::random::Random;
@@ -135,7 +135,7 @@ fn random_snapshots_decode_to_the_recorded_values() {
         let random = &mut Random::new(seed);
         let (registry, clock) = (Registry::new(), ManualClock::at(START));
         let all_kinds = AllKinds::new(&registry);
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let temporality = temporalities[seed as usize % 2];
         let buckets = [2, 3, 7, 160, 161, 3_000][random.below(6) as usize];
         for encoder in encoders() {
@@ -184,7 +184,7 @@ fn values_are_integers_where_that_is_exact() {
     time.counter().unwrap().add(2_000_000_000);
     registry.up_down_counter("balance", "").unwrap().add(i64::MIN);
     registry.gauge("level", "").unwrap().set(3.0);
-    let snapshot = by_hand_with(&registry, &clock).refresh();
+    let snapshot = manual_engine_with_clock(&registry, &clock).refresh();
     for mut encoder in encoders() {
         let request = request(&mut encoder, &snapshot);
         let metrics = &request.resource_metrics[0].scope_metrics[0].metrics;
@@ -214,7 +214,7 @@ fn non_finite_values_are_strings_in_json() {
     for (name, value) in [("a", f64::NAN), ("b", f64::INFINITY), ("c", f64::NEG_INFINITY)] {
         registry.gauge(name, "").unwrap().set(value);
     }
-    let snapshot = by_hand_with(&registry, &clock).refresh();
+    let snapshot = manual_engine_with_clock(&registry, &clock).refresh();
     let json: serde_json::Value =
         serde_json::from_slice(&OtlpEncoder::json().to_vec(&snapshot)).unwrap();
     let metrics = &json["resourceMetrics"][0]["scopeMetrics"][0]["metrics"];
@@ -241,7 +241,7 @@ fn large_engine(series: usize) -> (Engine, usize) {
             spread.at([&key]).record(value << 10);
         }
     }
-    (by_hand_with(&registry, &clock), series + series / 100)
+    (manual_engine_with_clock(&registry, &clock), series + series / 100)
 }
 
 /// A writer that collects its input and tracks the largest write.
@@ -316,7 +316,7 @@ fn a_failed_write_is_never_committed() {
 fn extremes_are_exact_between_consecutive_snapshots() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let histogram = registry.histogram("values", "").unwrap();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let mut encoder = OtlpEncoder::protobuf().temporality(Temporality::Delta);
     let mut extremes = |snapshot: &Snapshot| {
         let request = request(&mut encoder, snapshot);
@@ -348,7 +348,7 @@ fn start_times_never_exceed_timestamps() {
     registry.histogram("values", "").unwrap().record(1);
     registry.up_down_counter("balance", "").unwrap().inc();
     clock.advance(10 * SECOND);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     // Advancing by 2⁶⁴ ns minus five seconds wraps the clock around, which moves it back by five
     // seconds.
     clock.advance(Duration::from_nanos(0u64.wrapping_sub(5_000_000_000)));
@@ -365,7 +365,7 @@ fn start_times_never_exceed_timestamps() {
 fn the_default_service_name_includes_the_executable() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     registry.counter("count_total", "").unwrap();
-    let snapshot = by_hand_with(&registry, &clock).refresh();
+    let snapshot = manual_engine_with_clock(&registry, &clock).refresh();
     let exe = std::env::current_exe().unwrap();
     let name = format!("unknown_service:{}", exe.file_name().unwrap().to_str().unwrap());
     for encoder in [OtlpEncoder::protobuf(), OtlpEncoder::json()] {
@@ -386,7 +386,7 @@ fn the_default_service_name_includes_the_executable() {
 #[test]
 fn an_engine_without_series_makes_an_empty_request() {
     let registry = Registry::new();
-    let snapshot = by_hand_with(&registry, &ManualClock::at(START)).refresh();
+    let snapshot = manual_engine_with_clock(&registry, &ManualClock::at(START)).refresh();
     assert_eq!(OtlpEncoder::protobuf().to_vec(&snapshot), b"");
     assert_eq!(OtlpEncoder::json().to_vec(&snapshot), b"{\"resourceMetrics\":[]}");
 }
@@ -436,7 +436,7 @@ fn invalid_settings_report_the_limit() {
 fn start_times_are_stable_across_a_clock_jump() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START + 86_400 * SECOND));
     let counter = registry.counter("work_total", "Work.").unwrap();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let mut encoder = OtlpEncoder::protobuf();
     let mut request_times = |elapsed: Duration| {
         counter.inc();

@@ -3,8 +3,8 @@
 use tachometer::{
     Counter, Encoder, Family, Histogram, OtlpEncoder, Precision, Registry, Temporality, Unit,
 };
-use test_support::by_hand;
 use test_support::counting::allocations;
+use test_support::manual_engine;
 
 #[test]
 fn a_warm_request_does_not_allocate() {
@@ -31,7 +31,7 @@ fn a_warm_request_does_not_allocate() {
             }
         }
     };
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     for temporality in [Temporality::Cumulative, Temporality::Delta] {
         let mut encoder = OtlpEncoder::protobuf().temporality(temporality);
         let mut body = Vec::with_capacity(1 << 20);

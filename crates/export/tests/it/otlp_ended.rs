@@ -8,7 +8,7 @@ use tachometer::{
     Counter, Encoder, Engine, Family, Gauge, Histogram, ManualClock, OtlpEncoder, Registry, Sink,
     Snapshot, Temporality, UpDownCounter, limits,
 };
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 use test_support::otlp::oracle::{Receiver, decode};
 use test_support::random::Random;
 
@@ -69,7 +69,7 @@ impl Families {
 fn engine() -> (ManualClock, Families, Engine) {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let families = Families::new(&registry);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     (clock, families, engine)
 }
 
@@ -199,11 +199,11 @@ fn many_end_markers_are_written_in_parts() {
 fn a_change_of_kind_ends_the_old_series() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     registry.gauge("value", "A gauge.").unwrap().set(1.0);
-    let before = by_hand_with(&registry, &clock).refresh();
+    let before = manual_engine_with_clock(&registry, &clock).refresh();
     let registry = Registry::new();
     registry.counter("value", "A counter.").unwrap().add(2);
     clock.advance(SECOND);
-    let after = by_hand_with(&registry, &clock).refresh();
+    let after = manual_engine_with_clock(&registry, &clock).refresh();
     for mut encoder in encoders(Temporality::Cumulative) {
         encoder.to_vec(&before);
         let request = request(&mut encoder, &after);
@@ -222,7 +222,7 @@ fn a_restarted_series_counts_from_zero() {
     let family: Family<Counter, 1> = metric.family(["key"]).unwrap();
     let metric = registry.metric("sizes", "By key.").limit(10).expire_after(IDLE);
     let sizes: Family<Histogram, 1> = metric.family(["key"]).unwrap();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let mut encoder = OtlpEncoder::protobuf().temporality(Temporality::Delta);
     let snapshot_after = |elapsed: Duration| {
         clock.advance(elapsed);

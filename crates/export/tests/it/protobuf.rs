@@ -12,7 +12,7 @@ use test_support::prometheus::page::Page;
 use test_support::prometheus::server::Prometheus;
 use test_support::protobuf;
 use test_support::protobuf::{Family, families};
-use test_support::{by_hand, by_hand_with, page_of};
+use test_support::{manual_engine, manual_engine_with_clock, page_of};
 
 const ODD: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
 const SECOND: u64 = 1_000_000_000;
@@ -96,7 +96,7 @@ fn text_series_key(name: &str, labels: &[(String, String)], le: Option<f64>) -> 
 #[test]
 fn protobuf_matches_the_snapshot_and_the_text_format() {
     let registry = registry();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let snapshot = engine.refresh();
     let (families, mut text) = (decoded(&snapshot), text_samples(&engine));
     let mut metrics = families
@@ -190,7 +190,7 @@ fn output_is_streamed_in_bounded_chunks() {
         let metric = registry.metric("sent_total", "Sent.").label("peer", format!("peer-{peer}"));
         metric.counter().unwrap().add(peer);
     }
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     let mut encoder = ProtobufEncoder::new();
     let whole = encoder.to_vec(&snapshot);
     let (mut buffer, mut streamed) = (Vec::new(), Vec::new());
@@ -208,7 +208,7 @@ fn start_times_are_per_series_and_layout_changes_are_rendered() {
     let clock = ManualClock::at(Duration::from_millis(1_700_000_000_250));
     let registry = Registry::new();
     registry.counter("first_total", "First.").unwrap().inc();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let mut encoder = ProtobufEncoder::new();
     let first = engine.refresh();
     assert_eq!(families(&encoder.to_vec(&first)).unwrap().len(), 1);
@@ -235,7 +235,7 @@ fn a_single_value_lands_in_the_right_bucket_at_any_magnitude() {
             by_value.handle([&value.to_string()]).record(value);
         }
     }
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     let family = &decoded(&snapshot)[0];
     for (metric, series) in family.metrics.iter().zip(snapshot.series()) {
         let Value::Histogram(values) = series.value else { panic!("expected a histogram") };
@@ -248,7 +248,7 @@ fn a_single_value_lands_in_the_right_bucket_at_any_magnitude() {
 #[test]
 #[ignore = "needs Prometheus"]
 fn prometheus_stores_native_histograms_at_full_precision() {
-    let snapshot = by_hand(&registry()).refresh();
+    let snapshot = manual_engine(&registry()).refresh();
     let scraped = snapshot.clone();
     let page = Page::of(ProtobufEncoder::new(), move || scraped.clone());
     let feature = "--enable-feature=native-histograms,exemplar-storage";

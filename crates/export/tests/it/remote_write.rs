@@ -14,7 +14,7 @@ use test_support::prometheus::server::{Prometheus, query};
 use test_support::protobuf;
 use test_support::protobuf::{Request, Series};
 use test_support::servers;
-use test_support::{by_hand, by_hand_with};
+use test_support::{manual_engine, manual_engine_with_clock};
 
 const ODD: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
 const STALE: u64 = 0x7ff0_0000_0000_0002;
@@ -87,7 +87,7 @@ fn stale_series(series: &[Series]) -> Vec<String> {
 
 #[test]
 fn both_versions_match_the_protobuf_exposition() {
-    let snapshot = by_hand(&registry()).refresh();
+    let snapshot = manual_engine(&registry()).refresh();
     let page = tachometer::Encoder::to_vec(&mut ProtobufEncoder::new(), &snapshot);
     let families = protobuf::families(&page).unwrap();
     let time = snapshot.unix_time().as_millis() as u64;
@@ -143,7 +143,7 @@ fn both_versions_match_the_protobuf_exposition() {
 
 #[test]
 fn a_native_histogram_has_no_more_buckets_than_its_limit() {
-    let snapshot = by_hand(&registry()).refresh();
+    let snapshot = manual_engine(&registry()).refresh();
     let native = |limit: usize| {
         let mut encoder = RemoteWriteEncoder::new(V1).max_buckets(limit);
         let series = all_series(&mut encoder, &snapshot).into_iter();
@@ -167,7 +167,7 @@ fn a_native_histogram_has_no_more_buckets_than_its_limit() {
 
 #[test]
 fn a_classic_histogram_is_a_series_for_each_bound() {
-    let snapshot = by_hand(&registry()).refresh();
+    let snapshot = manual_engine(&registry()).refresh();
     let page = tachometer::Encoder::to_vec(&mut ProtobufEncoder::new(), &snapshot);
     for version in [V1, V2] {
         let mut encoder = RemoteWriteEncoder::new(version).classic_histograms(true);
@@ -200,7 +200,7 @@ fn many_series_are_split_into_requests_within_the_limits() {
         let metric = registry.metric("sent_total", "Sent.").label("peer", format!("peer-{peer}"));
         metric.counter().unwrap().add(peer);
     }
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     for version in [V1, V2] {
         let whole = all_series(&mut RemoteWriteEncoder::new(version), &snapshot);
         assert_eq!(whole.len(), snapshot.len());
@@ -242,7 +242,7 @@ fn a_removed_series_gets_one_staleness_marker() {
             let family = registry.metric("idle", "Idle.").expire_after(10 * SECOND);
             let family: Family<Histogram, 1> =
                 family.buckets(Buckets::Fixed(&[5.0])).family(["key"]).unwrap();
-            let engine = by_hand_with(&registry, &clock);
+            let engine = manual_engine_with_clock(&registry, &clock);
             let snapshot_after = |time: Duration| {
                 clock.advance(time);
                 engine.refresh()
@@ -299,11 +299,11 @@ fn clock_time(engine: &Engine) -> Duration {
 #[test]
 fn falling_back_resends_the_markers_and_metadata() {
     let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
-    let full = by_hand_with(&registry, &clock).refresh();
+    let full = manual_engine_with_clock(&registry, &clock).refresh();
     let reduced = Registry::new();
     reduced.gauge("load_ratio", "Load.").unwrap().set(1.0);
     clock.advance(SECOND);
-    let reduced = by_hand_with(&reduced, &clock).refresh();
+    let reduced = manual_engine_with_clock(&reduced, &clock).refresh();
     let mut encoder = RemoteWriteEncoder::new(V2);
     all_series(&mut encoder, &full);
     let markers = stale_series(&all_series(&mut encoder, &reduced));
@@ -339,7 +339,7 @@ fn responses_are_classified_as_the_specification_requires() {
 #[test]
 fn timestamps_are_unique_and_metadata_is_sent_each_minute() {
     let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let mut encoder = RemoteWriteEncoder::new(V1);
     let mut send = |engine: &Engine| {
         let request = requests(&mut encoder, &engine.refresh()).remove(0);
@@ -364,7 +364,7 @@ fn an_empty_label_and_a_missing_label_are_sent_as_one_series() {
         metric.counter().unwrap().add(count);
     }
     registry.counter("sent_total", "Sent.").unwrap().add(5);
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     for version in [V1, V2] {
         let series = all_series(&mut RemoteWriteEncoder::new(version), &snapshot);
         let sent: Vec<_> = series.iter().map(|s| (s.label("key"), s.samples[0].0)).collect();
@@ -433,7 +433,7 @@ fn prometheus_accepts_native_histograms_and_markers() {
     let idle_total: Family<tachometer::Counter, 1> = idle_total.family(["key"]).unwrap();
     idle.at(["x"]).record(7);
     idle_total.at(["x"]).inc();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let first = engine.refresh();
 
     // This Prometheus version ignores the headers, and reads a 2.0 request as an empty 1.0 request.
@@ -487,7 +487,7 @@ fn victoria_metrics_accepts_classic_histograms_and_markers() {
     let victoria = servers::victoria_metrics();
     let address = victoria.address;
     let (registry, clock) = (registry(), clock_before(60 * SECOND));
-    let first = by_hand_with(&registry, &clock).refresh();
+    let first = manual_engine_with_clock(&registry, &clock).refresh();
     let mut encoder = RemoteWriteEncoder::new(V2).classic_histograms(true);
     for (status, counted) in post(address, V2, encoder.encode(&first)) {
         assert_eq!(V2.answer(status, counted), RemoteWriteAnswer::FallBack, "{status}");
@@ -513,7 +513,7 @@ fn victoria_metrics_accepts_classic_histograms_and_markers() {
     let fewer = Registry::new();
     fewer.metric("load_ratio", "Load.").unit(Unit::Ratio).gauge().unwrap().set(0.5);
     clock.advance(10 * SECOND);
-    let fewer = by_hand_with(&fewer, &clock).refresh();
+    let fewer = manual_engine_with_clock(&fewer, &clock).refresh();
     assert!(post(address, V1, encoder.encode(&fewer)).iter().all(|answer| answer.0 == 204));
     wait_for(address, "load_ratio", Some(0.5));
     wait_for(address, "count({__name__=~\".+\"})", Some(1.0));

@@ -12,7 +12,7 @@ use tachometer::{
     Encoder, Engine, Family, ManualClock, Registry, Snapshot, StatsdEncoder, Unit, Value, limits,
 };
 use test_support::servers::{ODD, odd_registry};
-use test_support::{by_hand, by_hand_with};
+use test_support::{manual_engine, manual_engine_with_clock};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 enum Server {
@@ -119,7 +119,7 @@ fn send(encoder: &mut StatsdEncoder, engine: &Engine, receiver: &mut Receiver) -
 
 #[test]
 fn lines_match_the_documented_format() {
-    let snapshot = by_hand(&odd_registry()).refresh();
+    let snapshot = manual_engine(&odd_registry()).refresh();
     let page = String::from_utf8(StatsdEncoder::new().to_vec(&snapshot)).unwrap();
     for line in [
         "odd_total:1|c|#odd:plain",
@@ -159,7 +159,7 @@ fn lines_match_the_documented_format() {
 fn unusual_labels_never_merge_two_series() {
     for server in Server::ALL {
         let (mut receiver, mut encoder) = (Receiver::new(server), server.encoder());
-        send(&mut encoder, &by_hand(&odd_registry()), &mut receiver);
+        send(&mut encoder, &manual_engine(&odd_registry()), &mut receiver);
         let odd = receiver.counters.iter().filter(|(name, _)| name.starts_with("odd_total"));
         let mut counts: Vec<_> = odd.map(|(_, count)| *count as u64).collect();
         counts.sort();
@@ -175,7 +175,7 @@ fn a_send_that_failed_loses_nothing_and_counts_nothing_twice() {
     let registry = Registry::new();
     let requests = registry.counter("requests_total", "Requests.").unwrap();
     let sizes = registry.histogram("size", "Sizes.").unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let (mut encoder, mut receiver) = (StatsdEncoder::new(), Receiver::default());
     for round in 1..=20u64 {
         requests.add(round);
@@ -208,7 +208,7 @@ fn fractional_seconds_are_not_lost() {
         let registry = Registry::new();
         let metric = registry.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
         let busy = metric.counter().unwrap();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let (mut receiver, mut encoder) = (Receiver::new(server), server.encoder());
         for _ in 0..10 {
             busy.add(400_000_000);
@@ -232,7 +232,7 @@ fn percentiles_survive_telegraf_sampling() {
             sizes.record(value(at as f64 / VALUES as f64) as u64);
         }
         let mut receiver = Receiver::new(server);
-        send(&mut server.encoder(), &by_hand(&registry), &mut receiver);
+        send(&mut server.encoder(), &manual_engine(&registry), &mut receiver);
         let (mut kept, mut random) = (Vec::new(), 1u64);
         for &(value, count) in &receiver.histograms["size"] {
             for _ in 0..count {
@@ -258,7 +258,7 @@ fn totals_are_correct_when_series_expire_and_restart() {
     let metric = metric.expire_after(Duration::from_secs(10));
     let family: Family<tachometer::Counter, 1> = metric.family(["path"]).unwrap();
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let (mut encoder, mut receiver) = (StatsdEncoder::new(), Receiver::default());
     let mut sent = BTreeMap::<String, u64>::new();
     for round in 0..30u64 {
@@ -283,7 +283,7 @@ fn a_histogram_keeps_its_count_and_its_shape() {
         let registry = Registry::new();
         let metric = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
         let histogram = metric.histogram().unwrap();
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let (mut receiver, mut encoder) = (Receiver::new(server), server.encoder());
         for round in 0..3 {
             for step in 0..20_000u32 {
@@ -332,7 +332,7 @@ fn a_plain_statsd_timer_keeps_the_mean_and_percentiles() {
         for at in 0..values {
             wait.record(if at % 50 == 7 { 100_000_000 } else { 1_000_000 + at % 1_000 * 100 });
         }
-        let snapshot = by_hand(&registry).refresh();
+        let snapshot = manual_engine(&registry).refresh();
         let all = snapshot.histogram("wait_seconds").unwrap();
         let page = String::from_utf8(StatsdEncoder::plain().to_vec(&snapshot)).unwrap();
         let (mut timers, mut count) = (Vec::new(), 0.0);
@@ -364,7 +364,7 @@ fn datagrams_respect_the_limit_and_keep_lines_whole() {
     let long = registry.metric("n".repeat(limits::MAX_NAME_BYTES), "Long.");
     let long = long.label("l", "x".repeat(limits::MAX_LABEL_VALUE_BYTES));
     long.gauge().unwrap().set(-f64::MAX / 3.0);
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     for limit in [limits::MIN_STATSD_DATAGRAM_BYTES, limits::STATSD_DATAGRAM_BYTES, 8_000] {
         for encoder in [StatsdEncoder::new(), StatsdEncoder::plain()] {
             let mut encoder = encoder.datagram_bytes(limit).unwrap();
@@ -390,7 +390,7 @@ fn datagrams_respect_the_limit_and_keep_lines_whole() {
 #[test]
 fn a_delta_has_only_the_changes_since_the_acknowledged_snapshot() {
     let registry = odd_registry();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let (mut encoder, mut receiver) = (StatsdEncoder::new(), Receiver::default());
     let early = engine.refresh();
     encoder.acknowledge(&early);

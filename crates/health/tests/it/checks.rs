@@ -11,7 +11,7 @@ use tachometer::health::{CheckOutcome, HealthReport};
 use tachometer::{Engine, Health, ManualClock, Registry};
 use test_support::forked::{End, in_child};
 use test_support::loopback::{wait, wait_until};
-use test_support::{by_hand_with, by_hand_with_own_metrics};
+use test_support::{manual_engine_with_clock, manual_engine_with_own_metrics};
 
 const SHORT_INTERVAL: Duration = Duration::from_millis(5);
 const SHORT_TIMEOUT: Duration = Duration::from_millis(50);
@@ -169,7 +169,7 @@ fn dropping_the_last_handle_stops_checks_without_waiting() {
 #[test]
 fn manual_checks_run_on_demand_and_use_the_engine_clock() {
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-    let engine = by_hand_with(&Registry::new(), &clock);
+    let engine = manual_engine_with_clock(&Registry::new(), &clock);
     let mut outcomes = vec![
         CheckOutcome::healthy(),
         CheckOutcome::critical("no quorum").value(1.0).threshold("<", 2.0),
@@ -225,7 +225,7 @@ fn manual_checks_run_on_demand_and_use_the_engine_clock() {
 #[test]
 fn health_metrics_are_current_in_each_snapshot() {
     let registry = Registry::new();
-    let engine = by_hand_with_own_metrics(&registry);
+    let engine = manual_engine_with_own_metrics(&registry);
     let mut calls = 0;
     let health = Health::builder()
         .component("ledger")

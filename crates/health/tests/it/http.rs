@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::health::{CheckOutcome, HealthBuilder, HealthState};
 use tachometer::{Engine, Health, Listener, ManualClock, Registry};
-use test_support::by_hand_with;
 use test_support::http::client::{Answer, Client, get};
+use test_support::manual_engine_with_clock;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -35,7 +35,7 @@ struct App {
 impl App {
     fn new(settings: impl FnOnce(HealthBuilder) -> HealthBuilder) -> App {
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-        let engine = by_hand_with(&Registry::new(), &clock);
+        let engine = manual_engine_with_clock(&Registry::new(), &clock);
         let next_outcome = Arc::new(Mutex::new(CheckOutcome::healthy()));
         let shared = next_outcome.clone();
         let builder = settings(Health::builder());

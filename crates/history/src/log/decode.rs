@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 use tachometer_engine::columns::precision_of;
-use tachometer_engine::columns::{StagedMetric, most_ordinals};
+use tachometer_engine::columns::{StagedMetric, bucket_count_of};
 use tachometer_engine::limits::{MAX_ADAPTER_BUCKETS, MAX_HELP_BYTES, MAX_LABELS, MAX_NAME_BYTES};
 use tachometer_engine::naming::{Labels, check_metric_name};
 use tachometer_engine::{Buckets, Definition, Kind, SlowOperation};
@@ -249,7 +249,7 @@ impl Decoder {
             let (definition, length) = (&row.definitions[at], encoded_labels(input)?.len());
             let class = Class::of(definition.kind);
             let explicit = explicit::buckets(definition).unwrap_or(0);
-            let ordinals = (explicit + most_ordinals(definition.precision)) as u32;
+            let ordinals = (explicit + bucket_count_of(definition.precision)) as u32;
             self.series.push(SeriesState { class, is_present: false, ordinals, bits: 0 });
             let end = payload.len() - input.0.len();
             let is_summary_sum = flag_bits & flags::SUMMARY_SUM != 0;

@@ -25,7 +25,7 @@ use model::Model;
 pub(crate) use packer::{Packer, ROW_WORK, pack};
 use std::ops::Range;
 use tachometer_engine::Precision;
-use tachometer_engine::columns::{Gain, ends, most_ordinals};
+use tachometer_engine::columns::{Gain, bucket_count_of, ends};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The number of buckets in a stretch.
@@ -162,7 +162,7 @@ impl Sums {
 /// The minimum sum that the bucket counts allow, and the width of its range. Ordinals beyond the
 /// last HDR bucket are ignored.
 fn sum_range(gained: &[(u32, u64)], precision: Precision) -> (u128, u128) {
-    let limit = most_ordinals(precision) as u32;
+    let limit = bucket_count_of(precision) as u32;
     let present = gained.iter().filter(|bucket| bucket.0 < limit);
     present.fold((0, 0), |(min_sum, slack), &(ordinal, count)| {
         let (low, high) = ends(precision, ordinal as usize);

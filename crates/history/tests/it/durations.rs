@@ -4,15 +4,15 @@
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Sample, Settings};
 use tachometer::{History, ManualClock, Registry};
-use test_support::by_hand_with;
 use test_support::loopback::PATIENCE;
+use test_support::manual_engine_with_clock;
 
 /// Records 3 s as an integer in each of `integers` snapshots, then 250 ms in each of eight. Returns
 /// the count and the sum in seconds of a window over all of that, and the latest sum that PromQL
 /// sees.
 fn totals_after_integers(integers: u64) -> (u64, f64, f64) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();
     let wait = registry.histogram("wait_seconds", "Wait.").unwrap();
     let tick = || {
@@ -61,7 +61,7 @@ fn stored_durations_keep_their_length_after_a_restart() {
     for (start_seconds, should_record) in [(1_700_000_000, true), (1_700_000_020, false)] {
         let (registry, clock) =
             (Registry::new(), ManualClock::at(Duration::from_secs(start_seconds)));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let names = ["wait_seconds", "wait_ms"];
         let waits = names.map(|name| registry.histogram(name, "Wait.").unwrap());
         let history = History::builder().directory(&folder).start(&engine).unwrap();

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{History, ManualClock, Registry};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 use test_support::own_process;
 
 /// All calls of `madvise`.
@@ -45,7 +45,7 @@ fn a_large_query_discards_no_heap_memory() {
             let depth = registry.metric("depth", "Depth.").label("queue", queue.to_string());
             depth.gauge().unwrap().set(1.0);
         }
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
         for _ in 0..3 {
             clock.advance(Duration::from_secs(50));

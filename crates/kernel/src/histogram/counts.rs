@@ -106,7 +106,7 @@ impl Counts {
 
     /// Returns the size in bytes that [`Counts::heap`] would report if every bucket were 64 bits
     /// wide.
-    pub fn widest_heap(&self) -> usize {
+    pub fn heap_bytes_at_full_width(&self) -> usize {
         self.entries.capacity() * size_of::<Entry>() + self.cells.len() * size_of::<u64>()
     }
 

@@ -10,7 +10,7 @@ use crate::Error;
 use crate::limits::MAX_JSON_COUNT;
 use crate::snapshot::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;
-use crate::snapshot::histogram::parts::most_ordinals;
+use crate::snapshot::histogram::parts::bucket_count_of;
 use crate::snapshot::histogram::parts::{Parts, Sums, ends};
 use crate::{Precision, Unit};
 use base64::Engine as _;
@@ -212,7 +212,7 @@ fn read_u32(bytes: &[u8]) -> Result<(u32, &[u8]), DecodeError> {
 }
 
 fn inflate(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
-    let max_len = HEADER_LEN + MAX_INTEGER_LEN * most_ordinals(Precision::Three);
+    let max_len = HEADER_LEN + MAX_INTEGER_LEN * bucket_count_of(Precision::Three);
     let mut out = Vec::with_capacity((compressed.len() * 4).clamp(HEADER_LEN, max_len + 1));
     let mut decompress = Decompress::new(true);
     loop {
@@ -245,7 +245,7 @@ fn inflate(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
 
 /// Returns the ordinal and count of each non-empty bucket in the encoded counts.
 fn read_buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, DecodeError> {
-    let max_buckets = most_ordinals(precision);
+    let max_buckets = bucket_count_of(precision);
     let (mut all, mut ordinal, mut total) = (Vec::new(), 0usize, 0u64);
     while !bytes.is_empty() {
         let (value, rest) = read_integer(bytes)?;

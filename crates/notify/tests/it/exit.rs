@@ -7,9 +7,9 @@ use std::time::Duration;
 use tachometer::notify::{Notifier, Webhook};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, History, Pusher, Registry, Target, TextEncoder};
-use test_support::by_hand;
 use test_support::loopback::hang;
 use test_support::loopback::wait_until;
+use test_support::manual_engine;
 use test_support::push::fake::Fake;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -63,7 +63,7 @@ fn last_interval_reaches_every_destination() {
     );
     let state = std::fs::read_to_string(folder.join("state")).unwrap();
     assert!(state.contains("\"state\":\"firing\""), "{state}");
-    let engine = by_hand(&Registry::new());
+    let engine = manual_engine(&Registry::new());
     let history = History::builder().directory(folder.join("history")).start(&engine).unwrap();
     wait_until("the history to load", || history.kept().is_some());
     drop(history);

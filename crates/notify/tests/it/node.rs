@@ -7,7 +7,7 @@ use tachometer::notify::{Callback, Notice, Notifier, NotifierBuilder};
 use tachometer::query::{Distribution, Labels, Matcher, QueryError, Series, Source};
 use tachometer::rules::{AlertState, RuleFile, RuleObserver, RuleSettings, Rules};
 use tachometer::{Engine, Registry};
-use test_support::{by_hand_with_own_metrics, page_of};
+use test_support::{manual_engine_with_own_metrics, page_of};
 
 /// The rules that most tests use.
 pub const RULES: &str = "
@@ -67,7 +67,7 @@ pub fn node() -> Node {
 
 pub fn node_with(text: &str, settings: RuleSettings) -> Node {
     Node {
-        engine: by_hand_with_own_metrics(&Registry::new()),
+        engine: manual_engine_with_own_metrics(&Registry::new()),
         values: Values::default(),
         rules: rules(text, settings),
         now_ms: wall_ms(),

@@ -400,7 +400,7 @@ fn collector_outage_loses_and_duplicates_nothing() {
     let clock = tachometer::ManualClock::at(Duration::from_secs(1_700_000_000));
     let registry = tachometer::Registry::new();
     let count = registry.counter("n_total", "Counted.").unwrap();
-    let engine = test_support::by_hand_with(&registry, &clock);
+    let engine = test_support::manual_engine_with_clock(&registry, &clock);
     let target = |service: &str, temporality: Temporality| {
         let target = Target::otlp_grpc(format!("http://{}", addresses[1]));
         let target = target.resource("service.name", service).temporality(temporality);
@@ -480,7 +480,7 @@ fn large_requests_reach_a_collector_behind_tls() {
         let metric = registry.metric("large", "L.").label("text", format!("{text}{at}"));
         metric.gauge().unwrap().set(f64::from(at));
     }
-    let engine = test_support::by_hand(&registry);
+    let engine = test_support::manual_engine(&registry);
     let target = Target::otlp_grpc(format!("https://localhost:{}", proxy.port()));
     let target = target.resource("service.name", "large").ca_file(&authority.certificate);
     let target = with_short_delays(target).time_limit(fake::PATIENCE);

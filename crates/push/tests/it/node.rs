@@ -22,7 +22,7 @@ impl Node {
     pub fn new() -> Node {
         let registry = Registry::new();
         let count = registry.counter("n_total", "Counted.").unwrap();
-        Node { engine: test_support::by_hand_with_own_metrics(&registry), count }
+        Node { engine: test_support::manual_engine_with_own_metrics(&registry), count }
     }
 
     /// Increments the counter, takes a snapshot, and waits until each target has a payload for it.

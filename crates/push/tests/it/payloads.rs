@@ -72,7 +72,7 @@ fn pushed_statistics(encoder: impl Encoder, field: fn(&str) -> String) -> Vec<(O
     let registry = Registry::new();
     let latency =
         registry.metric("took_seconds", "Took.").unit(Unit::Nanoseconds).histogram().unwrap();
-    let (engine, mut page) = (test_support::by_hand(&registry), Page::new(encoder));
+    let (engine, mut page) = (test_support::manual_engine(&registry), Page::new(encoder));
     let push = |(nanoseconds, count)| {
         latency.record_n(nanoseconds, count);
         // A new series changes the layout, which must not reset the interval.
@@ -108,7 +108,7 @@ fn large_snapshots_are_split_at_lines() {
             .unwrap()
             .inc();
     }
-    let engine = test_support::by_hand(&registry);
+    let engine = test_support::manual_engine(&registry);
     for target in
         [|url| Target::influx(url, "db").gzip(false), |url: String| Target::victoria_metrics(url)]
     {

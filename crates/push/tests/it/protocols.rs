@@ -57,7 +57,7 @@ fn datagrams_carry_whole_lines() {
     for at in 0..40 {
         registry.gauge(&format!("gauge_{at}"), "One of several.").unwrap();
     }
-    let node = Node { engine: test_support::by_hand(&registry), count };
+    let node = Node { engine: test_support::manual_engine(&registry), count };
     let server = UdpSocket::bind("127.0.0.1:0").unwrap();
     server.set_read_timeout(Some(fake::PATIENCE)).unwrap();
     let address = server.local_addr().unwrap().to_string();
@@ -100,7 +100,7 @@ fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
     for (index, (new_target, format)) in cases.into_iter().enumerate() {
         let registry = Registry::new();
         let count = registry.counter("n_total", "Counted.").unwrap();
-        let node = Node { engine: test_support::by_hand(&registry), count };
+        let node = Node { engine: test_support::manual_engine(&registry), count };
         let server = Fake::answering("127.0.0.1:0", |number, stream| {
             say(stream, if number == 1 { "HTTP/1.1 400 Bad\r\n\r\n" } else { OK });
         });

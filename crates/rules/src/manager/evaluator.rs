@@ -87,7 +87,7 @@ impl Subscriber for Evaluator {
         if self.mailbox.is_stopping() {
             return;
         }
-        if self.engine.vital() == EngineStatus::Stopped {
+        if self.engine.current_status() == EngineStatus::Stopped {
             self.mailbox.close_soon();
         }
         let elapsed = snapshot.elapsed();

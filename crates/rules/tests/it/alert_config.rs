@@ -9,7 +9,7 @@ use tachometer::catalogue::raft::{ElectionResult, RaftMetrics, Rpc, RpcError};
 use tachometer::rules::RuleFile;
 use tachometer::rules::recipes::{AlertConfig, ConsensusKind, Span};
 use tachometer::{Counter, Family, Gauge, Histogram, Registry, Unit};
-use test_support::by_hand;
+use test_support::manual_engine;
 
 fn document() -> String {
     std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/alerts.md")).unwrap()
@@ -83,7 +83,7 @@ fn the_raft_catalogue_has_all_series_that_the_alerts_read() {
     let registry = Registry::new();
     let metrics = RaftMetrics::register(&registry).unwrap();
     let _peer = metrics.peer("2");
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     let catalogue_names: BTreeSet<_> =
         snapshot.series().map(|series| series.definition.name.to_owned()).collect();
     let file = raft().rules().unwrap();

@@ -9,7 +9,7 @@ use tachometer::query::{Answer, Matcher, Query, QueryError, Series, Settings, So
 use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSettings, Rules};
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
 use tachometer_query::bound::{Bindings, Inputs};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 use test_support::random::Random;
 
 const START_MS: i64 = 1_700_000_000_000;
@@ -27,7 +27,7 @@ impl Fixture {
     fn new(seed: u64) -> Fixture {
         let clock = ManualClock::at(Duration::from_millis(START_MS as u64));
         let registry = Registry::new();
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
         Fixture { registry, clock, engine, history, now_ms: START_MS, random: Random::new(seed) }
     }

@@ -10,7 +10,7 @@ use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::wait_until;
 use test_support::process::stderr_of;
 use test_support::random::Random;
-use test_support::{by_hand_with, own_process};
+use test_support::{manual_engine_with_clock, own_process};
 
 struct Fixture {
     registry: Registry,
@@ -36,7 +36,7 @@ impl Fixture {
     fn new(max_bytes: usize) -> Fixture {
         let (registry, clock) =
             (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().max_bytes(max_bytes).start(&engine).unwrap();
         Fixture { registry, clock, engine, history }
     }

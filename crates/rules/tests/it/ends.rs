@@ -10,7 +10,7 @@ use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSet
 use tachometer::{Engine, History, Registry};
 use test_support::loopback::wait_until;
 use test_support::promql::memory::Memory;
-use test_support::{by_hand_with_own_metrics, page_of};
+use test_support::{manual_engine_with_own_metrics, page_of};
 
 fn rules(text: &str) -> Rules {
     Rules::new([RuleFile::parse("rules.yml", text).unwrap()], RuleSettings::default())
@@ -67,7 +67,7 @@ fn the_number_of_retained_resolved_alerts_is_bounded() {
 fn omitted_alerts_are_counted_in_a_metric() {
     let registry = Registry::new();
     let levels = registry.metric("level", "Level.").family::<tachometer::Gauge, 1>(["i"]).unwrap();
-    let engine = by_hand_with_own_metrics(&registry);
+    let engine = manual_engine_with_own_metrics(&registry);
     let history = History::builder().start(&engine).unwrap();
     let text = "groups: [{name: g, limit: 2, rules: [{alert: High, expr: level > 5}]}]";
     let file = RuleFile::parse("rules.yml", text).unwrap();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings, Source};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, Gauge, History, ManualClock, Registry};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 
 const START: i64 = 1_700_000_000;
 const MINUTE: i64 = 60;
@@ -36,7 +36,7 @@ impl Process {
     fn begin(directory: &Path, now: i64) -> Process {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::from_secs((START + now) as u64));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().directory(directory).start(&engine).unwrap();
         let file = RuleFile::parse("rules.yml", RULES).unwrap();
         let manager = RuleManager::builder().file(file).start(&engine, &history).unwrap();

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules, causes_by_state};
 use tachometer::{Engine, History, ManualClock, Registry};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
@@ -33,7 +33,7 @@ impl Lab {
     /// Metrics can still be added to `registry` afterwards.
     pub fn new(registry: &Registry, file: RuleFile) -> Lab {
         let clock = ManualClock::at(START);
-        let engine = by_hand_with(registry, &clock);
+        let engine = manual_engine_with_clock(registry, &clock);
         let history = History::builder().start(&engine).unwrap();
         let rules = Rules::new([file], RuleSettings::default());
         Lab { clock, engine, history, rules, second: 0, incidents: Vec::new() }

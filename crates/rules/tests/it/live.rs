@@ -11,8 +11,8 @@ use std::sync::Arc;
 use tachometer::query::{Labels, STALE, Sample, is_stale};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer::{Encoder, Registry, Sink, Snapshot};
-use test_support::by_hand;
 use test_support::loopback::wait;
+use test_support::manual_engine;
 use test_support::prometheus::page::Page;
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::memory::{Memory, Stored};
@@ -120,7 +120,7 @@ type Recorded = BTreeSet<(i64, Labels, u64)>;
 #[test]
 #[ignore = "needs Prometheus"]
 fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
-    let engine = by_hand(&Registry::new());
+    let engine = manual_engine(&Registry::new());
     let page = Page::of(Script(0), move || engine.refresh());
     let prometheus = Prometheus::with_rules(page.address, "", RULES);
     // Wait until the script has ended and the last alerts have had time to fire.

@@ -13,7 +13,7 @@ use tachometer::rules::{
 use tachometer::serve::Responder;
 use tachometer::{Engine, Error, Gauge, History, ManualClock, Registry};
 use test_support::loopback::wait_until;
-use test_support::{by_hand_with, by_hand_with_own_metrics};
+use test_support::{manual_engine_with_clock, manual_engine_with_own_metrics};
 
 const START: u64 = 1_700_000_000;
 const SECOND: Duration = Duration::from_secs(1);
@@ -65,7 +65,7 @@ impl Fixture {
         let registry = Registry::new();
         let gauge = registry.gauge("level", "A level.").unwrap();
         let clock = ManualClock::at(Duration::from_secs(second));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
         Fixture { gauge, clock, engine, history, observed: Arc::default() }
     }
@@ -207,7 +207,7 @@ impl RuleObserver for Panics {
 #[test]
 fn an_observer_panic_is_counted_and_the_other_observers_are_called() {
     let registry = Registry::new();
-    let engine = by_hand_with_own_metrics(&registry);
+    let engine = manual_engine_with_own_metrics(&registry);
     let history = History::builder().start(&engine).unwrap();
     let observed = Arc::new(TransitionLog::default());
     let rules = "groups: [{name: g, rules: [{alert: A, expr: vector(1)}, {record: r, expr: level * on () level}, {record: bad, expr: '\"x\"'}]}]";

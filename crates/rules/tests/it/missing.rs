@@ -3,7 +3,7 @@
 use std::time::Duration;
 use tachometer::rules::{RuleFile, RuleManager, RuleSettings, Rules};
 use tachometer::{Counter, History, ManualClock, Registry};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 use test_support::promql::memory::Memory;
 
 fn file(rules: &[(&str, &str)]) -> RuleFile {
@@ -87,7 +87,7 @@ fn a_registered_metric_without_series_is_not_reported() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let errors = registry.metric("errors_total", "Errors.").family::<Counter, 1>(["kind"]).unwrap();
     registry.histogram("wait_seconds", "Waiting.").unwrap();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();
     let rules = [
         ("Errors", "rate(errors_total[1m]) > 1"),

@@ -5,7 +5,7 @@ use tachometer::Registry;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::query::{Bucket, Distribution};
 use tachometer::rules::{AlertState, RAFT_RULES, RuleFile, RuleSettings, Rules};
-use test_support::by_hand;
+use test_support::manual_engine;
 use test_support::promql::memory::Memory;
 
 /// The length of a run, in seconds.
@@ -191,7 +191,7 @@ fn the_catalogue_has_the_series_of_the_rules() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
     let _peer = raft.peer("2");
-    let snapshot = by_hand(&registry).refresh();
+    let snapshot = manual_engine(&registry).refresh();
     let metric_names: Vec<_> =
         snapshot.series().map(|series| series.definition.name.to_owned()).collect();
     let file = RuleFile::parse("raft.yml", RAFT_RULES).unwrap();

@@ -84,7 +84,7 @@ impl Dashboard {
         if let Some(health) = &self.health {
             return health.report(true).json;
         }
-        let engine_status = self.engine.vital();
+        let engine_status = self.engine.current_status();
         let is_healthy = matches!(engine_status, EngineStatus::Running | EngineStatus::Manual);
         let reason = engine_status.why(self.engine.interval());
         let degraded = self.engine.degradations();

@@ -10,7 +10,7 @@ use tachometer_engine::resources::Room;
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::Client;
 use test_support::loopback::wait_until;
-use test_support::{by_hand, by_hand_with, own_process};
+use test_support::{manual_engine, manual_engine_with_clock, own_process};
 
 fn json(responder: &Responder, path: &str) -> Value {
     let response = responder.respond("GET", path, []);
@@ -30,7 +30,7 @@ fn registry(kib: usize) -> Registry {
 
 #[test]
 fn health_lists_problems_and_stays_ready() {
-    let engine = by_hand(&Registry::new());
+    let engine = manual_engine(&Registry::new());
     let responder = Responder::new(&engine).unwrap();
     let target = engine.handle().condition(Part::Push, "up");
     target.raise(Level::Warn, "down");
@@ -60,7 +60,7 @@ fn reason_for_stopping(responder: &Responder, listener: Listener) -> String {
 
 #[test]
 fn a_panic_in_the_listener_thread_is_reported() {
-    let engine = by_hand(&Registry::new());
+    let engine = manual_engine(&Registry::new());
     let responder = Responder::new(&engine).unwrap();
     let builder = Listener::builder().format("text/x-broken", || panic!("a broken encoder"));
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
@@ -84,7 +84,7 @@ fn a_failed_poll_is_reported() {
 
     // In a separate process, the only epoll descriptor is the listener's.
     own_process(|| {
-        let engine = by_hand(&Registry::new());
+        let engine = manual_engine(&Registry::new());
         let responder = Responder::new(&engine).unwrap();
         let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
         let mut client = Client::connect(listener.local_addr());
@@ -122,7 +122,7 @@ fn cached_scrapes_yield_to_rules_queries_and_other_scrapes() {
         // Requests get 4 MiB, which two cached responses fill.
         Budget::new().memory(8 << 20).apply().unwrap();
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-        let engine = by_hand_with(&registry(1_850), &clock);
+        let engine = manual_engine_with_clock(&registry(1_850), &clock);
         let history = History::builder().start(&engine).unwrap();
         let file = "groups: [{name: g, rules: [{alert: Always, expr: 'vector(1)'}]}]";
         let rules = RuleManager::builder().file(RuleFile::parse("r.yml", file).unwrap());
@@ -175,7 +175,7 @@ fn scrapes_in_flight_leave_memory_for_rules() {
 fn a_scrape_that_does_not_fit_fails_in_any_coding_and_is_reported() {
     own_process(|| {
         Budget::new().memory(1 << 20).apply().unwrap();
-        let engine = by_hand(&registry(1_100));
+        let engine = manual_engine(&registry(1_100));
         let responder = Responder::new(&engine).unwrap();
         for coding in ["identity", "gzip"] {
             let headers = [("Accept-Encoding", coding.as_bytes())];

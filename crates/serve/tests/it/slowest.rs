@@ -7,7 +7,7 @@ use tachometer::{
     Counter, EnumFamily, History, Listener, ManualClock, Registry, StageTimer, Stages, Unit, labels,
 };
 use test_support::http::client::get;
-use test_support::{by_hand_with, own_process};
+use test_support::{manual_engine_with_clock, own_process};
 
 labels! { enum Stage("stage") { Queue = "queue", Disk = "disk" } }
 
@@ -17,7 +17,7 @@ const START: u64 = 1_700_000_000;
 fn operations_are_selected_by_time_metric_and_labels() {
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
         let run_operation = |name: &str, group: &str, id: u64, millis: u64| {
             let scope = registry.scope([("group", group)]).unwrap();

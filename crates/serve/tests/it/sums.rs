@@ -7,7 +7,7 @@ use tachometer::serve::Responder;
 use tachometer::{Counter, Engine, Family, Histogram, Listener, ManualClock, Registry, Unit};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::get;
-use test_support::{by_hand, by_hand_with};
+use test_support::{manual_engine, manual_engine_with_clock};
 
 fn summing_responder(engine: &Engine) -> Responder {
     Listener::builder().sum_over("group", ["raft_*"]).responder(engine).unwrap()
@@ -30,7 +30,7 @@ fn counters_and_histograms_are_summed_and_gauges_keep_the_label() {
         scope.gauge("raft_term", "Term.").unwrap().set(-(value as f64));
         scope.counter("other_total", "Not chosen.").unwrap().add(value);
     }
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let responder = summing_responder(&engine);
     let samples_of = |prefix| samples(&responder, prefix);
     assert_eq!(
@@ -63,7 +63,7 @@ fn a_sum_keeps_the_final_values_of_series_that_end_between_scrapes() {
     let commits: Family<Counter, 1> = metric("raft_commits_total").family(["group"]).unwrap();
     let waits: Family<Histogram, 1> =
         metric("raft_wait_seconds").unit(Unit::Nanoseconds).family(["group"]).unwrap();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let responder = summing_responder(&engine);
     let record = |group: &str, value| {
         commits.at([group]).add(value);
@@ -99,7 +99,7 @@ fn a_sum_keeps_the_final_values_of_series_that_end_between_scrapes() {
 #[test]
 fn a_sum_is_exact_while_groups_are_unregistered_and_registered_again() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let responder = summing_responder(&engine);
     let mut total = 0;
     for round in 1..=60_u64 {
@@ -139,7 +139,7 @@ fn sums_without_a_live_series_are_forgotten_at_the_limit() {
     let metric = registry.metric("raft_calls_total", "Calls.").limit(2 * MAX_ENDED_SUMS);
     let calls: Family<Counter, 2> =
         metric.expire_after(Duration::from_secs(1)).family(["group", "peer"]).unwrap();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let responder = summing_responder(&engine);
     let live = calls.handle(["b", "0"]);
     live.add(10);
@@ -155,7 +155,7 @@ fn sums_without_a_live_series_are_forgotten_at_the_limit() {
 
 #[test]
 fn invalid_settings_are_refused() {
-    let engine = by_hand(&Registry::new());
+    let engine = manual_engine(&Registry::new());
     let error = |label, metrics: &[&str]| {
         Listener::builder().sum_over(label, metrics).responder(&engine).unwrap_err().to_string()
     };

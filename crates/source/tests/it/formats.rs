@@ -9,7 +9,7 @@ use tachometer::{
     Encoder, JsonEncoder, OpenMetricsEncoder, ProtobufEncoder, Registry, Snapshot, TextEncoder,
     Unit, Value,
 };
-use test_support::by_hand;
+use test_support::manual_engine;
 use test_support::servers::{ODD, odd_registry};
 
 const FORMATS: [PageFormat; 4] =
@@ -101,12 +101,12 @@ fn assert_round_trip(format: PageFormat, snapshot: &Snapshot) {
 fn encoder_output_round_trips() {
     let registry = odd_registry();
     registry.info("build_info", "Built.", [("version", "1.2 \"beta\"\n")]).unwrap();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let snapshot = engine.refresh();
     for format in FORMATS {
         assert_round_trip(format, &snapshot);
     }
-    assert_round_trip(PageFormat::Text, &by_hand(&Registry::new()).refresh());
+    assert_round_trip(PageFormat::Text, &manual_engine(&Registry::new()).refresh());
 }
 
 proptest! {
@@ -133,7 +133,7 @@ proptest! {
                 wait.record(value >> (value % 64));
             }
         }
-        let engine = by_hand(&registry);
+        let engine = manual_engine(&registry);
         let snapshot = engine.refresh();
         for format in FORMATS {
             assert_round_trip(format, &snapshot);

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use tachometer::source::{self, PageFormat, SampleKind, SampleValue, Samples};
 use tachometer::{Engine, Registry};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 
 type Series = (String, SampleKind, Vec<(String, String)>, SampleValue);
 
@@ -42,7 +42,7 @@ fn engine_with_include(registry: &Registry) -> (Engine, Arc<Mutex<Option<&'stati
     source::include(registry, move |page| {
         shared_text.lock().unwrap().map(|text| page.push_str(text)).ok_or("on purpose")
     });
-    (by_hand(registry), text)
+    (manual_engine(registry), text)
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn prometheus_keeps_its_types_and_buckets() {
     let gathered = external.clone();
     let encoder = prometheus::TextEncoder::new;
     source::include(&registry, move |page| encoder().encode_utf8(&gathered.gather(), page));
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let values = [1.0, 1.002, 0.0, 1e-5, 0.3, 61.0, 0.25, 1.0041, 7200.0, 2e-6];
     for (round, value) in values.into_iter().enumerate() {
         let kind = [["a"], ["b \"\n"]][round % 2];
@@ -102,7 +102,7 @@ fn prometheus_client_keeps_its_types_and_buckets() {
     let (external, registry) = (Arc::new(external), Registry::new());
     let encoded = external.clone();
     source::include(&registry, move |page| encode(page, &encoded));
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     for value in [0.75, 1.002, 0.0, 9.0] {
         votes.get_or_create(&vec![("step", "prevote"), ("from", "a")]).inc();
         height.dec();

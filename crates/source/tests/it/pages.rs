@@ -7,7 +7,7 @@ use tachometer::source::{
     SampleKind, SampleValue, Source,
 };
 use tachometer::{Engine, Listener, Registry, Unit};
-use test_support::by_hand;
+use test_support::manual_engine;
 use test_support::push::fake::{Fake, say};
 
 /// An engine with a listener.
@@ -30,7 +30,7 @@ fn node() -> Node {
     for at in 0..200 {
         registry.metric("many", "Many.").label("at", at.to_string()).gauge().unwrap().set(1.0);
     }
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     engine.refresh();
     let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
     Node { _registry: registry, engine, listener }

@@ -5,7 +5,7 @@
 mod decode;
 mod receivers;
 
-use crate::by_hand_with;
+use crate::manual_engine_with_clock;
 use receivers::{Receiver, receivers};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -84,7 +84,7 @@ impl Model {
 /// Panics if a receiver's samples differ from the recorded values.
 pub fn run(bounds: &[f64], operations: &[Operation], mut inspect: impl FnMut(&Snapshot)) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["key"]).unwrap();
     let sizes = registry.metric("size", "Sizes.").float_histogram_family(&["key"], bounds).unwrap();
     let settings =

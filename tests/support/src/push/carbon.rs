@@ -21,7 +21,7 @@ impl Carbon {
     }
 
     /// Creates an installation with the default retention of one value per minute.
-    pub fn as_it_comes(name: &str) -> Carbon {
+    pub fn with_default_retention(name: &str) -> Carbon {
         Carbon::with(name, &installed("storage-schemas.conf"))
     }
 

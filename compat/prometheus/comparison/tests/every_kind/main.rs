@@ -88,7 +88,7 @@ impl Run {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
         let program = Program::new(&registry);
-        let engine = test_support::by_hand_with(&registry, &clock);
+        let engine = test_support::manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
         let mut sum_over = SumOver::new();
         sum_over.add("key", "*");

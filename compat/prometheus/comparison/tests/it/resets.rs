@@ -12,7 +12,7 @@ fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
     let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
     registry.include_in(&target);
     let clock = ManualClock::at(Duration::from_secs(1_000));
-    let engine = test_support::by_hand_with(&target, &clock);
+    let engine = test_support::manual_engine_with_clock(&target, &clock);
     let history = History::builder().start(&engine).unwrap();
     let single = register_int_counter_with_registry!("one", "Help.", registry).unwrap();
     let vector = register_counter_vec_with_registry!("many", "Help.", &["k"], registry).unwrap();
@@ -133,7 +133,7 @@ fn a_metric_in_two_included_registries_is_one_series_until_it_has_left_both() {
     let target = tachometer_engine::Registry::new();
     first.include_in(&target);
     second.include_in(&target);
-    let engine = test_support::by_hand(&target);
+    let engine = test_support::manual_engine(&target);
     let jobs = register_int_counter_with_registry!("jobs", "Help.", first).unwrap();
     jobs.inc_by(10);
     let mut last = engine.refresh();

@@ -11,7 +11,7 @@ use tachometer::catalogue::raft::NodeState;
 use tachometer::facade::openraft::Probe;
 use tachometer::{Engine, Registry};
 use test_support::page::{Samples, parse, value};
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 
 /// The state of a node that outlives a restart.
 pub struct DurableState {
@@ -31,7 +31,7 @@ pub struct Cluster {
 impl Cluster {
     pub async fn with_three_nodes() -> Cluster {
         let registry = Registry::new();
-        let (engine, switchboard) = (by_hand(&registry), Switchboard::default());
+        let (engine, switchboard) = (manual_engine(&registry), Switchboard::default());
         let (durable_states, nodes) = (BTreeMap::new(), BTreeMap::new());
         let mut cluster = Cluster { engine, registry, switchboard, durable_states, nodes };
         for id in 1..=3 {

@@ -12,7 +12,7 @@ use tachometer::Registry;
 use tachometer::catalogue::raft::NodeState;
 use tachometer::facade::openraft::Probe;
 use test_support::page::Samples;
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_paused_probe_records_nothing_and_resumes_cleanly() {
@@ -58,7 +58,7 @@ async fn a_paused_probe_records_nothing_and_resumes_cleanly() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_probe_that_is_off_records_nothing() {
     let registry = Registry::new();
-    let (engine, probe) = (by_hand(&registry), Probe::<Types>::off());
+    let (engine, probe) = (manual_engine(&registry), Probe::<Types>::off());
     let network = probe.network(Switchboard::default().of(1));
     let (log, machine) = (probe.log(Log::default()), probe.state_machine(Machine::default()));
     let config = Arc::new(Config::default());

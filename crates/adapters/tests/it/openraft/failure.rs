@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer::facade::openraft::Probe;
 use tachometer::{Engine, Registry};
-use test_support::by_hand;
+use test_support::manual_engine;
 
 type StorageResult<T> = Result<T, StorageError<u64>>;
 
@@ -95,7 +95,8 @@ async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -
 #[tokio::test]
 async fn a_storage_error_is_a_failure_and_a_shutdown_is_not() {
     let registry = Registry::new();
-    let (engine, probe) = (by_hand(&registry), Probe::<Types>::register(&registry, 1).unwrap());
+    let (engine, probe) =
+        (manual_engine(&registry), Probe::<Types>::register(&registry, 1).unwrap());
     assert_eq!(failed_after_stop(&probe, &engine, true).await, 1.0);
     assert_eq!(failed_after_stop(&probe, &engine, false).await, 0.0);
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer::Registry;
 use tachometer::facade::openraft::{Contents, Probe, ProbedRaft};
-use test_support::by_hand;
+use test_support::manual_engine;
 
 /// Checks that `follow` needs no more trait bounds than in the first release.
 fn follow<C: RaftTypeConfig, K: Contents<C>>(
@@ -21,7 +21,7 @@ fn follow<C: RaftTypeConfig, K: Contents<C>>(
 #[tokio::test]
 async fn two_probes_of_one_node_count_its_commits_once() {
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let probes = [(); 2].map(|()| Probe::<Types>::register(&registry, 1).unwrap());
     let (network, log) = (Switchboard::default().of(1), probes[0].log(Log::default()));
     let config = Arc::new(Config::default());
@@ -45,7 +45,7 @@ async fn two_probes_of_one_node_count_its_commits_once() {
 #[test]
 fn an_unregistered_probe_shows_its_final_values_once_and_can_be_replaced() {
     let registry = Registry::new();
-    let (engine, scope) = (by_hand(&registry), registry.scope([("group", "a")]).unwrap());
+    let (engine, scope) = (manual_engine(&registry), registry.scope([("group", "a")]).unwrap());
     let committed = || engine.refresh().counter("raft_entries_committed_total").ok();
     let old = Probe::<Types>::register(&scope, 1).unwrap();
     old.metrics().unwrap().entries_committed.add(5);

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use tachometer::Registry;
 use tachometer::facade::openraft::Probe;
 use test_support::page::{parse, value};
-use test_support::{by_hand, page_of};
+use test_support::{manual_engine, page_of};
 
 /// A log that counts the entries that are read.
 #[derive(Clone)]
@@ -78,7 +78,7 @@ impl RaftLogStorage<Types> for CountingLog {
 async fn a_start_does_not_read_the_log() {
     const ENTRIES: u64 = 20_000;
     let registry = Registry::new();
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     let mut entries_read = Vec::new();
     for probe in [Probe::off(), Probe::<Types>::register(&registry, 1).expect("a node")] {
         let (mut log, mut machine) = (Log::default(), Machine::default());

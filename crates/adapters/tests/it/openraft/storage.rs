@@ -16,7 +16,7 @@ use std::io::Cursor;
 use std::ops::RangeBounds;
 use tachometer::Registry;
 use tachometer::facade::openraft::Probe;
-use test_support::by_hand;
+use test_support::manual_engine;
 
 type Result<T> = std::result::Result<T, StorageError<u64>>;
 type Data = Box<Cursor<Vec<u8>>>;
@@ -90,7 +90,7 @@ async fn the_combined_storage_records_what_the_separate_ones_do() {
     storage.install_snapshot(&snapshot.meta, snapshot.snapshot).await.unwrap();
     storage.purge_logs_upto(id(2)).await.unwrap();
     assert_eq!(storage.try_get_log_entries(..).await.unwrap().len(), 1);
-    let now = by_hand(&registry).refresh();
+    let now = manual_engine(&registry).refresh();
     for name in [
         "elections",
         "leader_changes",

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer::Registry;
 use tachometer::facade::openraft::Probe;
-use test_support::by_hand;
+use test_support::manual_engine;
 
 #[tokio::test]
 async fn writes_that_time_out_are_errors() {
     let (registry, board, mut nodes) = (Registry::new(), Switchboard::default(), Vec::new());
-    let engine = by_hand(&registry);
+    let engine = manual_engine(&registry);
     for id in 1..=2 {
         let scope = registry.scope([("replica", id.to_string())]).unwrap();
         let probe = Probe::<Types>::register(&scope, id).unwrap();

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer::{Engine, ManualClock, Registry, Snapshot};
 use test_support::generated::assert_current;
-use test_support::{by_hand_with, own_process};
+use test_support::{manual_engine_with_clock, own_process};
 
 /// A small Unix time keeps the timestamps in the files short.
 const START: Duration = Duration::from_secs(1_000);
@@ -47,7 +47,7 @@ struct Timeline {
 impl Timeline {
     fn new() -> Timeline {
         let (registry, clock) = (Registry::new(), ManualClock::at(START));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         Timeline { registry, clock, pusher: None, engine, steps: Vec::new() }
     }
 

@@ -73,7 +73,7 @@ fn peer_page(poll: Poll) -> Option<Vec<u8>> {
         Poll::Empty => {}
         Poll::Fails => return None,
     }
-    Some(JsonEncoder::new().to_vec(&test_support::by_hand(&registry).refresh()))
+    Some(JsonEncoder::new().to_vec(&test_support::manual_engine(&registry).refresh()))
 }
 
 fn run_polls(timeline: &mut Timeline, format: PageFormat, page: fn(Poll) -> Option<Vec<u8>>) {

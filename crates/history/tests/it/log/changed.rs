@@ -3,13 +3,13 @@
 use crate::log::fixture::{START, TempDir, seconds};
 use tachometer::query::{Answer, Query, Sample, Settings};
 use tachometer::{Engine, History, ManualClock, Precision, Registry, Unit};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 
 /// Runs one version of a program for twenty snapshots from `second`, updating every metric once per
 /// snapshot.
 fn run_version(dir: &TempDir, second: u64, is_upgraded: bool) -> (History, Engine) {
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + second)));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().directory(dir.log()).start(&engine).unwrap();
     let (precision, unit, value) = if is_upgraded {
         (Precision::Three, Unit::Nanoseconds, 2_000_000_000)

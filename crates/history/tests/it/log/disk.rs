@@ -13,7 +13,7 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     let dir = TempDir::new();
     let registry = Registry::new();
     let clock = ManualClock::at(seconds(crate::log::fixture::START));
-    let engine = test_support::by_hand_with(&registry, &clock);
+    let engine = test_support::manual_engine_with_clock(&registry, &clock);
     let metric = |at: usize| registry.metric("level", "Level.").label("at", at.to_string());
     let levels: Vec<Gauge> = (0..100).map(|at| metric(at).gauge().unwrap()).collect();
     let limit = MIN_HISTORY_DISK_BYTES;
@@ -53,7 +53,7 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     let before_restart = before_restart.series().next().unwrap().points();
     drop((history, engine));
     let registry = Registry::new();
-    let engine = test_support::by_hand_with(&registry, &clock);
+    let engine = test_support::manual_engine_with_clock(&registry, &clock);
     let history = history_builder().start(&engine).unwrap();
     let (from, to) = history.kept().unwrap();
     assert!(to - from < seconds(3_000), "the oldest steps are gone");
@@ -69,7 +69,7 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
 fn a_row_larger_than_the_size_limit_is_reported() {
     let dir = TempDir::new();
     let registry = Registry::new();
-    let engine = test_support::by_hand(&registry);
+    let engine = test_support::manual_engine(&registry);
     for at in 0..3_000 {
         let long = "x".repeat(100);
         let metric = registry.metric("level", "Level.").label("at", format!("{long}{at}"));

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use tachometer::history::HistoryBuilder;
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry};
-use test_support::by_hand_with;
 use test_support::loopback::PATIENCE;
+use test_support::manual_engine_with_clock;
 
 pub const START: u64 = 1_700_000_000;
 
@@ -77,7 +77,7 @@ impl Run {
             work: registry.counter("work_total", "Work.").unwrap(),
             level: registry.gauge("level", "Level.").unwrap(),
             size: registry.histogram("size", "Size.").unwrap(),
-            engine: by_hand_with(&registry, &clock),
+            engine: manual_engine_with_clock(&registry, &clock),
             clock,
             generation: 0,
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source as _, is_stale};
 use tachometer::{History, ManualClock, Registry};
 use tachometer_engine::naming::canonical_bound;
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 use test_support::random::Random;
 
 const BOUNDS: [&[f64]; 3] = [&[0.01, 0.25, 0.5, 2.0], &[-2.0, -0.5, 0.0, 1.0], &[]];
@@ -42,7 +42,7 @@ fn random_value(random: &mut Random, is_unusual: bool) -> f64 {
 fn run(seed: u64, first: u64, dir: &TempDir, model: &mut Model) -> History {
     let mut random = Random::new(seed * 1_000 + first + 1);
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first)));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let history = builder(seed, dir).start(&engine).unwrap();
     let bounds = BOUNDS[seed as usize % 3];
     let sizes = registry.metric("size", "Sizes.").float_histogram_family(&["a"], bounds).unwrap();

@@ -9,7 +9,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use tachometer::history::HistoryBuilder;
 use tachometer::{Gauge, History, ManualClock, Registry};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 use test_support::random::Random;
 
 /// Environment variables that pass the history directory and the run number to the child process.
@@ -40,7 +40,7 @@ fn append(directory: &Path, run: u64) {
     let metric = |at: usize| registry.metric("level", "Level.").label("at", at.to_string());
     let levels: Vec<Gauge> = (0..GAUGES).map(|at| metric(at).gauge().unwrap()).collect();
     let clock = ManualClock::at(seconds(START + run * RUN_SPACING));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let history = history(directory).start(&engine).unwrap();
     let mut output = std::io::stdout().lock();
     let mut random = Random::new(run);
@@ -96,7 +96,7 @@ fn flushed_rows_survive_a_kill_at_any_moment() {
         let written = run_and_kill(&directory, run, min_flushed, &mut random);
         // This engine takes no snapshots, so it adds no rows.
         let registry = Registry::new();
-        let engine = by_hand_with(&registry, &ManualClock::at(seconds(START)));
+        let engine = manual_engine_with_clock(&registry, &ManualClock::at(seconds(START)));
         let history = history(&directory).start(&engine).unwrap();
         let window = |name: &str, labels: &[(&str, &str)]| {
             history.between(name, labels, Duration::ZERO, seconds(2 * START)).unwrap()

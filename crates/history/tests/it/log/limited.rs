@@ -10,8 +10,8 @@ use tachometer::{
     Counter, Family, Gauge, Histogram, HistogramSnapshot, History, ManualClock, Registry, Snapshot,
     Value,
 };
-use test_support::by_hand_with;
 use test_support::loopback::PATIENCE;
+use test_support::manual_engine_with_clock;
 
 /// Returns the samples of each series of a metric, with times in seconds since [`START`]. A
 /// histogram's value is its count.
@@ -66,7 +66,7 @@ fn the_definitions_in_a_directory_stay_within_the_limit() {
     for at in 0..300 {
         registry.gauge(&format!("level_{at:03}"), &help).unwrap().set(at.into());
     }
-    let engine = by_hand_with(&registry, &ManualClock::at(seconds(START)));
+    let engine = manual_engine_with_clock(&registry, &ManualClock::at(seconds(START)));
     let history = builder(&dir.log()).start(&engine).unwrap();
     engine.refresh();
     flush(&history);
@@ -204,7 +204,7 @@ impl Model {
 /// bursts that exceed `limit`.
 fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &mut Model) -> u64 {
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + start)));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let history = builder(directory).max_bytes(limit).start(&engine).unwrap();
     history.loaded(PATIENCE).unwrap();
     let work: Family<Counter, 1> = registry.metric("work_total", "Work.").family(["key"]).unwrap();

@@ -4,8 +4,8 @@ use crate::log::fixture::{Run, START, TempDir, builder, flush, points, seconds, 
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Registry};
-use test_support::by_hand_with;
 use test_support::loopback::PATIENCE;
+use test_support::manual_engine_with_clock;
 
 /// The counter's total increase over runs with these numbers of snapshots.
 fn total(generations: impl IntoIterator<Item = u64>) -> u64 {
@@ -114,7 +114,7 @@ fn series_end_with_their_process() {
         let registry = Registry::new();
         let counter = registry.metric(name, "Work.").label("node", "größe \"1\"\n").counter();
         let clock = tachometer::ManualClock::at(seconds(START + second));
-        let engine = test_support::by_hand_with(&registry, &clock);
+        let engine = test_support::manual_engine_with_clock(&registry, &clock);
         let history = builder(directory).start(&engine).unwrap();
         for _ in 0..10 {
             counter.as_ref().unwrap().inc();
@@ -181,7 +181,7 @@ fn changed_tiers_load_only_their_matching_segments() {
 fn the_log_records_its_own_metrics() {
     let dir = TempDir::new();
     let registry = Registry::new();
-    let engine = test_support::by_hand_with_own_metrics(&registry);
+    let engine = test_support::manual_engine_with_own_metrics(&registry);
     let history = builder(&dir.log()).start(&engine).unwrap();
     engine.refresh();
     history.sync(PATIENCE).unwrap();
@@ -247,7 +247,7 @@ fn a_busy_histogram_is_loaded_as_it_was_recorded() {
 fn many_series_are_loaded_as_they_were_recorded() {
     let folder = TempDir::new();
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START)));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let metric = |name: &str, at: u64| registry.metric(name, "Test.").label("at", at.to_string());
     let levels: Vec<Gauge> = (0..150).map(|at| metric("level", at).gauge().unwrap()).collect();
     let sizes: Vec<Histogram> = (0..6).map(|at| metric("size", at).histogram().unwrap()).collect();

@@ -7,7 +7,7 @@ use tachometer::{
     Unit, labels,
 };
 use test_support::loopback::PATIENCE;
-use test_support::{by_hand_with, own_process};
+use test_support::{manual_engine_with_clock, own_process};
 
 labels! { enum Stage("stage") { Queue = "queue", Disk = "disk" } }
 
@@ -29,7 +29,12 @@ impl Writer {
         let stages: EnumFamily<Counter, Stage> =
             metric("stage_seconds_total").enum_family().unwrap();
         let writes = Stages::new(&metric("write_seconds").histogram().unwrap(), &stages).unwrap();
-        Writer { engine: by_hand_with(&registry, &clock), clock, writes, published: Vec::new() }
+        Writer {
+            engine: manual_engine_with_clock(&registry, &clock),
+            clock,
+            writes,
+            published: Vec::new(),
+        }
     }
 
     /// Records a write that takes `id + 1` milliseconds, and takes a snapshot one second after its

@@ -4,7 +4,7 @@ use crate::log::fixture::{START, TempDir, seconds, segments};
 use std::path::Path;
 use tachometer::query::{Answer, Query, Settings, Source as _};
 use tachometer::{History, ManualClock, Registry, SummarySettings};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 
 /// Seconds 1 to 40 of `tests/released/7362652c/programs/kinds.rs`.
 const RELEASED: &str = "../../tests/released/7362652c/data/kinds/history";
@@ -34,7 +34,7 @@ fn run_next_version(dir: &TempDir) -> History {
     let waits = metric("wait_seconds").float_histogram(&[0.25, 1.5]).unwrap();
     let scores = metric("score").float_histogram(&[-0.875, 0.5]).unwrap();
     let pauses = registry.summary("pause_seconds", "Help.", SummarySettings::new()).unwrap();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().directory(dir.log()).start(&engine).unwrap();
     for second in 1..=40 {
         let wait = [0.125, 0.25, 0.5, 2.0][second % 4];
@@ -129,7 +129,7 @@ fn the_mean_of_a_summary_is_correct_from_its_first_value() {
     for (value, query_seconds, tolerance) in [(30.0, [10, 30], 1e-9), (-30.0, [25, 30], 1.0)] {
         let (dir, registry) = (TempDir::new(), Registry::new());
         let clock = ManualClock::at(seconds(START));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().directory(dir.log()).start(&engine).unwrap();
         let mut summary = None;
         for second in 1..=30 {
@@ -158,7 +158,7 @@ fn a_window_over_a_change_of_bounds_keeps_only_the_shared_bounds() {
     let dir = TempDir::new();
     let run = |first, bounds: &[f64]| {
         let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first)));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().directory(dir.log()).start(&engine).unwrap();
         let sizes = registry.metric("size", "Help.").float_histogram(bounds).unwrap();
         for value in [-1.0, 1.5, 2.5, 3.5] {

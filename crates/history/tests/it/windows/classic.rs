@@ -3,7 +3,7 @@
 use std::time::Duration;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source as _};
 use tachometer::{Buckets, Histogram, History, ManualClock, Registry, Unit};
-use test_support::{by_hand_with, page, page_of};
+use test_support::{manual_engine_with_clock, page, page_of};
 
 const START: u64 = 1_700_000_000;
 
@@ -27,7 +27,7 @@ fn classic_histogram_series_match_the_scrape_response() {
     let sizes = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[0.0, 5.0, 4096.0]));
     let sizes = sizes.histogram().unwrap();
     let clock = ManualClock::at(Duration::from_secs(START));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();
     for second in 1..=60u64 {
         clock.advance(Duration::from_secs(1));

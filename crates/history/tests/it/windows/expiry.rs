@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 use tachometer::{Counter, Engine, Gauge, History, ManualClock, Registry};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
 #[test]
 fn expired_series_are_marked_and_restart_from_zero() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let expiring =
         |name: &str| registry.metric(name, "By key.").expire_after(Duration::from_secs(3));
     let levels = expiring("level").family::<Gauge, 1>(["key"]).unwrap();

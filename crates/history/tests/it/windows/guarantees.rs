@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 use tachometer::{Engine, Error, History, ManualClock, Registry, Unit};
-use test_support::{by_hand_with, by_hand_with_own_metrics};
+use test_support::{manual_engine_with_clock, manual_engine_with_own_metrics};
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
@@ -18,7 +18,7 @@ struct Fixture {
 
 fn fixture() -> Fixture {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     Fixture { registry, clock, engine }
 }
 
@@ -123,10 +123,10 @@ fn updates_under_an_earlier_engine_are_in_no_window() {
     let registry = Registry::new();
     let counter = registry.counter("work_total", "Work.").unwrap();
     let clock = ManualClock::at(START);
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     counter.add(100);
     engine.stop();
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();
     counter.add(5);
     clock.advance(seconds(1));
@@ -165,7 +165,7 @@ fn gaps_are_visible_but_clock_steps_are_not() {
 #[test]
 fn the_history_records_its_own_metrics() {
     let registry = Registry::new();
-    let engine = by_hand_with_own_metrics(&registry);
+    let engine = manual_engine_with_own_metrics(&registry);
     let history = History::builder().max_bytes(80 << 10).start(&engine).unwrap();
     let wait =
         registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds).histogram().unwrap();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer::query::{Answer, Matcher, Query, QueryError, Series, Settings, Source};
 use tachometer::{Counter, Gauge, History, ManualClock, Registry, Unit, UpDownCounter};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 
 /// A source that implements only `select`, which disables the shortcut.
 struct SelectOnly<'a>(&'a dyn Source);
@@ -53,7 +53,7 @@ const QUERIES: [&str; 14] = [
 fn the_latest_values_match_the_columns() {
     let start = Duration::from_secs(1_700_000_000);
     let (registry, clock) = (Registry::new(), ManualClock::at(start));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let metric = |name: &str| registry.metric(name, "Of it.").expire_after(Duration::from_secs(4));
     let work =
         metric("work_seconds_total").unit(Unit::Nanoseconds).family::<Counter, 1>(["key"]).unwrap();

@@ -9,7 +9,7 @@ use tachometer::limits::CLOCK_SLEW;
 use tachometer::{
     Clock, Counter, Engine, Family, Gauge, Histogram, History, ManualClock, Registry,
 };
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 use test_support::random::Random;
 
 const START: u64 = 1_700_000_000_000;
@@ -88,7 +88,7 @@ struct Fixture {
 impl Process {
     fn begin(clock: &ManualClock, settings: &HistoryBuilder) -> Self {
         let registry = Registry::new();
-        let engine = by_hand_with(&registry, clock);
+        let engine = manual_engine_with_clock(&registry, clock);
         let metric =
             |name: &str| registry.metric(name, "Of a model.").expire_after(Duration::from_secs(5));
         Process {

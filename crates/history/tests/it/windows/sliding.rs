@@ -4,13 +4,13 @@
 use std::time::Duration;
 use tachometer::query::{Context, Query, Settings};
 use tachometer::{History, ManualClock, Registry};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 
 #[test]
 fn a_sliding_window_equals_one_that_is_read_in_full() {
     let (registry, start) = (Registry::new(), 1_700_000_000);
     let clock = ManualClock::at(Duration::from_secs(start));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let sizes = registry.metric("sizes", "Sizes.").histogram().unwrap();
     let [sliding, fresh] = [(); 2].map(|()| History::builder().start(&engine).unwrap());
     let query = Query::parse("increase(sizes[20s])").unwrap();
@@ -36,7 +36,7 @@ fn a_sliding_window_equals_one_that_is_read_in_full() {
 fn a_quantile_of_rates_does_not_hold_all_of_their_buckets() {
     let (registry, start) = (Registry::new(), 1_700_000_000);
     let clock = ManualClock::at(Duration::from_secs(start));
-    let engine = by_hand_with(&registry, &clock);
+    let engine = manual_engine_with_clock(&registry, &clock);
     let sizes = registry.metric("sizes", "Sizes.").histogram().unwrap();
     let history = History::builder().start(&engine).unwrap();
     for second in 0..300 {

@@ -8,7 +8,7 @@ use tachometer_engine::external::{
     Collected, CollectedFamily, CollectedValue, ExternalValue, Origin, SeriesKey, Table,
 };
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
-use test_support::by_hand_with;
+use test_support::manual_engine_with_clock;
 
 struct Fixture {
     registry: Registry,
@@ -20,7 +20,7 @@ impl Fixture {
     fn new() -> Fixture {
         let (registry, clock) =
             (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
-        let engine = by_hand_with(&registry, &clock);
+        let engine = manual_engine_with_clock(&registry, &clock);
         Fixture { registry, clock, engine }
     }
 

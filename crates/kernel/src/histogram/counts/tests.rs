@@ -98,7 +98,7 @@ fn cells_widen_when_a_count_needs_it() {
         let mut counts = counts_of(SHAPE, &[(1_000, max_count - 1), (5, 7)]);
         let heap = |width: usize| 2 * size_of::<Entry>() + (256 + 128) * width;
         counts.record_all(&[1_000]);
-        assert_eq!((counts.heap(), counts.widest_heap()), (heap(width), heap(8)));
+        assert_eq!((counts.heap(), counts.heap_bytes_at_full_width()), (heap(width), heap(8)));
         counts.record_all(&[4, 1_001, 6]);
         assert_eq!(counts.heap(), heap(2 * width));
         assert_matches(&counts, &[(1_000, max_count), (1_001, 1), (4, 1), (5, 7), (6, 1)]);

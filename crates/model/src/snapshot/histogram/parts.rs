@@ -68,8 +68,8 @@ impl<'a> HistogramCells<'a> {
     }
 
     /// Returns the size in bytes that the histogram's allocations would have with 64-bit buckets.
-    pub fn widest_heap(self) -> usize {
-        SHARED_COUNTS_BYTES + self.0.widest_heap()
+    pub fn heap_bytes_at_full_width(self) -> usize {
+        SHARED_COUNTS_BYTES + self.0.heap_bytes_at_full_width()
     }
 }
 
@@ -96,7 +96,7 @@ impl Parts<'_> {
 }
 
 /// Returns the total number of buckets at `precision`.
-pub fn most_ordinals(precision: Precision) -> usize {
+pub fn bucket_count_of(precision: Precision) -> usize {
     let shape = precision.shape();
     shape.first_ordinal(shape.octaves())
 }

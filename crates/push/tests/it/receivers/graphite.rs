@@ -9,7 +9,7 @@ use test_support::push::load::{Load, SNAPSHOTS, Samples};
 #[test]
 #[ignore = "needs Graphite"]
 fn graphite_stores_the_recorded_values() {
-    let carbon = Carbon::as_it_comes("receivers-graphite");
+    let carbon = Carbon::with_default_retention("receivers-graphite");
     // By default, Carbon keeps only the last value of each series per minute.
     let load = Load::every(Duration::from_secs(60));
     let stored = |file: PathBuf| -> Samples {

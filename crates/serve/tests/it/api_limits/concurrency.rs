@@ -192,7 +192,7 @@ fn alerts_and_the_dashboard_do_not_wait_for_queries() {
 
 #[test]
 fn panicking_calls_do_not_use_up_the_query_limit_of_a_responder() {
-    let engine = test_support::by_hand(&tachometer::Registry::new());
+    let engine = test_support::manual_engine(&tachometer::Registry::new());
     let responder = tachometer::Listener::builder()
         .endpoint("/broken", |_| std::panic::resume_unwind(Box::new("a broken endpoint")))
         .endpoint("/working", |_| Ok(tachometer::serve::EndpointAnswer::json("1")))

@@ -8,9 +8,9 @@ use tachometer::limits::{MAX_HTTP_EVENT_STREAMS, MAX_RULE_EVENTS};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, Gauge, History, Registry};
 use tachometer::{Listener, ListenerBuilder};
-use test_support::by_hand_with_own_metrics;
 use test_support::http::client::{Client, get};
 use test_support::loopback::wait_until;
+use test_support::manual_engine_with_own_metrics;
 
 /// An engine with a manual clock, and rules over a gauge.
 pub struct Fixture {
@@ -25,7 +25,7 @@ impl Fixture {
     pub fn new(rules: &str) -> Fixture {
         let registry = Registry::new();
         let level = registry.gauge("level", "A level.").unwrap();
-        let engine = by_hand_with_own_metrics(&registry);
+        let engine = manual_engine_with_own_metrics(&registry);
         let history = History::builder().start(&engine).unwrap();
         let file = RuleFile::parse("rules.yml", rules).unwrap();
         let manager = RuleManager::builder().file(file).start(&engine, &history).unwrap();
