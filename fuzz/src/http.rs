@@ -1,6 +1,6 @@
 //! Fuzzes HTTP requests. No request may cause a panic, and a naive implementation checks the
-//! response's series, format and compression. Network membership is checked against a bitwise
-//! comparison.
+//! response's series, format and compression. Matching an address to a network is checked against a
+//! bit-by-bit comparison of their prefixes.
 
 use arbitrary::Arbitrary;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -53,9 +53,9 @@ const CODINGS: [&str; 5] = ["identity", "gzip", "zstd", "br", "*"];
 
 /// A custom encoder with one series per line, unlike any built-in format.
 #[derive(Debug)]
-struct Plain;
+struct CustomEncoder;
 
-impl Encoder for Plain {
+impl Encoder for CustomEncoder {
     fn content_type(&self) -> &str {
         CUSTOM_TYPE
     }
@@ -86,7 +86,8 @@ fn fixture() -> &'static (Registry, Engine, Responder, RuleManager) {
         let engine = engine.start().expect("a registry of its own");
         let history = History::builder().start(&engine).expect("a history");
         let manager = RuleManager::builder().start(&engine, &history).expect("rules");
-        let builder = Listener::builder().format(CUSTOM_TYPE, || Box::new(Plain)).rules(&manager);
+        let builder =
+            Listener::builder().format(CUSTOM_TYPE, || Box::new(CustomEncoder)).rules(&manager);
         let responder = builder.responder(&engine).expect("valid settings");
         (registry, engine, responder, manager)
     })

@@ -156,8 +156,8 @@ impl NaiveHistogram {
             total += count;
         }
         assert_eq!(total, actual.count(), "the count equals the sum of the buckets");
-        // In an incomplete snapshot, a residual sum of 2⁶³ or more is read as a sum that lags
-        // behind its buckets, so it cannot be checked.
+        // In an incomplete snapshot the sum can lag behind the buckets, so the engine treats a
+        // residual of 2⁶³ or more as negative. Such sums cannot be checked.
         if all.residual_sum < 1 << 63 {
             assert!((self.sum..=all.sum).contains(&actual.sum()), "sum between");
         }

@@ -46,7 +46,7 @@ impl Native {
     /// Reads this metric's `series` from `totals`, and sorts them by their labels.
     pub(crate) fn read(&self, mut series: Vec<Arc<Series>>, totals: &Totals) -> MetricFamily {
         series.sort_unstable_by(|a, b| a.cmp_labels(b));
-        let read = |series: &Arc<Series>| match series.of() {
+        let read = |series: &Arc<Series>| match series.value_type() {
             Type::Histogram(_) => histogram(series, totals.histogram(series)),
             _ => scalar(series, self.metric_type, totals.number(series)),
         };

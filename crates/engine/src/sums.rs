@@ -59,7 +59,7 @@ impl LabelSums {
     pub fn new(engine: &EngineHandle, sum_over: &SumOver) -> Option<LabelSums> {
         let tracker = SumTracker::new(engine, engine.latest(), sum_over, Part::Http)?;
         let subscriber = Arc::downgrade(&tracker);
-        engine.finish_with(subscriber);
+        engine.add_subscriber(subscriber);
         Some(LabelSums::with_tracker(tracker))
     }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::adapter::add_collector_of;
+use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error};
 use tachometer_net::caller::Caller;
@@ -136,7 +136,7 @@ impl HealthBuilder {
             callers.push(Caller::start("tachometer-check", attempt, run)?);
         }
         if shared.metrics.is_enabled() {
-            add_collector_of(engine.registry(), &shared, Shared::publish_metrics);
+            add_weak_collector(engine.registry(), &shared, Shared::publish_metrics);
         }
         Ok(Health { shared, _callers: Arc::new(callers) })
     }

@@ -29,7 +29,7 @@ pub enum ValueSource {
     /// A statistic of the process, read after the cut.
     Process(Statistic),
     /// An HDR histogram, given by its slot.
-    Head(usize),
+    Histogram(usize),
     /// A histogram that is the sum of a [pair of slots](crate::durations), given by the first slot.
     /// This variant occurs only in layouts.
     Pair(usize),
@@ -75,7 +75,7 @@ impl fmt::Debug for ValueSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ValueSource::Cells(slot) => write!(f, "Cells({slot})"),
-            ValueSource::Head(slot) => write!(f, "Head({slot})"),
+            ValueSource::Histogram(slot) => write!(f, "Histogram({slot})"),
             ValueSource::Pair(slot) => write!(f, "Pair({slot})"),
             ValueSource::State(slot, index) => write!(f, "State({slot}, {index})"),
             ValueSource::Buckets { slot, detail } => write!(f, "Buckets({slot}, {detail})"),
@@ -98,7 +98,7 @@ impl ValueSource {
     /// The source of a series of `kind` in `slot`.
     pub fn of(kind: Kind, slot: usize) -> ValueSource {
         match kind {
-            Kind::Histogram => ValueSource::Head(slot),
+            Kind::Histogram => ValueSource::Histogram(slot),
             Kind::Info => ValueSource::One,
             Kind::StateSet => ValueSource::State(slot, 0),
             _ => ValueSource::Cells(slot),
@@ -118,7 +118,7 @@ impl ValueSource {
     pub fn is_same(&self, other: &ValueSource) -> bool {
         match (self, other) {
             (ValueSource::Cells(a), ValueSource::Cells(b))
-            | (ValueSource::Head(a), ValueSource::Head(b)) => a == b,
+            | (ValueSource::Histogram(a), ValueSource::Histogram(b)) => a == b,
             (ValueSource::State(a, i), ValueSource::State(b, j)) => (a, i) == (b, j),
             _ => false,
         }
@@ -138,7 +138,7 @@ impl ValueSource {
     pub fn slot(&self) -> Option<usize> {
         match self {
             ValueSource::Cells(slot)
-            | ValueSource::Head(slot)
+            | ValueSource::Histogram(slot)
             | ValueSource::Pair(slot)
             | ValueSource::Integer { slot, .. }
             | ValueSource::Buckets { slot, .. }

@@ -353,7 +353,7 @@ impl PusherBuilder {
         let (engine, flush) = (self.engine, OnceLock::new());
         let inner = Arc::new(Inner { engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&inner);
-        inner.engine.finish_with(subscriber);
+        inner.engine.add_subscriber(subscriber);
         // Pick up a snapshot that was published before the subscription began.
         inner.shared.record_snapshot(inner.engine.latest());
         Ok(Pusher(inner))

@@ -10,7 +10,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::Registry;
-use tachometer_engine::adapter::add_collector_of;
+use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::external::needs_scrape_times;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, register_own_metrics};
@@ -113,7 +113,7 @@ impl SourcesBuilder {
         for (source, settings) in self.sources {
             sources.add(source, settings)?;
         }
-        add_collector_of(engine.registry(), &shared, SourceSet::before_snapshot);
+        add_weak_collector(engine.registry(), &shared, SourceSet::before_snapshot);
         Ok(sources)
     }
 }

@@ -1,8 +1,8 @@
 //! CPU time, as the operating system reports it.
 //!
-//! Some threads of hotstuff_rs busy-poll, so their CPU time is mostly waste. They all have the name
-//! [`POLLING_THREAD`] and time their [`useful_work`], so that a measurement can subtract the time
-//! spent polling.
+//! Some threads of hotstuff_rs busy-poll, so their CPU time is mostly waste. Each is named
+//! [`POLLING_THREAD`] and wraps its real work in [`useful_work`], so that a measurement can
+//! subtract the time spent polling.
 
 use std::ffi::CStr;
 use std::fs;

@@ -122,7 +122,7 @@ fn statm_bytes(at: usize) -> u64 {
 
 /// Configures small arenas that quickly run out of slots, and returns the capacity for counters and
 /// gauges.
-pub fn few_slots() -> usize {
+pub fn configure_small_arenas() -> usize {
     let bytes = tachometer::ProcessSettings::MIN_ARENA_BYTES + (8 << 20);
     tachometer::ProcessSettings::new()
         .arena_bytes(bytes)

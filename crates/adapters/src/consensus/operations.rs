@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use tachometer_catalogue::raft::{RaftOperationMetrics, WriteStage};
-use tachometer_engine::adapter::{add_collector_of, attached};
+use tachometer_engine::adapter::{add_weak_collector, attached};
 use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Stages, Unregister as _};
 
 /// The number of simultaneous operations of one kind whose age is known. Further operations are
@@ -40,7 +40,7 @@ impl<const N: usize> NodeOperations<N> {
             in_progress: metrics.in_progress.member([name]),
             oldest_age: metrics.oldest_age.member([name]),
         }));
-        let collector = add_collector_of(registry, &kinds, |kinds| {
+        let collector = add_weak_collector(registry, &kinds, |kinds| {
             for Kind { operations, in_progress, oldest_age } in kinds {
                 in_progress.set(operations.count() as f64);
                 oldest_age.set(operations.oldest_age().as_secs_f64());

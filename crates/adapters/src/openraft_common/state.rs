@@ -13,7 +13,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use tachometer_catalogue::raft::{RaftMetrics, SnapshotTrigger};
-use tachometer_engine::adapter::{add_collector_of, attached};
+use tachometer_engine::adapter::{add_weak_collector, attached};
 use tachometer_engine::{
     Collector, Error, LabelEnum as _, Operations, Registry, Stamp, Unregister as _,
 };
@@ -93,7 +93,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             trigger: AtomicU8::new(SnapshotTrigger::Size as u8),
             is_paused: AtomicBool::new(false),
             leadership: Mutex::default(),
-            collector: add_collector_of(registry, &followed, FollowedNode::update),
+            collector: add_weak_collector(registry, &followed, FollowedNode::update),
             followed,
         })
     }

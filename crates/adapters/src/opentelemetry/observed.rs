@@ -12,7 +12,7 @@ use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Once};
 use tachometer_engine::Kind;
-use tachometer_engine::adapter::{add_collector_of, attached};
+use tachometer_engine::adapter::{add_weak_collector, attached};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::external::{ExternalValue, Origin, SeriesKey, Table};
 use tachometer_support::sync::Mutex;
@@ -83,7 +83,9 @@ impl ObservableInstrument {
                 callback(&Observer { observed, position, to_f64 });
             }));
         }
-        observed.registered.call_once(|| _ = add_collector_of(&registry, &observed, Self::collect));
+        observed
+            .registered
+            .call_once(|| _ = add_weak_collector(&registry, &observed, Self::collect));
     }
 
     fn add(&self, callback: AnyCallback) {

@@ -75,7 +75,7 @@ use raft::{RawNode, Storage};
 use std::sync::Arc;
 use tachometer_catalogue::raft::{RaftMetrics, WriteStage};
 use tachometer_engine::Unregister as _;
-use tachometer_engine::adapter::add_collector_of;
+use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::{Collector, Error, Operations, Registry, Stages};
 use tachometer_support::sync::Mutex;
 
@@ -119,7 +119,7 @@ impl Probe {
         let (operations, [readies, log_writes, applies, snapshot_installs]) =
             NodeOperations::register(registry, [READY, LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
         let (retained, members) = (Mutex::default(), Arc::<Members<u64>>::default());
-        let collector = add_collector_of(registry, &members, Members::publish_last_responses);
+        let collector = add_weak_collector(registry, &members, Members::publish_last_responses);
         let shared = Shared {
             write_stages: operations.write_stages()?,
             retained,

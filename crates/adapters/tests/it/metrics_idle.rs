@@ -279,7 +279,7 @@ fn recorders_and_threads_are_independent_and_leak_nothing() {
 fn slots_of_recorders_that_were_dropped_are_used_again() {
     own_process(|| {
         const SERIES: usize = 1_000;
-        let rounds = test_support::process::few_slots() / SERIES + 20;
+        let rounds = test_support::process::configure_small_arenas() / SERIES + 20;
         for round in 0..rounds {
             let registry = Registry::new();
             let recorder = Recorder::new(&registry).unwrap();

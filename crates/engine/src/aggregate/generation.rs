@@ -187,7 +187,7 @@ impl Generations {
                     }
                     Place::Histogram(_) => continue,
                 },
-                ValueSource::Head(_)
+                ValueSource::Histogram(_)
                 | ValueSource::Pair(_)
                 | ValueSource::Buckets { .. }
                 | ValueSource::Resumed(_) => {

@@ -159,7 +159,8 @@ impl EngineHandle {
         self.core.upgrade()?.worst.clone()
     }
 
-    /// Adds a source of alerts by which [`Worst`] ranks groups. It is used until it is dropped.
+    /// Adds a source of alerts that [`Worst`] uses to rank label values, such as Raft groups. The
+    /// engine uses the source until the source is dropped.
     pub fn rank_by_alerts(&self, alerts: Weak<dyn ActiveAlerts>) {
         if let Some(core) = self.core.upgrade() {
             let mut sources = core.alerts.lock().unwrap_or_else(PoisonError::into_inner);
@@ -196,7 +197,7 @@ impl EngineHandle {
     }
 
     /// Registers `subscriber` so that it finishes its work at shutdown; see [`Engine::shutdown`].
-    pub fn finish_with(&self, subscriber: Weak<dyn Subscriber>) {
+    pub fn add_subscriber(&self, subscriber: Weak<dyn Subscriber>) {
         if let Some(core) = self.core.upgrade() {
             core.subscribers.add(subscriber);
         }

@@ -97,7 +97,7 @@ pub(super) fn read(
         let (family, last_version) =
             (&sources.layout.families[*family as usize], columns.versions[index]);
         match source {
-            ValueSource::Head(slot) if cutter.version(*slot) != last_version => {
+            ValueSource::Histogram(slot) if cutter.version(*slot) != last_version => {
                 changed.push(Changed { index, slot: *slot, first_cell: None, family });
             }
             ValueSource::Buckets { slot, detail } => {

@@ -2,7 +2,7 @@
 //! module.
 
 use super::clock;
-use crate::adapter::{add_collector_of, attached};
+use crate::adapter::{add_weak_collector, attached};
 use crate::logging::{Level, log_message};
 use crate::{Error, Gauge, Registry, Unit};
 use std::borrow::Cow;
@@ -106,7 +106,7 @@ impl Operations {
             let (name, warning) = (name.to_owned(), Once::new());
             let exported =
                 Arc::new(ExportedTracker { name, operations, count, oldest_age, warning });
-            add_collector_of(registry, &exported, ExportedTracker::update_gauges);
+            add_weak_collector(registry, &exported, ExportedTracker::update_gauges);
             exported
         });
         Ok(exported.operations.clone())

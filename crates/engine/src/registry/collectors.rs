@@ -83,7 +83,7 @@ impl Registry {
 /// Like [`Registry::add_collector`], but calls `collect` only for as long as `owner` exists.
 ///
 /// The registry does not keep `owner` alive, so `owner` may hold the registry.
-pub fn add_collector_of<T>(registry: &Registry, owner: &Arc<T>, collect: fn(&T)) -> Collector
+pub fn add_weak_collector<T>(registry: &Registry, owner: &Arc<T>, collect: fn(&T)) -> Collector
 where
     T: Send + Sync + 'static,
 {
@@ -171,7 +171,7 @@ impl Inner {
 
 #[cfg(test)]
 mod tests {
-    use super::add_collector_of;
+    use super::add_weak_collector;
     use crate::{Engine, Gauge, ManualClock, Registry};
     use std::sync::Arc;
     use std::time::Duration;
@@ -184,7 +184,7 @@ mod tests {
         let calls = registry.gauge("calls", "Calls.").unwrap();
         // The owner holds the registry, as it must if it registers series.
         let owner = Arc::new((registry.clone(), calls));
-        add_collector_of(&registry, &owner, |(_, calls): &(Registry, Gauge)| calls.add(1.0));
+        add_weak_collector(&registry, &owner, |(_, calls): &(Registry, Gauge)| calls.add(1.0));
         registry.before_snapshots(|| ());
         assert_eq!([1.0, 2.0], [(); 2].map(|()| engine.refresh().gauge("calls").unwrap()));
         assert_eq!(registry.inner.collectors().len(), 2);

@@ -75,7 +75,7 @@ impl Inner {
         loop {
             let mut len = 0;
             let progress = cursor.advance(self, |series| {
-                if let ValueSource::Head(slot) = series.source() {
+                if let ValueSource::Histogram(slot) = series.source() {
                     slots[len] = slot;
                     len += 1;
                 }

@@ -45,9 +45,9 @@ impl Registry {
     /// that snapshot. Their memory is freed when they are dropped.
     ///
     /// The scope can be used again, and its series then start from zero. A new gauge or up-down
-    /// counter replaces the old one at once. A new counter or histogram appears after the snapshot
-    /// with the old one's final value, and loses no updates by waiting. Until that snapshot, a
-    /// metric's name cannot be registered with a different definition.
+    /// counter replaces the old one at once. A new counter or histogram is withheld until a
+    /// snapshot has reported the old one's final value. Updates made in the meantime are kept.
+    /// Until that snapshot, a metric's name cannot be registered with a different definition.
     ///
     /// A view without labels cannot be unregistered. Calling this method on one only logs a
     /// warning.
@@ -158,8 +158,9 @@ impl Inner {
         self.lock().ended.len()
     }
 
-    /// Adds the final values of the first `due` ended registrations to the exported series with the
-    /// same labels, if those registrations are still waiting to be exported.
+    /// A registration can end while an older series with the same labels is still exported in its
+    /// place. This adds its final value to that series. Only the oldest `due` ended registrations
+    /// are considered.
     ///
     /// A counter or histogram can be registered and unregistered many times between two snapshots.
     /// One snapshot then shows the sum.
@@ -223,7 +224,7 @@ impl Inner {
                             cutter.merge(from_detail as usize, to_detail as usize);
                         }
                     }
-                    (ValueSource::Head(from), ValueSource::Head(to), width) => {
+                    (ValueSource::Histogram(from), ValueSource::Histogram(to), width) => {
                         for offset in 0..width {
                             cutter.merge(from + offset, to + offset);
                         }
@@ -335,8 +336,8 @@ impl Registration {
     /// Whether the final value of this registration cannot be added to that of `exported`, and
     /// needs a snapshot of its own.
     fn needs_own_snapshot(&self, exported: &Registration) -> bool {
-        // The handles of a standalone series read the same totals, so they must not be modified.
-        let is_float = |slots: &BorrowedSlots| *slots.series().of() == Type::FloatCounter;
+        // Merging would change the totals of a standalone series, which its handles can still read.
+        let is_float = |slots: &BorrowedSlots| *slots.series().value_type() == Type::FloatCounter;
         self.is_resumable()
             || exported.borrowed().is_some_and(|exported| {
                 exported.is_shared()

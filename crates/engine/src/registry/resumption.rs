@@ -37,7 +37,7 @@ fn absent_key(registration: &Registration, borrowed: &BorrowedSlots) -> AbsentKe
 pub(super) fn is_below(series: &Series, bits: u64, predecessor: &Predecessor) -> bool {
     match predecessor.baseline {
         Some(Baseline::Integer(count)) => bits < count,
-        Some(Baseline::Count(count)) => was_reset(series.of().number(bits), count),
+        Some(Baseline::Count(count)) => was_reset(series.value_type().number(bits), count),
         _ => false,
     }
 }

@@ -33,7 +33,7 @@ impl Series {
     /// pair of slots.
     pub(super) fn layout_source(&self, has_durations: bool) -> ValueSource {
         match self.source() {
-            ValueSource::Head(slot) if has_durations => ValueSource::Pair(slot),
+            ValueSource::Histogram(slot) if has_durations => ValueSource::Pair(slot),
             source => source,
         }
     }

@@ -46,7 +46,7 @@ impl BorrowedSlots {
 
     pub(crate) fn source(&self) -> ValueSource {
         let slot = self.series.slot as usize;
-        let storage = match self.series.of() {
+        let storage = match self.series.value_type() {
             Type::Histogram(_) => {
                 // Relaxed: it was set under the registry's lock, before the series was registered.
                 ValueSource::Buckets { slot, detail: self.series.detail.load(Ordering::Relaxed) }

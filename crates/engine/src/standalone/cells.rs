@@ -166,7 +166,7 @@ impl Series {
     }
 
     /// Returns the type of its metric.
-    pub fn of(&self) -> &Type {
+    pub fn value_type(&self) -> &Type {
         &self.common.value_type
     }
 
@@ -274,7 +274,7 @@ impl Series {
         let pairs = self.slots().zip(old.slots());
         let mut pairs = pairs.map(|(new, old)| (cutter.scalar(new), cutter.scalar(old)));
         Arc::ptr_eq(&self.common, &old.common)
-            && match self.of() {
+            && match self.value_type() {
                 Type::FloatCounter => {
                     pairs.all(|(new, old)| f64::from_bits(new) >= f64::from_bits(old))
                 }

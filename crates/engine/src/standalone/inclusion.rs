@@ -136,7 +136,7 @@ impl View {
     pub(super) fn add(self: &Arc<Self>, series: &Arc<Series>) {
         let Some(registry) = self.registry_of(series) else { return };
         let lend = |slots: &mut Slots| {
-            let is_histogram = matches!(series.of(), Type::Histogram(_));
+            let is_histogram = matches!(series.value_type(), Type::Histogram(_));
             if is_histogram && series.detail.load(Ordering::Relaxed) == NO_DETAIL {
                 // Release: pairs with the acquire load through which an update reads the slot.
                 series.detail.store(allot_detail(slots, &self.definition), Ordering::Release);
@@ -145,8 +145,10 @@ impl View {
         };
         let slot = series.slot as usize;
         let add = || registry.add_borrowed(&self.definition, self.labels(series), slot, lend);
-        let widen =
-            || *series.of() == Type::FloatCounter && registry.widen_counter(&self.definition.name);
+        let widen = || {
+            *series.value_type() == Type::FloatCounter
+                && registry.widen_counter(&self.definition.name)
+        };
         if !(self.is_valid && !series.slots().is_empty() && (add() || widen() && add())) {
             let _setup = locks::setup();
             self.refuse(series);
@@ -188,7 +190,7 @@ impl View {
 }
 
 fn collect(series: &Series) -> CollectedValue {
-    match series.of() {
+    match series.value_type() {
         Type::Histogram(bounds) => {
             let value = series.histogram();
             let buckets = bounds.iter().copied().zip(value.cumulative).collect();

@@ -48,7 +48,7 @@ impl Totals {
     /// This makes a cut only for histograms, whose sum must match their buckets, and for large
     /// numbers of counters, where a cut is faster than reading each counter.
     pub fn of(series: &[Arc<Series>]) -> Totals {
-        let needs_cut = series.first().is_some_and(|first| match first.of() {
+        let needs_cut = series.first().is_some_and(|first| match first.value_type() {
             Type::Histogram(_) => true,
             other => !other.is_gauge() && series.len() > MAX_LIVE_COUNTERS,
         });
@@ -74,7 +74,7 @@ impl Totals {
 
     fn word(&self, series: &Series, slot: usize) -> u64 {
         if self.is_live {
-            return if series.of().is_gauge() {
+            return if series.value_type().is_gauge() {
                 series.bits()
             } else {
                 series.latest(slot..slot + 1)
@@ -88,7 +88,7 @@ impl Totals {
     pub fn number(&self, series: &Series) -> f64 {
         let bits =
             series.slots().next().map_or_else(|| series.bits(), |slot| self.word(series, slot));
-        series.of().number(bits)
+        series.value_type().number(bits)
     }
 
     /// Returns the contents of a histogram.

@@ -3,7 +3,7 @@
 
 use super::sketch::{FinalQuantile, Sketch, Window};
 use super::{Summary, SummarySettings};
-use crate::adapter::{add_collector_of, add_sweeper, attached};
+use crate::adapter::{add_sweeper, add_weak_collector, attached};
 use crate::degraded::{Condition, Part};
 use crate::diagnostics::registry_condition;
 use crate::external::{Collected, CollectedFamily, CollectedValue, LabelPairs, SeriesKey};
@@ -142,7 +142,7 @@ impl Summaries {
             return Err(Error::Conflict { existing, refused });
         }
         family.hooks_added.call_once(|| {
-            add_collector_of(registry, &family, Summaries::collect);
+            add_weak_collector(registry, &family, Summaries::collect);
             let sweep: Arc<dyn Sweep> = family.time.clone();
             add_sweeper(registry, Arc::downgrade(&sweep));
         });

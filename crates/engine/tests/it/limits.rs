@@ -6,7 +6,7 @@ use tachometer::{
     Counter, Engine, EnumFamily, Error, Family, Gauge, Histogram, LabelEnum, Precision, Registry,
     UpDownCounter,
 };
-use test_support::process::{few_slots, own_process};
+use test_support::process::{configure_small_arenas, own_process};
 use test_support::{manual_engine, manual_engine_with_own_metrics, page, page_of};
 
 tachometer::labels! {
@@ -145,7 +145,7 @@ fn more_than_a_hundred_thousand_series_are_exact() {
 #[test]
 fn running_out_of_slots_loses_no_updates() {
     own_process(|| {
-        let slots = few_slots();
+        let slots = configure_small_arenas();
         let registry = Registry::new();
         let engine = manual_engine_with_own_metrics(&registry);
         let global_engine = manual_engine(Registry::global());

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tachometer::{
     Counter, EnumFamily, Family, Histogram, ManualClock, Registry, UpDownCounter, labels,
 };
-use test_support::process::{few_slots, own_process};
+use test_support::process::{configure_small_arenas, own_process};
 use test_support::{manual_engine, manual_engine_with_clock};
 
 labels! {
@@ -90,7 +90,7 @@ fn slots_are_reused_between_enum_families_and_single_series() {
         };
         // Use more than half of all slots each time, so that each phase must reuse the other's
         // slots.
-        let many = few_slots() / 2 + 1_000;
+        let many = configure_small_arenas() / 2 + 1_000;
         for _ in 0..2 {
             let registry = Registry::new();
             register_pairs(&registry, many / 2);

@@ -1,5 +1,7 @@
 //! Transposes the rows of a log into columns.
 //!
+//! A *change* is the new value of a scalar, or a *gain*: the increase of a histogram's buckets.
+//!
 //! Visiting a series for each of its changes would cost several cache misses. Changes are therefore
 //! appended to a *bin* that adjacent series share. Rows mostly list their series in order, so these
 //! writes are sequential. A whole bin fits in the CPU's cache while it is being sorted by series.
@@ -12,8 +14,8 @@ const BIN_SERIES: usize = u64::BITS as usize;
 const BIN_CHANGES: usize = 128 * BIN_SERIES;
 const BIN_GAIN_BYTES: usize = 256 << 10;
 
-/// How far ahead of the end of a list its memory is requested. The CPU cannot follow that many
-/// lists by itself.
+/// How many bytes past the end of a `Vec` to prefetch. There are too many bins for the hardware
+/// prefetcher to track.
 const AHEAD_BYTES: usize = 256;
 
 /// Requests the memory to which `list` will soon grow.

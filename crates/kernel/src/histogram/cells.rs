@@ -105,8 +105,8 @@ fn for_each_change<A: Cell, B: Cell>(
     mut changed: impl FnMut(usize, u64, u64),
 ) {
     for (chunk, (now, before)) in now.chunks(64).zip(before.chunks(64)).enumerate() {
-        // Comparing into bytes vectorizes, and packing them into bits leaves no branch for an
-        // unchanged cell.
+        // Store each comparison in a byte, so that the loop vectorizes. Then pack the bytes into a
+        // bit mask, and visit only the set bits.
         let mut bytes = [0; 64];
         for (differs, (now, before)) in bytes.iter_mut().zip(now.iter().zip(before)) {
             *differs = u8::from(now.get() != before.get());

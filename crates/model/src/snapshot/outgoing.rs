@@ -83,8 +83,8 @@ impl StoredValue {
 }
 
 impl FinalValue {
-    /// Converts this series to the unit of `definition`, if the metric has recorded its first
-    /// duration since the series was removed.
+    /// A histogram's unit can change when it first records a `Duration`. If that happened after
+    /// this series was removed, converts the series to the new unit of `definition`.
     fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<FinalValue> {
         let StoredValue::Histogram(row) = &self.value else { return None };
         let is_same =
@@ -196,8 +196,8 @@ impl RemovedSeries {
 /// Prepares snapshots for one reader. Use one instance per reader, because it caches the last
 /// layout.
 ///
-/// Series of tachometer's internal counters that are labelled by reason, status or path are omitted
-/// while they are zero, because they would make up most of what a small program sends.
+/// Some internal counters have one series for each reason, status or path. Those series are omitted
+/// while they are zero, because they would dominate a small program's output.
 #[derive(Debug, Default)]
 pub struct Outgoing {
     constant: Labels,

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 use tachometer::notify::Alertmanager;
 use test_support::loopback::{PATIENCE, free_address, wait_until};
-use test_support::push::authority::{Authority, NOW};
+use test_support::push::authority::{Authority, CURRENTLY_VALID};
 use test_support::push::fake::Fake;
 
 const MS: Duration = Duration::from_millis(1);
@@ -20,7 +20,7 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
     std::fs::create_dir_all(&folder).unwrap();
     let authority = Authority::new(&folder, "ca");
     let other_authority = Authority::new(&folder, "other");
-    let identity = authority.issue("server", "IP:127.0.0.1", NOW);
+    let identity = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
     let web = folder.join("web.yml");
     // The password is hunter2.
     let users = "{node: $2y$04$abcdefghijklmnopqrstuuV3duMsC0HpUex6N9qapiuOHHWkwRXVm}";

@@ -127,7 +127,7 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
 }
 
 #[test]
-fn rules_without_alerts_add_nothing_to_the_history() {
+fn inactive_alerting_rules_add_nothing_to_the_history() {
     let dir = temp_path("none");
     let mut process = Process::begin(&dir, 0);
     let rules = (0..100).map(|at| format!("{{alert: A{at}, expr: level > 5}}"));

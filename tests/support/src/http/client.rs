@@ -50,7 +50,7 @@ impl Client {
         let _ = self.stream.write_all(bytes.as_ref());
     }
 
-    pub fn hang_up_half(&mut self) {
+    pub fn shutdown_write(&mut self) {
         self.stream.shutdown(std::net::Shutdown::Write).unwrap();
     }
 

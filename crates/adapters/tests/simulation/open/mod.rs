@@ -265,7 +265,8 @@ impl<V: Version> Cluster for Nodes<V> {
         });
     }
 
-    /// Without a transfer, a campaign deposes the leader, but any node can succeed it.
+    /// If this version cannot transfer leadership, `to` starts an election instead. That deposes
+    /// the leader, but another node may win.
     fn transfer_leadership(&mut self, to: Id) {
         let leader = self.leader().filter(|_| V::CAN_TRANSFER_LEADERSHIP);
         self.world_handle.for_node(leader.map_or(to, |(id, ..)| id)).execute(Command::Lead(to));

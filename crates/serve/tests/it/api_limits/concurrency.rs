@@ -145,10 +145,10 @@ fn disconnecting_cancels_the_query() {
     // A client that half-closes gets the result of a quick query, and an error for a slow one.
     let mut half_closed = Client::connect(address);
     half_closed.send("GET /api/v1/query?query=1 HTTP/1.1\r\nHost: test\r\n\r\n");
-    half_closed.hang_up_half();
+    half_closed.shutdown_write();
     assert_eq!(half_closed.answer().status, 200);
     let mut half_closed = send_request();
-    half_closed.hang_up_half();
+    half_closed.shutdown_write();
     assert_eq!(error_kind(&half_closed.answer()), (503, "canceled".to_owned()));
     assert_eq!(get(address, "/api/v1/query?query=1").status, 200);
 }
@@ -179,7 +179,8 @@ fn alerts_and_the_dashboard_do_not_wait_for_queries() {
     {
         assert_eq!(get(address, path).status, 200, "{path}");
     }
-    // An expensive dashboard moves to the query lane, so other viewers still get their ticks.
+    // An expensive dashboard query moves to the query threads, so that other dashboards still get
+    // their updates.
     let open_dashboard = |query: &str| {
         let mut client = Client::connect(address);
         client.send(format!("GET /api/v1/live?query={query} HTTP/1.1\r\nHost: test\r\n\r\n"));

@@ -58,7 +58,7 @@ fn forms_can_be_fragmented_and_pipelined() {
     }
     let mut client = Client::connect(address);
     client.send(post_request("", "query=1").replace("Content-Length: 7", "Content-Length: 8"));
-    client.hang_up_half();
+    client.shutdown_write();
     assert_eq!(client.answer().status, 400);
 }
 

@@ -47,7 +47,7 @@ fn pipelined_requests_are_answered_in_order() {
         [request("/metrics"), request("/no"), head, request("/"), request("/metrics")].concat(),
     );
     // Requests that were sent before a half-close are still served.
-    client.hang_up_half();
+    client.shutdown_write();
     let first = client.answer();
     assert_eq!(first.status, 200);
     assert_eq!(client.answer().status, 404);
@@ -57,7 +57,7 @@ fn pipelined_requests_are_answered_in_order() {
     assert!(client.has_ended());
     let mut truncated = fixture.connect();
     truncated.send("GET /metr");
-    truncated.hang_up_half();
+    truncated.shutdown_write();
     assert!(truncated.has_ended(), "expected a close without a response");
 }
 
