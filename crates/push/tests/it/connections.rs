@@ -10,7 +10,7 @@ use tachometer::{Engine, Listener, Pusher, Registry, Target, TextEncoder};
 use test_support::http::tools;
 use test_support::loopback::NEVER;
 use test_support::process::{run_in, this_test};
-use test_support::push::authority::{self, Authority, Identity, NOW};
+use test_support::push::authority::{self, Authority, CURRENTLY_VALID, Identity};
 use test_support::push::fake::{Fake, say, wait_until};
 
 /// An HTTPS server whose certificate and accepted token can be replaced.
@@ -71,7 +71,8 @@ fn wait_for_error(pusher: &Pusher, text: &str) {
 fn nothing_is_lost_while_a_token_and_a_certificate_rotate() {
     let folder = tools::folder("push-rotation");
     let (old, new) = (Authority::new(&folder, "old"), Authority::new(&folder, "new"));
-    let server = RotatingServer::start(&old.issue("first", "IP:127.0.0.1", NOW), "token-one");
+    let server =
+        RotatingServer::start(&old.issue("first", "IP:127.0.0.1", CURRENTLY_VALID), "token-one");
     let (token, ca) = (folder.join("token"), folder.join("ca.pem"));
     std::fs::write(&token, "token-one\n").unwrap();
     std::fs::copy(&old.certificate, &ca).unwrap();
@@ -93,7 +94,8 @@ fn nothing_is_lost_while_a_token_and_a_certificate_rotate() {
     std::fs::write(&token, "token-two\n").unwrap();
     wait_for_delivery(6);
 
-    server.state.lock().unwrap().0 = server_config(&new.issue("second", "IP:127.0.0.1", NOW));
+    server.state.lock().unwrap().0 =
+        server_config(&new.issue("second", "IP:127.0.0.1", CURRENTLY_VALID));
     push_three();
     wait_for_error(&pusher, "ca_file");
     std::fs::copy(&new.certificate, &ca).unwrap();
@@ -122,7 +124,7 @@ fn listener_reloads_its_certificate_and_secrets() {
         ["crt", "key", "token", "password"].map(|name| folder.join(name));
     let (old, new) = (Authority::new(&folder, "old"), Authority::new(&folder, "new"));
     let rotate = |authority: &Authority, secret: &str| {
-        install(&authority.issue(secret, "IP:127.0.0.1", NOW), &certificate, &key);
+        install(&authority.issue(secret, "IP:127.0.0.1", CURRENTLY_VALID), &certificate, &key);
         for file in [&token, &password] {
             std::fs::write(file, secret).unwrap();
         }
@@ -253,7 +255,8 @@ fn a_plain_request_goes_to_the_proxy_with_an_absolute_url() {
 fn an_encrypted_request_goes_through_a_tunnel() {
     let folder = tools::folder("push-tunnel");
     let authority = Authority::new(&folder, "ca");
-    let server = RotatingServer::start(&authority.issue("store", "DNS:store.invalid", NOW), "t");
+    let server =
+        RotatingServer::start(&authority.issue("store", "DNS:store.invalid", CURRENTLY_VALID), "t");
     let address = server.address;
     let tunnel = move |_, client: &mut TcpStream| {
         let head: Vec<_> = BufReader::new(&*client)

@@ -22,7 +22,7 @@ use tachometer::{Pusher, Target, Temporality};
 use test_support::http::tools;
 use test_support::otlp::rotel;
 use test_support::push::authority;
-use test_support::push::authority::{Authority, NOW};
+use test_support::push::authority::{Authority, CURRENTLY_VALID};
 use test_support::push::fake;
 use test_support::push::fake::{Fake, wait_until};
 use test_support::push::steps::accepted;
@@ -288,7 +288,7 @@ fn tls_server_must_offer_http_2() {
     let folder = tools::folder("push-grpc-tls");
     let authority = Authority::new(&folder, "ca");
     let other = Authority::new(&folder, "other");
-    let identity = authority.issue("server", "IP:127.0.0.1", NOW);
+    let identity = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
     let versions = [&rustls::version::TLS12, &rustls::version::TLS13];
     let node = Node::new();
     for (protocols, ca, expected) in [
@@ -465,7 +465,7 @@ fn multiples(count: u64, step: u64) -> Vec<u64> {
 fn large_requests_reach_a_collector_behind_tls() {
     let folder = tools::folder("push-grpc-rotel-tls");
     let authority = Authority::new(&folder, "ca");
-    let identity = authority.issue("server", "DNS:localhost", NOW);
+    let identity = authority.issue("server", "DNS:localhost", CURRENTLY_VALID);
     let versions = [&rustls::version::TLS12, &rustls::version::TLS13];
     let config = authority::server(&identity, &[b"h2"], &versions);
     let addresses: [SocketAddr; 2] =

@@ -11,7 +11,7 @@ use tachometer::push::{Payload, Protocol};
 use tachometer::{Engine, Listener, Pusher, Registry, Snapshot, Target, TextEncoder};
 use test_support::http::tools;
 use test_support::push::authority;
-use test_support::push::authority::{Authority, Identity, LONG_AGO, NOW};
+use test_support::push::authority::{Authority, CURRENTLY_VALID, Identity, LONG_AGO};
 use test_support::push::fake;
 use test_support::push::fake::{Fake, free_address, wait_until};
 use test_support::push::real::Real;
@@ -38,7 +38,7 @@ fn error_of(node: &Node, target: Target, reason: &str) -> String {
 fn victoria_metrics_accepts_pushes_over_tls() {
     let folder = tools::folder("push-tls-victoria");
     let authority = Authority::new(&folder, "ca");
-    let identity = authority.issue("server", "IP:127.0.0.1", NOW);
+    let identity = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
     let address = free_address();
     let arguments = [
         "-tls".to_owned(),
@@ -110,9 +110,9 @@ fn victoria_metrics_accepts_pushes_over_tls() {
 fn client_certificate_is_presented_to_a_pushgateway() {
     let folder = tools::folder("push-tls-gateway");
     let authority = Authority::new(&folder, "ca");
-    let server = authority.issue("server", "IP:127.0.0.1", NOW);
-    let client = authority.issue("ours", "DNS:app", NOW);
-    let untrusted = Authority::new(&folder, "strange").issue("theirs", "DNS:app", NOW);
+    let server = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
+    let client = authority.issue("ours", "DNS:app", CURRENTLY_VALID);
+    let untrusted = Authority::new(&folder, "strange").issue("theirs", "DNS:app", CURRENTLY_VALID);
     let config = folder.join("web.yml");
     let text = format!(
         "tls_server_config:\n  cert_file: {}\n  key_file: {}\n  client_ca_file: {}\n  \
@@ -187,7 +187,7 @@ fn certificate_errors_describe_the_problem() {
         error_of(&node, target.ca_file(&ca.certificate), reason)
     };
     let loopback = "127.0.0.1";
-    let good = authority.issue("good", "IP:127.0.0.1,DNS:localhost", NOW);
+    let good = authority.issue("good", "IP:127.0.0.1,DNS:localhost", CURRENTLY_VALID);
     // The handshake succeeds, so the error is an HTTP status.
     for host in [loopback, "localhost"] {
         let error = error_with(&good, host, &authority, "refused");
@@ -199,7 +199,7 @@ fn certificate_errors_describe_the_problem() {
     let (_listener, address) = listener(&node, &self_signed);
     let target = text_target(format!("https://{address}/")).ca_file(&self_signed.certificate);
     assert!(error_of(&node, target, "refused").contains("405"));
-    let named = authority.issue("named", "DNS:store.example.com", NOW);
+    let named = authority.issue("named", "DNS:store.example.com", CURRENTLY_VALID);
     let old = authority.issue("old", "IP:127.0.0.1", LONG_AGO);
     for (identity, ca, expected) in [
         (&good, &other, ["UnknownIssuer", "ca_file"]),
@@ -232,7 +232,7 @@ fn system_roots_are_trusted_unless_a_ca_file_is_set() {
     }
     let folder = tools::folder("push-tls-system");
     let authority = Authority::new(&folder, "ca");
-    authority.issue("server", "IP:127.0.0.1", NOW);
+    authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
     Authority::new(&folder, "other");
     let run = |authorities: &std::path::Path| {
         let mut test = test_support::process::this_test();
@@ -256,7 +256,7 @@ fn system_roots_are_trusted_unless_a_ca_file_is_set() {
 fn peers_without_tls_do_not_delay_other_targets() {
     let folder = tools::folder("push-tls-abuse");
     let authority = Authority::new(&folder, "ca");
-    let identity = authority.issue("server", "IP:127.0.0.1", NOW);
+    let identity = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
     let (good, received, resumed) = tls_server(&identity, &rustls::version::TLS13, false);
     // The operating system accepts connections for this listener, but it never responds.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -388,7 +388,7 @@ impl Protocol for LargeProtocol {
 fn large_payload_arrives_whole_with_tls_1_2_and_1_3() {
     let folder = tools::folder("push-tls-large");
     let authority = Authority::new(&folder, "ca");
-    let identity = authority.issue("server", "IP:127.0.0.1", NOW);
+    let identity = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
         let (address, received, _) = tls_server(&identity, version, true);
         let node = Node::new();
@@ -410,8 +410,8 @@ fn large_payload_arrives_whole_with_tls_1_2_and_1_3() {
 fn invalid_tls_settings_have_descriptive_errors() {
     let folder = tools::folder("push-tls-settings");
     let authority = Authority::new(&folder, "ca");
-    let one = authority.issue("one", "DNS:app", NOW);
-    let other = authority.issue("two", "DNS:app", NOW);
+    let one = authority.issue("one", "DNS:app", CURRENTLY_VALID);
+    let other = authority.issue("two", "DNS:app", CURRENTLY_VALID);
     let missing = folder.join("missing.pem");
     let node = Node::new();
     let https = || text_target("https://store.example.com/").ca_file(&authority.certificate);

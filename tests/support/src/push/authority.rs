@@ -8,7 +8,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 /// Validity periods, in the format of `openssl ca`.
-pub const NOW: [&str; 2] = ["20200101000000Z", "20900101000000Z"];
+pub const CURRENTLY_VALID: [&str; 2] = ["20200101000000Z", "20900101000000Z"];
 pub const LONG_AGO: [&str; 2] = ["20200101000000Z", "20200102000000Z"];
 
 pub struct Authority {
