@@ -60,6 +60,25 @@ fn polled(values: &'static [Weighted], makes_cut: bool) {
     assert_eq!(assert_prefix(&process, series, values), values.len(), "lost");
 }
 
+/// A cut enlarges a journal that has overflowed, while the thread may already record again.
+fn enlarged_journal() {
+    const VALUES: [Weighted; 8] = [(4, 2), (5, 1), (6, 1), (7, 1), (4, 1), (5, 1), (6, 1), (7, 1)];
+    let settings = Settings { pool: 2 * ONE_BLOCK, ..JOURNAL };
+    let (mut process, [series]) = Process::new(settings, [Histogram]);
+    let mut thread = Thread::new(&mut process, Warm);
+    thread.run(|| VALUES[..4].iter().for_each(|&value| record(series, value)));
+    let thread = thread.spawn(move || record_all(series.slot, &[4, 5, 6, 7]));
+    for _ in 0..2 {
+        process.cut();
+        assert_prefix(&process, series, &VALUES);
+    }
+    finish(thread);
+    process.cut();
+    assert_eq!(assert_prefix(&process, series, &VALUES), VALUES.len(), "lost");
+    // Three words before the overflow, and four that only an enlarged journal can hold.
+    assert_reachable("the journal is enlarged", process.cutter.journals_read() == 7.0 / 4.0);
+}
+
 /// The shard has room for one block, so a value in another power-of-two range goes to the shared
 /// bank.
 fn dense() {
@@ -147,6 +166,7 @@ models! {
     short_entries_wrap_around: 3, polled(SHORT, false);
     long_entries_wrap_around: 3, polled(&[(1, 1), (4, 1), (5, 2)], false);
     polled_before_a_cut: 2, polled(&SHORT[..4], true);
+    a_journal_is_enlarged: 2, enlarged_journal();
     buckets_and_the_shared_bank: 1, dense();
     blocks_that_are_kept: 2, kept_blocks();
     a_batch_is_whole: 2, batch();
@@ -158,5 +178,6 @@ models! {
 mutation_tests! {
     weakened_journal_head: JournalHead, RACE, 2, polled(SHORT, false);
     weakened_journal_tail: JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
+    weakened_hand_over_of_a_ring: FreeBank, RACE, 2, enlarged_journal();
     weakened_block_publish: BlockPublish, "not a prefix", 1, shared_block();
 }

@@ -8,9 +8,16 @@
 //! releases the tail, which the writer acquires before it reuses entries. So the aggregator can
 //! read between cuts, without a flip. One word always stays free, so equal positions mean that the
 //! ring is empty.
+//!
+//! The ring begins at [`JOURNAL`], unless the cut has moved it into the bank's pool to enlarge it.
+//! The cut does that only after draining the bank and before freeing it. Freeing releases, and the
+//! next thread acquires the bank, so the writer and the reader always use the same ring.
 
+use super::Pool;
 use crate::storage::Cells;
-use crate::storage::layout::{JOURNAL, JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_TAIL};
+use crate::storage::layout::{
+    EMPTY, JOURNAL, JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_RING, JOURNAL_TAIL, POOL_UNIT,
+};
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, order};
 
@@ -18,6 +25,40 @@ use crate::sync::weaken::{Site, order};
 const SLOT_BITS: u32 = 20;
 /// Marks the first word of a long entry. The next two words are the value and its weight.
 const LONG: u64 = 1 << (SLOT_BITS - 1);
+
+/// The location of a ring, in bytes. Like all positions, `start` is relative to [`JOURNAL`].
+#[derive(Clone, Copy, Debug)]
+struct Ring {
+    start: usize,
+    len: usize,
+}
+
+impl Ring {
+    #[inline]
+    fn of(bank: Cells) -> Ring {
+        match bank.load_stable(JOURNAL_RING) {
+            0 => Ring { start: 0, len: JOURNAL_BYTES },
+            word => Ring { start: (word >> 32) as usize, len: word as u32 as usize },
+        }
+    }
+
+    #[inline]
+    fn end(self) -> usize {
+        self.start + self.len
+    }
+
+    /// Maps a position that is less than one lap beyond the end back into the ring.
+    #[inline]
+    fn wrap(self, position: usize) -> usize {
+        if position < self.end() { position } else { position - self.len }
+    }
+
+    /// Returns the number of bytes from `from` forward to `to`. Both must be in the ring.
+    #[inline]
+    fn distance(self, from: usize, to: usize) -> usize {
+        if from <= to { to - from } else { to + self.len - from }
+    }
+}
 
 /// Appends a short entry. Returns `false` if the value does not fit in it, or if the head has
 /// reached [`JOURNAL_END`].
@@ -40,14 +81,15 @@ pub(crate) fn append(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
     let (short, long) = ([value << SLOT_BITS | slot as u64], [LONG | slot as u64, value, n]);
     let words: &[u64] = if is_short { &short } else { &long };
     let tail = bank.word(JOURNAL_TAIL).load(order(Site::JournalTail, Ordering::Acquire)) as usize;
-    let mut head = bank.load(JOURNAL_HEAD) as usize % JOURNAL_BYTES;
-    let free = (tail + JOURNAL_BYTES - head - 8) % JOURNAL_BYTES;
+    let ring = Ring::of(bank);
+    let mut head = ring.wrap(bank.load(JOURNAL_HEAD) as usize);
+    let free = ring.len - 8 - ring.distance(tail, head);
     let Some(free_after) = free.checked_sub(8 * words.len()) else { return false };
     for &word in words {
         bank.store(JOURNAL + head, word);
-        head = (head + 8) % JOURNAL_BYTES;
+        head = ring.wrap(head + 8);
     }
-    bank.store(JOURNAL_END, (head + free_after).min(JOURNAL_BYTES) as u64);
+    bank.store(JOURNAL_END, (head + free_after).min(ring.end()) as u64);
     bank.word(JOURNAL_HEAD).store(head as u64, order(Site::JournalHead, Ordering::Release));
     true
 }
@@ -57,9 +99,9 @@ pub(crate) fn append(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
 #[inline]
 pub(crate) fn read(bank: Cells, mut each: impl FnMut(usize, u64, u64)) -> usize {
     let head = bank.word(JOURNAL_HEAD).load(order(Site::JournalHead, Ordering::Acquire));
-    let tail = bank.load(JOURNAL_TAIL) as usize;
-    let bytes = (head as usize + JOURNAL_BYTES - tail) % JOURNAL_BYTES;
-    let word = |at: usize| bank.load_stable(JOURNAL + at % JOURNAL_BYTES);
+    let (ring, tail) = (Ring::of(bank), bank.load(JOURNAL_TAIL) as usize);
+    let bytes = ring.distance(tail, ring.wrap(head as usize));
+    let word = |at: usize| bank.load_stable(JOURNAL + ring.wrap(at));
     let mut at = tail;
     while at < tail + bytes {
         let first = word(at);
@@ -72,7 +114,7 @@ pub(crate) fn read(bank: Cells, mut each: impl FnMut(usize, u64, u64)) -> usize 
             at += 24;
         }
     }
-    let tail = (at % JOURNAL_BYTES) as u64;
+    let tail = ring.wrap(at) as u64;
     bank.word(JOURNAL_TAIL).store(tail, order(Site::JournalTail, Ordering::Release));
     bytes
 }
@@ -80,12 +122,46 @@ pub(crate) fn read(bank: Cells, mut each: impl FnMut(usize, u64, u64)) -> usize 
 /// Rewinds a journal, so that a thread with few values keeps using the same pages. All entries must
 /// have been read, and no thread may be writing the journal.
 pub(crate) fn rewind(bank: Cells) {
+    let start = Ring::of(bank).start as u64;
     for word in [JOURNAL_HEAD, JOURNAL_END, JOURNAL_TAIL] {
-        bank.store(word, 0);
+        bank.store(word, start);
     }
 }
 
-/// Returns the number of bytes that have been read since the ring was rewound or last wrapped
+/// Returns the size of the journal in bytes.
+pub(crate) fn capacity(bank: Cells) -> usize {
+    Ring::of(bank).len
+}
+
+/// Returns the bytes of the bank's pool that the journal occupies.
+pub(crate) fn bytes_in_pool(bank: Cells) -> usize {
+    Some(capacity(bank)).filter(|len| *len > JOURNAL_BYTES).unwrap_or(0)
+}
+
+/// Empties a pool and its bank's journal, and gives the journal a capacity of `bytes`.
+///
+/// The capacity is at least [`JOURNAL_BYTES`]. A larger ring is allocated from the pool, and takes
+/// at most half of it. All entries must have been read, and no thread may be writing the bank.
+pub(crate) fn reset(pool: Pool<'_>, bytes: usize) {
+    pool.clear();
+    let plan = pool.arena.plan;
+    let len = bytes.min(plan.pool / 2) / POOL_UNIT * POOL_UNIT;
+    // Positions are unsigned, so a pool that lies before `JOURNAL` cannot hold a ring.
+    let can_grow = len > JOURNAL_BYTES
+        && plan.has_journal
+        && plan.pool_start() > JOURNAL
+        && pool.arena.open_pool(2 * len);
+    match can_grow.then(|| pool.allocate(len)).flatten() {
+        Some(link) => {
+            let start = EMPTY as u64 + link - JOURNAL as u64;
+            pool.bank.store(JOURNAL_RING, start << 32 | len as u64);
+        }
+        None => _ = pool.bank.take(JOURNAL_RING),
+    }
+    rewind(pool.bank);
+}
+
+/// Returns how far beyond [`JOURNAL`] the ring has been read since it was rewound or last wrapped
 /// around.
 pub(crate) fn written(bank: Cells) -> usize {
     bank.load(JOURNAL_TAIL) as usize

@@ -107,7 +107,8 @@ impl Pool<'_> {
         self.bank.take(POOL_EXHAUSTED) != 0
     }
 
-    /// Frees everything. No thread may be writing the bank.
+    /// Frees everything. No thread may be writing the bank. A shard's pool may hold its journal, so
+    /// use [`journal::reset`](super::journal::reset) for it.
     pub(crate) fn clear(self) {
         self.heads().for_each(|(slot, _)| self.bank.store(head(slot), 0));
         self.bank.take(FIRST_HEAD);

@@ -289,10 +289,17 @@ impl Cutter {
         if pool.take_exhausted() {
             pool.arena.open_pool(2 * pool.arena.pool());
         }
-        let prefers_journal = pool.used() > CACHED_POOL_BYTES && values < SATURATED_VALUES;
+        let backlog = self.trimmer.take_backlog(bank);
+        let bucket_bytes = pool.used() - journal::bytes_in_pool(pool.bank);
+        let prefers_journal = bucket_bytes > CACHED_POOL_BYTES && values < SATURATED_VALUES;
         if values <= HOT_BLOCK_VALUES * blocks || prefers_journal {
             self.discarded_pools += u64::from(blocks > 0);
-            pool.clear();
+            let (used, capacity) = (pool.used(), journal::capacity(pool.bank));
+            journal::reset(pool, next_journal_bytes(capacity, backlog, values, bucket_bytes));
+            if journal::capacity(pool.bank) != capacity && !bank.shard.is_prepared() {
+                let start = pool.arena.plan.pool_start();
+                pool.bank.release(start + pool.used()..start + used.max(pool.used()));
+            }
         }
         bank.shard.free_bank(bank.index);
     }
@@ -300,8 +307,7 @@ impl Cutter {
     fn read_journal(&mut self, bank: StampedBank) -> usize {
         let bytes = self.histograms.read_journal(bank.cells());
         self.journal_bytes += bytes as u64;
-        let written = journal::written(bank.cells()).max(bytes);
-        self.trimmer.record_use(bank, self.histograms.version, written, pool(bank).used());
+        self.trimmer.record_use(bank, self.histograms.version, bytes, pool(bank).used());
         bytes
     }
 
@@ -339,8 +345,8 @@ impl Cutter {
         }
     }
 
-    /// Reads the journals between two cuts, so that they do not fill up. Returns the fill level of
-    /// the fullest journal, from 0 to 1.
+    /// Reads the journals between two cuts, so that they do not fill up. Returns the size of the
+    /// largest backlog, as a multiple of a journal's initial capacity.
     ///
     /// The caller must not read any histogram until after the next cut.
     pub fn poll(&mut self) -> f64 {
@@ -350,7 +356,7 @@ impl Cutter {
     }
 
     /// Returns the total amount of journal data that cuts and polls have read, as a multiple of one
-    /// journal's capacity.
+    /// journal's initial capacity.
     pub fn journals_read(&self) -> f64 {
         self.journal_bytes as f64 / JOURNAL_BYTES as f64
     }
@@ -419,6 +425,20 @@ fn close_all_gates(epoch: u64, cut: &mut Cut) {
     if StampedBank::up_to(epoch).inspect(close).count() > 0 {
         cut.barriers += 1;
         cut.lost_barrier |= !barrier::heavy();
+    }
+}
+
+/// Returns the capacity that a journal should have in its next epoch. In the last one, it had
+/// `capacity` bytes and held at most `backlog`, while `values` values went to buckets that took
+/// `bucket_bytes`.
+///
+/// A burst that is spread over thousands of histograms fills each block with a few values. Such
+/// blocks take much more memory than journal entries, and much longer to read.
+fn next_journal_bytes(capacity: usize, backlog: usize, values: u64, bucket_bytes: usize) -> usize {
+    if bucket_bytes > JOURNAL_BYTES / 8 && (1..bucket_bytes as u64 / 8).contains(&values) {
+        (backlog + 8 * values as usize) / 4 * 5
+    } else {
+        capacity.min(2 * backlog)
     }
 }
 

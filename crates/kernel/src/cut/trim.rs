@@ -1,7 +1,7 @@
 //! Releases the memory of idle banks to the operating system.
 
 use super::wait::StampedBank;
-use crate::bank::Pool;
+use crate::bank::{Pool, journal};
 use crate::epoch::parity;
 use crate::shard::TRIMMING;
 use crate::shared::Shared;
@@ -23,6 +23,8 @@ struct BankUsage {
     /// Whether the bank's pool, or more than [`KEPT_JOURNAL_BYTES`] of its journal, has been used
     /// since the bank was last trimmed.
     is_large: bool,
+    /// The most bytes that were read from the journal at once since the bank was last drained.
+    backlog: usize,
 }
 
 #[derive(Debug)]
@@ -45,10 +47,17 @@ impl Trimmer {
         journal_bytes: usize,
         pool_bytes: usize,
     ) {
-        let usage =
-            self.banks.entry(bank.key()).or_insert(BankUsage { bank, cut, is_large: false });
+        let unused = BankUsage { bank, cut, is_large: false, backlog: 0 };
+        let usage = self.banks.entry(bank.key()).or_insert(unused);
+        let written = journal::written(bank.cells()).max(journal_bytes);
         usage.cut = cut;
-        usage.is_large |= journal_bytes > KEPT_JOURNAL_BYTES || pool_bytes > 0;
+        usage.is_large |= written > KEPT_JOURNAL_BYTES || pool_bytes > 0;
+        usage.backlog = usage.backlog.max(journal_bytes);
+    }
+
+    /// Returns the most bytes that were read from a bank's journal at once, since the last call.
+    pub(super) fn take_backlog(&mut self, bank: StampedBank) -> usize {
+        self.banks.get_mut(&bank.key()).map_or(0, |usage| std::mem::take(&mut usage.backlog))
     }
 
     /// Releases the memory of free banks that have been idle. If the thread has exited, all of it
@@ -64,7 +73,7 @@ impl Trimmer {
                 return true;
             }
             let (arena, bank) = (&shard.arena, usage.bank.cells());
-            Pool { arena, bank }.clear();
+            journal::reset(Pool { arena, bank }, JOURNAL_BYTES);
             let pool = arena.plan.pool_start()..arena.plan.pool_start() + arena.pool();
             if is_owned {
                 let kept = shard.prefaulted_journal().max(KEPT_JOURNAL_BYTES);

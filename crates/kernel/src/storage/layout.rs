@@ -7,8 +7,10 @@
 //! HEADS    one link for each histogram
 //! JOURNAL  a ring of histogram values
 //! CELLS    one word for each scalar
-//! pool     heads, blocks of buckets and exemplars; a small pool lies in the unused part of HEADS instead
+//! pool     heads, blocks of buckets, exemplars and an enlarged journal
 //! ```
+//!
+//! A small pool lies in the unused part of `HEADS` instead.
 
 use crate::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
 
@@ -39,6 +41,8 @@ pub(crate) const POOL_USED: usize = 72;
 pub(crate) const POOL_EXHAUSTED: usize = 80;
 /// Flags for groups that were open across a flip: [`TORN`] and [`DEFERRED`].
 pub(crate) const OVERLAP: usize = 88;
+/// The start and the length of the journal if it lies in the pool, or else zero.
+pub(crate) const JOURNAL_RING: usize = 96;
 
 // States are above every route and gate, so that one comparison checks both the slot and the state.
 
@@ -67,7 +71,7 @@ pub(crate) const NARROW_BYTES: usize = if MODEL { 8 } else { 4 };
 pub(crate) const POOL_UNIT: usize = if MODEL { 8 } else { 64 };
 /// Links are relative to this offset, so a null link leads to memory that reads as a head without
 /// blocks.
-pub(crate) const EMPTY: usize = if MODEL { 96 } else { 128 };
+pub(crate) const EMPTY: usize = if MODEL { 104 } else { 128 };
 
 /// The number of scalars that share a mark: one cache line of cells.
 pub(crate) const LINE: usize = if MODEL { 2 } else { 8 };

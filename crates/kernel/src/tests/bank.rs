@@ -52,6 +52,40 @@ fn journal_entries_wrap_around_at_any_word() {
 }
 
 #[test]
+fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
+    let columns = Extent::default();
+    let plan = Plan { capacity: Extent::SMALL, columns, pool: 8 << 20, has_journal: true };
+    let arena = &*Arena::create(plan, |arena| arena).unwrap();
+    assert!(arena.open_slots(Extent { scalars: 0, histograms: 8 }));
+    let pool = Pool { arena, bank: arena.banks[0] };
+    let mut value = 0;
+    for (wanted, capacity) in [(600 << 10, 600 << 10), (0, JOURNAL_BYTES), (usize::MAX, 4 << 20)] {
+        journal::reset(pool, wanted);
+        assert_eq!(journal::capacity(pool.bank), capacity);
+        assert_eq!(journal::bytes_in_pool(pool.bank), pool.used());
+        // The first round moves the positions, so that the others wrap around.
+        for limit in [1_000, usize::MAX, usize::MAX] {
+            let mut queue = Vec::new();
+            while queue.len() < limit {
+                value += 1;
+                let (slot, n) = (value as usize % 8, if value % 7 == 0 { 3 } else { 1 });
+                let is_appended = n == 1 && journal::try_append(pool.bank, slot, value)
+                    || journal::append(pool.bank, slot, value, n);
+                if !is_appended {
+                    break;
+                }
+                queue.push((slot, value, n));
+            }
+            // Buckets must not overlap the ring.
+            assert!(arena.open_pool(64 << 10) && buckets::record(pool, 1, Shape::COMMON, 900, 1));
+            let (found, bytes) = entries(pool.bank);
+            assert!(found == queue);
+            assert!(queue.len() == limit || (capacity - 24..capacity).contains(&bytes));
+        }
+    }
+}
+
+#[test]
 fn the_fast_path_appends_values_of_up_to_44_bits() {
     let (bank, max) = (pool(0).bank, (1 << 44) - 1);
     assert!(!journal::try_append(bank, 1, 0) && journal::append(bank, 1, 0, 1));

@@ -1,9 +1,10 @@
 //! Where single updates go: the gates, the journal, the pool and the shared bank.
 
 use super::*;
+use crate::bank::journal;
 use crate::limits::BATCH_VALUES;
 use crate::record::{Entry, Traced};
-use crate::storage::layout::{Extent, POOL_USED, STATE, UPDATING};
+use crate::storage::layout::{Extent, FIRST_HEAD, POOL_USED, STATE, UPDATING};
 use crate::{Statistic, count, has_recorded, statistic};
 
 fn one_of_each(counter: u32, gauge: u32, histogram: u32) -> [Update; 3] {
@@ -89,6 +90,39 @@ fn a_full_journal_overflows_into_buckets() {
         assert_eq!(locks::cutter().journals_read(), capacity as f64 / (capacity + 1) as f64);
         assert_eq!(count_and_sum(slot), (capacity + 4, u128::from(capacity) * 3 + 907));
         assert_eq!((bank.load(JOURNAL_HEAD), statistic(Statistic::OverflowRecords)), (0, 0));
+    });
+}
+
+#[test]
+fn the_journal_grows_for_bursts_over_many_histograms_and_shrinks_after_them() {
+    in_new_process(|| {
+        const HISTOGRAMS: u32 = 2_000;
+        let first = allot(Class::Histogram(2), HISTOGRAMS as usize);
+        let mut expected = (0, 0);
+        // Returns the journal's capacity, and whether the burst overflowed into buckets.
+        let mut burst = |values: u64| {
+            let values = Vec::from_iter((0..values).map(|index| 1_000 + 77 * index));
+            for slot in first..first + HISTOGRAMS {
+                record::record_all(slot, &values);
+            }
+            let bank = own_bank();
+            let result = (journal::capacity(bank), bank.load(FIRST_HEAD) != 0);
+            cut();
+            expected.0 += values.len() as u64;
+            expected.1 += u128::from(values.iter().sum::<u64>());
+            assert!((first..first + HISTOGRAMS).all(|slot| count_and_sum(slot) == expected));
+            result
+        };
+        assert_eq!(burst(50), (JOURNAL_BYTES, true));
+        let (capacity, has_overflowed) = (0..8).map(|_| burst(50)).last().unwrap();
+        assert!((800_000..1_100_000).contains(&capacity) && !has_overflowed, "{capacity}");
+        assert!(burst(100).1);
+        assert_eq!((0..4).map(|_| burst(1)).last(), Some((JOURNAL_BYTES, false)));
+
+        // An idle bank loses its pool, and with it the enlarged journal.
+        assert!((0..8).map(|_| burst(50)).last().unwrap().0 > JOURNAL_BYTES);
+        (0..4).for_each(|_| _ = cut());
+        assert_eq!(burst(10), (JOURNAL_BYTES, false));
     });
 }
 
