@@ -130,8 +130,8 @@ fn check_filter(filter: &Filter) {
     let mut encoded = |text: &str| -> String {
         let encode = |char: u8| {
             byte += 1;
-            let plain = char.is_ascii_alphanumeric() || b"_[]".contains(&char);
-            if plain && filter.encoded >> (byte % 64) & 1 == 0 {
+            let is_unreserved = char.is_ascii_alphanumeric() || b"_[]".contains(&char);
+            if is_unreserved && filter.encoded >> (byte % 64) & 1 == 0 {
                 char::from(char).to_string()
             } else {
                 format!("%{char:02X}")
@@ -222,13 +222,17 @@ fn check_content_encoding(codings: &[(u8, u16)]) {
     // Unlisted encodings are unacceptable, except for `identity`, which is the fallback.
     let compressed = [gzip, zstd].map(|weight| weight.or(others).unwrap_or(0));
     let best = compressed.into_iter().max().unwrap_or(0);
-    let plain = identity.or(others);
+    let identity_weight = identity.or(others);
     let coding = answer.headers().find(|(name, _)| *name == "Content-Encoding");
     let is_correct = match (answer.status(), coding.map(|header| header.1)) {
-        (406, _) => best == 0 && plain == Some(0),
-        (200, None) => plain != Some(0) && plain.unwrap_or(0) >= best,
-        (200, Some("gzip")) => compressed[0] > 0 && compressed[0] >= best.max(plain.unwrap_or(0)),
-        (200, Some("zstd")) => compressed[1] > 0 && compressed[1] >= best.max(plain.unwrap_or(0)),
+        (406, _) => best == 0 && identity_weight == Some(0),
+        (200, None) => identity_weight != Some(0) && identity_weight.unwrap_or(0) >= best,
+        (200, Some("gzip")) => {
+            compressed[0] > 0 && compressed[0] >= best.max(identity_weight.unwrap_or(0))
+        }
+        (200, Some("zstd")) => {
+            compressed[1] > 0 && compressed[1] >= best.max(identity_weight.unwrap_or(0))
+        }
         _ => false,
     };
     assert!(is_correct, "{} {coding:?} for {accept:?}", answer.status());

@@ -1,6 +1,6 @@
 //! Configuration errors. They give the key, the line and the expected value, but never a secret.
 
-use super::keys::{KEYS, SECRETS};
+use super::keys::{KEYS, SECRET_KEYS};
 use std::fmt;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -97,7 +97,7 @@ impl ConfigError {
 
     /// Converts an error from parsing `text`. The TOML parser's message quotes only the invalid
     /// value, which is redacted if it may be a secret.
-    pub(super) fn at(text: &str, error: &toml::de::Error) -> Self {
+    pub(super) fn from_toml_error(text: &str, error: &toml::de::Error) -> Self {
         let place = error.span().map(|span| line_and_column(text, span.start));
         let path = error.span().and_then(|span| path_at(text, &span));
         let message = match &path {
@@ -131,7 +131,7 @@ impl ConfigError {
 pub(super) fn redact_value(path: &[String], message: &str) -> String {
     let message = with_toml_type_names(message.trim_end());
     // Match on key names alone, because a secret may have been put in the wrong table.
-    let is_secret = path.iter().any(|key| SECRETS.contains(&&**key));
+    let is_secret = path.iter().any(|key| SECRET_KEYS.contains(&&**key));
     if !message.starts_with("invalid ") || !is_secret {
         return message;
     }

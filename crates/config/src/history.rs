@@ -95,8 +95,8 @@ impl HistoryConfig {
     #[cfg(feature = "history")]
     pub fn builder(&self) -> HistoryBuilder {
         let mut builder = History::builder().disk_bytes(self.disk_bytes);
-        // Keep the builder's default if the key is unchanged, because that default respects the
-        // control group's memory limit.
+        // If `max_bytes` has its default value, leave it unset. The builder then also respects the
+        // cgroup's memory limit.
         if self.max_bytes != DEFAULT_HISTORY_BYTES {
             builder = builder.max_bytes(self.max_bytes);
         }
@@ -133,7 +133,7 @@ impl HistoryConfig {
     }
 
     #[cfg(feature = "backend")]
-    pub(super) fn check_resources(&self) -> Result<(), KeyError> {
+    pub(super) fn check_secrets_and_files(&self) -> Result<(), KeyError> {
         self.instantiate_backend(SecretMode::Resolved).map(drop)
     }
 
@@ -155,7 +155,7 @@ impl HistoryConfig {
             user: connection.map_or(&None, |connection| &connection.user),
             password: connection.map_or(&None, |connection| &connection.password),
             bearer_token,
-            connection: ConnectionSettings::of(&self.backend),
+            connection: ConnectionSettings::from_urls(&self.backend),
         }
     }
 

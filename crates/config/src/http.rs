@@ -29,8 +29,8 @@ pub(super) enum TableKind {
     Target {
         has_token: bool,
     },
-    /// The history's backend. It may have both an Authorization header and a token, because release
-    /// 018ab02 accepted that.
+    /// The history's backend. It may have both an `Authorization` header and a token, because an
+    /// earlier release accepted that.
     Backend,
     Other,
 }

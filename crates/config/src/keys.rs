@@ -9,8 +9,9 @@ use once_cell::sync::Lazy;
 use std::collections::BTreeMap;
 use toml::{Table, Value};
 
-/// The keys that hold secrets, and the sections that contain those keys.
-pub(super) const SECRETS: [&str; 16] = [
+/// The keys that hold secrets, and the sections that contain them. Error messages do not quote
+/// values below these keys.
+pub(super) const SECRET_KEYS: [&str; 16] = [
     "backend_headers",
     "backend_proxy",
     "backend_token",
@@ -30,7 +31,7 @@ pub(super) const SECRETS: [&str; 16] = [
 ];
 
 /// Tables whose keys are chosen by the operator.
-const OPEN_TABLES: [&str; 15] = [
+const FREE_FORM_TABLES: [&str; 15] = [
     "backend_headers",
     "combine",
     "external_labels",
@@ -55,12 +56,12 @@ pub(super) struct Keys(pub(super) BTreeMap<String, Keys>);
 
 pub(super) static KEYS: Lazy<Keys> = Lazy::new(|| {
     let mut keys = Keys::default();
-    keys.add("", &toml::from_str(&uncommented()).expect("tested: the example is TOML"));
+    keys.add("", &toml::from_str(&uncommented_example()).expect("tested: the example is TOML"));
     keys
 });
 
 /// Returns the example with its commented-out keys and table headers enabled.
-pub(super) fn uncommented() -> String {
+pub(super) fn uncommented_example() -> String {
     let is_key = |key: &str| !key.is_empty() && !key.contains(' ');
     let uncomment = |line: &'static str| match line.strip_prefix("# ") {
         Some(bare) if bare.split_once(" = ").is_some_and(|(key, _)| is_key(key)) => bare,
@@ -74,7 +75,7 @@ impl Keys {
     /// Adds the keys of `table`, which is itself the value of the key `name`.
     pub(super) fn add(&mut self, name: &str, table: &Table) {
         for (key, value) in table {
-            let key = if OPEN_TABLES.contains(&name) { "*" } else { key };
+            let key = if FREE_FORM_TABLES.contains(&name) { "*" } else { key };
             let inner = self.0.entry(key.to_owned()).or_default();
             // A reference to a secret, such as `{ env = "TOKEN" }`, is a value rather than a table
             // of keys.

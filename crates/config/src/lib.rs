@@ -187,7 +187,7 @@ type LoadedConfig = (Config, SharedConfig, Vec<String>);
 impl ConfigFile {
     /// Reads `text` and checks the types of its values, but not their ranges.
     fn parse(text: &str) -> Result<ConfigFile, ConfigError> {
-        toml::from_str(text).map_err(|error| ConfigError::at(text, &error))
+        toml::from_str(text).map_err(|error| ConfigError::from_toml_error(text, &error))
     }
 
     fn split(self) -> (Config, SharedConfig) {
@@ -314,8 +314,8 @@ impl Config {
         Ok(config)
     }
 
-    /// Returns the text of the file at `path`, if any, and the configuration in it. `address`
-    /// replaces the listener's default address.
+    /// Returns the text of the file at `path` (empty if there is no path), and the resulting
+    /// configuration. `address` replaces the listener's default address.
     fn load_with(
         path: Option<&Path>,
         address: Option<&str>,

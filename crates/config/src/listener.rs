@@ -213,7 +213,7 @@ impl ListenerConfig {
     }
 
     /// Checks that the secrets, certificate and key can be read.
-    pub(super) fn check_resources(&self) -> Result<(), KeyError> {
+    pub(super) fn check_secrets_and_files(&self) -> Result<(), KeyError> {
         if !self.enabled {
             return Ok(());
         }

@@ -79,7 +79,7 @@ impl NotifyConfig {
         let NotifyConfig { headers, user, password, bearer_token, .. } = self;
         let connection = ConnectionSettings {
             ca_file: self.ca_file.clone(),
-            ..ConnectionSettings::of(&self.urls)
+            ..ConnectionSettings::from_urls(&self.urls)
         };
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
@@ -118,7 +118,7 @@ fn attribute_error(name: &str, error: Error) -> KeyError {
 /// Requires the `notify` feature.
 #[cfg(feature = "notify")]
 impl NotifyConfig {
-    pub(super) fn check_resources(&self, name: &str) -> Result<(), KeyError> {
+    pub(super) fn check_secrets_and_files(&self, name: &str) -> Result<(), KeyError> {
         let handler = self.instantiate(name, SecretMode::Resolved)?;
         check_settings(&handler)
             .and_then(|()| check_files(&handler))

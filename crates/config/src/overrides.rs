@@ -34,7 +34,8 @@ pub(super) fn apply(
 ) -> Result<LoadedConfig, ConfigError> {
     // Parse the text alone first, so that its errors have line numbers.
     ConfigFile::parse(text)?;
-    let mut table: Table = toml::from_str(text).map_err(|error| ConfigError::at(text, &error))?;
+    let mut table: Table =
+        toml::from_str(text).map_err(|error| ConfigError::from_toml_error(text, &error))?;
     if let Some(directory) = directory {
         for (key, value) in table.iter_mut() {
             resolve_paths(directory, key, value);
@@ -46,7 +47,8 @@ pub(super) fn apply(
         overrides.push(Override { name, path });
     }
     let has_address = table.get("listener").is_some_and(|section| section.get("address").is_some());
-    let file = ConfigFile::deserialize(table).map_err(|error| ConfigError::at(text, &error))?;
+    let file = ConfigFile::deserialize(table)
+        .map_err(|error| ConfigError::from_toml_error(text, &error))?;
     let (mut config, shared) = file.split();
     if let Some(address) = address.filter(|_| !has_address) {
         address.clone_into(&mut config.listener.address);
@@ -141,7 +143,7 @@ fn override_variables(
 
 /// Attributes an error to the variable that set its key, or else to a line of `text`.
 fn attribute_error(key_error: &KeyError, overrides: &[Override], text: &str) -> ConfigError {
-    // One path is a prefix of the other.
+    // A variable is related to the error if one key path is a prefix of the other.
     let is_related = |o: &&Override| o.path.iter().zip(&key_error.path).all(|(a, b)| a == b);
     let in_text = key_error.in_text(text);
     // Blame the variable that set the invalid key. If there is none, and the text has no line for
@@ -220,8 +222,8 @@ fn insert(table: &mut Table, path: &[String], value: Value) {
 fn key_path(name: &str, table: &Table) -> Option<Vec<String>> {
     let mut splits = Vec::new();
     collect_splits(&KEYS, name, Some(table), &mut Vec::new(), 0, &mut splits);
-    // Prefer the path with the most operator-chosen keys that exist in the text, and then the
-    // longest path.
+    // Some keys are names that the operator chooses, such as those of targets. Prefer the path with
+    // the most such names that the file already has, and then the longest path.
     let best = splits.into_iter().max_by_key(|(path, existing_keys)| (*existing_keys, path.len()));
     let section = || {
         let (section, key) = name.split_once('_')?;
@@ -230,8 +232,8 @@ fn key_path(name: &str, table: &Table) -> Option<Vec<String>> {
     best.map(|(path, _)| path).or_else(section)
 }
 
-/// Collects every way to split `rest` into keys. Each split is paired with the number of its
-/// operator-chosen keys that the configuration already has.
+/// Collects every way to split `rest` into keys. With each split, counts the operator-chosen names
+/// in it that the configuration already has.
 fn collect_splits(
     keys: &Keys,
     rest: &str,

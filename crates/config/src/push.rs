@@ -70,7 +70,7 @@ impl TargetConfig {
     }
 
     /// Checks that the secrets and files can be read and are valid.
-    pub(super) fn check_resources(&self, name: &str) -> Result<(), KeyError> {
+    pub(super) fn check_secrets_and_files(&self, name: &str) -> Result<(), KeyError> {
         let target = self.instantiate(name, SecretMode::Resolved)?;
         tachometer_push::check_target(target, name, true)
             .map_err(|error| self.attribute_error(name, error))
@@ -85,7 +85,8 @@ impl TargetConfig {
             let token = secrets.credential(token, &["targets", name, "token"])?;
             target.http_mut().authorize(Scheme::Token("Token"), token);
         }
-        // An interval or timeout that has its default value must not override `OTEL_*` variables.
+        // Set the interval and the timeout only if they differ from their defaults, so that the
+        // `OTEL_*` variables apply otherwise.
         let non_default = |span: Span, default| (span.0 != default).then_some(span.0);
         set_if_some!(target:
             spool_file(&self.spool_file),
@@ -116,7 +117,8 @@ impl TargetConfig {
         Ok(grouping.fold(target, |target, (name, value)| target.grouping(name, value)))
     }
 
-    /// Creates the target without the common settings. `check` has verified its required keys.
+    /// Creates the target without the common settings. Assumes that `check` has verified the
+    /// required keys.
     fn base_target(&self, name: &str) -> Result<Target, KeyError> {
         let text = |key: &'_ Option<String>| key.clone().unwrap_or_default();
         let (url, address) =

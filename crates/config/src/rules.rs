@@ -144,7 +144,7 @@ impl RulesConfig {
     }
 
     #[cfg(all(feature = "history", feature = "rules"))]
-    pub(super) fn check_resources(&self) -> Result<(), KeyError> {
+    pub(super) fn check_secrets_and_files(&self) -> Result<(), KeyError> {
         self.read().map(drop)
     }
 }

@@ -99,7 +99,8 @@ impl SecretMode {
         }
         let text = secret.reveal().map_err(|reason| KeyError::at(path, reason))?;
         Ok(match &secret.0 {
-            // A pipe can be read only once.
+            // Only a regular file is read again later. A pipe can be read only once, so keep its
+            // text.
             Location::File(file) if file.is_file() => secret::Credential::File(file.clone()),
             _ => secret::Credential::text(text),
         })

@@ -139,7 +139,7 @@ impl SourceConfig {
         let SourceConfig { headers, user, password, bearer_token, .. } = self;
         let connection = ConnectionSettings {
             ca_file: self.ca_file.clone(),
-            ..ConnectionSettings::of(&self.url)
+            ..ConnectionSettings::from_urls(&self.url)
         };
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
@@ -192,7 +192,7 @@ fn attribute_error(name: &str, error: Error) -> KeyError {
 #[cfg(feature = "source")]
 impl SourceConfig {
     /// Checks that the secrets and files can be read.
-    pub(super) fn check_resources(&self, name: &str) -> Result<(), KeyError> {
+    pub(super) fn check_secrets_and_files(&self, name: &str) -> Result<(), KeyError> {
         self.instantiate(name, SecretMode::Resolved).map(drop)
     }
 

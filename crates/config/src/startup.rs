@@ -71,22 +71,22 @@ impl Config {
             .map_err(|error| KeyError::at_key(&["rules", "external_labels"], error))?;
         self.check_history()?;
         #[cfg(feature = "http")]
-        self.listener.check_resources()?;
+        self.listener.check_secrets_and_files()?;
         #[cfg(feature = "backend")]
-        self.history.check_resources()?;
+        self.history.check_secrets_and_files()?;
         #[cfg(all(feature = "history", feature = "rules"))]
-        self.rules.check_resources()?;
+        self.rules.check_secrets_and_files()?;
         #[cfg(feature = "notify")]
         for (name, handler) in &self.notify {
-            handler.check_resources(name)?;
+            handler.check_secrets_and_files(name)?;
         }
         #[cfg(feature = "source")]
         for (name, source) in &self.sources {
-            source.check_resources(name)?;
+            source.check_secrets_and_files(name)?;
         }
         #[cfg(feature = "push")]
         for (name, target) in &self.targets {
-            target.check_resources(name)?;
+            target.check_secrets_and_files(name)?;
         }
         Ok(())
     }

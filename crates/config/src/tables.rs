@@ -83,7 +83,7 @@ macro_rules! settings {
 
         impl From<$name> for $all {
             fn from(table: $name) -> Self {
-                let connection = $crate::url::ConnectionSettings::of(&table.$url);
+                let connection = $crate::url::ConnectionSettings::from_urls(&table.$url);
                 Self::join(table, ($(connection.$new,)+))
             }
         }

@@ -209,7 +209,7 @@ impl TargetConfig {
             ca_file: self.ca_file.clone(),
             client_certificate: self.client_certificate.clone(),
             client_key: self.client_key.clone(),
-            ..ConnectionSettings::of(&self.url)
+            ..ConnectionSettings::from_urls(&self.url)
         };
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }

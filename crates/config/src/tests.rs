@@ -1,12 +1,12 @@
 //! Checks that the example configuration has every key and its default.
 
-use super::keys::{KEYS, Keys, SECRETS, uncommented};
+use super::keys::{KEYS, Keys, SECRET_KEYS, uncommented_example};
 use super::{
     BudgetConfig, Config, ConfigFile, EXAMPLE, FormatsConfig, QueriesConfig, ScrapeConfig, Secret,
 };
 use serde_json::Value;
 
-/// Asserts that `keys` has exactly the keys of the serialized `value`, and that `SECRETS` lists
+/// Asserts that `keys` has exactly the keys of the serialized `value`, and that `SECRET_KEYS` lists
 /// every key that holds a secret.
 fn assert_keys_match(keys: &Keys, value: &Value, path: &[&str]) {
     let is_redacted = |value: &Value| value.as_str() == Some("********");
@@ -15,7 +15,7 @@ fn assert_keys_match(keys: &Keys, value: &Value, path: &[&str]) {
         || is_redacted(value)
         || value.as_array().is_some_and(|all| all.iter().any(is_redacted))
     {
-        let is_known = |key: &&str| SECRETS.contains(key);
+        let is_known = |key: &&str| SECRET_KEYS.contains(key);
         return assert!(is_known(&path[0]) && path[1..].iter().any(is_known), "{path:?}");
     }
     let Value::Object(table) = value else { return };
@@ -33,7 +33,7 @@ fn assert_keys_match(keys: &Keys, value: &Value, path: &[&str]) {
 
 #[test]
 fn the_example_has_every_key_and_no_other() {
-    let text = uncommented();
+    let text = uncommented_example();
     let mut config = ConfigFile::parse(&text).unwrap().split().0;
     config.listener.bearer_tokens.push(Secret::text("hunter2"));
     let mut all = serde_json::to_value(&config).unwrap();
@@ -61,7 +61,7 @@ fn the_example_has_every_default() {
     assert_eq!(Config::parse(EXAMPLE).unwrap(), Config::default());
     assert_eq!(Config::parse("").unwrap(), Config::default());
     // Where a key has a default, the example uses it, even in commented-out lines.
-    let text = uncommented();
+    let text = uncommented_example();
     let example = ConfigFile::parse(&text).unwrap().split().0;
     let to_table = |config: &Config| toml::Table::try_from(config).unwrap();
     let (mut example_recording, recording) =

@@ -7,13 +7,12 @@ use std::path::PathBuf;
 
 /// A URL that is displayed without its credentials and query string, which may contain secrets.
 ///
-/// A URL that was read from a file also stores the connection settings, such as `proxy`, for which
-/// its section's struct has no field.
+/// A URL that was read from a file also carries the connection settings of its TOML section, such
+/// as `proxy`, because the struct for that section has no fields for them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TargetUrl(String, Box<ConnectionSettings>);
 
-/// The connection settings that are stored in a URL, because its section's struct has no fields for
-/// them.
+/// The proxy, TLS and login settings that a [`TargetUrl`] carries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ConnectionSettings {
     pub(super) ca_file: Option<PathBuf>,
@@ -26,7 +25,9 @@ pub(super) struct ConnectionSettings {
 
 impl ConnectionSettings {
     /// Returns the settings stored in the first of `urls`.
-    pub(super) fn of<'a>(urls: impl IntoIterator<Item = &'a TargetUrl>) -> ConnectionSettings {
+    pub(super) fn from_urls<'a>(
+        urls: impl IntoIterator<Item = &'a TargetUrl>,
+    ) -> ConnectionSettings {
         urls.into_iter().next().map(|url| (*url.1).clone()).unwrap_or_default()
     }
 

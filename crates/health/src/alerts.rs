@@ -53,8 +53,8 @@ struct Components<'a, 'b> {
 }
 
 impl<'b> Components<'_, 'b> {
-    /// Returns the candidates of the component `name`, and `true`. If adding `name` would exceed a
-    /// limit, returns those of the `other` component, and `false`.
+    /// Returns the candidates of the component `name`, and whether that component fits within the
+    /// limits. If it does not, the candidates are those of the `other` component.
     fn get_or_insert(&mut self, name: Option<&'b str>) -> (&mut Candidates<'b>, bool) {
         let name = name.unwrap_or(OTHER);
         let exists = self.found.contains_key(name) || self.declared.contains(name);
@@ -116,7 +116,7 @@ pub(super) fn summarize(
             for alert in state.alerts.values() {
                 let (component, fits) = components.get_or_insert(alert.labels.get("component"));
                 counts.components_left_out += usize::from(!fits);
-                let severity = state_of(alert.labels.get("severity"));
+                let severity = state_for_severity(alert.labels.get("severity"));
                 let state = severity.unwrap_or(HealthState::Warning);
                 let is_silenced = || has_silences && rules.is_silenced(alert, now_ms);
                 let (list, count) = match alert.state {
@@ -217,7 +217,7 @@ fn build_issue(candidate: &Candidate<'_>) -> Issue {
 /// Returns the state that an alert of this severity gives its component, or `None` for an unknown
 /// severity, which callers treat as a warning. Informational alerts, such as a dead man's switch
 /// that always fires, leave the component healthy.
-pub(super) fn state_of(severity: Option<&str>) -> Option<HealthState> {
+pub(super) fn state_for_severity(severity: Option<&str>) -> Option<HealthState> {
     Some(match severity.map(str::to_ascii_lowercase).as_deref() {
         None | Some("warning" | "warn") => HealthState::Warning,
         Some("critical" | "error") => HealthState::Critical,

@@ -127,7 +127,7 @@ impl HealthBuilder {
         let mut callers = Vec::new();
         // Each check has its own thread, so that a hung check cannot delay the others.
         for (index, mut call) in threaded_calls.into_iter().enumerate() {
-            let (shared, interval) = (shared.clone(), shared.interval_of(index));
+            let (shared, interval) = (shared.clone(), shared.check_interval(index));
             let run = move || {
                 shared.run_check(index, &mut call);
                 Some(interval)

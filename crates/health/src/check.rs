@@ -175,8 +175,8 @@ impl Check {
         true
     }
 
-    /// Stores an outcome. `since_ms` is set to `onset` only if the state changes, not if only the
-    /// text or the values do.
+    /// Stores an outcome. If the state changes, `onset` becomes the time at which the new state
+    /// began.
     fn record(&mut self, outcome: CheckOutcome, onset: Moment) {
         let CheckOutcome { state, what, value, threshold } = outcome;
         if self.report.state != Some(state) {

@@ -17,5 +17,5 @@ pub fn monitors(health: &Health, engine: &Engine) -> bool {
 /// Returns the state that a firing alert with this `severity` label gives its component.
 #[cfg(feature = "rules")]
 pub fn state_of_severity(severity: Option<&str>) -> crate::HealthState {
-    crate::alerts::state_of(severity).unwrap_or(crate::HealthState::Warning)
+    crate::alerts::state_for_severity(severity).unwrap_or(crate::HealthState::Warning)
 }

@@ -133,7 +133,7 @@ impl RollUp {
             checks.filter_map(|(index, check)| check.poll_timeout(vitals.now).then_some(index));
         let timed_out: Vec<usize> = timed_out.collect();
         self.version += u64::from(!timed_out.is_empty());
-        let interval = self.rules_every.unwrap_or(vitals.interval).max(vitals.rules_step);
+        let interval = self.rules_every.unwrap_or(vitals.interval).max(vitals.min_rules_interval);
         let is_late =
             |summary: &RuleSummary| Vitals::is_late(vitals.now.elapsed, summary.elapsed, interval);
         let key = CacheKey {
@@ -152,7 +152,7 @@ impl RollUp {
         (prepared, timed_out)
     }
 
-    /// Describes the first result that is still missing, if any.
+    /// Returns why the node is still starting: the engine, the rules or a check has no result yet.
     fn startup_reason(&self, vitals: &Vitals) -> Option<String> {
         if vitals.is_stale() {
             return None;
@@ -273,8 +273,8 @@ fn get_or_insert<'a, 'b>(
     by_name.entry(name).or_insert_with(unknown_component)
 }
 
-/// Updates a component's state, and sorts and truncates its issues again, after the issues from
-/// checks and stale data have been added to those from rules.
+/// Updates a component's state, and sorts and truncates its issues. Call this after adding the
+/// issues from checks and from stale data to those from rules.
 fn finalize(component: &mut ComponentReport) {
     let issues = &mut component.issues;
     let worst = issues.iter().map(|issue| issue.state).max().unwrap_or_default();

@@ -1,5 +1,5 @@
-//! The state shared by handles, check threads and requests. Its main lock is held while a report is
-//! prepared, but never while a check or the rules run.
+//! The state shared by handles, check threads and requests. The `rollup` lock is held while a
+//! report is prepared, but never while a check or the rules run.
 
 use super::check::{CheckFn, call_check, unix_ms};
 use super::metrics::HealthMetrics;
@@ -127,7 +127,7 @@ impl Shared {
         let vitals = self.vitals();
         let declared = self.rollup.lock().declared.clone();
         let mut failing = self.failing.lock();
-        // The main lock is not held here, because this is slow with thousands of alerts.
+        // Do not hold the `rollup` lock here, because this is slow with thousands of alerts.
         let summary =
             super::alerts::summarize(rules, now_ms, vitals.now.elapsed, &declared, &mut failing);
         let previous = self.rollup.lock().set_rule_summary(summary);
@@ -135,7 +135,7 @@ impl Shared {
         self.prepare(&vitals, Some(now_ms));
     }
 
-    pub(super) fn interval_of(&self, index: usize) -> Duration {
+    pub(super) fn check_interval(&self, index: usize) -> Duration {
         self.rollup.lock().checks.get(index).map_or(Duration::MAX, |check| check.spec.interval)
     }
 

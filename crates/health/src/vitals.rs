@@ -1,4 +1,5 @@
-//! Determines whether the engine takes snapshots on time, by the monotonic clock.
+//! Reads the engine's state, including whether it takes snapshots on time according to the
+//! monotonic clock.
 
 use super::check::unix_ms;
 use std::time::Duration;
@@ -21,7 +22,7 @@ pub(super) struct Vitals {
     has_manual_clock: bool,
     pub(super) degradations: Vec<Degradation>,
     /// The time between rule evaluations that the CPU budget imposes, or zero.
-    pub(super) rules_step: Duration,
+    pub(super) min_rules_interval: Duration,
 }
 
 impl Vitals {
@@ -31,7 +32,8 @@ impl Vitals {
         let snapshot_at = latest.elapsed();
         let mut status = engine.current_status();
         let has_manual_clock = status == EngineStatus::Manual;
-        // An engine with a manual clock is late if it is not refreshed as the clock advances.
+        // An engine with a manual clock is late if the clock has advanced too far without a
+        // refresh.
         if has_manual_clock && has_snapshot && Vitals::is_late(now.elapsed, snapshot_at, interval) {
             status = EngineStatus::Late(
                 now.elapsed.saturating_sub(snapshot_at).saturating_sub(interval),
@@ -45,13 +47,17 @@ impl Vitals {
             age: has_snapshot.then(|| now.elapsed.saturating_sub(snapshot_at)),
             has_manual_clock,
             degradations: engine.degradations(),
-            rules_step: if has_manual_clock { Duration::ZERO } else { Processor::now().rules_step },
+            min_rules_interval: if has_manual_clock {
+                Duration::ZERO
+            } else {
+                Processor::now().rules_step
+            },
         }
     }
 
     pub(super) fn stopped(now: Moment, interval: Duration) -> Vitals {
         let status = EngineStatus::Stopped;
-        let (degradations, rules_step) = (Vec::new(), Duration::ZERO);
+        let (degradations, min_rules_interval) = (Vec::new(), Duration::ZERO);
         Vitals {
             now,
             status,
@@ -60,7 +66,7 @@ impl Vitals {
             age: None,
             has_manual_clock: false,
             degradations,
-            rules_step,
+            min_rules_interval,
         }
     }
 

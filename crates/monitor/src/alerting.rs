@@ -1,6 +1,6 @@
 //! The history, the rules that read it, and the notifications that they send.
 
-use crate::bundles::{BundleRules, registrations};
+use crate::bundles::{BundleRules, registered_flags};
 use crate::error::{StartError, in_section};
 use crate::rule_files::{FileWatch, Fingerprint};
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,12 +78,12 @@ impl Alerting {
         for observer in observers {
             builder = builder.observer(observer);
         }
-        // The bundles' rules must be loaded at startup, or their alerts in the state file would not
-        // be restored.
+        // Load the bundles' rules now. If they were added later, their alerts would not be restored
+        // from the state file.
         let registry = engine.registry();
         let mut bundle_rules = BundleRules::new(engine);
-        let (initial_registrations, bundle_files) = if evaluates_bundles {
-            (registrations(registry), bundle_rules.files(registry))
+        let (initial_flags, bundle_files) = if evaluates_bundles {
+            (registered_flags(registry), bundle_rules.files(registry))
         } else {
             Default::default()
         };
@@ -110,7 +110,7 @@ impl Alerting {
                 Mode::Report(BTreeSet::new())
             };
             let watch = Arc::new(BundleWatch {
-                last_registrations: Mutex::new(initial_registrations),
+                last_registered_flags: Mutex::new(initial_flags),
                 reload_finished: Mutex::default(),
                 is_manual: engine.handle().is_manual(),
                 reloader: Arc::new(BundleReloader { registry, rules, mode: Mutex::new(mode) }),
@@ -154,8 +154,8 @@ fn start_notifier(
 /// unregistered.
 #[derive(Debug)]
 struct BundleWatch {
-    /// The [`registrations`] at the last snapshot.
-    last_registrations: Mutex<Vec<bool>>,
+    /// The [`registered_flags`] at the last snapshot.
+    last_registered_flags: Mutex<Vec<bool>>,
     /// Receives a message when the last reload in the background has finished.
     reload_finished: Mutex<Option<Receiver<()>>>,
     is_manual: bool,
@@ -181,8 +181,8 @@ enum Mode {
     Report(BTreeSet<String>),
 }
 
-/// The prefixes of the bundles that a monitor registers itself. Their alerts are not reported as
-/// replaced, because the application did not register them.
+/// The prefixes of the bundles that a monitor registers itself. Nothing is logged when configured
+/// rules replace their alerts, because the application did not ask for them.
 const BUILT_IN_PREFIXES: [&str; 2] = ["process_", "tachometer_"];
 
 impl BundleReloader {
@@ -227,8 +227,8 @@ impl BundleWatch {
     /// Reloads the rules if the bundles have changed. With `in_background`, the reload runs on a
     /// new thread, so that the caller does not wait for an evaluation in progress.
     fn reload_if_changed(&self, in_background: bool) {
-        let mut last = self.last_registrations.lock();
-        let current = registrations(&self.reloader.registry);
+        let mut last = self.last_registered_flags.lock();
+        let current = registered_flags(&self.reloader.registry);
         if std::mem::replace(&mut *last, current) == *last {
             return;
         }

@@ -11,7 +11,7 @@ use tachometer_rules::RuleFile;
 #[derive(Debug)]
 pub(crate) struct BundleRules {
     engine: EngineHandle,
-    /// The condition of each bundle that has had invalid rules, by bundle ID.
+    /// For each bundle whose rules have been invalid, by ID, the condition that reports it.
     invalid: BTreeMap<String, Condition>,
 }
 
@@ -55,9 +55,9 @@ impl BundleRules {
     }
 }
 
-/// Returns whether each bundle that `registry` has ever had is still registered. The rules change
-/// only when this result does.
-pub(crate) fn registrations(registry: &Registry) -> Vec<bool> {
+/// Returns one flag for each bundle that `registry` has ever had: whether it is still registered.
+/// The bundles' rules need reloading only when these flags change.
+pub(crate) fn registered_flags(registry: &Registry) -> Vec<bool> {
     registry.bundles().iter().map(|bundle| has_metrics(registry, bundle)).collect()
 }
 

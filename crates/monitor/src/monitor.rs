@@ -19,9 +19,9 @@ use tachometer_serve::{Listener, ListenerBuilder};
 use tachometer_support::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_support::worker::{Mailbox, Worker};
 
-/// A drop within this time of the start is probably a mistake. It is reported after the same delay,
-/// if the process is still running.
-const EARLY_DROP: Duration = Duration::from_secs(1);
+/// Dropping a monitor within this time of its start is probably a mistake. A warning is logged if
+/// the process is still running this long after the drop.
+const EARLY_DROP_WINDOW: Duration = Duration::from_secs(1);
 
 /// An engine with its history, rules, notifications, health, listener, sources and push targets.
 /// Requires the `start` feature.
@@ -191,7 +191,8 @@ impl Monitor {
                 alerting.load_new_bundles(timeout / 4);
             }
             if let Some(rules) = self.rules().filter(|_| self.config.history.directory.is_some()) {
-                // Lets the final snapshot store the alerts that the last updates caused.
+                // Evaluate the rules first, so that the final snapshot stores the alerts that the
+                // last updates caused.
                 evaluator(rules).flush(timeout / 4);
             }
             let is_flushed = self.engine.shutdown(timeout.saturating_sub(started.elapsed()))
@@ -211,7 +212,7 @@ impl Monitor {
 
 impl Drop for Monitor {
     fn drop(&mut self) {
-        let is_early = self.started.is_some_and(|started| started.elapsed() < EARLY_DROP);
+        let is_early = self.started.is_some_and(|started| started.elapsed() < EARLY_DROP_WINDOW);
         let is_unintended = is_early && self.flushed.get().is_none() && !std::thread::panicking();
         self.stop();
         if is_unintended {
@@ -220,11 +221,11 @@ impl Drop for Monitor {
     }
 }
 
-/// Warns of an early drop after a delay. A short program also drops its monitor early, at the end
-/// of `main`, but its exit ends the thread before the warning.
+/// Warns, after a delay, that the monitor was dropped early. A short program does that on purpose,
+/// at the end of `main`, but it exits before the delay is over.
 fn warn_unless_process_exits() {
     let warn = |_: &Mailbox| {
-        std::thread::sleep(EARLY_DROP);
+        std::thread::sleep(EARLY_DROP_WINDOW);
         log_message(
             Level::Warn,
             "the monitor was dropped right after it started, so nothing is served or exported; \

@@ -25,7 +25,8 @@ impl Fingerprint {
     pub(crate) fn read(config: &RulesConfig) -> Fingerprint {
         let mut hasher = DefaultHasher::new();
         for path in config.paths() {
-            // Opening a pipe would block. A file in UTF-16 may be twice as long as its text.
+            // Read only regular files, because opening a pipe would block. The limit is doubled
+            // because the file may be in UTF-16.
             let bytes =
                 path.is_file().then(|| read_file(&path, 2 * (MAX_RULE_FILE_BYTES + 1)).ok());
             (path, bytes).hash(&mut hasher);

@@ -20,8 +20,8 @@ pub struct Caller {
 #[derive(Debug, Default)]
 struct State {
     is_calling: bool,
-    /// When the next call is due. During a call, this is the earliest deadline requested since that
-    /// call began.
+    /// When the next call is due. During a call, this is the earliest time that
+    /// [`Caller::call_within`] has requested since the call began.
     due: Option<Instant>,
 }
 

@@ -31,8 +31,10 @@ struct State<T> {
     fingerprint: u64,
     has_failed: bool,
     stamps: Vec<Option<Stamp>>,
-    /// When `stamps` were first seen. `None` once they are known to describe the loaded contents.
-    unsettled_since: Option<Instant>,
+    /// When the current `stamps` were first seen. `None` once they have been stable for
+    /// [`TIMESTAMP_RESOLUTION`] and the files have loaded, so that the contents need not be read
+    /// again.
+    changed_at: Option<Instant>,
 }
 
 impl<T: Clone> Reloading<T> {
@@ -47,7 +49,7 @@ impl<T: Clone> Reloading<T> {
         // The files are examined first, so that a change during the load is noticed later.
         let state = State {
             stamps: stamps(&paths),
-            unsettled_since: Some(Instant::now()),
+            changed_at: Some(Instant::now()),
             fingerprint: fingerprint(&paths),
             value: load()?,
             has_failed: false,
@@ -63,15 +65,15 @@ impl<T: Clone> Reloading<T> {
     fn get_with(&self, stamps: Vec<Option<Stamp>>, now: impl Fn() -> Instant) -> T {
         let mut state = self.state.lock();
         if state.stamps != stamps {
-            (state.stamps, state.unsettled_since) = (stamps, Some(now()));
+            (state.stamps, state.changed_at) = (stamps, Some(now()));
         }
-        if let Some(since) = state.unsettled_since {
-            let is_settled = now().duration_since(since) > TIMESTAMP_RESOLUTION;
+        if let Some(since) = state.changed_at {
+            let is_stable = now().duration_since(since) > TIMESTAMP_RESOLUTION;
             self.reload(&mut state);
             // Keep retrying after a failure: its cause, such as running out of descriptors, can
             // disappear without a change to the files.
-            if is_settled && !state.has_failed {
-                state.unsettled_since = None;
+            if is_stable && !state.has_failed {
+                state.changed_at = None;
             }
         }
         state.value.clone()
@@ -117,7 +119,8 @@ impl<T> std::fmt::Debug for Reloading<T> {
 struct Stamp {
     length: u64,
     modified: Option<SystemTime>,
-    /// The device, the inode and its change time, which a copy cannot preserve.
+    /// The device, the inode number and the `ctime` in seconds and nanoseconds. Unlike the
+    /// modification time, a copy cannot preserve these.
     #[cfg(unix)]
     inode: (u64, u64, i64, i64),
     #[cfg(not(unix))]
@@ -126,7 +129,7 @@ struct Stamp {
 
 impl Stamp {
     /// Follows symbolic links, so that pointing one at another file changes the stamp.
-    fn of(path: &Path) -> Option<Stamp> {
+    fn from_path(path: &Path) -> Option<Stamp> {
         #[cfg(unix)]
         use std::os::unix::fs::MetadataExt as _;
         let file = path.metadata().ok().filter(|file| file.is_file())?;
@@ -142,13 +145,13 @@ impl Stamp {
 }
 
 fn stamps(paths: &[PathBuf]) -> Vec<Option<Stamp>> {
-    paths.iter().map(|path| Stamp::of(path)).collect()
+    paths.iter().map(|path| Stamp::from_path(path)).collect()
 }
 
 /// Hashes the contents of the files.
 fn fingerprint(paths: &[PathBuf]) -> u64 {
     let mut hasher = DefaultHasher::new();
-    // A pipe can be read only once.
+    // Skip anything but regular files, because a pipe can be read only once.
     for path in paths.iter().filter(|path| path.is_file()) {
         read_file(path, MAX_PEM_BYTES).ok().hash(&mut hasher);
     }
@@ -174,13 +177,13 @@ mod tests {
     fn settle(value: &Reloading<String>) {
         value.get();
         value.get_with(stamps(&value.paths), || Instant::now() + 2 * TIMESTAMP_RESOLUTION);
-        assert_eq!(value.state.lock().unsettled_since, None);
+        assert_eq!(value.state.lock().changed_at, None);
     }
 
     #[test]
     fn contents_are_read_only_until_the_metadata_has_settled() {
         let (directory, value) = token_file("settled");
-        let start = value.state.lock().unsettled_since.unwrap();
+        let start = value.state.lock().changed_at.unwrap();
         // Simulates a write that leaves the metadata unchanged.
         let rewrite = |text: &str, now: Instant| {
             fs::write(directory.join("token"), text).unwrap();

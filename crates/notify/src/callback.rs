@@ -33,7 +33,7 @@ use tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT;
 pub struct Callback {
     function: Box<dyn Fn(&Notice) + Send>,
     pub(super) delivery: DeliverySettings,
-    /// The condition and message that report a call that does not return.
+    /// The condition to raise if a call does not return, and its message.
     watchdog: Option<(Condition, String)>,
 }
 
@@ -49,8 +49,8 @@ impl Callback {
         }
     }
 
-    /// Reports blocked calls to `engine`, unless the engine's clock is manual and so cannot measure
-    /// how long a call takes.
+    /// Makes the handler report a call that does not return to `engine`. Does nothing if the engine
+    /// has a manual clock, which cannot measure how long a call takes.
     pub(super) fn with_watchdog(mut self, name: &str, engine: &EngineHandle) -> Callback {
         self.watchdog = (!engine.is_manual()).then(|| {
             let recovery = format!("handler {name:?}: the callback is no longer blocked");

@@ -66,7 +66,7 @@ impl Notification {
     }
 
     /// Returns the number of alerts that count against the queue's capacity.
-    fn weight(&self) -> usize {
+    fn alert_count(&self) -> usize {
         match self {
             Notification::Group(message) => message.len(),
             _ => 1,
@@ -76,7 +76,7 @@ impl Notification {
     /// Returns the alerts that would never be reported if this notification were dropped, and
     /// whether each is firing. Alerts for Alertmanager are excluded, because they are resent
     /// periodically.
-    fn one_shot_alerts(&self) -> Vec<(&Labels, bool)> {
+    fn alerts_sent_once(&self) -> Vec<(&Labels, bool)> {
         match self {
             Notification::Alert(_) => Vec::new(),
             Notification::Group(message) => {
@@ -124,7 +124,7 @@ pub(super) struct State {
     /// The position of the latest copy of each Alertmanager alert.
     by_key: HashMap<Key, u64>,
     /// The total number of alerts in `entries`.
-    weight: usize,
+    alert_count: usize,
     /// Firing alerts whose notifications were dropped.
     missed: HashSet<Labels>,
     last_position: u64,
@@ -183,14 +183,14 @@ impl Queue {
                 self.record_drops(&mut state, DropReason::Shutdown, 1);
                 continue;
             }
-            for (labels, _) in entry.one_shot_alerts() {
+            for (labels, _) in entry.alerts_sent_once() {
                 state.missed.remove(labels);
             }
             state.insert(entry);
-            while state.weight > self.capacity
+            while state.alert_count > self.capacity
                 && let Some(dropped) = state.evict()
             {
-                for (labels, is_firing) in dropped.one_shot_alerts() {
+                for (labels, is_firing) in dropped.alerts_sent_once() {
                     if is_firing {
                         state.missed.insert(labels.clone());
                     }
@@ -203,8 +203,8 @@ impl Queue {
         self.state.wake();
     }
 
-    /// Takes the firing alerts whose notifications were dropped. Returns none until the queue is
-    /// empty.
+    /// Takes the firing alerts whose notifications were dropped, so that they can be queued again.
+    /// Returns an empty set until the queue has drained.
     pub(super) fn take_missed(&self) -> HashSet<Labels> {
         let mut state = self.state.lock();
         if state.entries.is_empty() { std::mem::take(&mut state.missed) } else { HashSet::new() }
@@ -286,8 +286,8 @@ impl Queue {
         self.update_length_gauge(&state);
     }
 
-    /// Waits until the next attempt is due, the flush deadline passes or the queue closes. A final
-    /// flush that began after the previous attempt started resets `backoff`.
+    /// Waits until the next attempt is due, the flush deadline passes or the queue closes. If the
+    /// final flush has begun and has not had an attempt yet, cancels the backoff.
     pub(super) fn wait_to_retry(&self, backoff: &mut Backoff) {
         let mut state = self.state.lock();
         while !state.is_closed {
@@ -373,13 +373,13 @@ impl State {
         if entry.is_resolved() {
             self.resolved.insert(position);
         }
-        self.weight += entry.weight();
+        self.alert_count += entry.alert_count();
         self.entries.insert(position, entry);
     }
 
     fn remove(&mut self, position: u64) -> Option<Notification> {
         let entry = self.entries.remove(&position)?;
-        self.weight -= entry.weight();
+        self.alert_count -= entry.alert_count();
         self.resolved.remove(&position);
         if let Some(key) = entry.key()
             && self.by_key.get(&key) == Some(&position)

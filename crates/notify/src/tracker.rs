@@ -20,7 +20,7 @@ use tachometer_rules::{Alert, AlertState, Evaluation, Rules};
 pub(super) struct Subscriptions {
     /// The resend delay of each Alertmanager, in milliseconds.
     pub(super) resend_delays_ms: Vec<i64>,
-    /// Whether any handler needs whole groups.
+    /// Whether any handler needs one message per rule group, as a webhook does.
     pub(super) groups: bool,
     /// Whether any handler needs pending alerts.
     pub(super) pending: bool,
@@ -243,8 +243,9 @@ impl RuleContext<'_> {
         }
         let silenced = OnceCell::new();
         let is_silenced = || *silenced.get_or_init(|| self.rules.is_silenced(alert, self.now_ms));
-        // A previous process may not have reported this alert. In the first evaluation, prefer a
-        // duplicate notification to a lost one.
+        // After a restart, it is unknown whether the previous process reported this alert. The
+        // first evaluation therefore reports it, because a duplicate is better than a lost
+        // notification.
         let is_first_evaluation = self.evaluation_number == 1;
         let to_reported =
             || ReportedAlert { alert: alert.clone(), generator_url: (self.generator_link)() };

@@ -20,7 +20,8 @@ pub(super) struct CheckedTarget {
 }
 
 impl CheckedTarget {
-    /// Returns the labels to add to every series, given those that the engine adds.
+    /// Returns the target's labels, which are added to every series. `engine_labels` are the labels
+    /// that the engine already adds.
     pub(super) fn labels(&self, engine_labels: &Labels) -> Labels {
         let mut labels = self.settings.labels.clone();
         if self.settings.adds_instance {

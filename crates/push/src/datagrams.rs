@@ -8,8 +8,8 @@ use tachometer_export::end_of_lines;
 use tachometer_net::client::{Deadline, Dialer, Failure, FailureKind};
 use tachometer_support::limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
 
-/// Sends `lines` in datagrams of at most `max_bytes`. They are sent in short bursts, because UDP
-/// does not report a full receive buffer.
+/// Sends `lines` in datagrams of at most `max_bytes`. They are sent in short bursts with pauses in
+/// between, because a receiver whose buffer is full drops them silently.
 pub(super) fn send(
     dialer: &Dialer,
     lines: &[u8],

@@ -55,7 +55,7 @@ pub(super) struct RemoteWriteOptions {
 
 impl Format {
     /// Returns the format that sends the output of `encoder`.
-    pub(super) fn of_encoder(encoder: impl Encoder + 'static) -> Format {
+    pub(super) fn from_encoder(encoder: impl Encoder + 'static) -> Format {
         Format::Custom(Box::new(Page::new(encoder)))
     }
 
@@ -289,7 +289,7 @@ impl Target {
     }
 
     fn influx_at(url: impl Into<String>, endpoint: Endpoint) -> Target {
-        let format = Format::of_encoder(InfluxEncoder::new());
+        let format = Format::from_encoder(InfluxEncoder::new());
         Self::from_url(url, UrlKind::Endpoint(endpoint), format).gzip(true).with_instance_label()
     }
 

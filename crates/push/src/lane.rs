@@ -36,26 +36,31 @@ pub(super) struct Lane {
     /// `None` if the engine does not record its own metrics.
     metrics: Option<metrics::TargetMetrics>,
     backoff: Backoff,
-    /// When to prepare the next snapshot. `None` after the final one.
+    /// When to *prepare* the next snapshot, that is, to encode it as payloads. `None` after the
+    /// final one.
     due: Option<Instant>,
-    /// A snapshot to prepare once the earlier payloads are settled, that is, delivered or dropped.
+    /// A snapshot to encode once the earlier payloads are *settled*, that is, delivered or dropped.
     deferred: Option<DueSnapshot>,
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
     final_snapshot: Option<DueSnapshot>,
-    /// Selects and sums the series if only the worst groups are exported, and is `None` otherwise.
+    /// Selects and sums series as the `export_worst` setting specifies. `None` without that
+    /// setting.
     sums: Option<LabelSums>,
     outgoing: Outgoing,
-    /// Ended series to include in the next payloads.
+    /// The final values of series that have ended, to include in the next payloads.
     ended: RemovedSeries,
     /// The maximum number of series in `ended`. It grows to the size of the largest snapshot.
-    ended_limit: usize,
-    /// The gauge values in the last prepared snapshot. The cursor is reset when a payload is lost.
-    sent_cursor: Cursor,
+    max_ended: usize,
+    /// The gauge values of the last prepared snapshot, so that a final value that was already sent
+    /// is not sent again. Reset when a payload is lost.
+    sent_gauges: Cursor,
     /// Ended series in payloads that await a response, with one entry per prepared snapshot.
     ended_in_flight: VecDeque<RemovedSeries>,
-    /// Whether the last prepared snapshot deferred a series to the next one.
+    /// Whether a series was withheld from the last prepared snapshot, and must be sent with the
+    /// next.
     has_deferred_series: bool,
-    /// The generation of the last prepared snapshot, or initially of the engine's latest.
+    /// The generation of the last prepared snapshot. Initially, that of the engine's latest
+    /// snapshot.
     prepared_generation: u64,
     /// The number of payloads made from that snapshot.
     prepared_parts: usize,
@@ -71,8 +76,8 @@ pub(super) struct Lane {
 #[derive(Clone)]
 pub(super) struct DueSnapshot {
     pub(super) snapshot: Arc<Snapshot>,
-    /// The same snapshot with the series that ended before it, if only the worst groups are
-    /// exported.
+    /// With `export_worst`, the input for the sums: this snapshot and the series that ended before
+    /// it.
     pub(super) sum_state: Option<SumState>,
 }
 
@@ -115,8 +120,8 @@ impl Lane {
             sums: tracker.cloned().map(LabelSums::with_tracker),
             outgoing,
             ended: RemovedSeries::default(),
-            ended_limit: MAX_PUSH_GONE_SERIES,
-            sent_cursor: Cursor::new(Tracked::Scalars),
+            max_ended: MAX_PUSH_GONE_SERIES,
+            sent_gauges: Cursor::new(Tracked::Scalars),
             ended_in_flight: VecDeque::new(),
             has_deferred_series: false,
             prepared_generation,
@@ -179,7 +184,7 @@ impl Lane {
     /// Prepares the deferred snapshot and the final payloads, unless earlier payloads must be
     /// settled first.
     fn prepare_deferred(&mut self) {
-        if !self.spool.has_local_entries()
+        if !self.spool.has_entries_from_this_process()
             && let Some(deferred) = self.deferred.take()
         {
             self.prepare(&deferred);
@@ -192,8 +197,9 @@ impl Lane {
         }
     }
 
-    /// Returns the series to export. The selection of the worst groups advances only here, so that
-    /// the target receives the first and last value of each group's series.
+    /// Returns the series to export. With `export_worst`, the set of worst groups changes only in
+    /// this call. The target therefore receives the first and last value of a group's series when
+    /// the group enters or leaves the set.
     fn select_series(&mut self, due_snapshot: &DueSnapshot) -> Arc<Snapshot> {
         match (&mut self.sums, &due_snapshot.sum_state) {
             (Some(sums), Some(sum_state)) => sums.of_state(sum_state),
@@ -201,12 +207,13 @@ impl Lane {
         }
     }
 
-    /// Collects the `ended` series, and prepares the snapshot if it has anything new. The snapshot
-    /// is deferred if the protocol waits for its earlier payloads.
+    /// Collects the `ended` series, and prepares the snapshot if it has anything new. If the
+    /// protocol [waits](Protocol::waits) and earlier payloads are still queued, defers the snapshot
+    /// instead.
     fn prepare_or_defer(&mut self, due_snapshot: DueSnapshot, ended: RemovedSeries) {
         let snapshot = &due_snapshot.snapshot;
-        self.ended_limit = self.ended_limit.max(snapshot.len()).max(ended.required_limit());
-        self.ended.join(ended, self.ended_limit);
+        self.max_ended = self.max_ended.max(snapshot.len()).max(ended.required_limit());
+        self.ended.join(ended, self.max_ended);
         let left_out = std::mem::take(&mut self.ended.left_out);
         for _ in 0..left_out {
             self.count_drop(DropReason::TooManyEnded);
@@ -214,7 +221,7 @@ impl Lane {
         if snapshot.generation() <= self.prepared_generation && !self.has_deferred_series {
             return;
         }
-        if self.target.protocol.waits() && self.spool.has_local_entries() {
+        if self.target.protocol.waits() && self.spool.has_entries_from_this_process() {
             self.deferred = Some(due_snapshot);
         } else {
             self.prepare(&due_snapshot);
@@ -226,9 +233,10 @@ impl Lane {
         self.prepared_generation = snapshot.generation();
         self.prepared_parts = 0;
         let supersedes = self.target.settings.supersedes;
-        // A superseding payload replaces those that are not in flight, so it takes over their ended
-        // series. For other targets, all earlier entries of `ended_in_flight` are already settled.
-        let in_flight = usize::from(supersedes && self.spool.is_sending_local_entry());
+        // With `supersedes`, the new payload replaces the queued ones that are not being sent, so
+        // it must carry their ended series too. Otherwise, the remaining entries of
+        // `ended_in_flight` belong to settled payloads and are discarded.
+        let in_flight = usize::from(supersedes && self.spool.is_sending_entry_from_this_process());
         let superseded = self.ended_in_flight.split_off(in_flight.min(self.ended_in_flight.len()));
         if supersedes {
             for ended in superseded.into_iter().rev() {
@@ -237,12 +245,13 @@ impl Lane {
         }
         let (mut ended, is_final) =
             (std::mem::take(&mut self.ended), self.final_snapshot.is_some());
-        ended.omit_sent(&self.sent_cursor);
-        self.sent_cursor.advance(snapshot);
+        ended.omit_sent(&self.sent_gauges);
+        self.sent_gauges.advance(snapshot);
         let (snapshot, has_deferred_series) = self.outgoing.of(snapshot, &ended, is_final);
         self.has_deferred_series = has_deferred_series;
-        // Only protocols that wait or supersede resend the ended series of a lost payload. The
-        // others send them once, with the time of this snapshot.
+        // Remember the ended series, to resend them if the payload is lost. That applies only if
+        // the protocol waits for each delivery or newer payloads replace older ones. Other
+        // protocols send ended series once, with the time of this snapshot.
         if self.target.protocol.waits() || supersedes {
             self.ended_in_flight.push_back(ended);
         }
@@ -306,7 +315,7 @@ impl Lane {
             #[cfg(feature = "grpc")]
             Outcome::Refused(reason) => {
                 self.record_refusal(reason);
-                // The server is reachable.
+                // The server responded, so there is no need to back off.
                 self.backoff.reset();
                 self.discard_first(DropReason::Refused);
             }
@@ -335,9 +344,9 @@ impl Lane {
     fn discard(&mut self, part: Option<Part>, reason: DropReason) {
         self.count_drop(reason);
         let Some(part) = part else { return };
-        self.sent_cursor = Cursor::new(Tracked::Scalars);
-        // Requeue all of the snapshot's ended series. Parts that were already delivered add
-        // nothing to the next payload.
+        self.sent_gauges = Cursor::new(Tracked::Scalars);
+        // Requeue all of the snapshot's ended series. Those in parts that were already delivered
+        // are not counted twice.
         let lost = self.ended_in_flight.pop_front().unwrap_or_default();
         self.requeue_ended(lost);
         let protocol = &mut self.target.protocol;
@@ -349,7 +358,7 @@ impl Lane {
     /// Queues `ended` for the next payloads, ahead of the series that have ended since.
     fn requeue_ended(&mut self, ended: RemovedSeries) {
         let ended_later = std::mem::replace(&mut self.ended, ended);
-        self.ended.join(ended_later, self.ended_limit);
+        self.ended.join(ended_later, self.max_ended);
     }
 
     fn count_drop(&mut self, reason: DropReason) {

@@ -8,12 +8,12 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 use tachometer_support::sync::Mutex;
 
-/// How long a request waits for a previous one that cannot connect. All queued requests wait at the
-/// same time, so the delays do not add up.
+/// The longest that a request waits for the previous one to connect. All queued requests wait at
+/// the same time, so the delays do not add up.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
-/// The queue of requests to one server. It holds only the last request's channel, which closes when
-/// that request has connected or failed.
+/// The queue of requests to one server. Each request has a channel that closes once it has
+/// connected or failed, and the next request waits for that. Only the newest channel is stored.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConnectOrder(Arc<Mutex<Option<Receiver<()>>>>);
 

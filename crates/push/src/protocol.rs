@@ -248,7 +248,7 @@ pub struct Page<E> {
     /// The size of the previous output, used to preallocate the next.
     last_len: usize,
     splits_at_lines: bool,
-    /// The snapshot whose delta awaits delivery. The wrapper keeps `Page` unwind safe.
+    /// The snapshot whose delta awaits delivery. `AssertUnwindSafe` keeps `Page` `UnwindSafe`.
     unacknowledged: AssertUnwindSafe<Option<Arc<Snapshot>>>,
 }
 
@@ -257,7 +257,7 @@ impl<E: Encoder> Page<E> {
     pub fn new(mut encoder: E) -> Page<E> {
         encoder.prepare_for_push();
         Page {
-            // A delta is acknowledged as a whole.
+            // A delta must not be split, because it is acknowledged as a whole.
             splits_at_lines: encoder.has_independent_lines() && !encoder.is_delta(),
             encoder,
             time_parameter: None,

@@ -1,5 +1,6 @@
-//! The Prometheus remote write protocol: encodes snapshots as requests, interprets the responses,
-//! and resends the one-time content of dropped requests.
+//! The Prometheus remote write protocol: encodes snapshots as requests and interprets the
+//! responses. If a request is dropped, resends the data that is normally sent only once, such as
+//! staleness markers.
 
 use super::protocol::{Answer, Part, Payload, Protocol, Verdict};
 use std::collections::VecDeque;
@@ -18,7 +19,7 @@ pub(super) struct RemoteWrite {
     encoder: RemoteWriteEncoder,
     /// Whether all series are ended when the pusher stops.
     end_series: bool,
-    /// The snapshots whose one-time content is not yet acknowledged, oldest first.
+    /// The snapshots whose [`SentOnce`] data is not yet acknowledged, oldest first.
     pending: VecDeque<Pending>,
 }
 
@@ -112,7 +113,8 @@ impl Protocol for RemoteWrite {
                 let Some(rejected) = rejected_points(payload, answer) else {
                     return Verdict::Refused;
                 };
-                // The response does not show whether the staleness markers were written.
+                // The response does not show whether the staleness markers were written, so treat
+                // them as lost and send them again.
                 if let Some(part) = part {
                     self.lost(part);
                 }

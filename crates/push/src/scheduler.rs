@@ -28,7 +28,7 @@ pub(super) struct LatestSnapshot {
     /// The maximum number of series in each [`RemovedSeries`]. It grows to the size of the largest
     /// snapshot, so that all series can end at once.
     limit: usize,
-    /// Set if only the worst groups are exported.
+    /// `None` unless the engine has the `export_worst` setting.
     tracker: Option<Arc<SumTracker>>,
 }
 
@@ -44,7 +44,8 @@ impl LatestSnapshot {
 }
 
 impl Shared {
-    /// Records a snapshot, unless it is not newer than the latest.
+    /// Stores `snapshot` as the latest, and collects the series that ended since the previous one.
+    /// Does nothing unless `snapshot` is newer.
     pub(super) fn record_snapshot(&self, snapshot: Arc<Snapshot>) {
         let LatestSnapshot { latest, ended, limit, tracker } = &mut *self.latest_snapshot.lock();
         if snapshot.generation() > latest.generation() {

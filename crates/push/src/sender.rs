@@ -76,7 +76,7 @@ impl Transport {
         let deadline = Deadline::after(timeout);
         let (dialer, result) = match self {
             Transport::Http { client, method, separator } => {
-                let result = post(client, method.clone(), *separator, payload, timeout);
+                let result = send_http(client, method.clone(), *separator, payload, timeout);
                 return result.unwrap_or_else(Outcome::from);
             }
             #[cfg(feature = "grpc")]
@@ -94,7 +94,7 @@ impl Transport {
     }
 }
 
-fn post(
+fn send_http(
     client: &Client,
     method: client::Method,
     separator: char,
@@ -152,7 +152,7 @@ impl Sender {
                     .unwrap_or_else(|_| {
                         Outcome::Failed(Failure::Panic, "the client panicked".to_owned())
                     });
-                // The attempt may have failed before it connected.
+                // Let the next request start, even if this attempt failed before it connected.
                 transport.dialer().inspect(|dialer| dialer.drop_on_connect(None));
                 // This only fails once the pusher has stopped.
                 let _ = events.send(Event::Finished(lane, outcome));

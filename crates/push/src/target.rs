@@ -179,7 +179,7 @@ impl Target {
     /// Creates a target that `POST`s `encoder`'s output to `url`, which has the form
     /// `http://host:port/path` or uses `https://`.
     pub fn http(url: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
-        Self::from_url(url, UrlKind::Exact(Method::Post), Format::of_encoder(encoder))
+        Self::from_url(url, UrlKind::Exact(Method::Post), Format::from_encoder(encoder))
     }
 
     /// Creates a target that `POST`s the payloads of `protocol` to `url`.
@@ -203,7 +203,7 @@ impl Target {
     /// While the gateway is unavailable, only the latest payload is kept, regardless of the
     /// [spool](Target::spool) size, because it supersedes all earlier ones.
     pub fn pushgateway(url: impl Into<String>, job: impl Into<String>) -> Target {
-        let page = Format::of_encoder(TextEncoder::new());
+        let page = Format::from_encoder(TextEncoder::new());
         let mut target =
             Self::from_url(url, UrlKind::Group(Group::new(job.into()), Method::Put), page);
         target.settings.supersedes = true;
@@ -216,7 +216,7 @@ impl Target {
     /// The peer confirms delivery by closing its side after reading everything, as Carbon does. A
     /// peer that keeps its side open receives the same payload repeatedly.
     pub fn lines(address: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
-        Self::new(Address::Lines(address.into()), Format::of_encoder(encoder))
+        Self::new(Address::Lines(address.into()), Format::from_encoder(encoder))
     }
 
     /// Like [`Target::lines`], but sends the payloads of `protocol`.
@@ -228,7 +228,7 @@ impl Target {
     /// of whole lines, as in StatsD.
     pub fn datagrams(address: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
         let address = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
-        Self::new(address, Format::of_encoder(encoder))
+        Self::new(address, Format::from_encoder(encoder))
     }
 
     /// Like [`Target::datagrams`], but sends the payloads of `protocol`.

@@ -54,8 +54,8 @@ impl WriteLock {
                 "another process is writing to the file",
             ));
         }
-        // The ID only improves another process's error message, so a full disk is not an error
-        // here.
+        // Ignore a failure, such as a full disk: the process ID is only used in the error message
+        // of another process.
         let _ = file.set_len(0).and_then(|()| writeln!(&file, "{}", std::process::id()));
         Ok(WriteLock { lock, lock_path })
     }

@@ -12,8 +12,8 @@ pub const FRAME: usize = 8;
 pub enum Checksum {
     /// Only the record's payload.
     Payload,
-    /// The record's length and payload, and all preceding data, whose checksum the variant holds. A
-    /// record is therefore valid only at the position where it was written.
+    /// The record's length and payload, and all preceding data. The variant holds the checksum of
+    /// that data. A record is therefore valid only at the position where it was written.
     Chained(u32),
 }
 

@@ -169,8 +169,8 @@ fn open_locked(path: &Path) -> io::Result<LockedFile> {
         if !system::is_same_file(&file, path).unwrap_or(false) {
             continue;
         }
-        // A process that was killed in `commit_new` left this path as a hard link to the finished
-        // file.
+        // If a process was killed in `commit_new`, this path is still a hard link to the finished
+        // file, which must not be overwritten.
         if system::hard_link_count(&file)? > 1 {
             fs::remove_file(path)?;
             continue;

@@ -68,7 +68,7 @@ pub(super) fn preferred_format<'a>(
         });
         // Among equally specific ranges, the higher weight wins.
         let Some((specificity, weight, rank)) = matches.max() else { continue };
-        // Between formats, the weight counts before the specificity.
+        // When formats are compared, weight takes precedence over specificity.
         let score = (weight, specificity, rank);
         if weight > 0 && score > best_score {
             (best_score, best_index) = (score, index);
@@ -88,9 +88,9 @@ pub(super) fn preferred_coding(accept: Option<&str>) -> Option<Coding> {
     let wildcard = first_weight(&|name| name == "*");
     let listed_weight = |coding: Coding| first_weight(&|name| coding.has_name(name)).or(wildcard);
     let weight = |coding: Coding| match (listed_weight(coding), coding) {
-        // Doubled, to leave room for unlisted identity below the lowest weight.
+        // Weights are doubled, so that an unlisted `identity` (1) ranks below all of them.
         (Some(weight), _) => u32::from(weight) * 2,
-        // Unlisted identity is acceptable, but ranks below every listed coding.
+        // `identity` is acceptable even if the header does not list it.
         (None, Coding::Identity) => 1,
         (None, _) => 0,
     };

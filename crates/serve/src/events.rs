@@ -148,9 +148,9 @@ pub(super) struct EventStream {
     events: Arc<Events>,
     /// The sequence number of the next event to read.
     next: u64,
-    /// The number of `generation` events when this stream last read one.
+    /// The value of `Inner::generation_count` when this stream last read a `generation` event.
     generation_count: u64,
-    /// The count for a pending `missed` event, as JSON.
+    /// If a `missed` event has yet to be sent, the number of missed events as JSON.
     missed: Option<String>,
 }
 
@@ -160,7 +160,8 @@ impl EventStream {
         self.events.subscribe(subscriber);
     }
 
-    /// Whether the next event was evicted because the client was too slow.
+    /// Whether the next event has left the ring because the client was too slow. Events that the
+    /// latest evaluation itself pushed out do not count: no client could have read them.
     pub(super) fn is_lagging(&self) -> bool {
         let inner = self.events.inner.lock();
         self.next < inner.first() && self.next < inner.evaluation_start

@@ -19,11 +19,11 @@ pub(super) trait Value {
 }
 
 impl Json {
-    pub(super) fn of(value: impl Value) -> Json {
+    pub(super) fn from_value(value: impl Value) -> Json {
         Json::with_limit(MAX_HTTP_ANSWER_BYTES, value)
     }
 
-    /// Like [`Json::of`], but truncates lists after about `max` bytes.
+    /// Like [`Json::from_value`], but truncates lists after about `max` bytes.
     pub(super) fn with_limit(max: usize, value: impl Value) -> Json {
         let mut out = Json { text: String::with_capacity(256), max, is_truncated: false };
         value.write(&mut out);
@@ -131,7 +131,7 @@ mod tests {
     #[test]
     fn escapes_strings_and_writes_nan_as_null() {
         let text = "a \"b\" \\ \n \u{1} ü";
-        let json = Json::of(object(|out| {
+        let json = Json::from_value(object(|out| {
             let none = None::<bool>;
             out.field("text", text).field("numbers", list([0.25, f64::NAN])).field("none", none);
             out.field("{", list(["[", "{"])).field("empty", object(|out| out)).field("whole", 1_u64)

@@ -1,4 +1,5 @@
-//! One viewer's stream of dashboard ticks.
+//! One viewer's stream of *ticks*. A tick holds everything that the dashboard shows for one
+//! snapshot.
 //!
 //! The pool evaluates one tick at a time, and each is sent as a server-sent event. A slow viewer
 //! gets the next tick only after reading the previous one. Every tick is complete, so skipping

@@ -77,7 +77,7 @@ impl Request {
         matches!(&self.route, Route::Api(call) if call.endpoint == Endpoint::Live) && !self.is_head
     }
 
-    /// Whether the request runs in the query lane.
+    /// Whether the request runs on the query threads.
     pub(super) fn is_query(&self) -> bool {
         matches!(&self.route, Route::Api(call) if call.lane() == Lane::Queries)
     }

@@ -25,7 +25,7 @@ pub(super) struct Outbox {
     streaming: Option<(Arc<dyn StreamingBody>, Position)>,
     /// The number of bytes of `text` and `shared_body` that have been sent.
     sent: usize,
-    /// The share of the request memory budget that this response holds.
+    /// The memory that is reserved for this response in the budget for requests.
     reservation: Option<Arc<Room>>,
 }
 
@@ -86,7 +86,7 @@ impl Outbox {
         Outbox { text, ..Outbox::default() }
     }
 
-    /// Returns the ID of the scrape response that this outbox keeps in memory.
+    /// Returns the ID of the scrape response that is being sent, if any.
     pub(super) fn scrape_id(&self) -> Option<u64> {
         self.scrape_id
     }

@@ -44,8 +44,8 @@ pub(super) struct Scrape {
     pub(super) complete: bool,
     /// When the snapshot was taken.
     pub(super) taken_at: Instant,
-    /// The share of the request memory budget that `bytes` holds. If the budget was exhausted, this
-    /// is `None` and `bytes` is empty.
+    /// The memory that is reserved for `bytes` in the budget for requests. If the budget was
+    /// exhausted, this is `None` and `bytes` is empty.
     pub(super) reservation: Option<Arc<Room>>,
 }
 
@@ -156,7 +156,8 @@ impl ScrapeRenderer {
     }
 
     fn compress(&mut self, uncompressed: &Scrape, coding: Coding) -> Option<Scrape> {
-        // A response without a reservation has no bytes, and must not become an empty success.
+        // Without a reservation, the bytes were discarded. Compressing them would turn that failure
+        // into a successful empty response.
         if coding == uncompressed.coding || uncompressed.reservation.is_none() {
             return None;
         }
@@ -188,10 +189,11 @@ impl ScrapeRenderer {
 
 /// Reserves request memory for `bytes`, or discards them if the budget is exhausted.
 fn reserve(mut bytes: Vec<u8>) -> (Arc<Vec<u8>>, Option<Arc<Room>>) {
-    // Buffers grow by doubling, but the next response is rarely much longer.
+    // Release most of the spare capacity. The buffer is reused for the next response, which is
+    // rarely much longer.
     bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
     let mut reservation = Room::default();
-    // Scrapes may use all four quarters of the budget, unlike queries.
+    // The `4` is in quarters of the budget: unlike queries, scrapes may use all of it.
     match reservation.hold(bytes.capacity(), 4) {
         Ok(()) => (Arc::new(bytes), Some(Arc::new(reservation))),
         Err(_) => Default::default(),

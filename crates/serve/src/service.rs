@@ -64,7 +64,7 @@ pub(super) struct Reply {
     pub(super) code: Code,
     pub(super) headers: Vec<(&'static str, String)>,
     pub(super) body: Body,
-    /// The share of the request memory budget that the body holds until it is sent.
+    /// The memory that is reserved for the body in the budget for requests, until it is sent.
     pub(super) reservation: Option<Arc<Room>>,
 }
 
@@ -133,7 +133,7 @@ impl Reply {
     }
 
     fn json(code: Code, value: impl Value) -> Reply {
-        Reply::text(code, "application/json", Json::of(value).text + "\n")
+        Reply::text(code, "application/json", Json::from_value(value).text + "\n")
     }
 
     pub(super) fn with(mut self, name: &'static str, value: impl Into<String>) -> Reply {

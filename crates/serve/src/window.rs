@@ -19,9 +19,10 @@ pub(crate) enum Chart {
 
 /// The maximum number of a metric's series to examine.
 const PROBED_SERIES: usize = 4;
-/// The maximum number of history tiers that a growing window can reach into.
+/// The maximum number of times to widen a window. Each time, it may reach an older tier of the
+/// history, whose samples are further apart.
 const MAX_TIERS: usize = 4;
-/// Scraped series are examined over at least this many milliseconds, because a shorter period may
+/// The shortest period over which to measure the spacing of scraped series. A shorter one may
 /// contain fewer than two scrapes.
 pub(crate) const SCRAPE_LOOKBACK_MS: i64 = 5 * 60_000;
 

@@ -26,7 +26,8 @@ use tachometer_support::limits::{
     MAX_HTTP_LIVE_STREAMS, MAX_HTTP_PAGES, MAX_HTTP_QUERIES, MAX_HTTP_REFUSALS,
 };
 
-/// The token with which other threads wake the worker to stop it, or to deliver results or events.
+/// Other threads wake the worker with this token when it must stop, or when results or events are
+/// ready.
 const WAKE: Token = Token(0);
 const ACCEPT: Token = Token(1);
 const FIRST_CONNECTION: usize = 2;
@@ -51,8 +52,8 @@ impl Acceptor {
 pub(super) struct Worker {
     poll: Poll,
     acceptor: Acceptor,
-    /// When to call `accept` again. It is set while connections may be pending, because no new
-    /// event announces them.
+    /// When to call `accept` again. It stays set while the backlog may hold connections, because
+    /// readiness is edge-triggered and no further event would report them.
     accept_at: Option<Instant>,
     /// Keyed by token. Tokens are never reused.
     connections: HashMap<usize, Connection<Transport>>,
@@ -256,7 +257,7 @@ impl Worker {
         let Some(connection) = self.connections.get_mut(&id) else { return false };
         if has_slot {
             connection.admit();
-        } else if !connection.allow_probe() {
+        } else if !connection.prepare_if_probe() {
             self.with_connection(id, |connection, service| {
                 connection.reject_over_limit(now, service)
             });

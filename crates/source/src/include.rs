@@ -52,8 +52,8 @@ pub fn include<E: Display>(
     let encoder = Mutex::new((encode, String::new()));
     registry.before_snapshots(move || {
         let Some(mut encoder) = encoder.try_lock() else {
-            // An earlier call has not returned. If that call began before this process was forked,
-            // it never returns.
+            // An earlier call has not returned. Do not wait for it: in a forked child, it never
+            // will.
             return publisher.interrupt();
         };
         let (encode, text) = &mut *encoder;

@@ -1,5 +1,6 @@
-//! Limits of sources. Those from earlier releases are in [`tachometer_support::limits`].
+//! Limits of sources. Further limits are in [`tachometer_support::limits`].
 
-/// The memory that a scrape response may use for each series that its source is allowed, in
-/// addition to [`MAX_INPUT_EXPANSION`](tachometer_support::input::limits::MAX_INPUT_EXPANSION).
+/// The memory, in bytes, that parsing a scrape response may use per series of the source's series
+/// limit. This is in addition to
+/// [`MAX_INPUT_EXPANSION`](tachometer_support::input::limits::MAX_INPUT_EXPANSION).
 pub const SOURCE_SERIES_BYTES: usize = 1 << 10;

@@ -10,8 +10,8 @@ use tachometer_support::input::text::truncate;
 use tachometer_support::limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
 use tachometer_support::sync::Mutex;
 
-/// The series limit for a family with one series per source. It is doubled because the series of
-/// removed sources take a while to expire.
+/// The series limit for a family with one series per source. It is twice the number of sources,
+/// because the series of removed sources take a while to expire.
 const MAX_SERIES: usize = 2 * MAX_SOURCES;
 
 tachometer_engine::bundle! {

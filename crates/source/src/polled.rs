@@ -44,10 +44,11 @@ struct State {
     /// When the next poll is due, on the engine's monotonic clock.
     due: Duration,
     series: Option<SourceSeries>,
-    /// The `up` series. It is kept separately if `stale_after` lets the other series outlive a
-    /// failed poll.
+    /// The `up` series, if `stale_after` is set. A failed poll then changes `up` but keeps the
+    /// other series, so they are stored separately.
     separate_up: Option<SourceSeries>,
-    /// `None` after the source is removed, or if the caller reports problems.
+    /// Reports the source's problems as degraded monitoring. `None` after the source is removed, or
+    /// if the application reports them itself.
     condition: Option<Condition>,
 }
 
@@ -92,7 +93,7 @@ impl PolledSource {
             last_good: None,
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
             due: engine.now().elapsed,
-            separate_up: series.as_ref().filter(|_| has_separate_up).map(SourceSeries::for_up),
+            separate_up: series.as_ref().filter(|_| has_separate_up).map(SourceSeries::new_for_up),
             series,
             condition: reports_degradation
                 .then(|| engine.condition(Part::Source, format!("source {name:?} has recovered"))),

@@ -311,9 +311,9 @@ impl Sample {
 }
 
 impl SampleValue {
-    /// Converts a histogram from another engine. A metric's bounds are never freed, so received
-    /// bounds are interned in a store of limited size. If the store is full or a bound is negative,
-    /// a float histogram becomes a classic histogram.
+    /// Converts a histogram from another engine. The bounds of a float histogram must be `'static`,
+    /// so they are interned in a table of limited size. If the table is full or a bound is
+    /// negative, returns a classic histogram instead.
     fn from_received_histogram(mut histogram: HistogramSnapshot) -> SampleValue {
         if let Some(explicit) = histogram.explicit().cloned() {
             histogram.set_exported_bounds(explicit.bounds());

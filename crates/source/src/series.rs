@@ -14,8 +14,8 @@ use tachometer_engine::{Buckets, Definition, Kind, LabelEnum as _, Precision, Re
 tachometer_engine::labels! {
     /// Why a series was left out.
     pub(super) enum DropReason("reason") {
-        /// The application or another source has the same series, or its name with another
-        /// definition.
+        /// The application or another source already has this series, or defines its metric
+        /// differently.
         Conflict = "conflict",
         /// Its name or a label is invalid or exceeds a limit.
         Invalid = "invalid",
@@ -52,7 +52,7 @@ impl DroppedSeries {
 const SOURCE: &str = "source";
 /// The metric that reports whether the last poll succeeded.
 const UP: SeriesKey<'static> = SeriesKey::new("up", &[]);
-/// The key of [`SCRAPE_TIME`]. The suffix keeps it distinct from every scraped sample.
+/// The key of [`SCRAPE_TIME`]. No scraped sample can have the suffix `\0`, so the key is unique.
 const TIME: SeriesKey<'static> = SeriesKey { suffix: "\0", ..SeriesKey::new(SCRAPE_TIME, &[]) };
 
 /// The series of one source.
@@ -73,7 +73,7 @@ struct SourceInfo {
     added_labels: LabelPairs,
     /// The time of the last poll, in milliseconds since the Unix epoch.
     time_ms: Option<u64>,
-    /// Whether a history needs the poll time.
+    /// Whether the poll time is published as a series, which only a history needs.
     needs_time: bool,
 }
 
@@ -100,9 +100,9 @@ impl SourceSeries {
         SourceSeries { table, info, has_up: false }
     }
 
-    /// Returns an empty set with the same labels. It holds `up` separately, so that a failed poll
-    /// can change `up` and leave these series unchanged.
-    pub(super) fn for_up(&self) -> SourceSeries {
+    /// Returns an empty set with the same labels, to hold only `up`. A failed poll can then change
+    /// `up` and leave the series of `self` unchanged.
+    pub(super) fn new_for_up(&self) -> SourceSeries {
         let SourceInfo { registry, name, added_labels, .. } = &self.info;
         let settings = PollSettings { labels: added_labels.clone(), ..PollSettings::new() };
         SourceSeries::new(registry, &format!("{name}/{}", UP.name), &settings, true)

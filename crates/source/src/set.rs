@@ -36,7 +36,7 @@ pub struct Sources {
 pub struct SourcesBuilder {
     sources: Vec<(Box<dyn Source>, PollSettings)>,
     receivers: Vec<Arc<dyn Receiver>>,
-    caller_reports: bool,
+    caller_reports_failures: bool,
 }
 
 pub(super) struct SourceSet {
@@ -45,7 +45,7 @@ pub(super) struct SourceSet {
     registry: Registry,
     entries: Mutex<Vec<Arc<PolledSource>>>,
     receivers: Vec<Arc<dyn Receiver>>,
-    caller_reports: bool,
+    caller_reports_failures: bool,
     /// `None` if the engine does not record its own metrics.
     metrics: Option<metrics::Sources>,
     /// The thread that detects timeouts and stale series.
@@ -62,7 +62,7 @@ struct StopGuard {
 /// Returns a builder for sources whose failures are not reported as degraded monitoring. Use it if
 /// the caller logs failures and raises alerts itself.
 pub fn unreported_sources() -> SourcesBuilder {
-    SourcesBuilder { caller_reports: true, ..Sources::builder() }
+    SourcesBuilder { caller_reports_failures: true, ..Sources::builder() }
 }
 
 impl SourcesBuilder {
@@ -98,7 +98,7 @@ impl SourcesBuilder {
             registry: engine.registry().clone(),
             entries: Mutex::default(),
             receivers: self.receivers,
-            caller_reports: self.caller_reports,
+            caller_reports_failures: self.caller_reports_failures,
             metrics: register_own_metrics(engine.registry(), metrics::Sources::register)?,
             watchdog: OnceLock::new(),
         });
@@ -168,7 +168,7 @@ impl Sources {
                 &shared.registry,
                 shared.metrics.as_ref(),
                 &shared.engine,
-                !shared.caller_reports,
+                !shared.caller_reports_failures,
             ));
             entries.push(entry.clone());
             entry
@@ -344,7 +344,7 @@ impl SourceSet {
                     >= self.engine.interval().min(MIN_FORCED_SNAPSHOT_INTERVAL)
                 && needs_scrape_times(&self.registry)
             {
-                // The history would otherwise miss the previous poll.
+                // No snapshot has included the previous poll yet, so the history would miss it.
                 self.engine.refresh();
             }
             self.poll(entry);
@@ -369,8 +369,9 @@ impl SourceSet {
 
 /// The longest that a thread sleeps before it checks whether the engine still exists.
 const MAX_SLEEP: Duration = Duration::from_secs(3_600);
-/// A source whose interval is at least this long, or at least the engine's interval, forces extra
-/// snapshots if necessary, so that the history stores each of its polls.
+/// The history stores a poll only if a snapshot is taken before the next poll, so a source forces
+/// one if necessary. It does not if its interval is shorter than both this and the engine's
+/// interval.
 const MIN_FORCED_SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait before retrying a source that another thread is polling.
 const BUSY_RETRY_DELAY: Duration = Duration::from_millis(5);

@@ -37,9 +37,14 @@ impl Resolver {
         }
         // Three cuts: the first sees a series active, the second idle, and the third removes it.
         let mut tasks = self.close_all();
-        let instance = self.last.0;
-        let advance = Task::Advance(instance, LONGEST_EXPIRY);
-        let expire = [Task::Cut(instance), advance, Task::Cut(instance), Task::Cut(instance)];
+        let instance_index = self.last.0;
+        let advance = Task::Advance(instance_index, LONGEST_EXPIRY);
+        let expire = [
+            Task::Cut(instance_index),
+            advance,
+            Task::Cut(instance_index),
+            Task::Cut(instance_index),
+        ];
         tasks.extend(expire.map(|task| (worker, task)));
         tasks
     }
@@ -51,33 +56,33 @@ impl Resolver {
     }
 
     fn resolve_one(&mut self, step: &Step) -> Option<Task> {
-        let (worker, mut instance) = (step.worker(), usize::from(step.instance));
+        let (worker, mut instance_index) = (step.worker(), usize::from(step.instance));
         let open = self.open[worker];
         let wrap_index = |index: u8, len: usize| (len > 0).then(|| usize::from(index) % len);
         let mut select_metric = |subject: Subject| {
             if let Some(metric) = subject.0 {
-                self.last = (instance, metric);
+                self.last = (instance_index, metric);
             }
-            instance = self.last.0;
+            instance_index = self.last.0;
             self.last.1
         };
         Some(match step.operation.clone() {
             Operation::Record(metric, amount) => {
                 let metric = select_metric(metric);
-                Task::Record(instance, metric, amount)
+                Task::Record(instance_index, metric, amount)
             }
             Operation::RecordInGroup(group, metric, amount) => {
                 let metric = select_metric(metric);
-                Task::RecordInGroup(wrap_index(group, open)?, instance, metric, amount)
+                Task::RecordInGroup(wrap_index(group, open)?, instance_index, metric, amount)
             }
             Operation::Register(metric) => {
                 let metric = select_metric(metric);
-                Task::Register(instance, metric)
+                Task::Register(instance_index, metric)
             }
             Operation::RetainHandle(metric) => {
                 let metric = select_metric(metric);
                 self.retained += 1;
-                Task::RetainHandle(instance, metric)
+                Task::RetainHandle(instance_index, metric)
             }
             Operation::RecordInOld(metric, amount) => {
                 let metric = select_metric(metric);
@@ -87,7 +92,7 @@ impl Resolver {
                 let in_group = (select_metric(in_group.0), in_group.1);
                 let after_groups = (select_metric(after_groups.0), after_groups.1);
                 self.open[worker] = 0;
-                Task::Exit(instance, ExitUpdates { after_engine, in_group, after_groups })
+                Task::Exit(instance_index, ExitUpdates { after_engine, in_group, after_groups })
             }
             Operation::Open => {
                 self.open[worker] += 1;
@@ -98,9 +103,9 @@ impl Resolver {
                 self.open[worker] -= 1;
                 Task::Close(group)
             }
-            Operation::Cut => Task::Cut(instance),
+            Operation::Cut => Task::Cut(instance_index),
             Operation::Advance(seconds) => {
-                Task::Advance(instance, Duration::from_secs(seconds.into()))
+                Task::Advance(instance_index, Duration::from_secs(seconds.into()))
             }
             Operation::RecordWithHandle(at, amount) => {
                 Task::RecordWithHandle(wrap_index(at, self.retained)?, amount)
@@ -115,11 +120,11 @@ impl Resolver {
                 self.retained -= 1;
                 Task::Drop(at)
             }
-            Operation::Restart => Task::Restart(instance),
+            Operation::Restart => Task::Restart(instance_index),
             Operation::Recreate { keep_handles } => {
                 let keep = keep_handles && self.old_registries < MAX_OLD_REGISTRIES;
                 self.old_registries += usize::from(keep);
-                Task::Recreate(instance, keep)
+                Task::Recreate(instance_index, keep)
             }
             Operation::Expire => return None,
         })

@@ -90,8 +90,9 @@ pub(crate) mod tests {
         let useful = useful_polling_time() - useful_before;
         drop(release);
         thread.join().unwrap();
-        // The time of a running thread can be one scheduler tick out of date.
-        let wasted = Duration::from_millis(20);
-        assert!(useful >= span && total >= useful + wasted, "{useful:?} of {total:?}");
+        // The thread wasted all of `span`, but the CPU time of a running thread can be one
+        // scheduler tick out of date.
+        let min_wasted = Duration::from_millis(20);
+        assert!(useful >= span && total >= useful + min_wasted, "{useful:?} of {total:?}");
     }
 }

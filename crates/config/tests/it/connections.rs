@@ -2,7 +2,7 @@
 
 use tachometer::config::Config;
 use tachometer::source::PollLimits;
-use test_support::push::fake::{Fake, say};
+use test_support::push::fake::{FakeServer, say};
 
 /// The start of each kind of section with an `https://` URL, and the prefix of its connection keys.
 const SECTIONS: [(&str, &str); 4] = [
@@ -55,7 +55,7 @@ fn every_section_applies_its_credentials_certificate_and_proxy() {
 fn a_source_uses_its_proxy_and_rereads_its_token() {
     let token = test_support::http::tools::folder("config-token").join("token");
     std::fs::write(&token, "one").unwrap();
-    let proxy = Fake::answering("127.0.0.1:0", |_, stream| {
+    let proxy = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(
             stream,
             "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 4\r\n\r\nx 1\n",

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tachometer::config::{Config, TargetUrl};
 use tachometer::{Engine, Pusher, Registry};
 use test_support::http::tools;
-use test_support::push::fake::{Fake, free_address, wait_until};
+use test_support::push::fake::{FakeServer, free_address, wait_until};
 use test_support::push::real;
 
 fn engine(config: &Config) -> Engine {
@@ -26,7 +26,7 @@ fn without_targets_there_is_no_pusher() {
 
 #[test]
 fn every_request_setting_takes_effect() {
-    let server = Fake::good("127.0.0.1:0");
+    let server = FakeServer::always_ok("127.0.0.1:0");
     let token = tools::folder("config-target").join("token");
     std::fs::write(&token, "hunter2-token\n").unwrap();
     let url = server.url();
@@ -228,7 +228,7 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
 /// A server that accepts everything records each type's path and content type.
 #[test]
 fn every_http_target_uses_its_path_and_content_type() {
-    let server = Fake::good("127.0.0.1:0");
+    let server = FakeServer::always_ok("127.0.0.1:0");
     let url = server.url();
     let kinds = [
         (

@@ -8,7 +8,7 @@ use tachometer::limits::MAX_PUSH_GONE_SERIES;
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, Gauge, Monitor, Registry};
 use test_support::process::stderr_of;
-use test_support::push::fake::Fake;
+use test_support::push::fake::FakeServer;
 
 const RULES: &str =
     "groups:\n- name: queue\n  rules:\n  - {alert: QueueLong, expr: queue_length > 10}\n";
@@ -50,7 +50,7 @@ fn a_running_engine_picks_up_a_new_bundle() {
 
 #[test]
 fn configured_rules_replace_those_of_bundles_and_reach_a_webhook() {
-    let hook = Fake::good("127.0.0.1:0");
+    let hook = FakeServer::always_ok("127.0.0.1:0");
     let text = format!(
         "rules.files = ['queue.yml']\n[notify.hook]\ntype = 'webhook'\nurls = ['{}']",
         hook.url()
@@ -147,7 +147,7 @@ fn the_alerts_of_an_unregistered_group_resolve() {
 
 #[test]
 fn targets_receive_the_final_value_of_an_unregistered_series() {
-    let receiver = Fake::good("127.0.0.1:0");
+    let receiver = FakeServer::always_ok("127.0.0.1:0");
     let text = format!(
         "push.flush_within = '2m'\n[targets.t]\ntype = 'http'\nformat = 'text'\ninterval = '1h'\nurl = '{}'",
         receiver.url()
@@ -167,7 +167,7 @@ fn targets_receive_the_final_value_of_an_unregistered_series() {
 #[test]
 fn aggregated_alerts_identify_their_process() {
     let labels_with = |name: &str, extra_config: &str| {
-        let alertmanager = Fake::good("127.0.0.1:0");
+        let alertmanager = FakeServer::always_ok("127.0.0.1:0");
         let text = format!(
             "engine.labels.cluster = 'production'\nrules.files = ['sum.yml']\n{extra_config}\n\
              [notify.am]\ntype = 'alertmanager'\nurls = ['{}']",
@@ -234,7 +234,7 @@ fn a_bundle_with_an_invalid_rule_degrades_monitoring() {
 /// Calls `record` with a scope and a function that takes snapshots. Returns the body of the only
 /// request that a push target receives.
 fn final_push(name: &str, record: impl FnOnce(&Registry, &dyn Fn())) -> String {
-    let receiver = Fake::good("127.0.0.1:0");
+    let receiver = FakeServer::always_ok("127.0.0.1:0");
     let text = format!(
         "history.enabled = false\npush.flush_within = '2m'\n\
          [targets.t]\ntype = 'http'\nformat = 'text'\ninterval = '1h'\nurl = '{}'",

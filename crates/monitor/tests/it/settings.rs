@@ -7,7 +7,7 @@ use tachometer::rules::RuleFile;
 use tachometer::{Counter, History, Monitor, Registry, RegistrySettings, StartError};
 use test_support::own_process;
 use test_support::process::{run_in, stderr_of, this_test};
-use test_support::push::fake::Fake;
+use test_support::push::fake::FakeServer;
 
 #[test]
 fn one_call_serves_metrics_queries_health_and_the_dashboard() {
@@ -31,7 +31,7 @@ fn one_call_serves_metrics_queries_health_and_the_dashboard() {
 
 #[test]
 fn dropping_the_monitor_flushes_the_history_and_the_targets() {
-    let receiver = Fake::good("127.0.0.1:0");
+    let receiver = FakeServer::always_ok("127.0.0.1:0");
     let directory = config_file("flush-history", "").with_file_name("history");
     let text = format!(
         "history.directory = {directory:?}\n\

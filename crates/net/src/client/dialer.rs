@@ -62,8 +62,8 @@ impl Dialer {
 
     /// Creates a dialer for the server at `url`, and reads the TLS files in `settings`.
     ///
-    /// With a `lookup`, the environment's proxy is not used, because the proxy could not resolve
-    /// the names that only `lookup` resolves.
+    /// With a `lookup`, proxy environment variables are ignored, because a proxy could not resolve
+    /// names that only `lookup` knows.
     ///
     /// # Errors
     /// Returns an error if a setting or a file is invalid.
@@ -191,7 +191,8 @@ impl Dialer {
 
     /// Shuts down the latest connection, and makes all later ones fail.
     pub fn abort(&self) {
-        // The lock orders this flag with the registration of a connection in `prepare`.
+        // Relaxed is enough because of the `latest_stream` lock: either `prepare` sees this flag,
+        // or this method sees the stream that `prepare` stored.
         self.is_aborted.store(true, Ordering::Relaxed);
         if let Some(stream) = self.latest_stream.lock().upgrade() {
             let _ = stream.shutdown(Shutdown::Both);

@@ -39,7 +39,8 @@ impl Failure {
         Failure { kind, message: message.into() }
     }
 
-    /// Classifies the error of a connection. `during` completes "the timeout expired …".
+    /// Classifies the I/O error of a connection. `during` names the step for the message, such as
+    /// "while connecting".
     pub fn of_io(error: &io::Error, during: &str) -> Failure {
         let inner = error.get_ref();
         if let Some(failure) = inner.and_then(|inner| inner.downcast_ref::<Failure>()) {
@@ -65,7 +66,7 @@ impl Failure {
     }
 
     /// Classifies an error of `ureq`, whose own messages may contain the URL.
-    pub(super) fn of_ureq(error: &ureq::Error) -> Failure {
+    pub(super) fn from_ureq(error: &ureq::Error) -> Failure {
         const DURING: &str = "before the response was complete";
         match error {
             ureq::Error::Timeout(_) => Failure::of_io(&ErrorKind::TimedOut.into(), DURING),

@@ -71,7 +71,8 @@ fn header_value(name: &HeaderName, scheme: &Scheme, secret: &str) -> Result<Valu
         Scheme::Token(word) => format!("{word} {secret}"),
         Scheme::Basic(user) => format!("Basic {}", basic_pair(user, secret)),
     };
-    // A server may repeat the credentials without the scheme, such as `Bearer`, that precedes them.
+    // A server may echo the credentials without their scheme (such as `Bearer`), so redact that
+    // form too.
     secrets.extend(text.split_once(' ').map(|(_, credentials)| Secret::new(credentials)));
     let mut header = HeaderValue::from_str(&text)
         .map_err(|_| format!("the value of {name} must be one line of text"))?;

@@ -173,7 +173,7 @@ impl Client {
         if self.keep_alive && result.as_ref().is_err_and(is_closed) {
             result = self.run(request, body, deadline);
         }
-        let result = result.map_err(|error| Failure::of_ureq(&error));
+        let result = result.map_err(|error| Failure::from_ureq(&error));
         if !result.as_ref().is_ok_and(|response| response.status().is_success()) {
             let timed_out =
                 result.as_ref().is_err_and(|failure| failure.kind == FailureKind::Timeout);
@@ -267,7 +267,7 @@ impl ClientResponse {
     /// Returns an error if it is larger than `limit` bytes, is incomplete, or the timeout expires.
     pub fn body(&mut self, limit: usize) -> Result<Vec<u8>, Failure> {
         let body = read_at_most(self.response.body_mut().as_reader(), limit);
-        body.map_err(|error| Failure::of_ureq(&error.into()))?.ok_or_else(|| {
+        body.map_err(|error| Failure::from_ureq(&error.into()))?.ok_or_else(|| {
             Failure::new(
                 FailureKind::TooLarge,
                 format!("the response is larger than {limit} bytes"),

@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 use tachometer_engine::runtime::spawn_thread;
 use tachometer_support::sync::{Condvar, Mutex};
 
-/// How long addresses are cached if nothing fails. UDP reports no failure when a host moves.
+/// How long addresses are cached if nothing fails. They must expire, because sending UDP to a
+/// host's old address does not fail.
 const MAX_AGE: Duration = Duration::from_secs(30);
 
 /// Returns the addresses of a hostname and port.

@@ -1,5 +1,6 @@
-//! The retry policy of push targets and notification handlers: exponential backoff with jitter, the
-//! delay that a server requests, and the effect of the final flush on both.
+//! The retry policy of push targets and notification handlers: exponential backoff with jitter, and
+//! the delay that a server requests. The final flush cancels the backoff, but not the server's
+//! delay.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::{Duration, Instant};
@@ -14,7 +15,7 @@ pub struct Backoff {
     max_delay: Duration,
     max_retry_after: Duration,
     failures: u32,
-    /// The end of the sender's own delay.
+    /// The end of the exponential backoff.
     backoff_until: Option<Instant>,
     /// The end of the delay that the server requested.
     requested_until: Option<Instant>,
@@ -54,8 +55,9 @@ impl Backoff {
         self.requested_until = None;
     }
 
-    /// Cancels the sender's own delay and restarts the doubling. Call this when the server has
-    /// responded, and when the final flush begins. A delay that the server requested still applies.
+    /// Cancels the exponential backoff, so that the next failure starts from `initial_delay` again.
+    /// Call this when the server has responded, and when the final flush begins. A delay that the
+    /// server requested still applies.
     pub fn reset(&mut self) {
         self.failures = 0;
         self.backoff_until = None;
@@ -65,7 +67,7 @@ impl Backoff {
 /// Returns a random duration between half of `max` and `max`, so that clients that start or fail at
 /// the same time do not stay synchronized.
 pub fn with_jitter(max: Duration) -> Duration {
-    // Each `RandomState` has different keys.
+    // Each `RandomState` has different keys, so its hash of a constant serves as a random number.
     let fraction = (RandomState::new().hash_one(0) >> 40) as f64 / (1 << 24) as f64;
     max.mul_f64(0.5 + fraction / 2.0)
 }

@@ -13,14 +13,14 @@ use tachometer::notify::{Alertmanager, Notifier, Webhook};
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;
 use test_support::loopback::{PATIENCE, free_address, wait, wait_until};
-use test_support::push::fake::Fake;
+use test_support::push::fake::FakeServer;
 use test_support::push::real::{Real, get};
 
 const MS: Duration = Duration::from_millis(1);
 
 /// Starts an Alertmanager that immediately forwards every alert to `hook`. It keeps no state across
 /// restarts.
-fn alertmanager(name: &str, address: SocketAddr, hook: &Fake) -> Real {
+fn alertmanager(name: &str, address: SocketAddr, hook: &FakeServer) -> Real {
     alertmanager_with(name, address, hook, &[], "/am/-/ready")
 }
 
@@ -29,7 +29,7 @@ fn alertmanager(name: &str, address: SocketAddr, hook: &Fake) -> Real {
 pub fn alertmanager_with(
     name: &str,
     address: SocketAddr,
-    hook: &Fake,
+    hook: &FakeServer,
     extra_args: &[&str],
     ready_path: &str,
 ) -> Real {
@@ -69,7 +69,7 @@ fn handler_for(address: SocketAddr) -> Alertmanager {
 }
 
 /// Waits for the message about `group` that has this status.
-pub fn wait_for_message(hook: &Fake, group: &str, status: &str) -> Value {
+pub fn wait_for_message(hook: &FakeServer, group: &str, status: &str) -> Value {
     wait(|| {
         let requests = hook.requests();
         let mut bodies =
@@ -103,7 +103,8 @@ pub fn step_to_now(node: &mut Node, notifier: &Notifier, without_leader: &[&str]
 #[test]
 #[ignore = "needs Alertmanager"]
 fn alertmanager_forwards_alerts_to_a_webhook() {
-    let (hook, direct_hook) = (Fake::good("127.0.0.1:0"), Fake::good("127.0.0.1:0"));
+    let (hook, direct_hook) =
+        (FakeServer::always_ok("127.0.0.1:0"), FakeServer::always_ok("127.0.0.1:0"));
     let address = free_address();
     let _real = alertmanager("forwarding", address, &hook);
     let mut node = node_with(crate::node::RULES, settings());
@@ -161,7 +162,7 @@ fn alertmanager_forwards_alerts_to_a_webhook() {
 #[test]
 #[ignore = "needs Alertmanager"]
 fn no_alert_is_lost_during_an_alertmanager_outage() {
-    let hook = Fake::good("127.0.0.1:0");
+    let hook = FakeServer::always_ok("127.0.0.1:0");
     let addresses = test_support::loopback::free_addresses(2);
     let running = alertmanager("first", addresses[0], &hook);
     let mut node = node_with(crate::node::RULES, settings());
@@ -181,7 +182,7 @@ fn no_alert_is_lost_during_an_alertmanager_outage() {
         notifier.status().iter().map(|s| (s.endpoint.clone(), s.waiting)).collect();
     assert_eq!(queued[&format!("http://{}", addresses[0])], 2, "a resolved, c fires");
     assert_eq!(queued[&format!("http://{}", addresses[1])], 4, "a and b fire, too");
-    let hook_after_outage = Fake::good("127.0.0.1:0");
+    let hook_after_outage = FakeServer::always_ok("127.0.0.1:0");
     let _both = [("first-restarted", addresses[0]), ("second", addresses[1])]
         .map(|(name, address)| alertmanager(name, address, &hook_after_outage));
     // The first Alertmanager has lost alert b, which is only resent after the resend delay.

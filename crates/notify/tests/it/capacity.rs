@@ -8,7 +8,7 @@ use tachometer::notify::{Alertmanager, Callback, Webhook};
 use tachometer::rules::AlertState;
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::{PATIENCE, free_address, wait_until};
-use test_support::push::fake::Fake;
+use test_support::push::fake::FakeServer;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -40,7 +40,7 @@ fn full_queue_drops_resolved_alerts_first_then_the_oldest() {
     assert_eq!(metric("queue_length", None), 3.0);
     assert_eq!(metric("last_success_timestamp_seconds", None), 0.0);
 
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let [request] = &server.requests()[..] else { panic!("one request") };
     let body: Vec<Value> = serde_json::from_str(&request.body).unwrap();
@@ -113,7 +113,7 @@ fn each_alert_in_a_message_counts_against_the_capacity() {
         (1, 4),
         "the last message, with one changed alert, evicts the others"
     );
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let [request] = &server.requests()[..] else { panic!("one request") };
     let body: Value = serde_json::from_str(&request.body).unwrap();
@@ -135,7 +135,7 @@ fn alertmanager_batches_preserve_event_order() {
     all.push("first");
     node.step(&notifier, &all);
     node.step(&notifier, &["first"]);
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let bodies: Vec<Vec<Value>> =
         server.requests().iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect();
@@ -178,6 +178,6 @@ fn unreachable_receiver_and_full_queue_degrade_monitoring() {
     assert!(!is_reported("are dropped"));
     node.step(&notifier, &["a", "b", "c", "d"]);
     assert!(is_reported("notifications are dropped: its queue is full"));
-    let _server = Fake::good(&address.to_string());
+    let _server = FakeServer::always_ok(&address.to_string());
     wait_until("the recovery", || !is_reported("does not receive alerts"));
 }

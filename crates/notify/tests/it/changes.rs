@@ -8,7 +8,7 @@ use tachometer::query::{MatchOp, Matcher};
 use tachometer::rules::AlertState::{self, Firing, Inactive, Pending, Resolved};
 use tachometer::rules::{RuleSettings, Silence};
 use test_support::loopback::PATIENCE;
-use test_support::push::fake::Fake;
+use test_support::push::fake::FakeServer;
 
 fn silence(node: &mut Node, group: &str, seconds: i64) {
     let silence = Silence {
@@ -70,7 +70,7 @@ fn pending_alerts_are_reported_only_on_request() {
 
 #[test]
 fn silenced_alerts_are_reported_when_the_silence_ends() {
-    let server = Fake::good("127.0.0.1:0");
+    let server = FakeServer::always_ok("127.0.0.1:0");
     let mut node = node();
     let (callback, received) = recording_callback();
     let alertmanager_handler = Alertmanager::new([format!("http://{}", server.address)]);
@@ -137,7 +137,7 @@ fn alerts_are_reported_again_after_a_restart() {
 
 #[test]
 fn alerts_are_resent_to_alertmanager_after_the_delay() {
-    let server = Fake::good("127.0.0.1:0");
+    let server = FakeServer::always_ok("127.0.0.1:0");
     let mut node = node();
     let alertmanager_handler = Alertmanager::new([format!("http://{}/am/", server.address)]);
     let notifier = node.notifier().handler("am", alertmanager_handler).start().unwrap();

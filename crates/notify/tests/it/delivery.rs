@@ -9,12 +9,12 @@ use tachometer::rules::AlertState::{Firing, Resolved};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::{PATIENCE, free_address, nobody, wait_until};
 use test_support::process::{thread_id, wait_until_blocked};
-use test_support::push::fake::{Fake, say};
+use test_support::push::fake::{FakeServer, say};
 
 const MS: Duration = Duration::from_millis(1);
 const HOUR: Duration = Duration::from_secs(3_600);
 
-fn webhook(server: &Fake) -> Webhook {
+fn webhook(server: &FakeServer) -> Webhook {
     Webhook::new(server.url()).retry(10 * MS, 20 * MS)
 }
 
@@ -33,10 +33,10 @@ fn wait_for_failure(notifier: &Notifier, handler: &str) -> String {
 }
 
 /// Returns a server that does not respond until the sender is dropped.
-fn unresponsive_server() -> (Fake, mpsc::Sender<()>) {
+fn unresponsive_server() -> (FakeServer, mpsc::Sender<()>) {
     let (end, ended) = mpsc::channel::<()>();
     let ended = std::sync::Mutex::new(ended);
-    let fake = Fake::answering("127.0.0.1:0", move |_, _| {
+    let fake = FakeServer::answering("127.0.0.1:0", move |_, _| {
         let _ = ended.lock().unwrap().recv();
     });
     (fake, end)
@@ -45,19 +45,19 @@ fn unresponsive_server() -> (Fake, mpsc::Sender<()>) {
 #[test]
 fn failing_handlers_do_not_delay_others() {
     let (silent, end) = unresponsive_server();
-    let failing = Fake::answering("127.0.0.1:0", |_, stream| {
+    let failing = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(
             stream,
             "HTTP/1.1 500 Internal Server Error\r\ncontent-length: 9\r\n\r\nno\x1b[31m\r\n",
         );
     });
     let garbage =
-        Fake::answering("127.0.0.1:0", |_, stream| say(stream, "\x00\x01 SSH-2.0\r\n\r\n"));
-    let closing = Fake::answering("127.0.0.1:0", |_, _| {});
-    let busy = Fake::answering("127.0.0.1:0", |_, stream| {
+        FakeServer::answering("127.0.0.1:0", |_, stream| say(stream, "\x00\x01 SSH-2.0\r\n\r\n"));
+    let closing = FakeServer::answering("127.0.0.1:0", |_, _| {});
+    let busy = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 3600\r\n\r\n");
     });
-    let good = Fake::good("127.0.0.1:0");
+    let good = FakeServer::always_ok("127.0.0.1:0");
     let unreachable = Webhook::new(format!("http://{}/", nobody())).retry(10 * MS, 20 * MS);
     let (release, held) = mpsc::channel::<()>();
     let stuck = Callback::new(move |_| {
@@ -126,7 +126,7 @@ fn failing_handlers_do_not_delay_others() {
 
 #[test]
 fn failed_deliveries_are_retried_in_order() {
-    let server = Fake::answering("127.0.0.1:0", |number, stream| {
+    let server = FakeServer::answering("127.0.0.1:0", |number, stream| {
         let status = ["503 Service Unavailable", "429 Too Many Requests", "408 Request Timeout"];
         let status = status.get(number).unwrap_or(&"204 No Content");
         say(stream, &format!("HTTP/1.1 {status}\r\nRetry-After: 0\r\n\r\n"));
@@ -158,7 +158,7 @@ fn rejected_notifications_are_dropped() {
         ("404 Not Found", "path"),
         ("422 Unprocessable Entity", "rejected the message"),
     ] {
-        let server = Fake::answering("127.0.0.1:0", move |_, stream| {
+        let server = FakeServer::answering("127.0.0.1:0", move |_, stream| {
             say(stream, &format!("HTTP/1.1 {response}\r\n\r\nsecret path"));
         });
         let mut node = node();
@@ -177,8 +177,9 @@ fn rejected_notifications_are_dropped() {
 
 #[test]
 fn invalid_alert_does_not_drop_the_rest_of_its_batch() {
-    let server = Fake::answering("127.0.0.1:0", |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"));
-    // `Fake` cannot choose its response by the request body, so this test has its own server.
+    let server =
+        FakeServer::answering("127.0.0.1:0", |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"));
+    // `FakeServer` cannot choose its response by the request body, so this test has its own server.
     let validating = validating_server();
     let mut node = node();
     let both = [validating.url("127.0.0.1"), format!("http://{}", server.address)];
@@ -242,7 +243,7 @@ impl ValidatingServer {
 
 #[test]
 fn delivery_does_not_wait_for_a_timer() {
-    let server = Fake::good("127.0.0.1:0");
+    let server = FakeServer::always_ok("127.0.0.1:0");
     let (callback, received) = recording_callback();
     let mut node = node();
     // Every delay is an hour, so a delivery that waited for any of them would time the test out.
@@ -268,7 +269,7 @@ fn delivery_does_not_wait_for_a_timer() {
 fn attempt_that_fails_as_the_final_flush_begins_is_retried() {
     let (fail, failing) = mpsc::channel::<()>();
     let failing = Mutex::new(failing);
-    let server = Fake::answering("127.0.0.1:0", move |number, stream| {
+    let server = FakeServer::answering("127.0.0.1:0", move |number, stream| {
         if number == 0 {
             let _ = failing.lock().unwrap().recv();
             return say(stream, "HTTP/1.1 503 Busy\r\n\r\n");
@@ -302,7 +303,7 @@ fn final_flush_cuts_the_backoff_short() {
     let notifier = node.notifier().handler("hook", hook).start().unwrap();
     node.step(&notifier, &["a"]);
     wait_for_failure(&notifier, "hook");
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     assert!(notifier.shutdown(PATIENCE).is_complete());
     assert_eq!(server.requests().len(), 1);
     // Notifications after the shutdown are counted as dropped.
@@ -314,7 +315,7 @@ fn final_flush_cuts_the_backoff_short() {
 
 #[test]
 fn final_flush_respects_retry_after() {
-    let busy = Fake::answering("127.0.0.1:0", |_, stream| {
+    let busy = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 120\r\n\r\n");
     });
     let mut node = node();

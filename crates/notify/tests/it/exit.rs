@@ -10,7 +10,7 @@ use tachometer::{Engine, History, Pusher, Registry, Target, TextEncoder};
 use test_support::loopback::hang;
 use test_support::loopback::wait_until;
 use test_support::manual_engine;
-use test_support::push::fake::Fake;
+use test_support::push::fake::FakeServer;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 /// The child's exit codes. They differ from those of the test harness.
@@ -19,7 +19,7 @@ const NOT_FLUSHED: i32 = 8;
 const RULES: &str = "groups: [{name: g, rules: [{alert: High, expr: level > 5}]}]";
 
 /// Reruns this test in a child process with the given server and directory. Returns its exit code.
-fn run_child(server: &Fake, folder: &Path) -> Option<i32> {
+fn run_child(server: &FakeServer, folder: &Path) -> Option<i32> {
     let mut process = test_support::process::this_test();
     process.env("TACHOMETER_TEST_URL", server.url());
     process.env("TACHOMETER_TEST_FOLDER", folder).status().unwrap().code()
@@ -55,7 +55,7 @@ fn last_interval_reaches_every_destination() {
     let folder =
         Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("exit-{}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
-    let server = Fake::good("127.0.0.1:0");
+    let server = FakeServer::always_ok("127.0.0.1:0");
     assert_eq!(run_child(&server, &folder), Some(FLUSHED));
     assert_eq!(server.values("level"), [9]);
     assert!(
@@ -79,6 +79,6 @@ fn unresponsive_server_does_not_block_exit() {
             NOT_FLUSHED
         });
     }
-    let server = Fake::answering("127.0.0.1:0", |_, _| hang());
+    let server = FakeServer::answering("127.0.0.1:0", |_, _| hang());
     assert_eq!(run_child(&server, Path::new("/")), Some(NOT_FLUSHED));
 }

@@ -10,7 +10,7 @@ use tachometer::notify::Alertmanager;
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;
 use test_support::loopback::{PATIENCE, wait, wait_until};
-use test_support::push::fake::Fake;
+use test_support::push::fake::FakeServer;
 use test_support::servers::Server;
 
 /// Returns two alerting rules. The condition of the second stops holding at `ends`, in Unix
@@ -34,7 +34,7 @@ groups:
 }
 
 /// Returns the alerts with this name from all requests, in order.
-fn alerts(server: &Fake, name: &str) -> Vec<Map<String, Value>> {
+fn alerts(server: &FakeServer, name: &str) -> Vec<Map<String, Value>> {
     let requests = server.requests();
     for request in &requests {
         let line = request.head.lines().next().unwrap();
@@ -56,7 +56,7 @@ fn ends(alert: &Map<String, Value>) -> i64 {
 }
 
 /// Returns the first `Always` alert, its first resend, the first `Ends` alert and its resolution.
-fn sample_alerts(server: &Fake) -> Result<[Map<String, Value>; 4], String> {
+fn sample_alerts(server: &FakeServer) -> Result<[Map<String, Value>; 4], String> {
     let (always, ending) = (alerts(server, "Always"), alerts(server, "Ends"));
     // While an alert is firing, each resend has a later end time.
     let resolved = ending.windows(2).find(|pair| ends(&pair[1]) < ends(&pair[0]));
@@ -94,7 +94,7 @@ fn wait_for_prometheus() -> ([Map<String, Value>; 4], i64) {
     // alert altogether, so retry with a later end time.
     for seconds in [8, 25, 60] {
         let end = wall_ms() / 1_000 + seconds;
-        let server = Fake::good("127.0.0.1:0");
+        let server = FakeServer::always_ok("127.0.0.1:0");
         let _prometheus = prometheus(server.address, end);
         let has_fired = wait(|| {
             if !alerts(&server, "Ends").is_empty() {
@@ -116,7 +116,7 @@ fn wait_for_prometheus() -> ([Map<String, Value>; 4], i64) {
 #[ignore = "needs Prometheus"]
 fn alerts_match_those_of_prometheus() {
     let (theirs, end) = wait_for_prometheus();
-    let ours = Fake::good("127.0.0.1:0");
+    let ours = FakeServer::always_ok("127.0.0.1:0");
     let settings = RuleSettings {
         external_labels: Labels::new([("zone", "east"), ("node", "n1")]),
         external_url: "http://node:9464/".to_owned(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::notify::Alertmanager;
 use test_support::loopback::{PATIENCE, free_address, wait_until};
 use test_support::push::authority::{Authority, CURRENTLY_VALID};
-use test_support::push::fake::Fake;
+use test_support::push::fake::FakeServer;
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -30,9 +30,9 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
         identity.key.display()
     );
     std::fs::write(&web, config).unwrap();
-    let (hook, address) = (Fake::good("127.0.0.1:0"), free_address());
+    let (webhook, address) = (FakeServer::always_ok("127.0.0.1:0"), free_address());
     let web = format!("--web.config.file={}", web.display());
-    let _real = alertmanager_with("tls", address, &hook, &[&web], "");
+    let _real = alertmanager_with("tls", address, &webhook, &[&web], "");
 
     let handler_for = |scheme: &str, password: &str| {
         let url = format!("{scheme}://{address}/am");
@@ -52,7 +52,7 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
         .start()
         .unwrap();
     step_to_now(&mut node, &notifier, &["a"]);
-    wait_for_message(&hook, "a", "firing");
+    wait_for_message(&webhook, "a", "firing");
     let status = |handler: &str| {
         notifier.status().into_iter().find(|status| status.handler == handler).unwrap()
     };
@@ -70,7 +70,7 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
         assert_eq!(status(handler).sent, 0);
     }
     step_to_now(&mut node, &notifier, &[]);
-    wait_for_message(&hook, "a", "resolved");
+    wait_for_message(&webhook, "a", "resolved");
     // Undeliverable alerts delay the shutdown only until its timeout.
     assert!(!notifier.shutdown(100 * MS).is_complete());
     drop(notifier);

@@ -7,15 +7,15 @@ use tachometer::notify::Webhook;
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;
 use test_support::loopback::PATIENCE;
-use test_support::push::fake::{Fake, say};
+use test_support::push::fake::{FakeServer, say};
 
-fn bodies(server: &Fake) -> Vec<Value> {
+fn bodies(server: &FakeServer) -> Vec<Value> {
     server.requests().iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect()
 }
 
 #[test]
 fn message_contains_changed_and_firing_alerts() {
-    let server = Fake::good("127.0.0.1:0");
+    let server = FakeServer::always_ok("127.0.0.1:0");
     let settings = RuleSettings {
         external_labels: Labels::new([("node", "n1"), ("severity", "other")]),
         external_url: "http://node:9464/".to_owned(),
@@ -106,7 +106,7 @@ fn message_contains_changed_and_firing_alerts() {
 
 #[test]
 fn large_changes_are_split_into_several_messages() {
-    let server = Fake::good("127.0.0.1:0");
+    let server = FakeServer::always_ok("127.0.0.1:0");
     let mut node = node();
     let hook = Webhook::new(server.url());
     let notifier = node.notifier().handler("pager", hook).start().unwrap();
@@ -126,7 +126,7 @@ fn large_changes_are_split_into_several_messages() {
 
 #[test]
 fn the_text_for_slack_is_escaped_and_short() {
-    let (server, mut node) = (Fake::good("127.0.0.1:0"), node());
+    let (server, mut node) = (FakeServer::always_ok("127.0.0.1:0"), node());
     let notifier = node.notifier().handler("slack", Webhook::new(server.url())).start().unwrap();
     let groups: Vec<_> = (0..25).map(|index| format!("<!channel> & {index}")).collect();
     node.step(&notifier, &groups.iter().map(String::as_str).collect::<Vec<_>>());
@@ -142,7 +142,7 @@ fn a_rejected_token_from_a_file_is_retried_until_it_is_replaced() {
     let token = test_support::http::tools::folder("notify-token").join("token");
     std::fs::write(&token, "expired").unwrap();
     let file = token.clone();
-    let server = Fake::answering("127.0.0.1:0", move |number, stream| {
+    let server = FakeServer::answering("127.0.0.1:0", move |number, stream| {
         std::fs::write(&file, "renewed").unwrap();
         say(
             stream,

@@ -30,8 +30,8 @@ use tachometer_support::limits::{MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-/// The default message size limit of gRPC clients. A longer response is an error. Of a shorter one,
-/// at most [`MAX_PUSH_RESPONSE_BYTES`] are stored.
+/// The default message size limit of gRPC clients. A longer response is an error. Shorter responses
+/// are read to the end, but only their first [`MAX_PUSH_RESPONSE_BYTES`] are stored.
 const MAX_MESSAGE_BYTES: usize = 4 << 20;
 
 const METHOD: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";

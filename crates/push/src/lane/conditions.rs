@@ -39,8 +39,8 @@ impl Conditions {
 
     pub(super) fn dropped(&self, reason: DropReason) {
         self.lost(match reason {
-            // A superseded payload loses no data, and a refusal is reported when its response is
-            // handled.
+            // No data is lost when a newer payload replaces an older one. A refusal was already
+            // reported when its response was handled.
             DropReason::Superseded | DropReason::Refused => return,
             DropReason::Full => "its spool is full; restore the target or raise the spool's limits",
             DropReason::TooLarge => "a payload is larger than its spool; raise the spool's size",

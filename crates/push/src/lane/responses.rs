@@ -10,11 +10,11 @@ use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::limits::MAX_PUSH_MESSAGE_BYTES;
 
 impl Lane {
-    /// Settles the first payload according to `response`. Returns `false` if it must be retried
-    /// unchanged.
+    /// Marks the first payload as delivered, replaces it or drops it, according to `response`.
+    /// Returns `false` if it must be retried unchanged instead.
     pub(super) fn handle_response(&mut self, response: &Response) -> bool {
         let Some(entry) = self.spool.first() else { return true };
-        let (answer, replaced) = (response.answer(), entry.replaced);
+        let (answer, replacements) = (response.answer(), entry.replacements);
         let (protocol, part, payload) = (&mut self.target.protocol, entry.part, &entry.payload);
         let interpret = AssertUnwindSafe(|| match response.status {
             429 | 500.. => protocol.unavailable(part, payload, &answer),
@@ -28,21 +28,23 @@ impl Lane {
             }
             Err(panic) => Err(panic),
         };
-        // A payload that fell back to an older version may be replaced once more, if a 5xx response
-        // rejects part of its content.
+        // A payload is normally replaced only once. A 5xx response allows a second replacement,
+        // because a server may first reject the protocol version and then the native histograms.
         let max_replacements = if response.status < 500 { 1 } else { 2 };
-        // The server is reachable.
+        // The server responded, so there is no need to back off.
         self.backoff.reset();
         if !answer.is_success() || matches!(verdict, Ok(Verdict::Refused | Verdict::Instead(_))) {
             match verdict {
-                Ok(Verdict::Instead(_)) if replaced < max_replacements || answer.is_success() => {
+                Ok(Verdict::Instead(_))
+                    if replacements < max_replacements || answer.is_success() =>
+                {
                     self.log_fallback(response);
                 }
                 _ => self.record_refusal(self.describe_response(response, advice(response.status))),
             }
         }
         match verdict {
-            Ok(Verdict::Instead(mut payload)) if replaced < max_replacements => {
+            Ok(Verdict::Instead(mut payload)) if replacements < max_replacements => {
                 if self.target.settings.gzip {
                     gzip::compress(&mut payload);
                 }

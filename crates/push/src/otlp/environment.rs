@@ -144,8 +144,9 @@ impl Target {
     }
 }
 
-/// Returns the name of the variable that sets the receiver's URL, if one does, and the URL. The
-/// metrics-specific variable holds a full URL, so it changes `url_kind`.
+/// Returns the name of the variable that sets the receiver's URL, if any, and the URL.
+/// `OTEL_EXPORTER_OTLP_METRICS_ENDPOINT` includes the path, so in that case `url_kind` is changed
+/// to append none.
 fn endpoint(url_kind: &mut UrlKind) -> (Option<String>, String) {
     let is_http = matches!(url_kind, UrlKind::Endpoint(_));
     let name = exporter_variable("ENDPOINT");
@@ -178,7 +179,8 @@ fn variable(name: &str) -> Option<String> {
     (!value.is_empty()).then_some(value)
 }
 
-/// Returns the name of the exporter's variable for metrics if that is set, or else the general one.
+/// Returns the name `OTEL_EXPORTER_OTLP_METRICS_{key}` if that variable is set, and otherwise
+/// `OTEL_EXPORTER_OTLP_{key}`.
 fn exporter_variable(key: &str) -> String {
     let specific = format!("OTEL_EXPORTER_OTLP_METRICS_{key}");
     variable(&specific).map_or_else(|| format!("OTEL_EXPORTER_OTLP_{key}"), |_| specific)

@@ -12,7 +12,7 @@ use tachometer_export::wire::Wire as _;
 /// The bounds of each histogram, by name.
 #[derive(Debug, Default)]
 pub(super) struct Bounds {
-    /// The ID of the layout that `by_name` was built from.
+    /// The ID of the snapshot layout that `by_name` was built from.
     layout: u64,
     by_name: HashMap<String, &'static [f64]>,
 }
@@ -73,9 +73,9 @@ impl Converter<'_> {
 
     /// Returns one count for each bound, and one for larger values.
     ///
-    /// If the buckets are exact, a bucket that contains a bound is counted below the bound, so that
-    /// values equal to the bound are included. Otherwise it is counted above the bound, so that no
-    /// cumulative count decreases when later buckets are finer.
+    /// A bound can fall inside an exponential bucket. With `is_exact`, that bucket counts as below
+    /// the bound, which includes the values that equal the bound. Otherwise it counts as above, so
+    /// that no cumulative count decreases when later requests have finer buckets.
     fn counts(&self, point: &Exponential, bounds: &[f64]) -> Vec<u64> {
         let mut counts = vec![0; bounds.len() + 1];
         counts[bounds.partition_point(|bound| *bound < 0.0)] = point.zero_count;

@@ -51,7 +51,8 @@ impl OtlpProtocol {
         }
     }
 
-    /// Rejects `payload`, or converts it if the receiver does not accept exponential histograms.
+    /// Handles an error response. If the receiver does not accept exponential histograms, converts
+    /// `payload` to explicit buckets. Otherwise gives up on it.
     fn fall_back(&mut self, payload: &Payload, answer: &Answer<'_>) -> Verdict {
         if !answer.rejects_native_histograms() {
             return Verdict::Refused;

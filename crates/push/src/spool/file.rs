@@ -1,5 +1,5 @@
-//! The spool file. It is appended to, truncated when the queue is empty, and compacted when it
-//! consists mostly of settled payloads.
+//! The spool file. It is appended to, truncated when the queue is empty, and compacted when most of
+//! its payloads are *settled*, that is, delivered or dropped.
 //!
 //! Each record is written immediately, with one write and no sync, so it survives any kind of
 //! process exit. The file is synced once, when the pusher stops. A power failure may lose or tear
@@ -17,9 +17,9 @@ use tachometer_support::limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
 pub(super) struct SpoolFile {
     pub(super) log: LogFile,
     path: PathBuf,
-    /// A lock on the spool file itself, which is the only lock that earlier releases check. It is
-    /// declared before `_owner`, so that it is released before another process can become the
-    /// owner.
+    /// A lock on the spool file itself, for earlier releases, which do not check `PATH.lock`.
+    /// Fields are dropped in order, so this lock is released before `_owner` lets another process
+    /// in.
     lock: LockedFile,
     _owner: WriteLock,
     /// `SETTLED` records whose write failed. They are written before any other record.

@@ -31,7 +31,7 @@ pub(super) struct Entry {
     /// `None` if an earlier process prepared it.
     pub(super) part: Option<Part>,
     /// How many times the protocol has replaced the payload.
-    pub(super) replaced: u8,
+    pub(super) replacements: u8,
     /// The size of the entry's record in the file, which is also used as its size in memory.
     bytes: usize,
     is_written: bool,
@@ -48,7 +48,8 @@ pub(super) struct Spool {
     entries: VecDeque<Entry>,
     bytes: usize,
     bounds: Bounds,
-    /// The memory budget. It is twice the bound, to allow for the entry in flight.
+    /// The spool's share of the memory budget. It is twice `bounds.bytes`, because the entry in
+    /// flight does not count towards the bounds.
     claim: Claim,
     /// The number of the next entry.
     next_number: u64,
@@ -116,8 +117,8 @@ impl Spool {
             for (index, (number, payload)) in (usize::from(self.sending)..).zip(contents.waiting) {
                 let bytes = record::entry_bytes(&payload);
                 self.bytes += bytes;
-                let (payload, part, replaced) = (Arc::new(payload), None, 0);
-                let entry = Entry { number, payload, part, replaced, bytes, is_written: true };
+                let (payload, part, replacements) = (Arc::new(payload), None, 0);
+                let entry = Entry { number, payload, part, replacements, bytes, is_written: true };
                 self.entries.insert(index, entry);
             }
             self.file = Some(file);
@@ -168,12 +169,12 @@ impl Spool {
     }
 
     /// Returns whether any queued payload was prepared by this process.
-    pub(super) fn has_local_entries(&self) -> bool {
+    pub(super) fn has_entries_from_this_process(&self) -> bool {
         self.entries.iter().any(|entry| entry.part.is_some())
     }
 
     /// Returns whether a payload prepared by this process is in flight.
-    pub(super) fn is_sending_local_entry(&self) -> bool {
+    pub(super) fn is_sending_entry_from_this_process(&self) -> bool {
         self.sending && self.first().is_some_and(|entry| entry.part.is_some())
     }
 
@@ -190,12 +191,12 @@ impl Spool {
     }
 
     /// Assigns the next number to a payload and writes it to the file.
-    fn new_entry(&mut self, payload: Payload, part: Option<Part>, replaced: u8) -> Entry {
+    fn new_entry(&mut self, payload: Payload, part: Option<Part>, replacements: u8) -> Entry {
         let (number, bytes) = (self.next_number, record::entry_bytes(&payload));
         self.next_number += 1;
         self.bytes += bytes;
         let is_written = self.write(number, &payload).is_ok();
-        Entry { number, payload: Arc::new(payload), part, replaced, bytes, is_written }
+        Entry { number, payload: Arc::new(payload), part, replacements, bytes, is_written }
     }
 
     /// Drops the oldest entries until the rest fit.
@@ -228,7 +229,7 @@ impl Spool {
         let Some(old) = self.entries.pop_front() else { return };
         // Write the new entry first, so that a crash cannot lose both. The new entry stays first in
         // memory, but comes after the other entries in the file.
-        let new = self.new_entry(payload, old.part, old.replaced.saturating_add(1));
+        let new = self.new_entry(payload, old.part, old.replacements.saturating_add(1));
         self.entries.push_front(new);
         self.settle(&old);
     }
@@ -248,8 +249,8 @@ impl Spool {
         if let Some(file) = &mut self.file {
             let waiting = self.entries.iter().map(|entry| (entry.number, &*entry.payload));
             let append_failed = file.append_settled(entry.number).is_err();
-            // If the queue is empty, a failed append is harmless: the truncated file has the same
-            // meaning.
+            // A failed append is harmless if the queue is empty, because `compact` then empties the
+            // file.
             let compact_failed = file.compact(self.bytes, waiting).is_err();
             self.file_failures += u64::from(compact_failed || append_failed && self.bytes > 0);
         }

@@ -1,8 +1,9 @@
 //! The format of a spool file: a magic number, then records in the frames of
 //! [`tachometer_records`].
 //!
-//! A record starts with its kind and the payload's number in little-endian order. A payload is
-//! queued from its `ENTRY` record until a `SETTLED` record with the same number.
+//! A record starts with its kind and the payload's number in little-endian order. An `ENTRY` record
+//! queues a payload. A `SETTLED` record with the same number removes it, because it was delivered
+//! or dropped.
 
 use crate::protocol::Payload;
 use std::collections::BTreeMap;
@@ -64,7 +65,7 @@ fn write_text(bytes: &[u8], out: &mut Vec<u8>) {
 pub fn read(bytes: &[u8]) -> Option<Contents> {
     let mut contents = Contents::default();
     let Some(records) = bytes.strip_prefix(&MAGIC) else {
-        // The file may have been torn while it was being created.
+        // A crash during the file's creation can leave just part of the magic number.
         return MAGIC.starts_with(bytes).then_some(contents);
     };
     let byte_range = MAGIC.len() as u64..bytes.len() as u64;

@@ -11,7 +11,7 @@ use test_support::http::tools;
 use test_support::loopback::NEVER;
 use test_support::process::{run_in, this_test};
 use test_support::push::authority::{self, Authority, CURRENTLY_VALID, Identity};
-use test_support::push::fake::{Fake, say, wait_until};
+use test_support::push::fake::{FakeServer, say, wait_until};
 
 /// An HTTPS server whose certificate and accepted token can be replaced.
 struct RotatingServer {
@@ -220,8 +220,9 @@ fn a_self_signed_certificate_is_trusted_only_if_it_is_listed_and_valid() {
 #[test]
 fn a_name_is_resolved_again_after_an_error_status() {
     let node = Node::new();
-    let old = Fake::answering("127.0.0.1:0", |_, stream| say(stream, "HTTP/1.1 503 Gone\r\n\r\n"));
-    let new = Fake::good("127.0.0.1:0");
+    let old =
+        FakeServer::answering("127.0.0.1:0", |_, stream| say(stream, "HTTP/1.1 503 Gone\r\n\r\n"));
+    let new = FakeServer::always_ok("127.0.0.1:0");
     let (addresses, lookups) = ([old.address, new.address], AtomicUsize::new(0));
     let builder = Pusher::builder(&node.engine).target("t", text_target("http://store.example/"));
     let resolve =
@@ -234,7 +235,7 @@ fn a_name_is_resolved_again_after_an_error_status() {
 
 #[test]
 fn a_plain_request_goes_to_the_proxy_with_an_absolute_url() {
-    let (node, proxy) = (Node::new(), Fake::good("127.0.0.1:0"));
+    let (node, proxy) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
     let target = text_target("http://store.invalid:8428/write?db=x")
         .proxy(format!("http://u:p@{}", proxy.address));
     let pusher = start(&node, target);
@@ -273,7 +274,7 @@ fn an_encrypted_request_goes_through_a_tunnel() {
         });
         false
     };
-    let (node, proxy) = (Node::new(), Fake::start("127.0.0.1:0", tunnel, |_, _| {}));
+    let (node, proxy) = (Node::new(), FakeServer::start("127.0.0.1:0", tunnel, |_, _| {}));
     let target =
         text_target("https://store.invalid/").bearer_token("t").ca_file(&authority.certificate);
     let pusher = start(&node, target.proxy(proxy.address.to_string()));
@@ -302,7 +303,7 @@ fn otlp_targets_and_proxies_follow_the_environment() {
         ("OTEL_SERVICE_NAME", "orders"),
     ]);
     let log = run_in(child, || {
-        let (node, proxy) = (Node::new(), Fake::good(&address));
+        let (node, proxy) = (Node::new(), FakeServer::always_ok(&address));
         let pusher =
             start(&node, with_short_delays(Target::otlp_from_env()).header("x-team", "code"));
         node.step(&pusher);

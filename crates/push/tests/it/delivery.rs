@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use tachometer::{Engine, Pusher, Registry, TextEncoder};
 use test_support::loopback::NEVER;
 use test_support::loopback::hang;
-use test_support::push::fake::{Fake, free_address, wait_until};
+use test_support::push::fake::{FakeServer, free_address, wait_until};
 
 #[test]
 fn each_snapshot_arrives_once_and_in_order() {
-    let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
+    let (node, server) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
     let target = text_target(format!("{}?db=x", server.url())).header("X-Tenant", "a");
     let pusher = start(&node, target.basic_auth("Aladdin", "open sesame"));
     for _ in 1..=20 {
@@ -44,7 +44,7 @@ fn each_snapshot_arrives_once_and_in_order() {
 #[test]
 fn the_last_snapshot_is_flushed_exactly_once() {
     for stop_engine_first in [true, false] {
-        let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
+        let (node, server) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
         let target = text_target(server.url()).every(Duration::from_secs(3600));
         let pusher = start(&node, target);
         node.count.add(7);
@@ -67,7 +67,7 @@ fn background_snapshots_arrive_at_most_once_and_include_the_final_one() {
     let count = registry.counter("n_total", "Counted.").unwrap();
     let engine = || Engine::builder().registry(&registry).interval(SHORT_DELAY).start().unwrap();
     let first = engine();
-    let server = Fake::good("127.0.0.1:0");
+    let server = FakeServer::always_ok("127.0.0.1:0");
     let pusher = Pusher::builder(&first).target("t", text_target(server.url())).start().unwrap();
     std::thread::scope(|scope| {
         for _ in 0..4 {
@@ -96,7 +96,7 @@ fn background_snapshots_arrive_at_most_once_and_include_the_final_one() {
 
 #[test]
 fn already_pushed_snapshot_is_not_flushed_again() {
-    let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
+    let (node, server) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
     let pusher = start(&node, text_target(server.url()));
     node.count.inc();
     node.engine.stop();
@@ -109,8 +109,8 @@ fn already_pushed_snapshot_is_not_flushed_again() {
 #[test]
 fn flush_to_a_silent_target_times_out_and_reports_the_backlog() {
     let node = Node::new();
-    let silent = Fake::answering("127.0.0.1:0", |_, _| hang());
-    let good = Fake::good("127.0.0.1:0");
+    let silent = FakeServer::answering("127.0.0.1:0", |_, _| hang());
+    let good = FakeServer::always_ok("127.0.0.1:0");
     let pusher = Pusher::builder(&node.engine)
         .target("silent", text_target(silent.url()).every(NEVER).time_limit(NEVER))
         .target("good", text_target(good.url()).every(Duration::from_secs(3600)))
@@ -131,7 +131,8 @@ fn flush_to_a_silent_target_times_out_and_reports_the_backlog() {
 #[test]
 fn names_are_looked_up_again_when_a_host_has_moved() {
     let node = Node::new();
-    let (first, second) = (Fake::good("127.0.0.1:0"), Fake::good("127.0.0.1:0"));
+    let (first, second) =
+        (FakeServer::always_ok("127.0.0.1:0"), FakeServer::always_ok("127.0.0.1:0"));
     let (old, new) = (first.address, second.address);
     let lookups = Arc::new(AtomicUsize::new(0));
     let lookup_count = lookups.clone();
@@ -163,8 +164,8 @@ fn names_are_looked_up_again_when_a_host_has_moved() {
 #[test]
 fn unresponsive_address_is_tried_only_once() {
     let node = Node::new();
-    let silent = Fake::answering("127.0.0.1:0", |_, _| hang());
-    let good = Fake::good("127.0.0.1:0");
+    let silent = FakeServer::answering("127.0.0.1:0", |_, _| hang());
+    let good = FakeServer::always_ok("127.0.0.1:0");
     let both = vec![silent.address, good.address];
     let target = text_target("http://store.example/push").time_limit(TIMEOUT);
     let pusher = Pusher::builder(&node.engine).target("t", target);

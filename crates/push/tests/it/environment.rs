@@ -4,7 +4,7 @@ use crate::grpc_server::{Reply, Server};
 use crate::node::{Node, start, with_short_delays};
 use tachometer::{Pusher, Target};
 use test_support::process::stderr_of;
-use test_support::push::fake::{Fake, wait_until};
+use test_support::push::fake::{FakeServer, wait_until};
 
 /// Calls `create` while the variables are set. They are read when a target is created.
 fn with_variables<T>(variables: &[(&str, &str)], create: impl FnOnce() -> T) -> T {
@@ -31,7 +31,7 @@ const PROTOCOL: &str = "OTEL_EXPORTER_OTLP_PROTOCOL";
 #[test]
 fn protocols_are_case_insensitive_and_grpc_needs_no_scheme() {
     stderr_of(|| {
-        let (node, receiver) = (Node::new(), Fake::good("127.0.0.1:0"));
+        let (node, receiver) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
         let pusher =
             start(&node, from_env(&[(PROTOCOL, "HTTP/JSON"), (ENDPOINT, &receiver.url())]));
         node.step(&pusher);
@@ -52,7 +52,8 @@ fn only_targets_whose_endpoint_comes_from_the_environment_are_disabled() {
     let Some(log) = stderr_of(|| {
         for disabling_variable in [("OTEL_SDK_DISABLED", "TRUE"), ("OTEL_METRICS_EXPORTER", "none")]
         {
-            let (silent, explicit) = (Fake::good("127.0.0.1:0"), Fake::good("127.0.0.1:0"));
+            let (silent, explicit) =
+                (FakeServer::always_ok("127.0.0.1:0"), FakeServer::always_ok("127.0.0.1:0"));
             let (node, url) = (Node::new(), silent.url());
             let pusher = Pusher::builder(&node.engine)
                 .target("otel", from_env(&[disabling_variable, (ENDPOINT, &url)]))
@@ -82,7 +83,7 @@ fn only_targets_whose_endpoint_comes_from_the_environment_are_disabled() {
 #[test]
 fn errors_and_warnings_name_the_variable() {
     let Some(log) = stderr_of(|| {
-        let (node, receiver) = (Node::new(), Fake::good("127.0.0.1:0"));
+        let (node, receiver) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
         let address = receiver.address.to_string();
         let specific = "OTEL_EXPORTER_OTLP_METRICS_ENDPOINT";
         let certificate = "OTEL_EXPORTER_OTLP_CERTIFICATE";

@@ -24,7 +24,7 @@ use test_support::otlp::rotel;
 use test_support::push::authority;
 use test_support::push::authority::{Authority, CURRENTLY_VALID};
 use test_support::push::fake;
-use test_support::push::fake::{Fake, wait_until};
+use test_support::push::fake::{FakeServer, wait_until};
 use test_support::push::steps::accepted;
 use test_support::servers;
 
@@ -228,8 +228,8 @@ fn failing_servers_do_not_delay_a_healthy_one() {
     let mute = Server::start(None, |_| Reply::Silence);
     let endless = Server::start(None, |_| Reply::Endless);
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let http = Fake::answering("127.0.0.1:0", |_, _| {});
-    let plain = Fake::start(
+    let http = FakeServer::answering("127.0.0.1:0", |_, _| {});
+    let plain = FakeServer::start(
         "127.0.0.1:0",
         |_, stream| {
             fake::say(stream, "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n");

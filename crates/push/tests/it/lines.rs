@@ -10,13 +10,13 @@ use std::time::Instant;
 use tachometer::limits;
 use tachometer::{Counter, Family, Pusher, Target, Unit};
 use test_support::push::fake;
-use test_support::push::fake::{Fake, free_address, say, wait_until};
+use test_support::push::fake::{FakeServer, free_address, say, wait_until};
 use test_support::push::steps::{Steps, delivered, eager};
 
 #[test]
 fn requests_to_influxdb_are_as_documented() {
     let steps = Steps::new();
-    let server = Fake::answering("127.0.0.1:0", |_, stream| {
+    let server = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 204 No Content\r\n\r\n");
     });
     let url = format!("http://{}/p/?u=a", server.address);

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer::{Counter, Family, Pusher, Target, Temporality};
 use test_support::push::fake;
-use test_support::push::fake::{Fake, Request, say, wait_until};
+use test_support::push::fake::{FakeServer, Request, say, wait_until};
 use test_support::push::steps::{Steps, delivered, eager};
 
 const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
@@ -78,7 +78,7 @@ fn rejected_points_are_counted_and_not_resent() {
             stream.write_all(&body).unwrap();
         }
     };
-    let servers = [false, true].map(|json| Fake::answering("127.0.0.1:0", partial(json)));
+    let servers = [false, true].map(|json| FakeServer::answering("127.0.0.1:0", partial(json)));
     let target = |index: usize| eager(Target::otlp(url(servers[index].address)).json(index == 1));
     let pusher = Pusher::builder(&steps.engine);
     let pusher = pusher.target("protobuf", target(0)).target("json", target(1)).start().unwrap();
@@ -111,7 +111,7 @@ fn rejected_points_are_counted_and_not_resent() {
 #[test]
 fn deltas_sum_to_the_total_despite_failed_requests() {
     let steps = Steps::new();
-    let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
         0 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
         1 => say(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
         2 => say(stream, "this is no answer"),
@@ -152,7 +152,7 @@ fn deltas_sum_to_the_total_despite_failed_requests() {
 #[test]
 fn only_retryable_statuses_are_retried_and_long_responses_are_accepted() {
     let steps = Steps::new();
-    let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
         0 => say(stream, "HTTP/1.1 500 Oops\r\n\r\nno such tenant"),
         1 => say(stream, "HTTP/1.1 502 Bad Gateway\r\n\r\n"),
         2 => say(stream, "HTTP/1.1 504 Gateway Timeout\r\n\r\n"),
@@ -186,7 +186,7 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
                 many.at([&format!("{long}{key}")]).inc();
             }
         };
-        let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
+        let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
             1 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
             _ => say(stream, OK),
         });
@@ -217,7 +217,7 @@ fn final_values_of_expired_series_arrive_once() {
         let released = Arc::new(AtomicBool::new(false));
         let is_released = released.clone();
         // The first response is delayed while series are created and expire ten times.
-        let server = Fake::answering("127.0.0.1:0", move |number, stream| {
+        let server = FakeServer::answering("127.0.0.1:0", move |number, stream| {
             wait_until("the release", || number > 0 || is_released.load(Ordering::SeqCst));
             say(stream, OK);
         });

@@ -13,7 +13,7 @@ use tachometer::{
     Buckets, Encoder, Engine, GraphiteEncoder, InfluxEncoder, Pusher, Registry, Target, Unit,
 };
 use test_support::process::{run_in, this_test};
-use test_support::push::fake::{Fake, Request, say, wait_until};
+use test_support::push::fake::{FakeServer, Request, say, wait_until};
 
 #[test]
 fn the_environment_sets_or_removes_the_instance() {
@@ -29,7 +29,7 @@ fn the_environment_sets_or_removes_the_instance() {
             let registry = Registry::new();
             registry.counter("n_total", "Counted.").unwrap().inc();
             let engine = Engine::builder().registry(&registry).start().unwrap();
-            let server = Fake::good("127.0.0.1:0");
+            let server = FakeServer::always_ok("127.0.0.1:0");
             let pusher =
                 Pusher::builder(&engine).target("t", Target::victoria_metrics(server.url()));
             assert!(pusher.start().unwrap().stop().is_complete());
@@ -45,7 +45,7 @@ fn a_shared_label_does_not_remove_the_instance() {
         let registry = Registry::new();
         registry.counter("n_total", "Counted.").unwrap().inc();
         let engine = Engine::builder().registry(&registry).label(engine_label.0, engine_label.1);
-        let (engine, server) = (engine.start().unwrap(), Fake::good("127.0.0.1:0"));
+        let (engine, server) = (engine.start().unwrap(), FakeServer::always_ok("127.0.0.1:0"));
         let target = target(Target::victoria_metrics(server.url()));
         assert!(Pusher::builder(&engine).target("t", target).start().unwrap().stop().is_complete());
         let body = server.requests().remove(0).body;
@@ -112,7 +112,7 @@ fn large_snapshots_are_split_at_lines() {
     for target in
         [|url| Target::influx(url, "db").gzip(false), |url: String| Target::victoria_metrics(url)]
     {
-        let server = Fake::good("127.0.0.1:0");
+        let server = FakeServer::always_ok("127.0.0.1:0");
         let builder = Pusher::builder(&engine).target("t", target(server.url()));
         assert!(
             builder
@@ -159,9 +159,9 @@ fn otlp_falls_back_to_explicit_buckets_and_converts_queued_payloads() {
         let size = size.buckets(Buckets::Fixed(&[10.0, 300.0])).histogram().unwrap();
         let is_up = Arc::new(AtomicBool::new(false));
         let (up, server_cell) =
-            (is_up.clone(), Arc::new(std::sync::OnceLock::<std::sync::Weak<Fake>>::new()));
+            (is_up.clone(), Arc::new(std::sync::OnceLock::<std::sync::Weak<FakeServer>>::new()));
         let this_server = server_cell.clone();
-        let server = Arc::new(Fake::answering("127.0.0.1:0", move |number, stream| {
+        let server = Arc::new(FakeServer::answering("127.0.0.1:0", move |number, stream| {
             let Some(server) = this_server.wait().upgrade() else { return };
             match explicit_point(&server.requests()[number]) {
                 _ if !up.load(Ordering::SeqCst) => say(stream, "HTTP/1.1 503 Starting\r\n\r\n"),

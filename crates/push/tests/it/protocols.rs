@@ -9,11 +9,11 @@ use tachometer::{
     Encoder, OtlpEncoder, Registry, Snapshot, StatsdEncoder, Target, Temporality, TextEncoder,
 };
 use test_support::loopback::hang;
-use test_support::push::fake::{self, Fake, say, wait_until};
+use test_support::push::fake::{self, FakeServer, say, wait_until};
 
 #[test]
 fn lines_arrive_and_are_confirmed_by_the_end_of_the_connection() {
-    let (node, server) = (Node::new(), Fake::answering("127.0.0.1:0", |_, _| {}));
+    let (node, server) = (Node::new(), FakeServer::answering("127.0.0.1:0", |_, _| {}));
     let target = with_short_delays(Target::lines(server.address.to_string(), TextEncoder::new()));
     let pusher = start(&node, target);
     for _ in 1..=5 {
@@ -27,7 +27,7 @@ fn lines_arrive_and_are_confirmed_by_the_end_of_the_connection() {
 #[test]
 fn lines_are_resent_if_the_peer_resets_or_does_not_close() {
     let node = Node::new();
-    let server = Fake::start(
+    let server = FakeServer::start(
         "127.0.0.1:0",
         // The first connection is closed with everything unread.
         |number, stream| {
@@ -101,7 +101,7 @@ fn delta_encoders_send_the_increase_since_the_last_delivered_payload() {
         let registry = Registry::new();
         let count = registry.counter("n_total", "Counted.").unwrap();
         let node = Node { engine: test_support::manual_engine(&registry), count };
-        let server = Fake::answering("127.0.0.1:0", |number, stream| {
+        let server = FakeServer::answering("127.0.0.1:0", |number, stream| {
             say(stream, if number == 1 { "HTTP/1.1 400 Bad\r\n\r\n" } else { OK });
         });
         let pusher = start(&node, with_short_delays(new_target(server.url())));
@@ -150,7 +150,7 @@ fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
     let node = Node::new();
     let gate = Arc::new(Barrier::new(2));
     let release = gate.clone();
-    let server = Fake::answering("127.0.0.1:0", move |number, stream| match number {
+    let server = FakeServer::answering("127.0.0.1:0", move |number, stream| match number {
         0 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
         1 => say(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
         // This response is delayed while several snapshots are taken.
@@ -204,7 +204,7 @@ impl Protocol for VersionedProtocol {
 #[test]
 fn a_protocol_can_offer_an_older_version_once() {
     let node = Node::new();
-    let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
         0 | 3 | 4 => say(stream, "HTTP/1.1 415 Unsupported Media Type\r\n\r\n"),
         _ => say(stream, OK),
     });
@@ -233,7 +233,7 @@ impl Protocol for PanickingProtocol {
 
 #[test]
 fn protocol_panic_loses_only_one_payload() {
-    let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
+    let (node, server) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
     let target =
         Target::http_with(server.url(), PanickingProtocol(Page::new(TextEncoder::new()), 0));
     let pusher = start(&node, with_short_delays(target));
@@ -262,7 +262,7 @@ fn pushgateway_grouping_labels_are_encoded_in_the_path() {
             format!("/job/titan/name/{encoded}/e@base64/="),
         ),
     ] {
-        let server = Fake::good("127.0.0.1:0");
+        let server = FakeServer::always_ok("127.0.0.1:0");
         let target = Target::pushgateway(format!("http://{}{base}", server.address), job);
         let target =
             labels.iter().fold(target, |target, (name, value)| target.grouping(*name, *value));

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 use tachometer::{Counter, Family, Pusher, RemoteWriteVersion, Target};
 use test_support::protobuf;
-use test_support::push::fake::{Fake, Request, free_address, say};
+use test_support::push::fake::{FakeServer, Request, free_address, say};
 use test_support::push::steps::{Steps, delivered, eager};
 
 const STALENESS_MARKER: u64 = 0x7ff0_0000_0000_0002;
@@ -50,7 +50,7 @@ fn ended(request: &protobuf::Request) -> BTreeSet<String> {
     ended.map(|series| series.label("key").unwrap().to_owned()).collect()
 }
 
-fn target(server: &Fake) -> Target {
+fn target(server: &FakeServer) -> Target {
     eager(Target::remote_write(format!("http://{}/api/v1/write", server.address)))
 }
 
@@ -93,7 +93,7 @@ fn receiver_without_2_0_gets_everything_as_1_0() {
         }
         // The first 14 requests are seven payloads, each as 2.0 and then as 1.0. This is checked
         // below.
-        let server = Fake::answering(&address.to_string(), move |number, stream| {
+        let server = FakeServer::answering(&address.to_string(), move |number, stream| {
             say(
                 stream,
                 if number < 14 && number % 2 == 0 { answer } else { RESPONSE_WITHOUT_COUNTS },
@@ -130,7 +130,7 @@ fn receiver_without_2_0_gets_everything_as_1_0() {
 #[test]
 fn receiver_that_reports_written_counts_keeps_2_0() {
     let steps = Steps::new();
-    let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
         1 => say(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
         2 => say(stream, "no answer"),
         _ => say(stream, RESPONSE_WITH_COUNTS),
@@ -171,7 +171,7 @@ fn instance_label_is_added_unless_overridden() {
         let builder = engine.into_iter().fold(builder, |builder, node| builder.label("node", node));
         let engine = builder.start().unwrap();
         let server =
-            Fake::answering("127.0.0.1:0", |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
+            FakeServer::answering("127.0.0.1:0", |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
         let target = given
             .into_iter()
             .fold(target(&server), |target, instance| target.grouping("instance", instance));
@@ -189,7 +189,7 @@ fn instance_label_is_added_unless_overridden() {
 #[test]
 fn partial_write_counts_the_rejected_points() {
     let steps = Steps::new();
-    let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
         0 => {
             let head = "HTTP/1.1 400 Bad\r\nX-Prometheus-Remote-Write-Samples-Written: 0\r\n\
                         X-Prometheus-Remote-Write-Histograms-Written: 1\r\n\r\n";
@@ -224,8 +224,9 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
         idle.at([key]).inc();
     }
     let address = free_address();
-    let server =
-        Fake::answering(&address.to_string(), |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
+    let server = FakeServer::answering(&address.to_string(), |_, stream| {
+        say(stream, RESPONSE_WITHOUT_COUNTS)
+    });
     let pusher = steps.push(target(&server).spool(2, 1 << 20));
     steps.step(&pusher);
     delivered(&pusher);
@@ -256,8 +257,9 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     let dropped = pusher.status()[0].dropped;
     assert!(dropped >= 7, "{dropped}");
 
-    let server =
-        Fake::answering(&address.to_string(), |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
+    let server = FakeServer::answering(&address.to_string(), |_, stream| {
+        say(stream, RESPONSE_WITHOUT_COUNTS)
+    });
     delivered(&pusher);
     advance(&["stays", "back"], 1);
     delivered(&pusher);
@@ -290,7 +292,7 @@ fn requests_of_one_snapshot_come_in_order_and_each_once() {
     for key in 0..4_500 {
         many.at([&key.to_string()]).add(key);
     }
-    let server = Fake::answering("127.0.0.1:0", |number, stream| match number % 3 {
+    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number % 3 {
         0 => say(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
         _ => say(stream, RESPONSE_WITHOUT_COUNTS),
     });

@@ -5,13 +5,13 @@ use std::io::Read as _;
 use tachometer::Target;
 use tachometer::limits::MAX_PUSH_RESPONSE_HEAD_BYTES;
 use tachometer::push::TargetStatus;
-use test_support::push::fake::{Fake, PATIENCE, say, wait_until};
+use test_support::push::fake::{FakeServer, PATIENCE, say, wait_until};
 
 /// Pushes one payload to a server that always sends `response`. Returns the target's status after
 /// the first success or error.
 fn status_after(response: &str, target: impl FnOnce(String) -> Target) -> TargetStatus {
     let (node, response) = (Node::new(), response.to_owned());
-    let server = Fake::answering("127.0.0.1:0", move |_, stream| say(stream, &response));
+    let server = FakeServer::answering("127.0.0.1:0", move |_, stream| say(stream, &response));
     let pusher = start(&node, target(server.url()));
     node.step(&pusher);
     wait_until("a result", || {
@@ -64,7 +64,7 @@ fn a_rejection_is_read_although_the_server_closes_before_the_body_is_sent() {
         }
         number > 0
     };
-    let server = Fake::start("127.0.0.1:0", reject_early, |_, stream| say(stream, OK));
+    let server = FakeServer::start("127.0.0.1:0", reject_early, |_, stream| say(stream, OK));
     let target =
         with_short_delays(Target::http_with(server.url(), OversizedProtocol)).time_limit(PATIENCE);
     let pusher = start(&node, target.spool(2, 64 << 20));

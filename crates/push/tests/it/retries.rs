@@ -9,12 +9,12 @@ use tachometer::{Pusher, Target};
 use test_support::loopback::NEVER;
 use test_support::loopback::hang;
 use test_support::loopback::nobody;
-use test_support::push::fake::{self, Fake, say, wait_until};
+use test_support::push::fake::{self, FakeServer, say, wait_until};
 
 #[test]
 fn server_errors_retry_only_the_failed_payload() {
     let node = Node::new();
-    let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
         1 | 2 => say(stream, "HTTP/1.1 500 Oops\r\nContent-Length: 4\r\n\r\noops"),
         _ => say(stream, OK),
     });
@@ -32,7 +32,7 @@ fn server_errors_retry_only_the_failed_payload() {
 fn retry_after_is_respected() {
     for status in ["429 Slow Down", "503 Busy"] {
         let node = Node::new();
-        let server = Fake::answering("127.0.0.1:0", move |number, stream| match number {
+        let server = FakeServer::answering("127.0.0.1:0", move |number, stream| match number {
             0 => say(stream, &format!("HTTP/1.1 {status}\r\nRetry-After: 1\r\n\r\n")),
             _ => say(stream, OK),
         });
@@ -52,7 +52,7 @@ fn retry_after_is_respected() {
 #[test]
 fn rejected_payload_is_dropped_and_delivery_continues() {
     let node = Node::new();
-    let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
+    let server = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
         0 => say(stream, "HTTP/1.1 400 Bad Request\r\n\r\nno"),
         1 => say(stream, "HTTP/1.1 301 Moved\r\nLocation: /there\r\n\r\n"),
         _ => say(stream, OK),
@@ -89,7 +89,7 @@ fn invalid_or_missing_responses_are_retried() {
         ("", "closed"),
     ] {
         let node = Node::new();
-        let server = Fake::answering("127.0.0.1:0", move |number, stream| match number {
+        let server = FakeServer::answering("127.0.0.1:0", move |number, stream| match number {
             0 => say(stream, response),
             _ => say(stream, OK),
         });
@@ -104,7 +104,7 @@ fn invalid_or_missing_responses_are_retried() {
 #[test]
 fn status_counts_even_if_the_body_is_incomplete() {
     let node = Node::new();
-    let server = Fake::answering("127.0.0.1:0", |number, stream| {
+    let server = FakeServer::answering("127.0.0.1:0", |number, stream| {
         say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nhalf");
         if number == 1 {
             hang();
@@ -121,9 +121,9 @@ fn status_counts_even_if_the_body_is_incomplete() {
 #[test]
 fn failing_targets_do_not_delay_a_healthy_one() {
     let node = Node::new();
-    let hangs = Fake::answering("127.0.0.1:0", |_, _| hang());
+    let hangs = FakeServer::answering("127.0.0.1:0", |_, _| hang());
     // This server never reads, so writing a payload larger than the socket buffers blocks.
-    let never_reads = Fake::start(
+    let never_reads = FakeServer::start(
         "127.0.0.1:0",
         |_, _| {
             hang();
@@ -132,20 +132,20 @@ fn failing_targets_do_not_delay_a_healthy_one() {
         |_, _| {},
     );
     // This server sends an endless response, one byte at a time.
-    let drips = Fake::answering("127.0.0.1:0", |_, stream| {
+    let drips = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 100 Continue\r\n");
         for _ in 0..1_000 {
             say(stream, "x");
             std::thread::sleep(SHORT_DELAY);
         }
     });
-    let floods = Fake::answering("127.0.0.1:0", |_, stream| {
+    let floods = FakeServer::answering("127.0.0.1:0", |_, stream| {
         let filler = "x".repeat(1 << 20);
         for _ in 0..100 {
             say(stream, &filler);
         }
     });
-    let good = Fake::good("127.0.0.1:0");
+    let good = FakeServer::always_ok("127.0.0.1:0");
     let timeout = Duration::from_millis(400);
     let pusher = Pusher::builder(&node.engine)
         .target("hangs", text_target(hangs.url()).time_limit(timeout))
@@ -194,7 +194,7 @@ fn failing_targets_do_not_delay_a_healthy_one() {
 #[test]
 fn a_large_payload_to_a_slow_reader_arrives_whole() {
     let node = Node::new();
-    let server = Fake::start(
+    let server = FakeServer::start(
         "127.0.0.1:0",
         |_, _| {
             std::thread::sleep(Duration::from_millis(300));

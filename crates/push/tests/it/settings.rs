@@ -3,7 +3,7 @@
 use crate::node::{Node, SHORT_DELAY, text_target};
 use std::time::Duration;
 use tachometer::{Error, Pusher, Target, TextEncoder};
-use test_support::push::fake::{Fake, say, wait_until};
+use test_support::push::fake::{FakeServer, say, wait_until};
 
 #[test]
 fn invalid_settings_have_actionable_errors() {
@@ -59,7 +59,7 @@ fn invalid_settings_have_actionable_errors() {
 #[test]
 fn messages_contain_no_secrets() {
     let node = Node::new();
-    let server = Fake::answering("127.0.0.1:0", |_, stream| {
+    let server = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 401 Unauthorized\r\n\r\nnot with hunter2, hunter3 or hunter4");
     });
     let target = text_target(format!("{}?token=hunter4", server.url()));

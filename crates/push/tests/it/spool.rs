@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer::push::{Payload, Protocol};
 use tachometer::{Pusher, Snapshot, Target};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::push::fake::{Fake, free_address, say, wait_until};
+use test_support::push::fake::{FakeServer, free_address, say, wait_until};
 use test_support::spool;
 
 #[test]
@@ -23,7 +23,7 @@ fn queued_payloads_arrive_once_and_in_order() {
     wait_until("a refused connection", || pusher.status()[0].last_error.is_some());
     assert!(pusher.status()[0].last_error.as_ref().unwrap().contains("cannot connect"));
     assert_eq!(pusher.status()[0].waiting, 30);
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     wait_until("all payloads", || pusher.status()[0].sent == 30);
     assert_eq!(server.values("n_total"), (1..=30).collect::<Vec<_>>());
     // The server restarts.
@@ -31,7 +31,7 @@ fn queued_payloads_arrive_once_and_in_order() {
     for _ in 1..=10 {
         node.step(&pusher);
     }
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     wait_until("all payloads", || pusher.status()[0].sent == 40);
     assert_eq!(server.values("n_total"), (31..=40).collect::<Vec<_>>());
 }
@@ -47,7 +47,7 @@ fn a_full_spool_drops_the_oldest_and_counts_them() {
     let status = pusher.status().remove(0);
     assert_eq!(status.waiting as u64 + status.dropped, 20);
     assert!((14..=15).contains(&status.dropped), "{status:?}");
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     wait_until("the remaining payloads", || pusher.status()[0].waiting == 0);
     let values = server.values("n_total");
     assert!(values.ends_with(&[17, 18, 19, 20]) && values.is_sorted_by(|a, b| a < b), "{values:?}");
@@ -59,7 +59,7 @@ fn a_full_spool_drops_the_oldest_and_counts_them() {
 fn payload_in_flight_is_not_dropped() {
     let (node, released) = (Node::new(), Arc::new(AtomicBool::new(false)));
     let is_released = released.clone();
-    let server = Fake::answering("127.0.0.1:0", move |_, stream| {
+    let server = FakeServer::answering("127.0.0.1:0", move |_, stream| {
         wait_until("the release", || is_released.load(Ordering::SeqCst));
         say(stream, OK);
     });
@@ -77,7 +77,7 @@ fn payload_in_flight_is_not_dropped() {
 
 #[test]
 fn a_payload_larger_than_the_spool_is_dropped() {
-    let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
+    let (node, server) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
     let pusher = start(
         &node,
         with_short_delays(Target::http_with(server.url(), OversizedProtocol)).spool(5, 1 << 20),
@@ -111,7 +111,7 @@ fn spool_file_survives_a_restart_with_a_torn_tail() {
     let target = || text_target(format!("http://{address}/push")).spool_file(&file);
     let node = Node::new();
     // Three payloads are delivered and five are queued.
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     let pusher = Pusher::builder(&node.engine).target("t", target()).flush_within(SHORT_DELAY);
     let pusher = pusher.start().unwrap();
     for _ in 1..=3 {
@@ -140,7 +140,7 @@ fn spool_file_survives_a_restart_with_a_torn_tail() {
     let bytes = std::fs::read(&file).unwrap();
     std::fs::write(&file, &bytes[..bytes.len() - 3]).unwrap();
 
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     let next = Node::new();
     next.count.add(100);
     let pusher = start(&next, target());
@@ -153,7 +153,7 @@ fn spool_file_survives_a_restart_with_a_torn_tail() {
 
     // Acknowledged payloads are not sent again.
     drop(server);
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     let pusher = start(&next, target().every(Duration::from_secs(3600)));
     assert_eq!(pusher.status()[0].waiting, 0);
     pusher.stop();
@@ -239,7 +239,7 @@ fn payloads_stay_in_memory_until_the_directory_exists() {
     // Check after copying, because `failures` takes a snapshot, which adds a payload.
     assert!(node.failures("t", "spool") >= 3);
     drop(pusher);
-    let server = Fake::good(&address.to_string());
+    let server = FakeServer::always_ok(&address.to_string());
     let next = Node::new();
     let pusher = start(&next, target().spool_file(&copy));
     wait_until("the queued payloads", || pusher.status()[0].waiting == 0);
@@ -265,7 +265,7 @@ fn a_target_that_is_down_and_its_full_spool_degrade_monitoring() {
         node.step(&pusher);
     }
     assert!(is_reported("data is dropped: its spool is full"));
-    let _server = Fake::good(&address.to_string());
+    let _server = FakeServer::always_ok(&address.to_string());
     wait_until("the recovery", || !is_reported("is retried"));
     assert!(is_reported("is dropped"), "a loss stays visible for a while");
     drop(pusher);
@@ -274,7 +274,7 @@ fn a_target_that_is_down_and_its_full_spool_degrade_monitoring() {
 
 #[test]
 fn a_spool_file_that_cannot_be_written_degrades_monitoring() {
-    let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
+    let (node, server) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
     let _pusher = start(&node, text_target(server.url()).spool_file("/no/such/folder/spool"));
     let [problem] = &node.engine.handle().degradations()[..] else { panic!("one problem") };
     assert_eq!(problem.part.as_str(), "push");

@@ -13,7 +13,7 @@ use test_support::http::tools;
 use test_support::push::authority;
 use test_support::push::authority::{Authority, CURRENTLY_VALID, Identity, LONG_AGO};
 use test_support::push::fake;
-use test_support::push::fake::{Fake, free_address, wait_until};
+use test_support::push::fake::{FakeServer, free_address, wait_until};
 use test_support::push::real::Real;
 use test_support::push::steps::accepted;
 
@@ -260,7 +260,7 @@ fn peers_without_tls_do_not_delay_other_targets() {
     let (good, received, resumed) = tls_server(&identity, &rustls::version::TLS13, false);
     // The operating system accepts connections for this listener, but it never responds.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let plain = Fake::start("127.0.0.1:0", |_, _| false, |_, _| {});
+    let plain = FakeServer::start("127.0.0.1:0", |_, _| false, |_, _| {});
     let server_sending = |reply: &'static [u8], drains_request: bool| {
         let before = move |_: usize, stream: &mut std::net::TcpStream| {
             let _ = stream.write_all(reply);
@@ -269,7 +269,7 @@ fn peers_without_tls_do_not_delay_other_targets() {
             while stream.read(&mut [0; 4096]).is_ok_and(|len| len > 0) && drains_request {}
             false
         };
-        Fake::start("127.0.0.1:0", before, |_, _| {})
+        FakeServer::start("127.0.0.1:0", before, |_, _| {})
     };
     let http = server_sending(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n", true);
     let cut_off = server_sending(b"\x16\x03\x03\x00\x7a\x02\x00\x00\x76\x03\x03", false);

@@ -11,8 +11,8 @@ use windows_sys::Win32::Storage::FileSystem::{
     BY_HANDLE_FILE_INFORMATION, GetFileInformationByHandle, LockFile, UnlockFile,
 };
 
-/// The high 32 bits of the locked byte's offset. Other processes cannot read a locked byte, so it
-/// lies beyond any content.
+/// The high 32 bits of the locked byte's offset. Windows prevents other processes from reading a
+/// locked byte, so lock one far beyond the end of any file.
 const LOCK_OFFSET_HIGH: u32 = 0x7fff_ffff;
 
 pub(crate) fn private_file_options() -> OpenOptions {

@@ -73,11 +73,11 @@ pub(super) fn render(
             None => series.labels().without_name(),
             Some(label) => Labels::new(series.labels().get(label).map(|value| (label, value))),
         };
-        let (bytes, previous_size) =
+        let (group_bytes, previous_len) =
             (labels.bytes() + name.len() + size_of::<Group>(), groups.len());
         let group = groups.entry((name.to_owned(), labels)).or_default();
         reader.add(group, &*series, is_counter(name))?;
-        request.charge((groups.len() - previous_size) * bytes)?;
+        request.charge((groups.len() - previous_len) * group_bytes)?;
     }
     let mut out = String::new();
     let groups: Vec<_> =

@@ -47,7 +47,8 @@ impl Api {
     }
 }
 
-/// Returns the length of `ranges` in a response.
+/// Returns the size in bytes of a response that contains `ranges`. Stops counting once it exceeds
+/// the limit.
 fn text_length(ranges: Vec<SampleRange>) -> usize {
     let success = SuccessBody { answer: Answer::Matrix(ranges), suffix: String::new(), length: 0 };
     let (mut chunk, mut next, mut length) = (Vec::new(), Some((0, 0)), 0);
@@ -88,7 +89,12 @@ const MAX_BUFFERED_BYTES: usize = 1 << 20;
 
 /// Writes a query's `data` from `position`, without the closing brace. Stops once `out` has `size`
 /// bytes, and then returns the position to resume from.
-fn write(answer: &Answer, position: Position, size: usize, out: &mut Json) -> Option<Position> {
+fn write_data(
+    answer: &Answer,
+    position: Position,
+    size: usize,
+    out: &mut Json,
+) -> Option<Position> {
     let (kind, opening) = match answer {
         Answer::Scalar { .. } => ("scalar", ""),
         Answer::Text { .. } => ("string", ""),
@@ -179,7 +185,7 @@ fn write_series(range: &SampleRange, first: usize, size: usize, out: &mut Json) 
 /// Serializes the complete `data`, for embedding in another response.
 pub(super) fn data(answer: &Answer) -> JsonResult {
     to_json(|out: &mut Json| {
-        out.is_truncated |= write(answer, (0, 0), out.max, out).is_some();
+        out.is_truncated |= write_data(answer, (0, 0), out.max, out).is_some();
         out.text.push('}');
     })
 }
@@ -203,7 +209,7 @@ impl StreamingBody for SuccessBody {
         let mut next = None;
         let chunk = Json::with_limit(usize::MAX, |chunk: &mut Json| {
             chunk.text.push_str(if position == (0, 0) { SUCCESS_PREFIX } else { "" });
-            next = write(&self.answer, position, CHUNK_BYTES, chunk);
+            next = write_data(&self.answer, position, CHUNK_BYTES, chunk);
             chunk.text.push_str(if next.is_none() { &self.suffix } else { "" });
         });
         out.extend_from_slice(chunk.text.as_bytes());
@@ -307,7 +313,7 @@ mod tests {
                 let (mut text, mut next, mut chunks) = (String::new(), Some((0, 0)), 0);
                 while let Some(position) = next {
                     let chunk = Json::with_limit(usize::MAX, |out: &mut Json| {
-                        next = write(&answer, position, size, out);
+                        next = write_data(&answer, position, size, out);
                     });
                     text += &chunk.text;
                     chunks += 1;

@@ -14,9 +14,9 @@
 //! ```
 //!
 //! All expressions of a panel share its unit, so a series with declarations in several units has
-//! several panels. The targets that belong to thresholds come first, in threshold order. In a
-//! target's expression, `$window` is a placeholder for the window of a rate. The query API accepts
-//! the placeholder.
+//! several panels. A *target* is one expression of a panel, as in Grafana. The targets that have a
+//! threshold come first, in the order of the thresholds. In a target's expression, `$window` is a
+//! placeholder for the window of a rate. The query API accepts the placeholder.
 
 use serde_json::{Value, json};
 use std::sync::Arc;

@@ -85,7 +85,7 @@ pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
                 }
             }
         }
-        _ => return Err(no_buckets()),
+        _ => return Err(no_buckets_error()),
     }
     // Do not count a histogram twice if it is present in both native and classic form.
     classic.retain(|(time, _), _| !columns.contains_key(time));
@@ -95,7 +95,7 @@ pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
     Ok(columns)
 }
 
-fn no_buckets() -> QueryError {
+fn no_buckets_error() -> QueryError {
     QueryError::invalid(
         "a heat map needs histograms, such as increase(wait_seconds[5s]), or series with an le label",
     )
@@ -108,7 +108,7 @@ type ClassicHistograms = BTreeMap<(i64, Labels), Vec<(f64, f64)>>;
 fn split_bound(labels: &Labels) -> Result<(f64, Labels), QueryError> {
     let bound = labels.get("le").and_then(|bound| bound.parse::<f64>().ok());
     let others = labels.iter().filter(|(name, _)| *name != "le");
-    Ok((bound.ok_or_else(no_buckets)?, Labels::new(others)))
+    Ok((bound.ok_or_else(no_buckets_error)?, Labels::new(others)))
 }
 
 fn add_bucket(
@@ -120,7 +120,7 @@ fn add_bucket(
     let bounds = classic.entry((time, others.clone())).or_default();
     let old_capacity = bounds.capacity();
     bounds.push((*bound, value));
-    // A new list also adds a map entry, of about 96 bytes.
+    // The first bucket of a histogram also adds a map entry, of about 96 bytes.
     charge(
         (bounds.capacity() - old_capacity) * size_of::<(f64, f64)>()
             + if old_capacity == 0 { 96 } else { 0 },
@@ -201,7 +201,7 @@ fn column_json(time_ms: i64, column: &Distribution, quantiles: &[f64]) -> impl V
     })
 }
 
-/// Rounds to three decimal places. Extrapolation to the window makes counts fractional.
+/// Rounds to three decimal places. Counts can be fractional, because `increase` extrapolates them.
 fn rounded(count: f64) -> f64 {
     if count.is_finite() { (count * 1_000.0).round() / 1_000.0 } else { 0.0 }
 }

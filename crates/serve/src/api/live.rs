@@ -43,7 +43,7 @@ pub(super) struct Dashboard {
     /// Bundles that the application supplied in addition to the registered ones.
     pub(super) bundles: Vec<Arc<Bundle>>,
     pub(super) health: Option<Arc<dyn NodeHealth>>,
-    /// The start time, from which clients detect a restart.
+    /// The start time. Clients detect a restart when it changes.
     pub(super) started_ms: i64,
     pub(super) results: Mutex<ResultCache>,
     /// Parsed expressions. A dashboard sends the same ones for every tick.
@@ -97,7 +97,7 @@ impl Dashboard {
         };
         let degraded =
             degraded.iter().map(|problem| object(|out| out.field("what", &*problem.what)));
-        Json::of(object(|out| {
+        Json::from_value(object(|out| {
             out.field("status", status)
                 .field("degraded", list(degraded))
                 .field("state", engine_status.state())
@@ -268,7 +268,7 @@ impl Api {
             }
             Err(error) => {
                 let error = error.to_string();
-                Json::of(object(|out| out.field("error", &*error))).text.into()
+                Json::from_value(object(|out| out.field("error", &*error))).text.into()
             }
         }
     }

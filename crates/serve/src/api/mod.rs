@@ -131,7 +131,7 @@ pub(super) trait RulesProvider: Send + Sync {
     /// The alerts that are pending or firing, grouped by cause.
     fn active(&self, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError>;
 
-    /// The rules that read missing metrics, each with a description, as a JSON array.
+    /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric.
     fn notes(&self) -> Result<String, ApiError>;
 
     fn events(&self) -> &Arc<Events>;
@@ -266,10 +266,12 @@ impl QueryHandler for Api {
     ) -> Result<Reply, ApiError> {
         let time_limit = self.settings.time_limit.min(timeout);
         let settings = Settings { time_limit, ..self.settings.clone() };
-        // All memory used to parse, evaluate and serialize this call is charged to `request`.
+        // The memory for parsing, evaluating and serializing this call counts towards the limit of
+        // `request`.
         let request = Request::new(settings.clone(), self.max_bytes, requester);
         let mut context = request.clone().context();
-        // Ticks omit annotations, because the dashboard receives them with its range queries.
+        // Dashboard ticks omit PromQL warnings, because the dashboard already receives them with
+        // its range queries.
         if call.endpoint != Endpoint::Live {
             context = context.collect_notes();
         }
@@ -325,7 +327,7 @@ impl QueryHandler for Api {
 
 /// Returns the text that follows the `data` of a successful response.
 fn suffix(notes: &Notes) -> String {
-    let text = Json::of(|out: &mut Json| {
+    let text = Json::from_value(|out: &mut Json| {
         for (name, messages) in [("warnings", &notes.warnings), ("infos", &notes.infos)] {
             if !messages.is_empty() {
                 out.field(name, list(messages.iter().map(|note| &**note)));

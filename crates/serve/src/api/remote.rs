@@ -12,7 +12,7 @@ use tachometer_query::Settings;
 use tachometer_support::limits::HTTP_LIVE_TIME_LIMIT;
 use tachometer_support::sync::Mutex;
 
-/// The number of local metrics that a probe looks for.
+/// How many of this process's metric names a probe looks for in the backend.
 const PROBED_METRICS: usize = 10;
 /// The time between probes once the spacing is known.
 const PROBE_INTERVAL: Duration = Duration::from_secs(60);

@@ -68,7 +68,7 @@ impl RulesProvider for RulesApi {
     fn alerts(&self) -> Data {
         let view = self.rules.view();
         let rules = view.iter().flat_map(|group| &group.rules);
-        Ok(to_json(list(rules.flat_map(active).map(alert_json)))?)
+        Ok(to_json(list(rules.flat_map(active_alerts).map(alert_json)))?)
     }
 
     fn active(&self, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
@@ -78,7 +78,7 @@ impl RulesProvider for RulesApi {
             view.iter().flat_map(|group| group.group.rules().iter().zip(&group.rules))
         {
             let low_is_worse = matches!(rule.query().threshold(), Some(("<" | "<=", _)));
-            for alert in active(state) {
+            for alert in active_alerts(state) {
                 alerts.push(alert);
                 entries.push(Entry {
                     labels: &alert.labels,
@@ -108,7 +108,7 @@ impl Follower for Events {
 
 /// Formats a server-sent event, without its ID.
 fn event(kind: &str, fields: impl FnOnce(&mut Json) -> &mut Json) -> String {
-    format!("event: {kind}\ndata: {}\n\n", Json::of(object(fields)).text)
+    format!("event: {kind}\ndata: {}\n\n", Json::from_value(object(fields)).text)
 }
 
 fn alert_event(change: &Transition) -> String {
@@ -208,14 +208,14 @@ impl<'a> RuleFilter<'a> {
     }
 }
 
-fn active(rule: &RuleState) -> impl Iterator<Item = &Alert> {
+fn active_alerts(rule: &RuleState) -> impl Iterator<Item = &Alert> {
     rule.alerts
         .values()
         .filter(|alert| matches!(alert.state, AlertState::Pending | AlertState::Firing))
 }
 
 fn write_evaluation(out: &mut Json, last_ms: Option<i64>, elapsed: Duration) -> &mut Json {
-    // Go's zero time.
+    // Prometheus reports Go's zero time if there has been no evaluation yet.
     let last = last_ms.map_or("0001-01-01T00:00:00Z".to_owned(), rfc3339);
     out.field("evaluationTime", elapsed).field("lastEvaluation", &*last)
 }
@@ -235,10 +235,10 @@ fn group_json(group: &GroupState, filter: &RuleFilter<'_>) -> impl Value {
 }
 
 fn rule_json(rule: &Rule, rule_state: &RuleState, filter: &RuleFilter<'_>) -> impl Value {
-    let alerts = active(rule_state).filter(|_| !filter.exclude_alerts);
+    let alerts = active_alerts(rule_state).filter(|_| !filter.exclude_alerts);
     object(|out| {
         if rule.is_alert() {
-            let states = active(rule_state).map(|alert| alert.state);
+            let states = active_alerts(rule_state).map(|alert| alert.state);
             let state = states.max_by_key(|state| *state == AlertState::Firing);
             out.field("state", state.unwrap_or(AlertState::Inactive).as_str());
         }

@@ -67,7 +67,8 @@ fn tree(node: &Node) -> Value {
     }
 }
 
-/// Returns `true` for `by` or `on` and `false` for `without` or `ignoring`, and the labels.
+/// Returns whether the clause is `by` or `on` (rather than `without` or `ignoring`), and its
+/// labels.
 fn grouping(grouping: &Grouping) -> (bool, &[String]) {
     match grouping {
         Grouping::Only(labels) => (true, labels),

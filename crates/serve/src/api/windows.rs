@@ -49,8 +49,8 @@ impl Api {
             if !value.contains(WINDOW) {
                 return value.to_owned();
             }
-            // Any duration will do to find the selectors. Errors are reported when the query is
-            // evaluated.
+            // The query is parsed only to find its selectors, so any duration can stand in for
+            // `$window`. Errors are reported when the query is evaluated.
             let query =
                 has_external_series.then(|| Query::parse(&value.replace(WINDOW, "1m")).ok());
             let query = query.flatten();

@@ -96,8 +96,8 @@ impl Value for &Bucket {
     }
 }
 
-/// Returns Prometheus's code for the inclusive bounds: upper for positive buckets (0), lower for
-/// negative ones (1), and both for the bucket around zero (3).
+/// Returns Prometheus's code for which bounds of a bucket are inclusive: 0 for the upper (positive
+/// buckets), 1 for the lower (negative buckets), and 3 for both (the bucket around zero).
 fn boundary_rule(bucket: &Bucket) -> u64 {
     match (bucket.lower, bucket.upper) {
         (lower, upper) if lower == upper => 3,
@@ -123,8 +123,9 @@ mod tests {
 
     #[test]
     fn empty_histogram_omits_the_bucket_list() {
-        let text =
-            |time_ms, histogram: &Distribution| Json::of(timestamped(time_ms, histogram)).text;
+        let text = |time_ms, histogram: &Distribution| {
+            Json::from_value(timestamped(time_ms, histogram)).text
+        };
         assert_eq!(text(1_500, &Distribution::default()), r#"[1.500,{"count":"0","sum":"0"}]"#);
         let bucket = Bucket { lower: -1.0, upper: 1.0, count: 2.0 };
         let single_bucket = text(-1_000, &Distribution::new(2.0, 0.5, vec![bucket]));

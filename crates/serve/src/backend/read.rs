@@ -61,7 +61,8 @@ fn parse_success<T>(
     for warning in optional_list(root, "warnings")? {
         let warning = string(warning, "a warning")?;
         warn(|| warning.to_owned());
-        // Warnings without this prefix concern storage, such as an unresponsive Thanos store.
+        // A warning that does not start with "PromQL" concerns storage, such as an unresponsive
+        // Thanos store, so data may be missing.
         if partial_reason.is_none() && !warning.starts_with("PromQL ") {
             partial_reason = Some(warning.to_owned());
         }
@@ -70,7 +71,7 @@ fn parse_success<T>(
         let info = string(info, "an info")?;
         inform(|| info.to_owned());
     }
-    // VictoriaMetrics: a node did not respond.
+    // VictoriaMetrics sets this field if one of its nodes did not respond.
     if root.get("isPartial").and_then(Json::as_bool) == Some(true) {
         partial_reason.get_or_insert_with(|| "the response sets isPartial".to_owned());
     }
@@ -218,7 +219,7 @@ fn sample_range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, 
     let floats = read_all(optional_list(series, "values")?, allowance, float_point)?;
     let histograms = optional_list(series, "histograms")?;
     let histograms = read_all(histograms, allowance, |pair| histogram_point(pair, allowance))?;
-    // Evaluation relies on the order.
+    // Evaluation requires samples to be in time order.
     if !floats.is_sorted_by(|a, b| a.0 < b.0) || !histograms.is_sorted_by(|a, b| a.0 < b.0) {
         return Err("the timestamps of a series do not increase".to_owned());
     }

@@ -6,14 +6,15 @@ use crate::window::typical_spacing;
 use std::time::Duration;
 use tachometer_query::{Answer, MatchOp, Matcher, Times};
 
-/// The range of samples to examine.
+/// How far back to look for samples.
 const WINDOW: &str = "10m";
 /// Every scraped target has this metric.
 const UP: &str = "up";
 
 impl Backend {
-    /// Returns the sample spacing of one of the metrics `names`, or of any target if the backend
-    /// has none of them. Returns `None` if there are fewer than two samples.
+    /// Returns the time between the samples of one of the metrics in `names`. If the backend has
+    /// none of them, uses the `up` series of any target. Returns `None` if there are fewer than two
+    /// samples.
     pub(crate) fn spacing(
         &self,
         names: &[&str],

@@ -1,4 +1,5 @@
-//! A call to the query API or a custom endpoint, and the lane that handles it.
+//! A call to the query API or a custom endpoint, and the group of threads ([`Lane`]) that handles
+//! it.
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Endpoint {
@@ -88,8 +89,8 @@ pub(crate) struct Call {
     /// Whether the body is a form. Other bodies are ignored.
     pub(crate) has_form: bool,
     pub(crate) body: Vec<u8>,
-    /// Set for a slow dashboard tick, which moves to the query lane so that it does not delay other
-    /// viewers.
+    /// Whether this is a dashboard update (a *tick*) that was slow last time. It then runs on the
+    /// query threads, so that it does not delay other viewers.
     pub(crate) is_slow: bool,
 }
 

@@ -63,7 +63,7 @@ pub(super) fn error_reply(failure: &ApiError) -> Reply {
         "internal" => Code::Internal,
         _ => Code::Unavailable,
     };
-    let error = Json::of(object(|out| {
+    let error = Json::from_value(object(|out| {
         out.field("status", "error")
             .field("errorType", failure.kind)
             .field("error", &*failure.reason)

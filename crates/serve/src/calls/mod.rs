@@ -42,7 +42,8 @@ pub(crate) trait QueryHandler: Send + Sync {
     /// The timeout for an evaluation.
     fn time_limit(&self) -> Duration;
 
-    /// Whether calls are forwarded to a backend, in which case threads mostly wait.
+    /// Whether calls are forwarded to a backend. More threads are then used, because they spend
+    /// most of their time waiting for it.
     fn uses_backend(&self) -> bool;
 }
 
@@ -50,7 +51,7 @@ pub(crate) trait QueryHandler: Send + Sync {
 pub(crate) struct Calls {
     api: Option<Box<dyn QueryHandler>>,
     custom: CustomEndpoints,
-    /// The number of queries in progress on callers' threads.
+    /// The number of queries that [`Calls::handle_inline`] is running.
     inline_queries: AtomicUsize,
 }
 
@@ -82,7 +83,7 @@ impl Calls {
         match lane {
             Lane::Queries if self.uses_backend() => HTTP_BACKEND_THREADS,
             Lane::Queries => HTTP_QUERY_THREADS,
-            // With a backend, requests for its alerts can block one thread of this lane.
+            // Add a thread if there is a backend, because a request for its alerts can block.
             Lane::Status => 1 + usize::from(self.uses_backend()),
             Lane::Live => 1,
         }

@@ -20,8 +20,8 @@ use tachometer_engine::resources::{Work, Working};
 use tachometer_engine::runtime::spawn_thread;
 use tachometer_support::limits::HTTP_LIVE_GAP;
 
-/// A call with the token of its connection. `requester` has no strong references once the client
-/// stops waiting.
+/// A call, and the `mio` token of the connection that made it. `requester` can no longer be
+/// upgraded once the client stops waiting.
 pub(crate) struct Job {
     pub(crate) connection: usize,
     pub(crate) call: Call,
@@ -38,7 +38,7 @@ pub(crate) struct Pool {
 /// The state that all threads of a pool share.
 struct Shared {
     calls: Arc<Calls>,
-    /// Finished jobs. The reply is `None` for a tick that must be retried in the query lane.
+    /// Finished jobs. The reply is `None` for a tick that must be retried on the query threads.
     done: Sender<(Job, Option<Reply>)>,
     waker: Arc<Waker>,
 }
@@ -80,7 +80,7 @@ impl Pool {
     }
 
     /// Returns the jobs that finished since the last call, and resubmits slow ticks to the query
-    /// lane.
+    /// threads.
     pub(crate) fn take_finished(&self) -> Vec<(Job, Reply)> {
         let mut finished = Vec::new();
         for (job, reply) in self.done.try_iter() {
@@ -114,8 +114,8 @@ impl Shared {
             job.call.is_slow = job.call.is_repeated()
                 && !self.calls.uses_backend()
                 && started.elapsed() >= HTTP_LIVE_GAP;
-            // A tick that has just become slow may have timed out, so it is retried in the query
-            // lane.
+            // The first slow tick may have hit the short timeout of the live lane, so discard its
+            // reply and retry it on the query threads.
             let reply = (was_slow || !job.call.is_slow).then_some(reply);
             // Sending and waking fail only if the listener has stopped.
             let _ = self.done.send((job, reply));

@@ -23,7 +23,7 @@ impl<S: Stream> Connection<S> {
                 self.state = State::RequestReady { request: request.clone(), since: now };
                 return Progress::RequestReady;
             }
-            // The buffer is free: all buffered bytes belonged to the form.
+            // The buffer can be overwritten, because its contents were already moved to the form.
             let max = self.buffer.len().min(*missing);
             let Route::Api(call) = &mut request.route else { return Progress::Ended };
             match self.stream.read(&mut self.buffer[..max]) {
@@ -42,8 +42,8 @@ impl<S: Stream> Connection<S> {
         }
     }
 
-    /// Takes the waiting call for the pool to handle by `deadline`. The returned reference can be
-    /// upgraded only while the client is waiting.
+    /// Takes the waiting call, which the pool must handle by `deadline`. The returned reference can
+    /// be upgraded only while the client is waiting.
     pub(crate) fn take_call(&mut self, deadline: Instant) -> Option<(Call, Weak<()>)> {
         let State::RequestReady { request, .. } = &mut self.state else { return None };
         let Route::Api(call) = &mut request.route else { return None };
@@ -88,7 +88,8 @@ impl<S: Stream> Connection<S> {
         }
     }
 
-    /// Sends the response to a call. For a tick, `is_slow` selects the lane of the next tick.
+    /// Sends the response to a call. For a dashboard tick, `is_slow` says whether the next tick
+    /// must run on the query threads.
     pub(crate) fn deliver(
         &mut self,
         reply: Reply,

@@ -28,11 +28,11 @@ impl<S: Stream> Connection<S> {
         matches!(self.state, State::Reading | State::Form { .. })
     }
 
-    /// Returns the time since which the connection has been unused, if it may be closed to admit
+    /// Returns when the connection became idle, or `None` if it must not be closed to admit
     /// another.
     ///
-    /// The connection must have been idle for the request timeout, because a client that has just
-    /// used its connection is likely to use it again.
+    /// It may be closed only after it has been idle for as long as the request timeout, because a
+    /// client that has just used its connection is likely to use it again.
     pub(crate) fn replaceable_since(&self, now: Instant) -> Option<Instant> {
         let is_idle = !self.is_extra && self.filled == 0 && matches!(self.state, State::Reading);
         (is_idle && self.idle_since + self.limits.request_time <= now).then_some(self.idle_since)
@@ -40,7 +40,7 @@ impl<S: Stream> Connection<S> {
 
     /// Returns `true` if the waiting request is a health probe. In that case, the connection closes
     /// after the response.
-    pub(crate) fn allow_probe(&mut self) -> bool {
+    pub(crate) fn prepare_if_probe(&mut self) -> bool {
         let State::RequestReady { request, .. } = &mut self.state else { return false };
         let is_probe = matches!(request.route, Route::Health(_));
         request.keep_alive &= !is_probe;

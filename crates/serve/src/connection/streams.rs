@@ -1,4 +1,5 @@
-//! Connections that stay open for server-sent events: alert changes and dashboard ticks.
+//! Connections that stay open for server-sent events: alert changes, and dashboard updates
+//! (*ticks*).
 
 use super::{Connection, Progress, State, Stream};
 use crate::calls::Call;
@@ -66,7 +67,7 @@ impl<S: Stream> Connection<S> {
         matches!(&self.state, State::RequestReady { request, .. } if request.wants_live_stream())
     }
 
-    /// Returns the call for the next tick if it is due, for the pool to handle by `deadline`. The
+    /// If the next tick is due, returns its call, which the pool must handle by `deadline`. The
     /// returned reference can be upgraded only while the client is waiting.
     pub(crate) fn tick(
         &mut self,

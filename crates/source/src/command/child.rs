@@ -31,8 +31,8 @@ impl Child {
             name
         }))?;
         let ((stdout, stdout_writer), (stderr, stderr_writer)) = (io::pipe()?, io::pipe()?);
-        // A duplicate's descriptor is above 2, so setting up one standard stream cannot close
-        // another.
+        // `try_clone` returns descriptors above 2, so redirecting one standard stream cannot close
+        // the pipe of another.
         let (stdout_writer, stderr_writer) =
             (stdout_writer.try_clone()?, stderr_writer.try_clone()?);
         let (mut actions, mut attributes) = (MaybeUninit::uninit(), MaybeUninit::uninit());

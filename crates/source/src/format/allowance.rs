@@ -16,6 +16,6 @@ pub(crate) fn allowance(input: &[u8], limits: Option<&PollLimits>) -> Allowance 
 }
 
 /// Returns the error for a response that exceeds its allowance.
-pub(crate) fn exceeded(error: Exceeded) -> SourceError {
+pub(crate) fn exceeded_error(error: Exceeded) -> SourceError {
     SourceError::failed(format!("{error}; expose fewer series or labels, or raise `max_series`"))
 }

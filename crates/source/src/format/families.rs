@@ -234,7 +234,7 @@ impl FamilyBuilder {
             None => {
                 let value = match kind {
                     SampleKind::Summary => SampleValue::Summary(SummaryValue::default()),
-                    // NaN marks a missing count, which `complete` fills in.
+                    // NaN marks a missing count, which `complete_histogram` fills in.
                     _ => SampleValue::Classic(ClassicHistogram {
                         count: f64::NAN,
                         ..ClassicHistogram::default()
@@ -257,7 +257,7 @@ impl FamilyBuilder {
         }
         for sample in &mut family.series {
             match &mut sample.value {
-                SampleValue::Classic(histogram) => complete(histogram),
+                SampleValue::Classic(histogram) => complete_histogram(histogram),
                 SampleValue::Summary(summary) => {
                     summary.quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
                 }
@@ -307,7 +307,7 @@ impl SampleValue {
 }
 
 /// Sorts the buckets, and derives a missing count or `+Inf` bucket from the other values.
-pub(crate) fn complete(histogram: &mut ClassicHistogram) {
+pub(crate) fn complete_histogram(histogram: &mut ClassicHistogram) {
     let buckets = &mut histogram.buckets;
     buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
     // If a bound is repeated, keep its first bucket.

@@ -10,8 +10,8 @@ mod line;
 mod protobuf;
 mod text;
 
-pub(super) use allowance::{allowance, exceeded};
-pub(super) use families::complete;
+pub(super) use allowance::{allowance, exceeded_error};
+pub(super) use families::complete_histogram;
 pub(super) use line::excerpt;
 
 use super::{PollLimits, Samples, SourceError};

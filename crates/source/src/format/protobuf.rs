@@ -5,13 +5,13 @@ use super::super::{
     ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,
     SourceError, SummaryValue,
 };
-use super::allowance::exceeded;
-use super::families::complete;
+use super::allowance::exceeded_error;
+use super::families::complete_histogram;
 use tachometer_export::fields::{Fields, Value, delimited};
 use tachometer_support::input::Allowance;
 
-/// The maximum memory used per input byte while parsing a histogram or summary. One byte can become
-/// a delta and then a bucket.
+/// The maximum memory used per input byte while parsing a histogram or summary. One byte can encode
+/// a delta, which takes 8 bytes when parsed and 16 more as a bucket.
 const BUCKET_EXPANSION: usize = 24;
 
 pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, SourceError> {
@@ -22,7 +22,7 @@ pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, 
             |reason: String| SourceError::malformed(format!("metric family {number}: {reason}"));
         let family = parse_family(delimited(&mut input).map_err(malformed_error)?, allowance);
         // If the family exceeded the allowance, this call fails too, which stops the parsing.
-        allowance.take(size_of::<SampleFamily>() + size_of::<Sample>()).map_err(exceeded)?;
+        allowance.take(size_of::<SampleFamily>() + size_of::<Sample>()).map_err(exceeded_error)?;
         let family =
             family.unwrap_or_else(|reason| SampleFamily::malformed("", malformed_error(reason)));
         samples.families.push(family);
@@ -207,7 +207,7 @@ fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Str
         14 => field.doubles(&mut positive.counts)?,
         15 => *created = Some(timestamp(field.bytes()?)?),
     });
-    // A positive float count marks a float histogram.
+    // A histogram uses float counts if its float count is positive, and integer counts otherwise.
     native.count = float_count.filter(|float| *float > 0.0).unwrap_or(integer_count);
     native.zero_count = float_zero_count.filter(|float| *float > 0.0).unwrap_or(integer_zero_count);
     let mut classic = ClassicHistogram {
@@ -215,7 +215,7 @@ fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Str
         sum: Some(native.sum),
         buckets: std::mem::take(&mut native.classic),
     };
-    complete(&mut classic);
+    complete_histogram(&mut classic);
     // Prometheus uses the same condition to detect a native histogram.
     let is_native = !(positive.spans.is_empty() && negative.spans.is_empty())
         || native.zero_threshold > 0.0

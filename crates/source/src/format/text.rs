@@ -1,7 +1,7 @@
 //! Parses the Prometheus 0.0.4 and OpenMetrics 1.0 text formats.
 
 use super::super::{PollLimits, Sample, SampleKind, Samples, SourceError};
-use super::allowance::{allowance, exceeded};
+use super::allowance::{allowance, exceeded_error};
 use super::families::Families;
 use super::line::{self, excerpt, split_metric_name, unescape};
 use std::borrow::Cow;
@@ -29,7 +29,7 @@ pub(super) fn parse(
         let series = lines().filter(|line| !line.is_empty() && !line.starts_with('#')).count();
         match limits.map(|limits| limits.series) {
             Some(limit) if series > limit => SourceError::TooManySeries { series, limit },
-            _ => exceeded(error),
+            _ => exceeded_error(error),
         }
     };
     let mut families = Families::new(open_metrics);

@@ -3,7 +3,7 @@
 mod path;
 mod value;
 
-use super::format::{allowance, exceeded};
+use super::format::{allowance, exceeded_error};
 use super::{PollLimits, Sample, SampleFamily, SampleKind, Samples, SourceError};
 use path::{Match, Path, Step, follow, walk};
 use tachometer_engine::Error;
@@ -200,7 +200,7 @@ impl Mapping {
         let families = self.metrics.iter().map(|metric| metric.read(document.root(), &allowance));
         let families = families.collect::<Result<_, _>>();
         // Check the allowance first, so that exceeding it is not reported as malformed input.
-        allowance.take(0).map_err(exceeded)?;
+        allowance.take(0).map_err(exceeded_error)?;
         Ok(Samples { families: families.map_err(SourceError::malformed)? })
     }
 }
@@ -236,8 +236,8 @@ impl CompiledMetric {
 
 /// Returns a label's value for the series found at `matches`, or `None` if it is missing or empty.
 ///
-/// `last_lookup` caches the starting value and the result of the previous lookup, because lookups
-/// take linear time and adjacent series often share a label.
+/// `last_lookup` caches where the previous lookup started and what it found, because lookups take
+/// linear time and adjacent series often share a label.
 fn label_value<'a>(
     root: Json<'a>,
     path: &Path,

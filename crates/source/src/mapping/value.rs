@@ -1,7 +1,7 @@
 //! Converts JSON values to sample values.
 
 use super::super::{ClassicHistogram, SampleKind, SampleValue, SummaryValue};
-use crate::format::{complete, excerpt};
+use crate::format::{complete_histogram, excerpt};
 use tachometer_support::input::json::{Json, Value};
 
 /// Converts a metric's value. Returns `None` for `null`. The caller prefixes an error with the path
@@ -24,7 +24,7 @@ pub(super) fn read(
                 sum: scaled(sum),
                 buckets: pairs.into_iter().map(|(bound, count)| (bound * scale, count)).collect(),
             };
-            complete(&mut histogram);
+            complete_histogram(&mut histogram);
             Ok(Some(SampleValue::Classic(histogram)))
         }
         SampleKind::Summary => {

@@ -3,7 +3,7 @@
 use tachometer::config::Config;
 use tachometer::{Engine, Registry};
 use test_support::loopback::wait_until;
-use test_support::push::fake::{Fake, say};
+use test_support::push::fake::{FakeServer, say};
 
 fn error(text: &str) -> String {
     Config::parse(text).expect_err(text).to_string()
@@ -35,7 +35,7 @@ fn configuration_errors_name_the_line_and_key() {
 
 #[test]
 fn configured_sources_are_polled() {
-    let fake = Fake::answering("127.0.0.1:0", |_, stream| {
+    let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(
             stream,
             "HTTP/1.1 200 OK\r\nContent-Length: 20\r\nConnection: close\r\n\r\n{\"x\": [{\"y\": \"25\"}]}",

@@ -26,7 +26,7 @@ fn text_series_that_differ_in_empty_labels_are_summed() {
 
 #[test]
 fn custom_source_sums_empty_label_variants_but_not_duplicates() {
-    let fixture = Fixture::new(true);
+    let fixture = Fixture::with_own_metrics();
     fixture.add(from_fn("s", |_| {
         let mut samples = Samples::new();
         samples.family("calls_total", SampleKind::Counter, "Calls.").series.extend([
@@ -45,7 +45,7 @@ fn custom_source_sums_empty_label_variants_but_not_duplicates() {
 
 #[test]
 fn old_json_snapshot_with_empty_label_variants_opens() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     for (user, value) in [("", 1), ("EMPTY", 2)] {
         let metric = |name| fixture.registry.metric(name, "Help.").label("user", user);
         metric("calls_total").counter().unwrap().add(value);

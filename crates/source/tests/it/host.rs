@@ -62,7 +62,7 @@ fn reads_a_fake_procfs() {
 
 #[test]
 fn exports_the_catalogue_metrics_of_this_machine() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     fixture.sources.add(HostSource::new("host").node_id("n1"), PollSettings::new()).unwrap();
     // The kernel counts CPU time in hundredths of a second, so the first polls may have no usage.
     test_support::loopback::wait_until("time to pass", || {

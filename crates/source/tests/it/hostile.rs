@@ -7,7 +7,7 @@ use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 use tachometer::source::{PageSource, PollLimits, PollSettings, Samples, Source, SourceError};
-use test_support::push::fake::{Fake, say};
+use test_support::push::fake::{FakeServer, say};
 
 const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -17,8 +17,8 @@ fn poll(address: SocketAddr, time: Duration, bytes: usize) -> Result<Samples, So
     PageSource::new("s", format!("http://{address}/metrics")).unwrap().poll(&limits)
 }
 
-fn server(response: impl Fn(&mut TcpStream) + Send + Sync + 'static) -> Fake {
-    Fake::answering("127.0.0.1:0", move |_, stream| response(stream))
+fn server(response: impl Fn(&mut TcpStream) + Send + Sync + 'static) -> FakeServer {
+    FakeServer::answering("127.0.0.1:0", move |_, stream| response(stream))
 }
 
 const HEAD: &str = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nConnection: close\r\n";
@@ -109,7 +109,7 @@ fn failing_sources_do_not_affect_a_healthy_one() {
         while stream.write_all(&[b'#'; 1 << 16]).is_ok() {}
     });
     let garbage = server(|stream| say(stream, "garbage"));
-    let fixture = Fixture::new(true);
+    let fixture = Fixture::with_own_metrics();
     for (name, fake) in [("flood", &flood), ("garbage", &garbage), ("good", &good)] {
         let source = PageSource::new(name, format!("http://{}/", fake.address)).unwrap();
         fixture.sources.add(source, PollSettings::new().max_bytes(1 << 20)).unwrap();

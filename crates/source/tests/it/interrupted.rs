@@ -22,7 +22,7 @@ fn page(count: u64) -> String {
 
 /// Like [`page`], but from another engine, so the histogram is not split into bucket series.
 fn samples(count: u64) -> Samples {
-    let peer = Fixture::new(false);
+    let peer = Fixture::new();
     peer.registry.counter("n_total", "Events.").unwrap().add(count);
     peer.registry.histogram("h", "Sizes.").unwrap().record_n(7, count);
     Samples::parse(PageFormat::Json, &JsonEncoder::new().to_vec(&peer.engine.refresh())).unwrap()
@@ -31,7 +31,7 @@ fn samples(count: u64) -> Samples {
 /// Polls a source once for each of the `counts`, and returns the snapshot after each poll. `None`
 /// makes the poll fail.
 fn polled_snapshots(counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<Snapshot>> {
-    polled_snapshots_in(&Fixture::new(false), counts, settings)
+    polled_snapshots_in(&Fixture::new(), counts, settings)
 }
 
 fn polled_snapshots_in(
@@ -126,7 +126,7 @@ fn deltas_sum_to_the_source_total() {
         let variants = [
             ("polled", polled_snapshots(counts, PollSettings::new())),
             ("stale_after", polled_snapshots(counts, expiring)),
-            ("included", included_snapshots(&Fixture::new(false), counts)),
+            ("included", included_snapshots(&Fixture::new(), counts)),
         ];
         for (variant, all) in variants {
             for every in 1..=counts.len() {
@@ -148,7 +148,7 @@ fn a_cumulative_target_gets_the_value_of_the_source() {
 
 #[test]
 fn resumed_included_counter_has_no_increase() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
     let counts = [vec![Some(1_000); 20], vec![None, Some(1_000), Some(1_000)]].concat();
     let now_ms =
@@ -164,7 +164,7 @@ fn resumed_included_counter_has_no_increase() {
 fn windows_and_deltas_include_increases_during_a_failure() {
     let counts = [Some(100), Some(102), None, None, Some(110), None, Some(130), Some(132)];
     for is_polled in [false, true] {
-        let fixture = Fixture::new(false);
+        let fixture = Fixture::new();
         let history = History::builder().start(&fixture.engine).unwrap();
         let all = if is_polled {
             polled_snapshots_in(&fixture, &counts, PollSettings::new())

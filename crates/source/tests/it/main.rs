@@ -30,8 +30,12 @@ struct Fixture {
 }
 
 impl Fixture {
-    fn new(own_metrics: bool) -> Fixture {
-        Fixture::with_receiver(own_metrics, |_: &tachometer::source::Polled<'_>| {})
+    fn new() -> Fixture {
+        Fixture::with_receiver(false, |_: &tachometer::source::Polled<'_>| {})
+    }
+
+    fn with_own_metrics() -> Fixture {
+        Fixture::with_receiver(true, |_: &tachometer::source::Polled<'_>| {})
     }
 
     fn with_receiver(own_metrics: bool, receiver: impl Receiver + 'static) -> Fixture {

@@ -8,7 +8,7 @@ use tachometer::source::{
 };
 use tachometer::{Engine, Listener, Registry, Unit};
 use test_support::manual_engine;
-use test_support::push::fake::{Fake, say};
+use test_support::push::fake::{FakeServer, say};
 
 /// An engine with a listener.
 struct Node {
@@ -71,7 +71,7 @@ fn another_engine_is_read_in_every_format() {
 #[test]
 fn scraping_another_engine_preserves_series_and_histograms() {
     let node = node();
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let source = PageSource::new("node", node.url()).unwrap();
     fixture.sources.add(source, PollSettings::new().label("zone", "b")).unwrap();
     fixture.advance(0);
@@ -99,7 +99,7 @@ fn response(kind: &str, body: &str) -> String {
 
 #[test]
 fn unrelated_json_falls_back_to_another_format() {
-    let fake = Fake::answering("127.0.0.1:0", |at, stream| match at {
+    let fake = FakeServer::answering("127.0.0.1:0", |at, stream| match at {
         0 => say(stream, &response("application/json", "{\"hello\":1}")),
         _ => say(stream, &response("text/plain", "up 1\n")),
     });
@@ -121,8 +121,9 @@ fn unrelated_json_falls_back_to_another_format() {
 fn json_source_applies_its_mapping() {
     let body = r#"{"packets":{"processed":1200,"dropped":"3"},"connections":[1,2],
         "latency":{"count":4,"sum":0.5,"buckets":{"0.1":1,"+Inf":4}}}"#;
-    let fake =
-        Fake::answering("127.0.0.1:0", move |_, stream| say(stream, &response("text/html", body)));
+    let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| {
+        say(stream, &response("text/html", body))
+    });
     let metric = MetricMapping::new;
     let mapping = Mapping::new([
         metric("betanet_packets_processed_total", SampleKind::Counter, "packets.processed"),
@@ -136,7 +137,7 @@ fn json_source_applies_its_mapping() {
     let source =
         JsonSource::builder("mixnet", url, mapping).bearer_token("hunter3").build().unwrap();
     assert!(!format!("{source:?}").contains("hunter"), "{source:?}");
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     fixture.add(source);
     fixture.advance(0);
     assert_eq!(fixture.sources.status()[0].error, None);
@@ -177,10 +178,10 @@ fn invalid_http_settings_are_rejected() {
 fn invalid_line_drops_its_family_and_is_reported() {
     let page = Arc::new(Mutex::new(""));
     let served = page.clone();
-    let fake = Fake::answering("127.0.0.1:0", move |_, stream| {
+    let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| {
         say(stream, &response("text/plain", *served.lock().unwrap()))
     });
-    let fixture = Fixture::new(true);
+    let fixture = Fixture::with_own_metrics();
     fixture.add(PageSource::new("node", format!("http://{}/", fake.address)).unwrap());
     let read = |text| {
         *page.lock().unwrap() = text;

@@ -38,7 +38,7 @@ fn scrapes_real_prometheus_in_every_format() {
     assert_eq!(names[0], names[1]);
     assert_eq!(names[0], names[2]);
     // Scrape into an engine, with the format that the server prefers.
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     fixture.sources.add(PageSource::new("p", url).unwrap(), PollSettings::new()).unwrap();
     fixture.advance(0);
     let status = fixture.sources.status().remove(0);

@@ -74,7 +74,7 @@ fn assert_near(found: Option<f64>, expected: f64) {
 
 #[test]
 fn each_scrape_is_one_sample_at_its_own_time() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
     // This series has the target's label, but is not scraped.
     let _local = fixture.registry.metric("local", "Local.").label("source", "a").gauge().unwrap();
@@ -111,7 +111,7 @@ fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
         assert_near(query_at(history, 395.0, "count_over_time(local[14s])"), 14.0);
     };
     {
-        let fixture = Fixture::new(false);
+        let fixture = Fixture::new();
         let history = tiers().start(&fixture.engine).unwrap();
         let local =
             fixture.registry.metric("local", "Local.").label("source", "a").gauge().unwrap();
@@ -131,7 +131,7 @@ fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
 
 #[test]
 fn a_rare_scrape_stays_within_the_lookback() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
     FakeTarget::new(&fixture, "a", every(3_600)).serve("backup_age 7\n");
     for _ in 0..120 {
@@ -146,7 +146,7 @@ fn a_rare_scrape_stays_within_the_lookback() {
 
 #[test]
 fn the_first_failed_scrape_ends_the_series_and_sets_up_to_zero() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
     let settings = |job| every(5).label("job", job).up_metric(true);
     let plain = FakeTarget::new(&fixture, "a", settings("plain"));
@@ -183,7 +183,7 @@ fn the_first_failed_scrape_ends_the_series_and_sets_up_to_zero() {
 
 #[test]
 fn a_histogram_has_its_scrape_times_and_continues_after_a_failed_scrape() {
-    let (peer, fixture) = (Fixture::new(false), Fixture::new(false));
+    let (peer, fixture) = (Fixture::new(), Fixture::new());
     let sizes = peer.registry.histogram("size", "Sizes.").unwrap();
     sizes.record_n(7, 10_000);
     let history = History::builder().start(&fixture.engine).unwrap();
@@ -221,7 +221,7 @@ fn a_counter_stays_a_counter_whatever_its_values() {
         &[("3", "4"), ("NaN", "100000000000000000000"), ("-1", "5")],
     ];
     for values in cases {
-        let fixture = Fixture::new(false);
+        let fixture = Fixture::new();
         let (a, b) =
             (FakeTarget::new(&fixture, "a", every(1)), FakeTarget::new(&fixture, "b", every(1)));
         for (value_a, value_b) in values {
@@ -254,7 +254,7 @@ fn a_counter_stays_a_counter_whatever_its_values() {
 
 #[test]
 fn deltas_continue_across_a_counters_first_fraction() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
     let target = FakeTarget::new(&fixture, "a", every(1));
     let mut statsd = StatsdEncoder::new();
@@ -276,7 +276,7 @@ fn deltas_continue_across_a_counters_first_fraction() {
 
 #[test]
 fn a_fraction_in_one_of_the_applications_counters_is_truncated() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     fixture.registry.counter("n_total", "Local.").unwrap().add(1);
     let target = FakeTarget::new(&fixture, "a", every(1));
     for (value, total) in [(3.0, 4), (3.5, 4), (4.25, 5)] {
@@ -289,10 +289,10 @@ fn a_fraction_in_one_of_the_applications_counters_is_truncated() {
 
 #[test]
 fn histograms_keep_the_bounds_of_all_targets() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
     for (name, bounds, buckets) in [("a", &[0.3], 2), ("b", &[0.7], 6)] {
-        let peer = Fixture::new(false);
+        let peer = Fixture::new();
         let metric = peer.registry.metric("slo_seconds", "Latency.").unit(Unit::Nanoseconds);
         metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap().record(500_000_000);
         FakeTarget::new(&fixture, name, every(60)).relay(&peer);
@@ -310,7 +310,7 @@ fn histograms_keep_the_bounds_of_all_targets() {
 #[test]
 fn a_peer_cannot_send_unlimited_lists_of_bounds() {
     let warnings = test_support::process::stderr_of(|| {
-        let peer = Fixture::new(false);
+        let peer = Fixture::new();
         peer.registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[0.5])).histogram().unwrap();
         let page = String::from_utf8(JsonEncoder::new().to_vec(&peer.engine.refresh())).unwrap();
         let limit = tachometer::limits::MAX_RECEIVED_BUCKET_LISTS;
@@ -322,7 +322,7 @@ fn a_peer_cannot_send_unlimited_lists_of_bounds() {
             samples(bound);
         }
         for (bound, expected) in [(limit - 1, 1), (limit, Buckets::COUNT.len())] {
-            let fixture = Fixture::new(false);
+            let fixture = Fixture::new();
             *FakeTarget::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples(bound));
             fixture.advance(0);
             assert_eq!(fixture.page().matches("size_bucket").count(), expected + 1);
@@ -341,7 +341,7 @@ fn samples_keep_their_names() {
         # TYPE about info\nabout{v=\"1\"} 1\n\
         # TYPE queue gaugehistogram\nqueue_bucket{le=\"+Inf\"} 2\nqueue_gcount 2\nqueue_gsum 3\n\
         # EOF\n";
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let samples = Samples::parse(PageFormat::OpenMetrics, page.as_bytes()).unwrap();
     *FakeTarget::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples);
     fixture.advance(0);
@@ -358,9 +358,9 @@ fn samples_keep_their_names() {
 
 #[test]
 fn float_histograms_of_peers_keep_their_detail_or_their_own_bounds() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let relay = |name, bound| {
-        let peer = Fixture::new(false);
+        let peer = Fixture::new();
         let metric = peer.registry.metric("slo_seconds", "Latency.");
         metric.float_histogram(&[bound]).unwrap().record(0.49);
         FakeTarget::new(&fixture, name, every(1)).relay(&peer);
@@ -388,7 +388,7 @@ fn a_scraped_summary_is_exported_as_a_summary() {
         Encoder, JsonEncoder, Kind, OpenMetricsEncoder, OtlpEncoder, ProtobufEncoder,
         SummarySettings, TextEncoder,
     };
-    let peer = crate::Fixture::new(false);
+    let peer = crate::Fixture::new();
     let summary = peer.registry.summary("wait_seconds", "Wait.", SummarySettings::new()).unwrap();
     let encoders: [(_, Box<dyn Encoder>); 4] = [
         (PageFormat::Text, Box::new(TextEncoder::new())),
@@ -397,8 +397,7 @@ fn a_scraped_summary_is_exported_as_a_summary() {
         (PageFormat::Json, Box::new(JsonEncoder::new())),
     ];
     for (format, mut encoder) in encoders {
-        let (fixture, (next, source)) =
-            (crate::Fixture::new(false), crate::set::settable_source("a"));
+        let (fixture, (next, source)) = (crate::Fixture::new(), crate::set::settable_source("a"));
         fixture.sources.add(source, PollSettings::new()).unwrap();
         for value in [None, Some(2.0), Some(7.5)] {
             assert!(value.is_none_or(|value| summary.record(value)));

@@ -26,7 +26,7 @@ pub(crate) fn settable_source(
 
 #[test]
 fn series_follow_the_lifecycle_of_their_source() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let (next, source) = settable_source("tank");
     fixture.sources.add(source, PollSettings::new().stale_after(Duration::from_secs(45))).unwrap();
     *next.lock().unwrap() = Some(level(7.5));
@@ -97,7 +97,7 @@ fn samples_of_each_kind(value: f64) -> Samples {
 
 #[test]
 fn each_sample_kind_is_exported_as_documented() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let (next, source) = settable_source("s");
     fixture.add(source);
     *next.lock().unwrap() = Some(samples_of_each_kind(4.0));
@@ -123,7 +123,7 @@ fn each_sample_kind_is_exported_as_documented() {
 
 #[test]
 fn decreasing_counter_is_a_reset() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let (next, source) = settable_source("s");
     fixture.add(source);
     let created = |snapshot: &tachometer::Snapshot, name: &str| {
@@ -148,7 +148,7 @@ fn decreasing_counter_is_a_reset() {
 
 #[test]
 fn hdr_histograms_from_another_engine_are_preserved() {
-    let peer = Fixture::new(false);
+    let peer = Fixture::new();
     let wait = peer.registry.metric("wait_seconds", "Waited.");
     let wait = wait.unit(tachometer::Unit::Nanoseconds).histogram().unwrap();
     for i in 1..1_000u64 {
@@ -161,7 +161,7 @@ fn hdr_histograms_from_another_engine_are_preserved() {
         family.series.push(Sample::new([("k", "v")], SampleValue::Hdr(histogram.clone())));
         samples
     };
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let (next, source) = settable_source("s");
     fixture.add(source);
     *next.lock().unwrap() = Some(samples_of(&original));
@@ -177,7 +177,7 @@ fn hdr_histograms_from_another_engine_are_preserved() {
     let delta = second.since(&first).histogram("wait_seconds").unwrap();
     assert_eq!((delta.count(), delta.sum()), (20, 100));
     // The peer restarts.
-    let restarted = Fixture::new(false);
+    let restarted = Fixture::new();
     let fresh = restarted.registry.metric("wait_seconds", "Waited.");
     fresh.unit(tachometer::Unit::Nanoseconds).histogram().unwrap().record(7);
     let fresh = restarted.engine.refresh().histogram("wait_seconds").unwrap();
@@ -192,7 +192,7 @@ fn hdr_histograms_from_another_engine_are_preserved() {
 
 #[test]
 fn rejected_series_are_counted_and_reported() {
-    let fixture = Fixture::new(true);
+    let fixture = Fixture::with_own_metrics();
     fixture.registry.counter("mine_total", "Mine.").unwrap();
     let (next, source) = settable_source("s");
     let settings = PollSettings::new().source_label(false);
@@ -237,7 +237,7 @@ fn rejected_series_are_counted_and_reported() {
 /// Covers fractional counters, and values that are not valid counts.
 #[test]
 fn counters_have_the_values_that_prometheus_stores() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let (next, source) = settable_source("s");
     fixture.sources.add(source, PollSettings::new().source_label(false)).unwrap();
     let read = |page: &str| {
@@ -280,7 +280,7 @@ fn counters_have_the_values_that_prometheus_stores() {
 
 #[test]
 fn sources_have_self_monitoring_metrics() {
-    let fixture = Fixture::new(true);
+    let fixture = Fixture::with_own_metrics();
     let (next, source) = settable_source("s");
     fixture.add(source);
     *next.lock().unwrap() = Some(level(1.0));
@@ -322,7 +322,7 @@ fn sources_have_self_monitoring_metrics() {
 
 #[test]
 fn a_failing_source_is_polled_at_its_interval() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let polls = Arc::new(AtomicU64::new(0));
     let counted = polls.clone();
     fixture.add(from_fn("s", move |_| {
@@ -392,7 +392,7 @@ fn receivers_get_poll_results_and_end_events() {
 
 #[test]
 fn invalid_poll_settings_are_rejected() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let error_for = |name: &str, settings: PollSettings| {
         fixture
             .sources
@@ -421,7 +421,7 @@ fn invalid_poll_settings_are_rejected() {
 
 #[test]
 fn a_source_degrades_monitoring_until_it_recovers_or_is_removed() {
-    let fixture = Fixture::new(false);
+    let fixture = Fixture::new();
     let problems = || -> Vec<_> {
         fixture.engine.handle().degradations().into_iter().map(|item| item.what).collect()
     };

@@ -42,7 +42,8 @@ impl Allowance {
         if self.is_exceeded() { Err(Exceeded { limit: self.limit }) } else { Ok(()) }
     }
 
-    /// Like [`Allowance::take`], for memory that is freed before the next call.
+    /// Checks that `bytes` more would fit, without keeping the charge. Use this for memory that is
+    /// freed before the next call.
     pub fn borrow(&self, bytes: usize) -> Result<(), Exceeded> {
         self.take(bytes)?;
         self.used.set(self.used.get() - bytes);

@@ -32,7 +32,8 @@ pub const MAX_HISTORY_QUEUE_BYTES: usize = 32 << 20;
 pub const HISTORY_LOG_SYNC: Duration = Duration::from_secs(5);
 /// The delay before a history retries after a failed write to disk.
 pub const HISTORY_LOG_RETRY: Duration = Duration::from_secs(5);
-/// The minimum length of a gap in a history. Rows do not age during a gap.
+/// The minimum length of a gap in a history. A gap does not count towards the age at which rows
+/// expire.
 ///
 /// The time between two snapshots is a gap if it exceeds both this value and twice the step of the
 /// coarsest tier.

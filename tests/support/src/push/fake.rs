@@ -35,34 +35,34 @@ impl Request {
 type Behaviour = dyn Fn(usize, &mut TcpStream) -> bool + Send + Sync;
 
 /// A fake server, which stops and releases its port on drop.
-pub struct Fake {
+pub struct FakeServer {
     pub address: SocketAddr,
     requests: Arc<Mutex<Vec<Request>>>,
     is_stopping: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Fake {
+impl FakeServer {
     /// Starts a server that reads each request and calls `answer` with its zero-based number.
     pub fn answering(
         address: &str,
         answer: impl Fn(usize, &mut TcpStream) + Send + Sync + 'static,
-    ) -> Fake {
-        Fake::start(address, |_, _| true, answer)
+    ) -> FakeServer {
+        FakeServer::start(address, |_, _| true, answer)
     }
 
     /// Starts a server that responds to every request with 200.
-    pub fn good(address: &str) -> Fake {
-        Fake::answering(address, |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"))
+    pub fn always_ok(address: &str) -> FakeServer {
+        FakeServer::answering(address, |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"))
     }
 
-    /// Like [`Fake::answering`], but first calls `before` with each connection and its number. The
+    /// Like [`FakeServer::answering`], but first calls `before` with each connection and its number. The
     /// request is only read if that returns `true`.
     pub fn start(
         address: &str,
         before: impl Fn(usize, &mut TcpStream) -> bool + Send + Sync + 'static,
         answer: impl Fn(usize, &mut TcpStream) + Send + Sync + 'static,
-    ) -> Fake {
+    ) -> FakeServer {
         let listener = TcpListener::bind(address).unwrap();
         let address = listener.local_addr().unwrap();
         let requests: Arc<Mutex<Vec<Request>>> = Arc::default();
@@ -91,7 +91,7 @@ impl Fake {
                 });
             }
         });
-        Fake { address, requests, is_stopping, thread: Some(thread) }
+        FakeServer { address, requests, is_stopping, thread: Some(thread) }
     }
 
     pub fn url(&self) -> String {
@@ -113,7 +113,7 @@ impl Fake {
     }
 }
 
-impl Drop for Fake {
+impl Drop for FakeServer {
     fn drop(&mut self) {
         self.is_stopping.store(true, Ordering::SeqCst);
         let _ = TcpStream::connect(self.address);

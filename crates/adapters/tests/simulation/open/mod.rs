@@ -3,7 +3,7 @@
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
 mod network;
-mod record;
+mod node_truth;
 mod runtime;
 mod storage;
 mod v0_10;
@@ -15,7 +15,7 @@ pub use v0_10::V0_10;
 use crate::environment::{Environment, Id, Load, SECOND, Setup, ms};
 use crate::scenario::Cluster;
 use crate::truth::{Check, Membership};
-use record::{NodeTruth, Status};
+use node_truth::{NodeTruth, Status};
 use runtime::{sleep, spawn_on, timeout};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -73,7 +73,7 @@ struct Node<V: Version> {
     probe: V::Probe,
     running: Option<V::Running>,
     disk: Disk<V>,
-    record: NodeTruth,
+    truth: NodeTruth,
 }
 
 struct World<V: Version> {
@@ -123,19 +123,19 @@ impl<V: Version> Handle<V> {
     fn write(&self) {
         let handle = self.clone();
         self.spawn(|node| async move {
-            handle.with(|node| node.record.open_writes += 1);
+            handle.with(|node| node.truth.open_writes += 1);
             let began = runtime::now();
             let written = timeout(5 * SECOND, V::execute(node, Command::Write)).await;
             let outcome = if written == Ok(true) { "ok" } else { "error" };
             handle.with(|node| {
-                node.record.open_writes -= 1;
-                node.record.tally.add("proposals_total", outcome, 1);
+                node.truth.open_writes -= 1;
+                node.truth.tally.add("proposals_total", outcome, 1);
                 if written == Ok(true) {
                     let took = (runtime::now() - began).as_secs_f64();
-                    node.record.tally.observe("write_duration_seconds", took);
-                    let mut operations = node.record.operations.iter();
+                    node.truth.tally.observe("write_duration_seconds", took);
+                    let mut operations = node.truth.operations.iter();
                     if operations.any(|(name, since)| *name == "log_write" && *since <= began) {
-                        node.record.unflushed_writes += 1;
+                        node.truth.unflushed_writes += 1;
                     }
                 }
             });
@@ -206,7 +206,7 @@ impl<V: Version> Cluster for Nodes<V> {
 
     fn check(&self, check: &mut Check<'_>) {
         if let Some(node) = self.world_handle.world().nodes.get(&check.id) {
-            node.record.check(node.running.as_ref().map(V::status), &node.disk, self.setup, check);
+            node.truth.check(node.running.as_ref().map(V::status), &node.disk, self.setup, check);
         }
     }
 
@@ -222,7 +222,7 @@ impl<V: Version> Cluster for Nodes<V> {
         self.world_handle.world().nodes.entry(id).or_insert_with(|| {
             let scope = self.registry.scope([("replica", id.to_string())]).unwrap();
             let probe = V::register(&scope, id);
-            Node { probe, running: None, disk: Disk::new(), record: NodeTruth::default() }
+            Node { probe, running: None, disk: Disk::new(), truth: NodeTruth::default() }
         });
         self.stop(id);
         let (handle, setup) = (self.world_handle.for_node(id), self.setup);
@@ -236,7 +236,7 @@ impl<V: Version> Cluster for Nodes<V> {
     fn stop(&mut self, id: Id) {
         runtime::crash(id);
         let running = self.world_handle.for_node(id).with(|node| {
-            node.record.stopped();
+            node.truth.stopped();
             node.running.take()
         });
         drop(running);
@@ -275,7 +275,7 @@ impl<V: Version> Cluster for Nodes<V> {
     /// A follower cannot request a snapshot from its leader, so it takes one itself.
     fn request_snapshot(&mut self, id: Id) {
         let handle = self.world_handle.for_node(id);
-        handle.with(|node| node.record.is_snapshot_requested = true);
+        handle.with(|node| node.truth.is_snapshot_requested = true);
         handle.execute(Command::TakeSnapshot);
     }
 

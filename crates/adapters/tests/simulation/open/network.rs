@@ -38,7 +38,7 @@ struct Call<'a, V: Version> {
 impl<V: Version> Call<'_, V> {
     fn end(&self, error: Option<&str>) {
         let Call { link, rpc, began, .. } = *self;
-        link.handle.with(|node| node.record.call_ended(link.target, rpc, began, error));
+        link.handle.with(|node| node.truth.call_ended(link.target, rpc, began, error));
     }
 }
 
@@ -108,19 +108,19 @@ impl<V: Version> Link<V> {
     {
         let bytes = (entries * size_of::<V::Entry>()) as u64;
         self.handle.with(|node| {
-            node.record.tally.add("append_entries_sent_total", self.target, 1);
-            node.record.tally.add("append_entries_sent_bytes_total", self.target, bytes);
+            node.truth.tally.add("append_entries_sent_total", self.target, 1);
+            node.truth.tally.add("append_entries_sent_bytes_total", self.target, bytes);
         });
         let (from, target) = (self.handle.id, self.handle.for_node(self.target));
         let serve = move |node| async move {
             target.with(|node| {
-                node.record.tally.add("append_entries_received_total", from, 1);
-                node.record.pre_voted_at = None;
+                node.truth.tally.add("append_entries_received_total", from, 1);
+                node.truth.pre_voted_at = None;
             });
             let (response, rejection) = serve(node).await?;
             if let Some(reason) = rejection {
                 target
-                    .with(|node| node.record.tally.add("append_entries_rejected_total", reason, 1));
+                    .with(|node| node.truth.tally.add("append_entries_rejected_total", reason, 1));
             }
             Some(response)
         };
@@ -139,7 +139,7 @@ impl<V: Version> Link<V> {
         };
         let sent = self.call("install_snapshot", Deadline::Transport(limit), serve).await;
         let outcome = if sent.is_ok() { "send,ok" } else { "send,error" };
-        self.handle.with(|node| node.record.tally.add("snapshot_transfers_total", outcome, 1));
+        self.handle.with(|node| node.truth.tally.add("snapshot_transfers_total", outcome, 1));
         sent
     }
 }

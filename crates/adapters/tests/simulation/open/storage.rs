@@ -1,6 +1,6 @@
 //! A log and a state machine that take time, and outlive a restart.
 
-use super::record::Vote;
+use super::node_truth::Vote;
 use super::runtime::{now, sleep, spawn_on};
 use super::{Handle, Version};
 use crate::environment::{NodeFault, ms};
@@ -45,7 +45,7 @@ impl<V: Version> Handle<V> {
     /// seconds.
     async fn perform(&self, operation: &'static str, fault: NodeFault) -> f64 {
         let began = now();
-        self.with(|node| node.record.operations.push((operation, began)));
+        self.with(|node| node.truth.operations.push((operation, began)));
         let time = match &mut self.world().environment {
             environment if fault == NodeFault::HungApply => environment.apply_time(),
             environment => environment.write_time(self.id),
@@ -55,7 +55,7 @@ impl<V: Version> Handle<V> {
             sleep(ms(100)).await;
         }
         self.with(|node| {
-            let operations = &mut node.record.operations;
+            let operations = &mut node.truth.operations;
             operations
                 .remove(operations.iter().position(|open| *open == (operation, began)).unwrap());
         });
@@ -64,7 +64,7 @@ impl<V: Version> Handle<V> {
 
     async fn write_log(&self) {
         let seconds = self.perform("log_write", NodeFault::HungDisk).await;
-        self.with(|node| node.record.tally.observe("log_append_duration_seconds", seconds));
+        self.with(|node| node.truth.tally.observe("log_append_duration_seconds", seconds));
     }
 }
 
@@ -96,12 +96,12 @@ impl<V: Version> Log<V> {
         self.handle.perform("log_write", NodeFault::HungDisk).await;
         self.handle.with(|node| {
             node.disk.vote = Some(stored);
-            node.record.voted(self.handle.id, vote);
+            node.truth.voted(self.handle.id, vote);
         });
     }
 
     pub fn commit(&self, last: Option<V::LogId>) {
-        self.handle.with(|node| node.record.committed(last.map_or(0, V::index), &node.disk));
+        self.handle.with(|node| node.truth.committed(last.map_or(0, V::index), &node.disk));
     }
 
     pub async fn write(&mut self, entries: Vec<V::Entry>, durable: impl FnOnce() + Send + 'static) {
@@ -130,7 +130,7 @@ impl<V: Version> Log<V> {
         self.handle.with(|node| {
             node.disk.log = node.disk.log.split_off(&(V::index(last) + 1));
             node.disk.purged = Some(last);
-            node.record.tally.add("log_compactions_total", "", 1);
+            node.truth.tally.add("log_compactions_total", "", 1);
         });
     }
 }
@@ -141,7 +141,7 @@ impl<V: Version> Machine<V> {
     fn apply_membership(&self, membership: V::Membership) {
         self.0.with(|node| {
             let members = V::members(&membership);
-            node.record.tally.reconfigured(&node.disk.members, &members);
+            node.truth.tally.reconfigured(&node.disk.members, &members);
             (node.disk.state.1, node.disk.members) = (membership, members);
         });
     }
@@ -151,7 +151,7 @@ impl<V: Version> Machine<V> {
         &self,
         batch: impl Future<Output = Vec<(V::LogId, Effect<V>)>>,
     ) -> usize {
-        let leads = self.0.with(|node| node.record.leads());
+        let leads = self.0.with(|node| node.truth.leads());
         let seconds = self.0.perform("apply", NodeFault::HungApply).await;
         let (batch, mut commands) = (batch.await, 0);
         let entries = batch.len();
@@ -164,9 +164,9 @@ impl<V: Version> Machine<V> {
             }
         }
         self.0.with(|node| {
-            node.record.tally.observe("apply_duration_seconds", seconds);
+            node.truth.tally.observe("apply_duration_seconds", seconds);
             if leads && commands > 0 {
-                node.record.tally.observe("commit_batch_entries", commands.into());
+                node.truth.tally.observe("commit_batch_entries", commands.into());
             }
         });
         entries
@@ -174,7 +174,7 @@ impl<V: Version> Machine<V> {
 
     pub fn builder(&self) -> Builder<V> {
         self.0.with(|node| {
-            let is_requested = std::mem::take(&mut node.record.is_snapshot_requested);
+            let is_requested = std::mem::take(&mut node.truth.is_snapshot_requested);
             let trigger = if is_requested { "manual" } else { "size" };
             Builder { handle: self.0.clone(), state: node.disk.state.clone(), trigger }
         })
@@ -185,8 +185,8 @@ impl<V: Version> Machine<V> {
         self.apply_membership(state.1.clone());
         self.0.with(|node| {
             (node.disk.state.0, node.disk.snapshot) = (state.0, Some(state));
-            node.record.tally.observe("snapshot_apply_duration_seconds", seconds);
-            node.record.tally.add("snapshot_transfers_total", "receive,ok", 1);
+            node.truth.tally.observe("snapshot_apply_duration_seconds", seconds);
+            node.truth.tally.add("snapshot_transfers_total", "receive,ok", 1);
         });
     }
 }
@@ -205,9 +205,9 @@ impl<V: Version> Builder<V> {
             if node.disk.snapshot.as_ref().is_none_or(|known| last(known) < last(&self.state)) {
                 node.disk.snapshot = Some(self.state.clone());
             }
-            node.record.tally.add("snapshots_created_total", self.trigger, 1);
-            node.record.tally.observe("snapshot_size_bytes", SNAPSHOT_BYTES as f64);
-            node.record.tally.observe("snapshot_create_duration_seconds", 0.007);
+            node.truth.tally.add("snapshots_created_total", self.trigger, 1);
+            node.truth.tally.observe("snapshot_size_bytes", SNAPSHOT_BYTES as f64);
+            node.truth.tally.observe("snapshot_create_duration_seconds", 0.007);
         });
         self.state.clone()
     }

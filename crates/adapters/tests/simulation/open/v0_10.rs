@@ -1,7 +1,7 @@
 //! Connects openraft 0.10 and its adapter to the simulated network and disks.
 
 use super::network::{Deadline, Failure, Link};
-use super::record::{self, Status};
+use super::node_truth::{self, Status};
 use super::runtime::{Simulated, now, timeout};
 use super::storage::{Builder, Effect, Log, Machine, SNAPSHOT_BYTES, State};
 use super::{
@@ -215,7 +215,7 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
         let response = self.call("vote", Deadline::Transport(limit), serve).await;
         let response = response.map_err(|failure| self.error(RPCTypes::Vote, limit, failure))?;
         if response.vote_granted {
-            self.handle.with(|node| node.record.vote_granted(term));
+            self.handle.with(|node| node.truth.vote_granted(term));
         }
         Ok(response)
     }
@@ -225,7 +225,7 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Reply<VoteResponse<Types>> {
-        self.handle.with(|node| node.record.pre_voted_at = Some(now()));
+        self.handle.with(|node| node.truth.pre_voted_at = Some(now()));
         let serve = |node: Running| async move { node.pre_vote(request).await.ok() };
         let response = self.call("vote", Deadline::Transport(option.soft_ttl()), serve).await;
         response.map_err(|failure| self.error(RPCTypes::Vote, option.soft_ttl(), failure))
@@ -287,7 +287,7 @@ impl RaftLogStorage<Types> for Log<V0_10> {
 
     async fn save_vote(&mut self, vote: &VoteOf<Types>) -> io::Result<()> {
         let (term, candidate) = (vote.leader_id.term, vote.leader_id.node_id);
-        self.write_vote(*vote, record::Vote { term, candidate, is_committed: vote.committed })
+        self.write_vote(*vote, node_truth::Vote { term, candidate, is_committed: vote.committed })
             .await;
         Ok(())
     }

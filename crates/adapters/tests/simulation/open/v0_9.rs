@@ -1,7 +1,7 @@
 //! Connects openraft 0.9 and its adapter to the simulated network and disks.
 
 use super::network::{Deadline, Failure, Link};
-use super::record::{self, Status};
+use super::node_truth::{self, Status};
 use super::runtime::Simulated;
 use super::storage::{Builder, Effect, Log, Machine, SNAPSHOT_BYTES, State};
 use super::{
@@ -191,7 +191,7 @@ impl RaftNetwork<Types> for Link<V0_9> {
         let serve = |node: Running| async move { node.vote(request).await.ok() };
         let response = self.call("vote", deadline, serve).await.map_err(refused)?;
         if response.vote_granted {
-            self.handle.with(|node| node.record.vote_granted(term));
+            self.handle.with(|node| node.truth.vote_granted(term));
         }
         Ok(response)
     }
@@ -246,7 +246,7 @@ impl RaftLogStorage<Types> for Log<V0_9> {
 
     async fn save_vote(&mut self, vote: &Vote<Id>) -> StorageResult<()> {
         let (term, candidate) = (vote.leader_id().term, vote.leader_id().node_id);
-        self.write_vote(*vote, record::Vote { term, candidate, is_committed: vote.committed })
+        self.write_vote(*vote, node_truth::Vote { term, candidate, is_committed: vote.committed })
             .await;
         Ok(())
     }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use tachometer::push::{Payload, Protocol};
 use tachometer::{Engine, Pusher, Snapshot, Target};
-use test_support::push::fake::{Fake, PATIENCE, say};
+use test_support::push::fake::{FakeServer, PATIENCE, say};
 use test_support::push::steps::eager;
 
 #[derive(Debug)]
@@ -39,14 +39,14 @@ pub(super) struct Tap {
     pending_outcome: Option<Outcome>,
     should_reject: Arc<AtomicBool>,
     _pusher: Pusher,
-    _server: Fake,
+    _server: FakeServer,
 }
 
 impl Tap {
     pub(super) fn start(engine: &Engine) -> Tap {
         let should_reject = Arc::new(AtomicBool::new(false));
         let flag = should_reject.clone();
-        let server = Fake::answering("127.0.0.1:0", move |_, stream| {
+        let server = FakeServer::answering("127.0.0.1:0", move |_, stream| {
             let status = if flag.load(Ordering::SeqCst) { "400 Bad Request" } else { "200 OK" };
             say(stream, &format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n"));
         });

@@ -4,7 +4,7 @@ use super::Folder;
 use std::net::SocketAddr;
 use tachometer::Target;
 use test_support::loopback::{free_address, wait, wait_until};
-use test_support::push::fake::Fake;
+use test_support::push::fake::FakeServer;
 use test_support::push::load::{self, LEAVING, Load, PEERS, SNAPSHOTS};
 use test_support::push::real::{Real, get};
 use test_support::push::steps::eager;
@@ -68,7 +68,7 @@ fn series_that_end_during_an_outage_reach_the_pushgateway() {
             status.waiting as u64 + status.dropped >= at
         });
     }
-    let gateway = Fake::good(&address.to_string());
+    let gateway = FakeServer::always_ok(&address.to_string());
     assert!(pusher.stop().is_complete());
     for at in 1..PEERS {
         let line = format!("peers_total{{peer=\"{at}\"}}");

@@ -9,7 +9,7 @@ use tachometer::Backend;
 use tachometer::limits::{HTTP_BACKEND_THREADS, MAX_QUERY_BYTES};
 use test_support::http::client::{Client, get};
 use test_support::loopback::{free_address, nobody, wait_until};
-use test_support::push::fake::{Fake, say};
+use test_support::push::fake::{FakeServer, say};
 
 const SUCCESS: &str = r#"{"status":"success","data":{"resultType":"scalar","result":[1,"2"]}}"#;
 
@@ -100,7 +100,7 @@ fn unexpected_responses_become_api_errors() {
     ];
     for (text, status, kind, message_part, outcome) in cases {
         let raw = text.clone();
-        let fake = Fake::answering("127.0.0.1:0", move |_, stream| say(stream, &raw));
+        let fake = FakeServer::answering("127.0.0.1:0", move |_, stream| say(stream, &raw));
         let backend = Backend::builder(format!("http://{}", fake.address)).max_bytes(10_000);
         let proxy = Proxy::new(backend);
         let (actual_status, actual_kind, reason) = run_query(&proxy);
@@ -108,11 +108,11 @@ fn unexpected_responses_become_api_errors() {
         assert!(reason.contains(message_part), "{text}: {reason}");
         assert_eq!(proxy.call_count(outcome), 1, "{text}: {outcome}");
     }
-    let invalid_utf8 = Fake::answering("127.0.0.1:0", |_, stream| {
+    let invalid_utf8 = FakeServer::answering("127.0.0.1:0", |_, stream| {
         let _ = stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n\xff\xfe");
     });
     assert_eq!(run_query(&Proxy::for_address(invalid_utf8.address)).1, "internal");
-    let endless = Fake::answering("127.0.0.1:0", |_, stream| {
+    let endless = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n");
         while stream.write_all(&[b' '; 1 << 16]).is_ok() {}
     });
@@ -134,7 +134,7 @@ fn unexpected_responses_become_api_errors() {
 #[test]
 fn slow_backend_times_out_without_blocking_other_requests() {
     // This backend sends only the start of its response.
-    let fake = Fake::answering("127.0.0.1:0", |_, stream| {
+    let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
         say(stream, &http_response("200 OK", SUCCESS)[..50]);
         let mut rest = Vec::new();
         // Block until the listener closes the connection.
@@ -173,8 +173,9 @@ fn slow_backend_times_out_without_blocking_other_requests() {
 
 #[test]
 fn forwards_only_standard_and_configured_parameters() {
-    let fake =
-        Fake::answering("127.0.0.1:0", |_, stream| say(stream, &http_response("200 OK", SUCCESS)));
+    let fake = FakeServer::answering("127.0.0.1:0", |_, stream| {
+        say(stream, &http_response("200 OK", SUCCESS))
+    });
     let backend = Backend::builder(format!("http://{}/prometheus", fake.address))
         .header("X-Scope-OrgID", "first")
         .header("x-scope-orgid", "orders")
@@ -239,13 +240,13 @@ fn recovers_when_the_backend_returns() {
     let address = free_address();
     let proxy = Proxy::for_address(address);
     assert_eq!(run_query(&proxy).1, "unavailable");
-    let fake = Fake::answering(&address.to_string(), |_, stream| {
+    let fake = FakeServer::answering(&address.to_string(), |_, stream| {
         say(stream, &http_response("200 OK", SUCCESS))
     });
     wait_until("an answer", || run_query(&proxy).0 == 200);
     // A request is retried once if the connection closes without a response, because the backend
     // may have closed it while it was idle.
-    let flaky = Fake::answering("127.0.0.1:0", |number, stream| match number {
+    let flaky = FakeServer::answering("127.0.0.1:0", |number, stream| match number {
         0 => {}
         _ => say(stream, &http_response("200 OK", SUCCESS)),
     });

@@ -7,7 +7,7 @@ use tachometer::push::TargetStatus;
 use tachometer::{Pusher, Target, TextEncoder, Worst};
 use test_support::loopback::wait_until;
 use test_support::prometheus::server::Prometheus;
-use test_support::push::fake::Fake;
+use test_support::push::fake::FakeServer;
 use test_support::push::steps::eager;
 use test_support::servers::{ask, encoded};
 
@@ -57,7 +57,8 @@ fn push(
 fn targets_of_totals_and_of_increases_get_every_update_once() {
     const STEPS: u64 = 40;
     let process = start(Duration::from_secs(1_700_000_000));
-    let (totals, increases) = (Fake::good("127.0.0.1:0"), UdpSocket::bind("127.0.0.1:0").unwrap());
+    let (totals, increases) =
+        (FakeServer::always_ok("127.0.0.1:0"), UdpSocket::bind("127.0.0.1:0").unwrap());
     increases.set_nonblocking(true).unwrap();
     let targets = [
         Target::http(totals.url(), TextEncoder::new()),
