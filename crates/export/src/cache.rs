@@ -1,6 +1,7 @@
 //! Caches encoded histograms, so that an unchanged histogram is copied instead of encoded again.
 //!
-//! The engine versions each histogram: within a layout, equal versions imply equal counts.
+//! Each histogram in a snapshot has a version number. As long as the layout is the same, equal
+//! versions imply equal counts.
 
 use std::sync::Arc;
 use tachometer_engine::columns::SnapshotExt as _;
@@ -59,8 +60,8 @@ impl HistogramCache {
     /// Records the encoding of histogram `at`.
     ///
     /// The bytes are cached only when the same version is encoded a second time, so a histogram
-    /// that always changes is never copied. The memory is reserved the first time, so that a warm
-    /// encoder does not allocate.
+    /// that always changes is never copied. The memory is reserved the first time, so that later
+    /// calls do not allocate.
     pub(crate) fn insert(&mut self, snapshot: &Snapshot, at: usize, encoded: &[u8]) {
         let entry = &mut self.histograms[at];
         entry.bytes.clear();

@@ -27,7 +27,7 @@ pub(crate) const fn schema(precision: Precision) -> i32 {
     }
 }
 
-/// An integer type for cumulative counts. Arithmetic on the narrow type wraps.
+/// An integer type for cumulative counts. Arithmetic on `u32` wraps.
 pub(crate) trait WrappingCount: Copy + Default + PartialEq {
     fn plus(self, count: u64) -> Self;
     fn minus(self, before: Self) -> Self;
@@ -102,8 +102,8 @@ impl<T: WrappingCount> Cumulative<T> {
 
     /// Sets the counts to those of `histogram`.
     ///
-    /// Each HDR cell writes the running total to its exponential bucket, and the last write wins.
-    /// This avoids branching on the number of cells per bucket.
+    /// For each HDR bucket, the running total is stored in the corresponding exponential bucket,
+    /// overwriting any earlier total. This avoids branching on how many HDR buckets map to each.
     pub(crate) fn fill(&mut self, histogram: &HistogramSnapshot) {
         let table = Table::get(histogram.precision(), histogram.unit());
         (self.zeros, self.first, self.buckets) = (0, 0, 0);
@@ -121,8 +121,9 @@ impl<T: WrappingCount> Cumulative<T> {
         }
     }
 
-    /// Adds the octave (power-of-two range) whose first cell has `ordinal`. Takes the running total
-    /// and returns its new value.
+    /// Adds the HDR buckets of one octave (power-of-two range). `ordinal` is the position of its
+    /// first bucket among all buckets of the histogram. Takes the running total and returns its new
+    /// value.
     fn fill_octave<C: Copy + Into<u64>>(
         &mut self,
         table: &Table,
@@ -169,8 +170,8 @@ impl<T: WrappingCount> Cumulative<T> {
         at
     }
 
-    /// Adds the first octave, whose values are so small that they skip exponential buckets. Returns
-    /// its total count, excluding zeros.
+    /// Adds the first octave. Its values are small integers, so consecutive ones can be several
+    /// exponential buckets apart. Returns its total count, excluding zeros.
     fn fill_first_octave<C: Copy + Into<u64>>(&mut self, indexes: &[i16], cells: &[C]) -> T {
         let mut total = T::default();
         let counts = cells.iter().map(|&count| count.into());
@@ -186,7 +187,8 @@ impl<T: WrappingCount> Cumulative<T> {
     }
 }
 
-/// The number of HDR buckets whose offsets share one base.
+/// The number of HDR buckets in a chunk. Within a chunk, exponential indexes are stored as one-byte
+/// offsets from the first.
 const CHUNK: usize = 128;
 
 /// Maps the HDR buckets of a precision and unit to exponential ones.

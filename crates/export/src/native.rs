@@ -69,7 +69,7 @@ struct Block {
     /// Whether all deltas have at most two bytes.
     is_short: bool,
     /// A bitmap of the buckets to write.
-    written: u64,
+    bitmap: u64,
 }
 
 impl NativeWriter {
@@ -84,7 +84,8 @@ impl NativeWriter {
     ) {
         let NativeWriter { narrow, wide, workspace } = self;
         let schema = schema(histogram.precision());
-        // Differences of counts below 2^31 are unambiguous modulo 2^32.
+        // If the total is below 2^31, the difference of any two counts fits in an `i32`, so 32-bit
+        // arithmetic is exact.
         if histogram.count() <= i32::MAX as u64 {
             narrow.fill(histogram);
             let schema = workspace.fill(narrow, schema, limit, Workspace::fill_narrow);
@@ -110,8 +111,8 @@ impl Workspace {
         loop {
             fill_blocks(self, counts.padded(BLOCK));
             close_gaps(&mut self.blocks);
-            let written = self.blocks.iter().map(|block| block.written.count_ones() as usize);
-            if written.sum::<usize>() <= limit || schema == COARSEST_SCHEMA {
+            let buckets = self.blocks.iter().map(|block| block.bitmap.count_ones() as usize);
+            if buckets.sum::<usize>() <= limit || schema == COARSEST_SCHEMA {
                 return schema;
             }
             counts.coarsen();
@@ -119,7 +120,7 @@ impl Workspace {
         }
     }
 
-    /// Computes the blocks for 32-bit counts, and marks the non-empty buckets in `written`.
+    /// Computes the blocks for 32-bit counts, and marks the non-empty buckets in `bitmap`.
     fn fill_narrow(&mut self, cumulative: &[u32]) {
         let buckets = cumulative.len() - 1;
         if self.short.len() < buckets {
@@ -136,7 +137,7 @@ impl Workspace {
             );
             last = counts[BLOCK];
             let is_short = short_deltas(short, &counts[1..], &counts[..BLOCK]);
-            self.blocks.push(Block { is_short, written: nonzero_bitmap(&counts[1..]) });
+            self.blocks.push(Block { is_short, bitmap: nonzero_bitmap(&counts[1..]) });
         }
     }
 
@@ -145,9 +146,9 @@ impl Workspace {
         self.blocks.clear();
         for at in (0..cumulative.len() - 1).step_by(BLOCK) {
             let counts = cumulative[at..at + BLOCK + 1].windows(2).enumerate();
-            let written =
+            let bitmap =
                 counts.fold(0, |bits, (bit, pair)| bits | u64::from(pair[0] != pair[1]) << bit);
-            self.blocks.push(Block { is_short: false, written });
+            self.blocks.push(Block { is_short: false, bitmap });
         }
     }
 
@@ -178,8 +179,8 @@ impl Workspace {
         deltas.clear();
         let count = |at: usize| cumulative[at + 1].minus(cumulative[at]).count();
         let (mut previous_end, mut at, mut previous) = (0, 0, 0);
-        while let Some(from) = find_bucket(blocks, at, |written| written) {
-            let to = find_bucket(blocks, from, |written| !written).unwrap_or(cumulative.len() - 1);
+        while let Some(from) = find_bucket(blocks, at, |bitmap| bitmap) {
+            let to = find_bucket(blocks, from, |bitmap| !bitmap).unwrap_or(cumulative.len() - 1);
             let run_start = first + from as i32;
             out.message(fields.spans, |out| {
                 out.sint(1, (run_start - previous_end).into());
@@ -254,21 +255,22 @@ fn nonzero_bitmap(counts: &[u32]) -> u64 {
 fn close_gaps(blocks: &mut [Block]) {
     let mut previous = 0;
     for block in &mut *blocks {
-        let both = u128::from(block.written) << 64 | u128::from(previous);
-        previous = block.written;
-        block.written = (spread(both, |bits, by| bits | bits << by) >> 64) as u64;
+        let both = u128::from(block.bitmap) << 64 | u128::from(previous);
+        previous = block.bitmap;
+        block.bitmap = (combine_shifted(both, |bits, by| bits | bits << by) >> 64) as u64;
     }
     // Shrinking the last block needs the bits that were extended past its end.
-    let mut next = (spread(previous.into(), |bits, by| bits | bits << by) >> 64) as u64;
+    let mut next = (combine_shifted(previous.into(), |bits, by| bits | bits << by) >> 64) as u64;
     for block in blocks.iter_mut().rev() {
-        let both = u128::from(next) << 64 | u128::from(block.written);
-        next = block.written;
-        block.written = spread(both, |bits, by| bits & bits >> by) as u64;
+        let both = u128::from(next) << 64 | u128::from(block.bitmap);
+        next = block.bitmap;
+        block.bitmap = combine_shifted(both, |bits, by| bits & bits >> by) as u64;
     }
 }
 
-/// Applies `step` to `bits` for all distances up to [`MAX_GAP`].
-fn spread(bits: u128, step: impl Fn(u128, u32) -> u128) -> u128 {
+/// Combines `bits` with copies of itself that are shifted by 1 to [`MAX_GAP`] bits.
+/// `step(bits, by)` combines `bits` with one copy that is shifted by `by`.
+fn combine_shifted(bits: u128, step: impl Fn(u128, u32) -> u128) -> u128 {
     const { assert!(MAX_GAP == 5) };
     // The steps cover the distances 0 to 1, 0 to 3 and 0 to 5.
     step(step(step(bits, 1), 2), 2)
@@ -278,7 +280,7 @@ fn spread(bits: u128, step: impl Fn(u128, u32) -> u128) -> u128 {
 fn find_bucket(blocks: &[Block], at: usize, select: impl Fn(u64) -> u64) -> Option<usize> {
     let mut mask = u64::MAX << (at % BLOCK);
     for (number, block) in blocks.iter().enumerate().skip(at / BLOCK) {
-        let bits = select(block.written) & mask;
+        let bits = select(block.bitmap) & mask;
         if bits != 0 {
             return Some(number * BLOCK + bits.trailing_zeros() as usize);
         }
@@ -306,10 +308,10 @@ mod tests {
             |bits: &[bool]| (0..).zip(bits).fold(0, |word, (at, bit)| word | u64::from(*bit) << at);
         let words = |bits: &[bool]| -> Vec<u64> { bits.chunks(BLOCK).map(word).collect() };
         let mut blocks: Vec<Block> =
-            words(bits).into_iter().map(|written| Block { is_short: true, written }).collect();
+            words(bits).into_iter().map(|bitmap| Block { is_short: true, bitmap }).collect();
         close_gaps(&mut blocks);
-        let written: Vec<u64> = blocks.iter().map(|block| block.written).collect();
-        assert_eq!(written, words(&close_gaps_reference(bits)));
+        let bitmaps: Vec<u64> = blocks.iter().map(|block| block.bitmap).collect();
+        assert_eq!(bitmaps, words(&close_gaps_reference(bits)));
     }
 
     #[test]

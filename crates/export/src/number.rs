@@ -9,8 +9,8 @@ use tachometer_engine::{Kind, Unit};
 
 pub(crate) use tachometer_engine::naming::canonical_bound as canonical;
 
-/// Prometheus' normal NaN. A different NaN is the staleness marker, so a gauge's own NaN bits must
-/// never be sent.
+/// The NaN that Prometheus uses for ordinary values. Another NaN bit pattern is its staleness
+/// marker, so a gauge's NaN must be replaced by this one before it is sent.
 const NAN: f64 = f64::from_bits(0x7ff8_0000_0000_0001);
 
 /// Returns a scalar as a float, for formats that have only floats. The result is exact up to 2⁵³

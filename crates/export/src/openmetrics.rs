@@ -59,7 +59,8 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 pub struct OpenMetricsEncoder {
     created: bool,
     template: Template<Number>,
-    /// For each histogram that may have exemplars, the index of the family that holds its bounds.
+    /// The family index of each histogram, for looking up the bucket bounds of its exemplars.
+    /// `None` if the histogram is written without exemplars.
     families: Vec<Option<usize>>,
     /// The ID of the layout that `summaries` was computed from.
     layout_id: u64,
@@ -119,7 +120,7 @@ impl Encoder for OpenMetricsEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         let layout = &snapshot.columns().layout;
         if std::mem::replace(&mut self.layout_id, layout.id) != layout.id {
-            self.summaries = Summaries::of(layout);
+            self.summaries = Summaries::from_layout(layout);
         }
         if !allowed::invalid_families(snapshot, &self.summaries).eq(self.untyped.iter().copied()) {
             self.untyped = allowed::invalid_families(snapshot, &self.summaries).collect();
@@ -153,7 +154,7 @@ impl Encoder for OpenMetricsEncoder {
 
 impl OpenMetricsEncoder {
     fn render(&mut self, layout: &Layout) {
-        let headers = Headers::of(layout, &self.summaries, &self.untyped);
+        let headers = Headers::choose(layout, &self.summaries, &self.untyped);
         (self.families, self.rejected) = (vec![None; layout.histograms], headers.rejected);
         let mut renderer = Renderer { template: &mut self.template, created: self.created };
         for (at, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
@@ -271,7 +272,7 @@ fn write_header(out: &mut Vec<u8>, definition: &Definition, Header { name, kind 
     }
 }
 
-/// Returns the series of a family in output order, which groups the states of each state set.
+/// Returns the series of a family in output order. The states of each state set must be adjacent.
 fn in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     let mut all: Vec<&SeriesLayout> = family.series.iter().collect();
     if family.definition.kind == Kind::StateSet {

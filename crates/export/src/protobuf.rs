@@ -69,7 +69,8 @@ pub struct ProtobufEncoder {
     writer: Writer,
 }
 
-/// Describes the pre-rendered bytes before a mark, or the value that follows them.
+/// A position in the template. It describes the constant bytes that precede it, or the value to
+/// insert there.
 #[derive(Clone, Copy, Debug)]
 enum Mark {
     /// The eight bytes of the scalar at this index follow.
@@ -128,7 +129,7 @@ impl Encoder for ProtobufEncoder {
         let layout = &snapshot.columns().layout;
         let ProtobufEncoder { template, summaries, family_lengths, cache, writer } = self;
         if template.begin(layout) {
-            *summaries = Summaries::of(layout);
+            *summaries = Summaries::from_layout(layout);
             for (at, family) in layout.families.iter().enumerate() {
                 match summaries.role(at) {
                     Role::Quantiles(summary) => {

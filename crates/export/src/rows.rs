@@ -51,7 +51,8 @@ impl<'a> SeriesName<'a> {
 
     pub(super) fn labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         let labels = self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        // An existing `collision` label is dropped, because the hash covers it.
+        // The hash replaces any `collision` label that the series already has. That loses nothing,
+        // because the label is part of the hash.
         let labels = labels.filter(move |(name, _)| self.collision.is_none() || *name != COLLISION);
         labels.chain(self.collision.map(|hash| (COLLISION, hash)))
     }

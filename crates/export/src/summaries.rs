@@ -62,7 +62,7 @@ pub(crate) enum Role {
 }
 
 impl Summaries {
-    pub(crate) fn of(layout: &Layout) -> Summaries {
+    pub(crate) fn from_layout(layout: &Layout) -> Summaries {
         let mut summaries = Summaries::default();
         let families = &layout.families;
         for (at, family) in

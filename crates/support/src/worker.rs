@@ -17,7 +17,8 @@ use tachometer_kernel::{locks::forks, spawn_thread};
 #[derive(Debug, Default)]
 pub struct Mailbox<S = ()>(Arc<Inner<S>>);
 
-/// The flags are set before `state` is locked to wake the waiters, so no waiter misses them.
+/// A thread that sets a flag then locks `state` before it wakes the waiters. A waiter checks the
+/// flags under that lock, so it cannot miss the change.
 #[derive(Debug, Default)]
 struct Inner<S> {
     state: Mutex<S>,
@@ -140,7 +141,7 @@ pub struct Worker<S = (), T = ()> {
     mailbox: Mailbox<S>,
     handle: Mutex<Option<JoinHandle<T>>>,
     id: Option<ThreadId>,
-    /// The fork generation of the process that started the thread.
+    /// The value of `forks()` when the thread was started. It differs in a forked child.
     fork_generation: u64,
 }
 
@@ -264,7 +265,7 @@ impl Drop for LogThread {
 
 /// Calls `log`, which passes a message to the application's logger, on a detached thread.
 pub fn spawn_log_thread(log: impl FnOnce() + Send + 'static) -> io::Result<()> {
-    // Relaxed: a waiter has joined the calling thread, or is that thread.
+    // Relaxed: a thread that waits for this message is the calling thread, or has joined it.
     LOG_THREADS.fetch_add(1, Ordering::Relaxed);
     let counted = LogThread;
     let run = move || {

@@ -68,7 +68,8 @@ use tachometer_engine::{Buckets, ExplicitBuckets, HistogramSnapshot, Kind, Snaps
 /// ```
 #[derive(Debug, Default)]
 pub struct JsonEncoder {
-    /// Each mark holds a value's kind and its index among the snapshot's scalars or histograms.
+    /// The constant text, with a mark where each value goes. A mark holds the value's kind and its
+    /// index among the snapshot's scalars or histograms.
     template: Template<(Kind, usize)>,
     hdr: HdrV2,
 }

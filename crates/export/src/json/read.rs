@@ -19,7 +19,7 @@ use tachometer_engine::{Error, ExplicitBuckets, HistogramSnapshot, Kind, Snapsho
 use tachometer_support::input::Allowance;
 use tachometer_support::input::limits::MAX_DECODED_BYTES;
 
-/// The bytes of series that the first pass may keep, before the total size is known.
+/// The most memory that the first pass may use for series, while the total size is still unknown.
 const FIRST_PASS_BYTES: usize = 32 << 20;
 
 /// A snapshot parsed from JSON. See [`JsonEncoder`](super::JsonEncoder) for an example.

@@ -78,7 +78,7 @@ pub(super) struct Headers {
 impl Headers {
     /// Chooses the headers for `layout`. `untyped` lists, in ascending order, the families whose
     /// values are invalid for their type.
-    pub(super) fn of(layout: &Layout, summaries: &Summaries, untyped: &[usize]) -> Headers {
+    pub(super) fn choose(layout: &Layout, summaries: &Summaries, untyped: &[usize]) -> Headers {
         let definition = |at: usize| &*layout.families[at].definition;
         let mut taken = HashSet::new();
         for Definition { name, kind, .. } in (0..layout.families.len()).map(definition) {
@@ -94,7 +94,8 @@ impl Headers {
         let rejected = is_rejected_name_free.then(|| choose(rejected, REJECTED, true));
 
         // Histograms reserve their names first and counters last, because a histogram loses the
-        // most information as `unknown`. A summary sorts before its sum and count.
+        // most information as `unknown`. A summary's quantiles come before its sum and count, whose
+        // headers depend on theirs.
         let rank = |at: usize| match definition(at).kind {
             kind if is_histogram(kind) => 0,
             kind if is_counter(kind) => 2,

@@ -1,4 +1,5 @@
-//! Metrics outside the request plan: end markers, and update counts of rejected `static` handles.
+//! Metrics that are not in the snapshot's layout: markers for series that have ended, and the
+//! update counts of rejected `static` handles.
 //!
 //! A series that has ended gets a final point that is flagged as having no value. Otherwise a
 //! receiver that keeps the last value of each series would keep showing that value for minutes. A
@@ -41,21 +42,21 @@ pub(super) struct EndMarkers {
 }
 
 impl EndMarkers {
-    pub(super) fn of(diff: Diff<'_>, settings: &Settings) -> EndMarkers {
+    pub(super) fn from_diff(diff: Diff<'_>, settings: &Settings) -> EndMarkers {
         let ended = diff.ended().iter().filter(|ended| !ended.is_replaced);
         let ended: Vec<Position> = ended.map(|ended| ended.position).collect();
         let (mut markers, layout) = (EndMarkers::default(), diff.earlier_layout());
         if ended.is_empty() {
             return markers;
         }
-        let summaries = Summaries::of(layout);
+        let summaries = Summaries::from_layout(layout);
         for positions in ended.chunk_by(|a, b| a.family == b.family) {
             let index = positions[0].family;
             let (family, definition) =
                 (&layout.families[index], &layout.families[index].definition);
             match summaries.role(index) {
                 Role::Independent => {}
-                // A summary's point ends when its count series does.
+                // A summary's data point has ended if its `_count` series has.
                 Role::Total(at) if summaries.all[at].counts == index => {
                     let summary = &summaries.all[at];
                     let points =

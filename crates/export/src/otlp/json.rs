@@ -6,7 +6,7 @@
 
 use super::buckets::Buckets;
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
-use super::plan::{Format, Metric, SummaryMetric, nanoseconds, temporality_number, ucum};
+use super::plan::{Format, Metric, SummaryMetric, nanoseconds, temporality_number, ucum_unit};
 use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::exemplars::ids;
@@ -23,8 +23,8 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot};
 pub(super) struct Json {
     /// The prefix of a part, up to its first metric.
     part: Vec<u8>,
-    /// The prefix of each metric (up to its first point) and of each point (through its
-    /// attributes).
+    /// The constant start of each metric (before its first point) and of each point (up to and
+    /// including its attributes).
     metrics: Vec<u8>,
 }
 
@@ -205,7 +205,8 @@ fn explicit(out: &mut Vec<u8>, buckets: Explicit<'_>) {
 fn metadata(out: &mut Vec<u8>, definition: &Definition) {
     out.push(b'{');
     string_field(out, b"name", &definition.name);
-    for (key, text) in [(&b"description"[..], &*definition.help), (b"unit", ucum(definition))] {
+    for (key, text) in [(&b"description"[..], &*definition.help), (b"unit", ucum_unit(definition))]
+    {
         if !text.is_empty() {
             out.push(b',');
             string_field(out, key, text);

@@ -1,7 +1,7 @@
 //! Shared writers for OTLP protobuf messages: metrics, attributes and exemplars.
 
 use super::Temporality;
-use super::plan::{temporality_number, ucum};
+use super::plan::{temporality_number, ucum_unit};
 use super::walk::{Explicit, Number};
 use crate::wire::Wire;
 use tachometer_engine::columns::{is_counter, is_gauge};
@@ -73,7 +73,7 @@ pub(super) const FIXED64_LEN: usize = 9;
 pub(super) fn metadata(out: &mut Vec<u8>, definition: &Definition) {
     out.bytes(field::NAME, definition.name.as_bytes());
     out.bytes(field::DESCRIPTION, definition.help.as_bytes());
-    out.bytes(field::UNIT, ucum(definition).as_bytes());
+    out.bytes(field::UNIT, ucum_unit(definition).as_bytes());
 }
 
 /// Returns the field of `Metric` that holds points of `kind`.

@@ -322,7 +322,8 @@ impl Encoder for OtlpEncoder {
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().demand_buckets();
-        // A cumulative request counts as delivered, unless the same snapshot is encoded again.
+        // Decide what became of the previous request. A delta that was not committed is lost. A
+        // cumulative request counts as delivered, unless the same snapshot is encoded again.
         if self.settings.temporality == Temporality::Delta || self.cursor.is_staged(snapshot) {
             self.cursor.rollback();
         } else {
@@ -331,14 +332,14 @@ impl Encoder for OtlpEncoder {
         let layout = &snapshot.columns().layout;
         if self.layout_id != layout.id {
             self.plan = match &mut self.encoding {
-                Encoding::Protobuf(format) => RequestPlan::of(layout, &self.settings, format),
-                Encoding::Json(format) => RequestPlan::of(layout, &self.settings, format),
+                Encoding::Protobuf(format) => RequestPlan::new(layout, &self.settings, format),
+                Encoding::Json(format) => RequestPlan::new(layout, &self.settings, format),
             };
             self.layout_id = layout.id;
         }
         let OtlpEncoder { settings, plan, cursor, scratch, part_ends, .. } = self;
         let diff = cursor.diff(snapshot);
-        let ended = &EndMarkers::of(diff, settings);
+        let ended = &EndMarkers::from_diff(diff, settings);
         match &mut self.encoding {
             Encoding::Protobuf(format) => {
                 Walk { format, snapshot, plan, diff, ended, settings, scratch, part_ends }

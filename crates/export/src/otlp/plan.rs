@@ -110,15 +110,15 @@ pub(super) trait Format {
         snapshot: Option<&Snapshot>,
     );
 
-    /// Writes a metric that is not in the plan.
+    /// Writes end markers, or the counts of rejected handles.
     fn extra(&self, out: &mut Vec<u8>, first: bool, time: u64, metric: &ExtraMetric);
 }
 
 /// Returns the UCUM name of the exported unit. A unitless metric gets an empty name, because `1`
 /// denotes a ratio.
-pub(super) fn ucum(definition: &Definition) -> &'static str {
+pub(super) fn ucum_unit(definition: &Definition) -> &'static str {
     match definition.unit {
-        // Here the unit only describes how the HDR buckets are stored.
+        // For a float histogram, `Billionths` only describes how its HDR buckets are stored.
         Unit::Billionths if definition.kind == Kind::FloatHistogram => "",
         Unit::None => "",
         Unit::Nanoseconds | Unit::Seconds => "s",
@@ -144,14 +144,14 @@ const COUNT_BYTES: usize = 3;
 const PAIR_BYTES: usize = 20;
 
 impl RequestPlan {
-    pub(super) fn of<F: Format>(
+    pub(super) fn new<F: Format>(
         layout: &Layout,
         settings: &Settings,
         format: &mut F,
     ) -> RequestPlan {
         format.begin_layout(settings, layout);
         let RequestPlan { mut metrics, mut points, mut summaries } = RequestPlan::default();
-        let layout_summaries = Summaries::of(layout);
+        let layout_summaries = Summaries::from_layout(layout);
         for summary in &layout_summaries.all {
             let definition = &layout.families[summary.family].definition;
             summaries.extend(SummaryMetric::split(definition, &summary.points));

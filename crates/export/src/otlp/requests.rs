@@ -9,8 +9,8 @@ use tachometer_engine::Snapshot;
 #[derive(Debug)]
 pub struct OtlpRequests {
     encoder: OtlpEncoder,
-    /// For each request of the last snapshot: the plan index just past its last metric, and whether
-    /// it was delivered.
+    /// For each request of the last snapshot: where its metrics end in `RequestPlan::metrics`, and
+    /// whether it was delivered.
     requests: Vec<(usize, bool)>,
     /// The number of those requests whose outcome has not been [reported](Self::settle) yet.
     unsettled: usize,

@@ -19,7 +19,7 @@ pub fn fall_back_to_classic(
     body: &[u8],
     version: RemoteWriteVersion,
 ) -> Option<Vec<u8>> {
-    encoder.messages.form.classic = true;
+    encoder.messages.format.classic = true;
     let (layout, is_v2) = (&encoder.messages.layout, version == RemoteWriteVersion::V2);
     let message = downgrade::decompress(body)?;
     let native = if is_v2 { downgrade::message(&message)? } else { message };

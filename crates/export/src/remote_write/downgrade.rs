@@ -88,16 +88,18 @@ impl<'a> Converter<'a> {
         fields.end().ok()
     }
 
-    /// Writes the labels that `refs` refer to, and passes each to `on_label`.
+    /// Writes the labels that `label_refs` refer to, and passes each to `on_label`.
     fn write_labels(
         &self,
-        mut refs: &[u8],
+        mut label_refs: &[u8],
         out: &mut Vec<u8>,
         mut on_label: impl FnMut(&'a [u8], &'a [u8]),
     ) -> Option<()> {
-        while !refs.is_empty() {
-            let [name, value] =
-                [self.symbol(varint(&mut refs).ok()?)?, self.symbol(varint(&mut refs).ok()?)?];
+        while !label_refs.is_empty() {
+            let [name, value] = [
+                self.symbol(varint(&mut label_refs).ok()?)?,
+                self.symbol(varint(&mut label_refs).ok()?)?,
+            ];
             on_label(name, value);
             out.pair(1, name, value);
         }
@@ -113,7 +115,9 @@ impl<'a> Converter<'a> {
         out.message(3, |out| {
             for field in Fields::of(exemplar) {
                 match field.bytes(1) {
-                    Some(refs) => status = status.and(self.write_labels(refs, out, |_, _| {})),
+                    Some(label_refs) => {
+                        status = status.and(self.write_labels(label_refs, out, |_, _| {}))
+                    }
                     None => out.extend_from_slice(field.raw),
                 }
             }

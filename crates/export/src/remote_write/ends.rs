@@ -1,7 +1,6 @@
-//! Maps the series that a cursor reports as ended to the remote write series that need staleness
-//! markers.
+//! Finds the remote write series that need staleness markers. One ended histogram can need several.
 
-use super::plan::{Form, Part};
+use super::plan::{Part, SeriesFormat};
 use tachometer_engine::columns::{Diff, Layout};
 
 /// A remote write series that needs a staleness marker, unless a live series has the same labels.
@@ -11,11 +10,16 @@ pub(crate) struct Ended {
     pub(super) native: bool,
 }
 
-/// Returns the series that were sent in the form `sent_form` and have ended in `layout`, in their
-/// original order.
-pub(super) fn ended(diff: Diff<'_>, layout: &Layout, sent_form: Form, form: Form) -> Vec<Ended> {
+/// Returns the series that were sent earlier and are absent from `layout`, in their original order.
+/// `sent_format` is how they were sent, and `format` how series are sent now.
+pub(super) fn ended(
+    diff: Diff<'_>,
+    layout: &Layout,
+    sent_format: SeriesFormat,
+    format: SeriesFormat,
+) -> Vec<Ended> {
     let (earlier, mut markers) = (diff.earlier_layout(), Vec::new());
-    if earlier.id == layout.id && sent_form.classic == form.classic {
+    if earlier.id == layout.id && sent_format.classic == format.classic {
         return markers;
     }
     let mut positions = diff.ended().iter().map(|ended| ended.position).peekable();
@@ -27,12 +31,12 @@ pub(super) fn ended(diff: Diff<'_>, layout: &Layout, sent_form: Form, form: Form
         let later =
             layout.families.binary_search_by(|other| other.definition.name.cmp(&definition.name));
         let later = later.map(|at| &layout.families[at].definition);
-        if let Some(bounds) = sent_form.classic_bounds(definition)
-            && later.is_ok_and(|later| form.classic_bounds(later) != Some(bounds))
+        if let Some(bounds) = sent_format.classic_bounds(definition)
+            && later.is_ok_and(|later| format.classic_bounds(later) != Some(bounds))
         {
             ended = (0..family.series.len()).collect();
         }
-        let parts = if ended.is_empty() { Vec::new() } else { Part::all(definition, sent_form) };
+        let parts = if ended.is_empty() { Vec::new() } else { Part::all(definition, sent_format) };
         for at in ended {
             markers.extend(parts.iter().map(|part| {
                 let labels = part.labels(&family.series[at]).into_iter();

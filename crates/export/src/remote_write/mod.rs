@@ -21,7 +21,7 @@ pub use version::{RemoteWriteAnswer, RemoteWriteVersion};
 
 use ends::Ended;
 use ledger::ExemplarLedger;
-use plan::{Form, SeriesPlan};
+use plan::{SeriesFormat, SeriesPlan};
 use request::{Context, Request};
 use std::fmt;
 use std::sync::Arc;
@@ -38,8 +38,8 @@ use crate::limits::{
 /// How often 1.0 repeats the metadata of families. In 2.0, every series carries its metadata.
 const METADATA_INTERVAL: Duration = Duration::from_secs(60);
 
-/// If a clock adjustment steps back by less than this many milliseconds, the timestamp is moved to
-/// just after the previous one.
+/// If the clock steps back by less than this many milliseconds, timestamps keep increasing: each is
+/// set to 1 ms after the previous one.
 const MAX_CLOCK_STEP_MS: u64 = 1_000;
 
 /// Encodes snapshots as Snappy-compressed bodies of Prometheus remote write requests.
@@ -98,14 +98,14 @@ pub struct RemoteWriteEncoder {
 /// Encodes requests, before compression.
 #[derive(Debug)]
 struct MessageEncoder {
-    form: Form,
+    format: SeriesFormat,
     limits: Limits,
     plan: SeriesPlan,
     ledger: ExemplarLedger,
     /// Positioned at the last snapshot.
     cursor: Cursor,
-    /// The series that get a staleness marker with the last snapshot: those that ended in it, and
-    /// those whose markers had to be resent.
+    /// The series that get a staleness marker in the requests for the last snapshot: those that
+    /// ended in it, and those whose markers had to be resent.
     ended: Vec<Ended>,
     /// The layout of the last snapshot.
     layout: Arc<Layout>,
@@ -152,7 +152,7 @@ impl RemoteWriteEncoder {
         };
         RemoteWriteEncoder {
             messages: MessageEncoder {
-                form: Form { version, classic: false },
+                format: SeriesFormat { version, classic: false },
                 limits,
                 plan: SeriesPlan::default(),
                 ledger: ExemplarLedger::default(),
@@ -175,7 +175,7 @@ impl RemoteWriteEncoder {
     /// Use this for receivers that do not support native histograms, such as VictoriaMetrics, which
     /// silently drops them.
     pub fn classic_histograms(mut self, classic: bool) -> Self {
-        self.messages.form.classic = classic;
+        self.messages.format.classic = classic;
         self
     }
 
@@ -209,13 +209,13 @@ impl RemoteWriteEncoder {
 
     /// Returns the protocol version in use.
     pub fn version(&self) -> RemoteWriteVersion {
-        self.messages.form.version
+        self.messages.format.version
     }
 
     /// Switches to another protocol version, for example after [`RemoteWriteAnswer::FallBack`]. The
     /// encoder keeps its record of the previous request.
     pub fn set_version(&mut self, version: RemoteWriteVersion) {
-        self.messages.form.version = version;
+        self.messages.format.version = version;
     }
 
     /// Reports that a request for the snapshot with this `generation` was dropped.
@@ -282,22 +282,23 @@ impl MessageEncoder {
                 Some(LastRequest { snapshot: key, time: self.timestamp_ms(now), has_metadata });
             self.layout.clone_from(&snapshot.columns().layout);
         }
-        if !self.plan.matches(&snapshot.columns().layout, self.form) {
-            self.plan = SeriesPlan::new(&snapshot.columns().layout, self.form, &self.ended);
+        if !self.plan.matches(&snapshot.columns().layout, self.format) {
+            self.plan = SeriesPlan::new(&snapshot.columns().layout, self.format, &self.ended);
         }
     }
 
     /// Moves the cursor to `snapshot`, and finds the series that have ended.
     fn advance(&mut self, snapshot: &Snapshot) {
-        let (diff, sent_form) = (self.cursor.diff(snapshot), self.plan.form.unwrap_or(self.form));
-        self.ended = ends::ended(diff, &snapshot.columns().layout, sent_form, self.form);
+        let (diff, sent_format) =
+            (self.cursor.diff(snapshot), self.plan.format.unwrap_or(self.format));
+        self.ended = ends::ended(diff, &snapshot.columns().layout, sent_format, self.format);
         self.ended.append(&mut self.pending_markers);
         self.ledger.advance(snapshot, diff);
         self.cursor.advance(snapshot);
         self.plan.clear_markers_and_resets();
         if !self.ended.is_empty() {
             // Rebuild the plan, so that it includes the markers of the ended series.
-            self.plan.form = None;
+            self.plan.format = None;
         }
     }
 
@@ -305,7 +306,7 @@ impl MessageEncoder {
     fn prepare_end(&mut self, empty: &Snapshot) {
         self.advance(empty);
         self.plan =
-            SeriesPlan::new(&empty.columns().layout, self.form, &std::mem::take(&mut self.ended));
+            SeriesPlan::new(&empty.columns().layout, self.format, &std::mem::take(&mut self.ended));
         self.metadata_sent_at = None;
         // No real snapshot has layout 0, so the next snapshot is always treated as new.
         let time = self.timestamp_ms(empty.unix_time());
@@ -326,13 +327,13 @@ impl MessageEncoder {
 
     fn write(&mut self, snapshot: &Snapshot, send: &mut dyn FnMut(&[u8])) {
         let Some(LastRequest { time, has_metadata, .. }) = self.last else { return };
-        let MessageEncoder { form, limits, plan, ledger, request, .. } = self;
-        let context = Context { plan, ledger, form: *form, time, snapshot, limits: *limits };
+        let MessageEncoder { format, limits, plan, ledger, request, .. } = self;
+        let context = Context { plan, ledger, format: *format, time, snapshot, limits: *limits };
         request.begin(plan);
         for item in &plan.items {
             request.push_item(&context, item, send);
         }
-        if has_metadata && form.version == RemoteWriteVersion::V1 {
+        if has_metadata && format.version == RemoteWriteVersion::V1 {
             for &family in plan.families.iter().filter(|family| !family.is_summary_total) {
                 request.push_metadata(&context, family, send);
             }
@@ -360,7 +361,7 @@ impl Bodies {
 impl fmt::Debug for RemoteWriteEncoder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RemoteWriteEncoder")
-            .field("form", &self.messages.form)
+            .field("form", &self.messages.format)
             .field("limits", &self.messages.limits)
             .field("last", &self.messages.last)
             .finish_non_exhaustive()

@@ -1,4 +1,4 @@
-//! Data that remote write sends only once, and must therefore repeat if a request is lost.
+//! Resends data that is normally sent only once, if its request is lost.
 
 use super::ends::Ended;
 use super::{RemoteWriteEncoder, RemoteWriteVersion};

@@ -17,8 +17,8 @@ use tachometer_engine::{Definition, Kind, Unit};
 pub(super) struct SeriesPlan {
     /// The ID of the layout that the plan was built for.
     layout_id: u64,
-    /// The form that the plan was built for, or `None` if it must be rebuilt.
-    pub(super) form: Option<Form>,
+    /// The format that the plan was built for, or `None` if it must be rebuilt.
+    pub(super) format: Option<SeriesFormat>,
     /// The interned strings. The first is empty.
     pub(super) symbols: SymbolTable,
     pub(super) families: Vec<Family>,
@@ -27,9 +27,9 @@ pub(super) struct SeriesPlan {
     live_items: usize,
     series: Vec<Series>,
     /// Name and value of each label, as indexes of symbols.
-    refs: Vec<u32>,
+    label_refs: Vec<u32>,
     /// All labels, encoded as 1.0 messages. The encoded labels also identify a series.
-    rendered: Vec<u8>,
+    v1_labels: Vec<u8>,
     /// The symbols of an exemplar's label names.
     pub(super) exemplar_label_names: [u32; 2],
     /// Symbols that look like trace or span IDs. Exemplars reuse them, so that no request contains
@@ -73,7 +73,7 @@ impl SymbolTable {
 
 /// The settings that determine how series are encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Form {
+pub(super) struct SeriesFormat {
     pub(super) version: RemoteWriteVersion,
     /// Whether histograms are sent as series of `le` buckets, sum and count.
     pub(super) classic: bool,
@@ -122,7 +122,7 @@ pub(super) enum ItemKind {
     },
 }
 
-impl Form {
+impl SeriesFormat {
     /// The bounds of a metric that is sent as a classic histogram.
     pub(super) fn classic_bounds(self, definition: &Definition) -> Option<&'static [f64]> {
         let is_classic =
@@ -141,10 +141,10 @@ pub(super) struct Part {
 
 impl Part {
     /// Returns the parts of a metric, in the order in which they are sent.
-    pub(super) fn all(definition: &Definition, form: Form) -> Vec<Part> {
+    pub(super) fn all(definition: &Definition, format: SeriesFormat) -> Vec<Part> {
         let part =
             |suffix, le, native| Part { name: format!("{}{suffix}", definition.name), le, native };
-        let Some(bounds) = form.classic_bounds(definition) else {
+        let Some(bounds) = format.classic_bounds(definition) else {
             return vec![part("", None, is_histogram(definition.kind))];
         };
         let le_values = bounds.iter().map(|&bound| canonical(bound)).chain(["+Inf".to_owned()]);
@@ -163,11 +163,11 @@ impl Part {
     }
 }
 
-/// The end offsets of a series' labels in `refs` and in `rendered`.
+/// The end offsets of a series' labels in `label_refs` and in `v1_labels`.
 #[derive(Clone, Copy, Debug)]
 struct Series {
-    refs: usize,
-    rendered: usize,
+    label_refs: usize,
+    v1_labels: usize,
     native: bool,
 }
 
@@ -182,19 +182,20 @@ impl Item {
 }
 
 impl SeriesPlan {
-    /// Whether the plan is for `layout` and `form`.
-    pub(super) fn matches(&self, layout: &Layout, form: Form) -> bool {
-        self.layout_id == layout.id && self.form == Some(form)
+    /// Whether the plan is for `layout` and `format`.
+    pub(super) fn matches(&self, layout: &Layout, format: SeriesFormat) -> bool {
+        self.layout_id == layout.id && self.format == Some(format)
     }
 
     /// Builds the plan for `layout`, with a staleness marker for each `ended` series, unless a live
     /// series has the same labels.
-    pub(super) fn new(layout: &Layout, form: Form, ended: &[Ended]) -> SeriesPlan {
-        let plan = SeriesPlan { layout_id: layout.id, form: Some(form), ..SeriesPlan::default() };
+    pub(super) fn new(layout: &Layout, format: SeriesFormat, ended: &[Ended]) -> SeriesPlan {
+        let plan =
+            SeriesPlan { layout_id: layout.id, format: Some(format), ..SeriesPlan::default() };
         let mut builder = PlanBuilder::new(plan, ended);
-        let summaries = Summaries::of(layout);
+        let summaries = Summaries::from_layout(layout);
         for (at, family) in layout.families.iter().enumerate() {
-            builder.push_family(family, summaries.role(at), form);
+            builder.push_family(family, summaries.role(at), format);
         }
         builder.plan.live_items = builder.plan.items.len();
         let unreplaced = std::mem::take(&mut builder.ended);
@@ -203,7 +204,7 @@ impl SeriesPlan {
         unreplaced.sort_unstable();
         // A receiver that accepts only classic histograms has no native ones to end.
         let markers = unreplaced.into_iter().map(|at| &ended[at]);
-        for marker in markers.filter(|marker| !(form.classic && marker.native)) {
+        for marker in markers.filter(|marker| !(format.classic && marker.native)) {
             builder.push_marker(marker);
         }
         builder.plan
@@ -220,9 +221,10 @@ impl SeriesPlan {
         self.items.truncate(self.live_items);
         let first_stale = self.items.last().map_or(0, |item| item.series + item.len());
         self.series.truncate(first_stale);
-        let (refs, rendered) = self.series.last().map_or((0, 0), |last| (last.refs, last.rendered));
-        self.refs.truncate(refs);
-        self.rendered.truncate(rendered);
+        let (label_refs, v1_labels) =
+            self.series.last().map_or((0, 0), |last| (last.label_refs, last.v1_labels));
+        self.label_refs.truncate(label_refs);
+        self.v1_labels.truncate(v1_labels);
         for item in &mut self.items {
             if let ItemKind::Native { reset } = &mut item.kind {
                 *reset = false;
@@ -246,7 +248,7 @@ impl SeriesPlan {
 
     /// Name and value of each label of a series.
     fn labels(&self, series: usize) -> impl Iterator<Item = (&str, &str)> {
-        let pairs = self.refs(series).chunks_exact(2);
+        let pairs = self.label_refs(series).chunks_exact(2);
         pairs.map(|pair| (self.symbols.text(pair[0]), self.symbols.text(pair[1])))
     }
 
@@ -260,18 +262,18 @@ impl SeriesPlan {
 
     fn ranges(&self, series: usize) -> (Range<usize>, Range<usize>) {
         let from = series.checked_sub(1).map(|last| self.series[last]);
-        let (refs, rendered) = from.map_or((0, 0), |from| (from.refs, from.rendered));
-        (refs..self.series[series].refs, rendered..self.series[series].rendered)
+        let (label_refs, v1_labels) = from.map_or((0, 0), |from| (from.label_refs, from.v1_labels));
+        (label_refs..self.series[series].label_refs, v1_labels..self.series[series].v1_labels)
     }
 
     /// Returns the labels of a series, encoded as 1.0 messages.
-    pub(super) fn rendered(&self, series: usize) -> &[u8] {
-        &self.rendered[self.ranges(series).1]
+    pub(super) fn v1_labels(&self, series: usize) -> &[u8] {
+        &self.v1_labels[self.ranges(series).1]
     }
 
     /// The labels of a series, as indexes of symbols.
-    pub(super) fn refs(&self, series: usize) -> &[u32] {
-        &self.refs[self.ranges(series).0]
+    pub(super) fn label_refs(&self, series: usize) -> &[u32] {
+        &self.label_refs[self.ranges(series).0]
     }
 }
 
@@ -280,8 +282,8 @@ struct PlanBuilder {
     symbols: HashMap<String, u32>,
     /// The labels of all series so far.
     seen_labels: HashSet<Vec<u8>>,
-    /// Maps labels to the index of an ended series that no live series has replaced. The first map
-    /// is for samples, the second for native histograms.
+    /// The ended series that no live series has replaced so far, as a map from encoded labels to
+    /// index. The first map is for samples, the second for native histograms.
     ended: [HashMap<Vec<u8>, usize>; 2],
 }
 
@@ -289,12 +291,12 @@ impl PlanBuilder {
     fn new(plan: SeriesPlan, all: &[Ended]) -> Self {
         let mut ended = [HashMap::new(), HashMap::new()];
         for (at, Ended { labels, native }) in all.iter().enumerate() {
-            let mut rendered = Vec::new();
+            let mut v1_labels = Vec::new();
             for (name, value) in labels {
-                rendered.pair(1, name.as_bytes(), value.as_bytes());
+                v1_labels.pair(1, name.as_bytes(), value.as_bytes());
             }
             // A resent marker may duplicate another marker. Keep the first.
-            ended[usize::from(*native)].entry(rendered).or_insert(at);
+            ended[usize::from(*native)].entry(v1_labels).or_insert(at);
         }
         let (symbols, seen_labels) = (HashMap::new(), HashSet::new());
         let mut builder = PlanBuilder { plan, symbols, seen_labels, ended };
@@ -317,9 +319,9 @@ impl PlanBuilder {
         at
     }
 
-    fn push_family(&mut self, family: &FamilyLayout, role: Role, form: Form) {
+    fn push_family(&mut self, family: &FamilyLayout, role: Role, format: SeriesFormat) {
         let definition = &family.definition;
-        let parts = Part::all(definition, form);
+        let parts = Part::all(definition, format);
         // Both versions use the same metric type numbers: counter 1, gauge 2, histogram 3, summary
         // 5, info 6 and state set 7.
         let (metric_type, has_start_time) = match (role, definition.kind) {
@@ -339,7 +341,7 @@ impl PlanBuilder {
         self.plan.families.push(Family { name, help, unit, metric_type, is_summary_total });
         for series in &family.series {
             let first = self.plan.series.len();
-            let mut kind = match form.classic_bounds(definition) {
+            let mut kind = match format.classic_bounds(definition) {
                 Some(bounds) => ItemKind::Classic { bounds: bounds.len() },
                 None if is_histogram(definition.kind) => ItemKind::Native { reset: false },
                 None => ItemKind::Scalar(definition.kind, definition.unit),
@@ -348,16 +350,16 @@ impl PlanBuilder {
                 self.push_series(part.labels(series).into_iter(), part.native);
             }
             // Two series may be identical once empty labels are removed. Only the first is sent.
-            if !self.seen_labels.insert(self.plan.rendered(first).to_vec()) {
-                let (refs, rendered) = self.plan.ranges(first);
-                self.plan.refs.truncate(refs.start);
-                self.plan.rendered.truncate(rendered.start);
+            if !self.seen_labels.insert(self.plan.v1_labels(first).to_vec()) {
+                let (label_refs, v1_labels) = self.plan.ranges(first);
+                self.plan.label_refs.truncate(label_refs.start);
+                self.plan.v1_labels.truncate(v1_labels.start);
                 self.plan.series.truncate(first);
                 continue;
             }
             for at in first..self.plan.series.len() {
                 let native = self.plan.series[at].native;
-                let replaced = self.ended[usize::from(native)].remove(self.plan.rendered(at));
+                let replaced = self.ended[usize::from(native)].remove(self.plan.v1_labels(at));
                 if let ItemKind::Native { reset } = &mut kind {
                     *reset = replaced.is_some();
                 }
@@ -370,12 +372,12 @@ impl PlanBuilder {
 
     fn push_series<'a>(&mut self, labels: impl Iterator<Item = (&'a str, &'a str)>, native: bool) {
         for (key, value) in labels {
-            let refs = [self.intern(key), self.intern(value)];
-            self.plan.refs.extend(refs);
-            self.plan.rendered.pair(1, key.as_bytes(), value.as_bytes());
+            let label_refs = [self.intern(key), self.intern(value)];
+            self.plan.label_refs.extend(label_refs);
+            self.plan.v1_labels.pair(1, key.as_bytes(), value.as_bytes());
         }
-        let (refs, rendered) = (self.plan.refs.len(), self.plan.rendered.len());
-        self.plan.series.push(Series { refs, rendered, native });
+        let (label_refs, v1_labels) = (self.plan.label_refs.len(), self.plan.v1_labels.len());
+        self.plan.series.push(Series { label_refs, v1_labels, native });
     }
 
     /// Adds a staleness marker.

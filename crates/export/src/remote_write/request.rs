@@ -1,7 +1,7 @@
 //! Writes one request: its series and, in 2.0, their symbol table.
 
 use super::ledger::{ExemplarLedger, SentExemplar};
-use super::plan::{Family, Form, Item, ItemKind, SeriesPlan};
+use super::plan::{Family, Item, ItemKind, SeriesFormat, SeriesPlan};
 use super::symbols::Symbols;
 use super::{Limits, RemoteWriteVersion};
 use crate::cache::HistogramCache;
@@ -78,7 +78,7 @@ impl SampleTemplate {
 pub(super) struct Context<'a> {
     pub(super) plan: &'a SeriesPlan,
     pub(super) ledger: &'a ExemplarLedger,
-    pub(super) form: Form,
+    pub(super) format: SeriesFormat,
     pub(super) time: u64,
     pub(super) snapshot: &'a Snapshot,
     pub(super) limits: Limits,
@@ -89,7 +89,7 @@ impl Context<'_> {
     /// candidates 1 to 3 of the 2.0 specification put the start time in the series, and candidate 4
     /// puts it in each value. Both are sent, because a receiver skips unknown fields.
     fn start_time(&self, item: &Item) -> u64 {
-        match self.form.version {
+        match self.format.version {
             RemoteWriteVersion::V1 => 0,
             RemoteWriteVersion::V2 => item.created,
         }
@@ -156,7 +156,7 @@ impl Request {
     /// Passes the request to `send` unless it is empty, and starts a new one.
     pub(super) fn flush(&mut self, context: &Context<'_>, send: &mut dyn FnMut(&[u8])) {
         if self.series_count > 0 {
-            match context.form.version {
+            match context.format.version {
                 RemoteWriteVersion::V1 => send(&self.body),
                 RemoteWriteVersion::V2 => {
                     self.message.clear();
@@ -249,29 +249,29 @@ impl Request {
         series: usize,
         value: f64,
     ) {
-        let &Context { plan, form, .. } = context;
+        let &Context { plan, format, .. } = context;
         let Request { body, symbols, template, labels, .. } = self;
         let key = (item.family, item.created);
         if template.key != Some(key) {
             template.key = Some(key);
             template.bytes.clear();
             write_sample(&mut template.bytes, 0.0, context.time, context.start_time(item));
-            if form.version == RemoteWriteVersion::V2 {
+            if format.version == RemoteWriteVersion::V2 {
                 write_series_tail(&mut template.bytes, plan, symbols, item);
             }
         }
         template.bytes[SampleTemplate::VALUE].copy_from_slice(&value.to_le_bytes());
         let suffix = template.bytes.as_slice();
-        match form.version {
+        match format.version {
             RemoteWriteVersion::V1 => {
-                let labels = plan.rendered(series);
+                let labels = plan.v1_labels(series);
                 body.length(v1::TIMESERIES, labels.len() + suffix.len());
                 body.extend_from_slice(labels);
             }
             RemoteWriteVersion::V2 => {
                 labels.clear();
-                for &symbol in plan.refs(series) {
-                    labels.varint(symbols.number(plan, symbol));
+                for &symbol in plan.label_refs(series) {
+                    labels.varint(symbols.index_of(plan, symbol));
                 }
                 let labels = labels.as_slice();
                 let tag_and_length = 1 + varint_len(labels.len() as u64);
@@ -307,7 +307,7 @@ impl Request {
     ) {
         self.histogram.uint(15, context.time);
         self.histogram.uint(17, context.start_time(item));
-        let field = match context.form.version {
+        let field = match context.format.version {
             RemoteWriteVersion::V1 => v1::HISTOGRAMS,
             RemoteWriteVersion::V2 => v2::HISTOGRAMS,
         };
@@ -320,7 +320,7 @@ impl Request {
     /// Writes a `TimeSeries`. `write` adds its values, which take about `size_hint` bytes.
     fn write_series<'a>(
         &mut self,
-        &Context { plan, form, .. }: &Context<'_>,
+        &Context { plan, format, .. }: &Context<'_>,
         item: &Item,
         series: usize,
         size_hint: usize,
@@ -328,9 +328,9 @@ impl Request {
         write: impl FnOnce(&mut Vec<u8>, &[u8]),
     ) {
         let Request { body, symbols, histogram, .. } = self;
-        match form.version {
+        match format.version {
             RemoteWriteVersion::V1 => {
-                let labels = plan.rendered(series);
+                let labels = plan.v1_labels(series);
                 let size_hint = size_hint + labels.len();
                 let mut exemplars = exemplars.peekable();
                 body.message_with_hint(v1::TIMESERIES, size_hint, |out| {
@@ -356,8 +356,8 @@ impl Request {
             }
             RemoteWriteVersion::V2 => body.message_with_hint(v2::TIMESERIES, size_hint, |out| {
                 out.message(v2::LABELS, |out| {
-                    for &symbol in plan.refs(series) {
-                        out.varint(symbols.number(plan, symbol));
+                    for &symbol in plan.label_refs(series) {
+                        out.varint(symbols.index_of(plan, symbol));
                     }
                 });
                 write(out, histogram);
@@ -393,8 +393,8 @@ fn write_series_tail(out: &mut Vec<u8>, plan: &SeriesPlan, symbols: &mut Symbols
         let family = plan.families[family];
         out.message(v2::METADATA, |out| {
             out.uint(1, family.metric_type);
-            out.uint(3, symbols.number(plan, family.help));
-            out.uint(4, symbols.number(plan, family.unit));
+            out.uint(3, symbols.index_of(plan, family.help));
+            out.uint(4, symbols.index_of(plan, family.unit));
         });
     }
     out.uint(v2::CREATED, item.created);

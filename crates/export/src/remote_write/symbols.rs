@@ -13,8 +13,8 @@ pub(super) const SYMBOLS: u32 = 4;
 /// The symbols of one request. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
 pub(super) struct Symbols {
-    /// The number of each of the plan's symbols in this request, or zero if it is unused.
-    numbers: Vec<u32>,
+    /// For each of the plan's symbols, its index in this request, or zero if it is unused.
+    indexes: Vec<u32>,
     ids: HashMap<Id, u32>,
     entries: Vec<Entry>,
     bytes: usize,
@@ -62,25 +62,26 @@ impl Symbols {
         self.bytes
     }
 
-    /// Returns the number of the plan's `symbol` in this request, and adds the symbol if necessary.
+    /// Returns the index that the plan's `symbol` has in this request, and adds the symbol if
+    /// necessary.
     #[inline]
-    pub(super) fn number(&mut self, plan: &SeriesPlan, symbol: u32) -> u64 {
+    pub(super) fn index_of(&mut self, plan: &SeriesPlan, symbol: u32) -> u64 {
         // The empty string is symbol 0 in both the plan and the request.
         if symbol == 0 {
             return 0;
         }
-        let number = &mut self.numbers[symbol as usize];
-        if *number == 0 {
+        let index = &mut self.indexes[symbol as usize];
+        if *index == 0 {
             self.entries.push(Entry::Symbol(symbol));
-            *number = self.entries.len() as u32;
+            *index = self.entries.len() as u32;
             self.bytes += plan.symbols.field(symbol).len();
         }
-        u64::from(*number)
+        u64::from(*index)
     }
 
-    /// Returns the symbol numbers of an exemplar's labels, sorted by name.
+    /// Returns the symbol indexes of an exemplar's label names and values, sorted by name.
     pub(super) fn exemplar(&mut self, plan: &SeriesPlan, exemplar: &Exemplar) -> [u64; 4] {
-        let [trace_id, span_id] = plan.exemplar_label_names.map(|name| self.number(plan, name));
+        let [trace_id, span_id] = plan.exemplar_label_names.map(|name| self.index_of(plan, name));
         let trace = self.id(plan, Id::Trace(exemplar.trace_id));
         let span = self.id(plan, Id::Span(exemplar.span_id));
         [span_id, span, trace_id, trace]
@@ -88,16 +89,16 @@ impl Symbols {
 
     fn id(&mut self, plan: &SeriesPlan, id: Id) -> u64 {
         if let Some(symbol) = id.with_text(|text| plan.id_symbol(text)) {
-            return self.number(plan, symbol);
+            return self.index_of(plan, symbol);
         }
         let Symbols { ids, entries, bytes, .. } = self;
-        let number = ids.entry(id).or_insert_with(|| {
+        let index = ids.entry(id).or_insert_with(|| {
             entries.push(Entry::Id(id));
             // The tag and the length take one byte each.
             *bytes += 2 + id.with_text(<[u8]>::len);
             entries.len() as u32
         });
-        u64::from(*number)
+        u64::from(*index)
     }
 
     pub(super) fn mark(&self) -> Mark {
@@ -106,10 +107,10 @@ impl Symbols {
 
     /// Removes the symbols added since `mark`.
     pub(super) fn undo(&mut self, mark: Mark) {
-        let Symbols { numbers, ids, entries, .. } = self;
+        let Symbols { indexes, ids, entries, .. } = self;
         for entry in entries.drain(mark.entries..) {
             match entry {
-                Entry::Symbol(symbol) => numbers[symbol as usize] = 0,
+                Entry::Symbol(symbol) => indexes[symbol as usize] = 0,
                 Entry::Id(id) => drop(ids.remove(&id)),
             }
         }
@@ -120,7 +121,7 @@ impl Symbols {
         // The table always contains the empty string.
         let bytes = if plan.symbols.len() > 0 { plan.symbols.field(0).len() } else { 0 };
         self.undo(Mark { entries: 0, bytes });
-        self.numbers.resize(plan.symbols.len(), 0);
+        self.indexes.resize(plan.symbols.len(), 0);
     }
 
     /// Writes the symbols as fields of a request.

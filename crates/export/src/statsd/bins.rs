@@ -58,8 +58,8 @@ pub(super) fn by_rank<'a>(
     }
 }
 
-/// Returns the lines in bit-reversed order, so that any consecutive run samples the whole
-/// distribution. The last line comes from the middle.
+/// Returns the lines in bit-reversed order, so that any run of consecutive lines is spread over the
+/// whole distribution. The last line comes from the middle.
 pub(super) fn bit_reversed<T: Copy>(lines: &[T; MAX_STATSD_LINES]) -> impl Iterator<Item = T> {
     const { assert!(MAX_STATSD_LINES.is_power_of_two()) };
     let unused_bits = usize::BITS - MAX_STATSD_LINES.ilog2();
@@ -112,11 +112,12 @@ impl Bin {
     }
 }
 
-/// Returns the base-2 logarithm of the smallest merge factor that fits the line limit. Octaves
-/// start at multiples of powers of two, so merged buckets have the same relative width everywhere.
+/// Returns the smallest `shift` such that merging each `1 << shift` adjacent buckets leaves at most
+/// [`MAX_STATSD_LINES`] lines. Octaves start at multiples of powers of two, so merged buckets have
+/// the same relative width everywhere.
 fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u64])>) -> u32 {
-    // `boundaries[bit]` counts the pairs of consecutive non-empty buckets whose ordinals first
-    // differ in `bit`, counting from the top. Any larger shift merges them.
+    // `boundaries[bit]` counts the pairs of consecutive non-empty buckets for which `bit` is the
+    // highest bit in which their ordinals differ. A shift above `bit` merges such a pair.
     let mut boundaries = [0usize; usize::BITS as usize];
     let mut last = None;
     for (octave, cells) in octaves {
@@ -159,7 +160,7 @@ struct Rates {
 }
 
 impl Rates {
-    /// Higher counts are rare in one bucket.
+    /// Rates are pre-rendered for counts below this. A bucket rarely has a higher count.
     const CACHED_COUNTS: u64 = 2_048;
 
     fn shared() -> &'static Rates {

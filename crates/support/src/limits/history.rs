@@ -32,8 +32,8 @@ pub const MAX_HISTORY_QUEUE_BYTES: usize = 32 << 20;
 pub const HISTORY_LOG_SYNC: Duration = Duration::from_secs(5);
 /// The delay before a history retries after a failed write to disk.
 pub const HISTORY_LOG_RETRY: Duration = Duration::from_secs(5);
-/// The minimum length of a gap in a history. A gap does not count towards the age at which rows
-/// expire.
+/// The minimum length of a gap in a history. However long a gap is, it adds only one step of the
+/// coarsest tier to the age of rows.
 ///
 /// The time between two snapshots is a gap if it exceeds both this value and twice the step of the
 /// coarsest tier.
