@@ -34,14 +34,14 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
     Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
 }
 
-/// Like [`rule_files`], except for files that can be reloaded. Their paths are stored in `config`,
-/// so that the monitor watches them, and `None` is returned.
+/// Like [`rule_files`], but lets the monitor reload the files when possible. In that case, this
+/// stores their paths in `config` and returns `None`.
 pub fn configure_rules(
     config: &mut Config,
     paths: &[PathBuf],
 ) -> anyhow::Result<Option<Vec<RuleFile>>> {
     let Some(files) = rule_files(paths)? else { return Ok(None) };
-    // A pipe can only be read once.
+    // Only regular files can be reloaded, because a pipe can be read only once.
     let are_regular = files.iter().all(|file| Path::new(file.name()).is_file());
     if files.is_empty() || !are_regular || !config.history.enabled {
         return Ok(Some(files));

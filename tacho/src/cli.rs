@@ -279,7 +279,7 @@ pub struct HotStuffArgs {
     pub slow_network: Option<Duration>,
 }
 
-/// More clients than this would only queue behind each other.
+/// The limit for `--clients`. Additional clients would only queue behind each other.
 const MAX_CLIENTS: usize = 100_000;
 
 fn clients(text: &str) -> Result<usize, String> {
@@ -289,7 +289,7 @@ fn clients(text: &str) -> Result<usize, String> {
     }
 }
 
-/// The clients' timer cannot resolve a higher rate.
+/// The limit for `--rate`. The clients' timer is too coarse for a higher rate.
 const MAX_RATE: u32 = 10_000_000;
 
 fn rate(text: &str) -> Result<NonZeroU32, String> {

@@ -23,7 +23,7 @@ pub struct Monitor {
     alerts: Arc<Alerts>,
     /// The locations of the metrics endpoint and the dashboard, if they are served.
     metrics: Option<String>,
-    page: Option<String>,
+    dashboard: Option<String>,
     started: Instant,
 }
 
@@ -61,9 +61,9 @@ impl Monitor {
         let Config { listener: settings, history, .. } = inner.config();
         let location = |path| inner.listener().map(|listener| settings.location(listener, path));
         let metrics = location("/metrics");
-        let page = location("/")
+        let dashboard = location("/")
             .filter(|_| settings.page && (history.enabled || history.backend.is_some()));
-        Ok(Self { inner, alerts, metrics, page, started: Instant::now() })
+        Ok(Self { inner, alerts, metrics, dashboard, started: Instant::now() })
     }
 
     /// Returns the registry for the nodes' metrics.
@@ -78,7 +78,7 @@ impl Monitor {
 
     /// Returns the location of the dashboard, for display.
     pub fn page(&self) -> Option<&str> {
-        self.page.as_deref()
+        self.dashboard.as_deref()
     }
 
     /// Returns the listener's address, if there is a listener.

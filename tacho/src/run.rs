@@ -154,7 +154,7 @@ impl<'a> StatusLine<'a> {
     fn p99(&mut self, histogram: &str) -> Option<Duration> {
         let latest = self.monitor?.snapshot();
         let previous = self.snapshot.replace(latest.clone())?;
-        // The engine ticks independently, so there may be no new snapshot yet.
+        // The engine has its own timer, so there may be no new snapshot yet.
         if previous.generation() < latest.generation() {
             self.p99 = report::p99(&previous, &latest, histogram);
         }

@@ -151,7 +151,8 @@ pub(crate) fn varints(out: &mut Vec<u8>, values: &[u64]) {
         let mut len = 0;
         for &value in values {
             let is_long = value >= 0x80;
-            // Each value takes at most two bytes, so the mask only removes a bounds check.
+            // Each value takes at most two bytes, so the mask never changes `len`. It lets the
+            // compiler omit a bounds check.
             let at = len & (2 * BLOCK - 1);
             block[at] = value as u8 | u8::from(is_long) << 7;
             block[at + 1] = (value >> 7) as u8;

@@ -146,7 +146,8 @@ fn steps(thresholds: &[Threshold]) -> Vec<Value> {
     let mut sorted: Vec<_> = thresholds.iter().map(to_step).collect();
     sorted.sort_by(|a, b| a.0.total_cmp(&b.0));
     let (lower, upper): (Vec<_>, Vec<_>) = sorted.into_iter().partition(|(.., is_lower)| *is_lower);
-    // A lower bound's color applies below the bound, so it starts at the previous step.
+    // A Grafana step colors the values above its start. A lower bound's color applies below the
+    // bound, so its step starts at the preceding bound, if there is one.
     let starts = [None].into_iter().chain(lower.iter().map(|(value, ..)| Some(*value)));
     let below = starts.zip(lower.iter().map(|(_, color, _)| *color).chain([GREEN]));
     let above = upper.iter().map(|(value, color, _)| (Some(*value), *color));

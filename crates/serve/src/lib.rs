@@ -171,6 +171,9 @@ pub struct Listener {
 impl Listener {
     /// Binds to `address` and starts serving the snapshots of `engine`.
     ///
+    /// Most programs should call `tachometer::start` instead, which also starts the history, the
+    /// rules and the dashboard.
+    ///
     /// The address can be a string such as `"127.0.0.1:9464"`, a [`SocketAddr`], or a host and a
     /// port.
     ///

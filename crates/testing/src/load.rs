@@ -184,7 +184,7 @@ impl Arrivals {
         let rate = |rate: f64| if rate == 0.0 { Ok(0.0) } else { checked_rate(rate) };
         let (from, to, over_ns) = (rate(from)?, rate(to)?, checked_span("the ramp", over)? as f64);
         if from == 0.0 && to == 0.0 {
-            // Reports the usual error for a rate that is out of range.
+            // This always fails, with the same error as any other rate that is out of range.
             checked_rate(0.0)?;
         }
         Ok(Arrivals(Pattern::Ramp { from, to, over_ns }))

@@ -42,8 +42,9 @@ impl Estimate {
 /// Returns how many of the sorted pairwise means of `count` values lie outside each end of the
 /// interval, or `None` if there are too few values for an interval.
 ///
-/// For values that are symmetric about zero, each rank by magnitude is positive with probability
-/// one half. The number of positive means equals the sum of the positive ranks.
+/// This uses the distribution of Wilcoxon's signed-rank statistic. Rank the values by magnitude. If
+/// they are symmetric about zero, each rank belongs to a positive value with probability one half.
+/// The sum of those ranks equals the number of positive means.
 fn means_outside(count: usize) -> Option<usize> {
     let mut probabilities = vec![0.0; count * (count + 1) / 2 + 1];
     probabilities[0] = 1.0;

@@ -45,8 +45,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The delay before each trial, in which operations from the previous trial complete.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
 
-/// Under a paced load the CPUs are mostly idle, and CPU time per operation drifts by a tenth within
-/// a second. The trials are then interleaved in segments of this length.
+/// The length of a trial's segments under a paced load (`--rate`). The CPUs are then mostly idle,
+/// and the CPU time per operation drifts by a tenth within a second. Interleaving the trials in
+/// short segments makes the drift affect them equally.
 const SEGMENT_DURATION: Duration = Duration::from_millis(50);
 /// The delay before each segment under a paced load.
 const PACED_SETTLE_TIME: Duration = Duration::from_millis(5);
@@ -247,7 +248,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
     /// Measures `load` for `time`. Returns `None` if the process is interrupted first.
     async fn measure(&mut self, load: &Load, time: Duration) -> Option<Segment> {
         let (mut before, began) = (CpuTime::now(), Instant::now());
-        // Read this again, to exclude the cost of reading the other clocks.
+        // Read the process's time last, so that it excludes the cost of reading the other clocks.
         before.process = process_time();
         let operations_before = load.totals().acknowledged;
         let end = self.signals.wait(Some(time)).await;

@@ -6,7 +6,8 @@ use tachometer::Registry;
 use tachometer::source::SourceStatus;
 use tachometer_engine::diagnostics::{Condition, Level, Part, registry_condition};
 
-/// The condition of each target that has had series left out.
+/// For each target that has had series left out, the [`Condition`] that logs this and shows it in
+/// health.
 #[derive(Debug, Default)]
 pub(super) struct LeftOut(BTreeMap<String, Condition>);
 

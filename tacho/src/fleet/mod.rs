@@ -67,7 +67,7 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
 #[derive(Debug)]
 pub struct Fleet {
     watch: Watch,
-    page: Option<String>,
+    dashboard: Option<String>,
     sources: Sources,
     monitor: Arc<Monitor>,
 }
@@ -138,7 +138,7 @@ impl Fleet {
         })?;
         let monitor = Arc::new(monitor);
         let location = |listener| monitor.config().listener.location(listener, "/");
-        let page = monitor.listener().map(location);
+        let dashboard = monitor.listener().map(location);
         let context = WatchContext {
             config_file: args.config.clone(),
             targets: args.targets.clone(),
@@ -148,12 +148,12 @@ impl Fleet {
             monitor: monitor.clone(),
             uses_built_in_rules,
         };
-        Ok(Self { watch: Watch::start(shared, context)?, page, sources, monitor })
+        Ok(Self { watch: Watch::start(shared, context)?, dashboard, sources, monitor })
     }
 
     /// Returns the dashboard's location, for display.
     pub fn page(&self) -> Option<&str> {
-        self.page.as_deref()
+        self.dashboard.as_deref()
     }
 
     /// Returns the listener's address.
@@ -186,8 +186,9 @@ fn has_rules(config: &Config) -> bool {
 fn load_config(args: &FleetArgs) -> anyhow::Result<Config> {
     let mut config = settings::load(args.config.as_deref())?;
     if config.engine.interval == EngineConfig::default().interval {
-        // Rules are evaluated with each snapshot. No scrape is missed at this interval: a source
-        // takes an extra snapshot if its last result has not appeared in one yet.
+        // Take one snapshot per scrape interval, because each snapshot also evaluates the rules.
+        // This loses no scrape: if a source's last result is not in a snapshot yet, the source
+        // requests an extra one.
         config.engine.interval = Span(args.interval);
     }
     if let Some(url) = &args.backend {

@@ -38,8 +38,8 @@ impl FromStr for Target {
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
         let host = authority.rsplit('@').next().unwrap_or_default();
         let name = name.unwrap_or(host).to_owned();
-        let page = format!("{scheme}://{authority}/metrics");
-        let url = if path.is_empty() { page } else { url.clone() };
+        let default_url = format!("{scheme}://{authority}/metrics");
+        let url = if path.is_empty() { default_url } else { url.clone() };
         if name.is_empty() {
             return Err("write it as http://HOST:PORT, HOST:PORT or NAME=URL".to_owned());
         }
@@ -59,12 +59,12 @@ pub fn merge(
     interval: Duration,
 ) -> anyhow::Result<TargetConfigs> {
     let from_flags = targets.iter().map(|target| {
-        let page = SourceConfig {
+        let source = SourceConfig {
             kind: Some(SourceType::Page),
             url: Some(TargetUrl::new(target.url.clone())),
             ..SourceConfig::default()
         };
-        (target.name.clone(), page)
+        (target.name.clone(), source)
     });
     let configured = config.sources.iter().map(|(name, source)| (name.clone(), source.clone()));
     let mut wanted = TargetConfigs::new();

@@ -78,8 +78,8 @@ struct Watcher {
     text: Option<Vec<u8>>,
     /// The bundles for which no target has series yet.
     undeclared_bundles: Vec<Bundle>,
-    /// The bundles that have no series yet, from targets or the fleet. Their rules would only
-    /// report missing metrics.
+    /// The bundles for which neither a target nor the fleet itself has series yet. Their rules are
+    /// not loaded, because they would only report missing metrics.
     inactive_bundles: Vec<Bundle>,
     /// The scrape interval that the rules are adapted to.
     rules_interval: Duration,
@@ -175,8 +175,8 @@ impl Watcher {
         // An editor may be replacing the file, so retry at the next tick.
         let text = match read_file(&file, MAX_CONFIG_BYTES) {
             Ok(text) => text,
-            // Use placeholder contents that no valid configuration has, so that `Config::load`
-            // reports the size error once.
+            // Treat an oversized file as a change to contents that no valid configuration has.
+            // `Config::load` then reports the size error, and later ticks see no further change.
             Err(error) if error.kind() == ErrorKind::FileTooLarge => vec![0],
             Err(_) => return,
         };

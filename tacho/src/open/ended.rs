@@ -24,7 +24,8 @@ pub(super) fn is_early(history: &History, end: Duration, to: Duration) -> anyhow
     }
     let span = (ms(end.saturating_sub(PROBED_SPAN)), ms(end));
     let names = history.label_values("__name__", &[], span.0, span.1)?;
-    // A window is four intervals long, or zero for a metric with too few samples.
+    // A rate window is four snapshot intervals long, so half of it is the two intervals that a
+    // history may trail by. It is zero for a metric with too few samples.
     let windows = names.iter().map(|name| rate_window(history, name, span, Duration::ZERO));
     let window = windows.filter(|window| !window.is_zero()).take(PROBED_METRICS).min();
     Ok(end + window.unwrap_or_default() / 2 < to)

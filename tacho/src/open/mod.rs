@@ -133,12 +133,12 @@ impl Contents {
             ends.push((name.clone(), to));
             earliest = earliest.min(from);
         }
-        let ended =
+        let latest =
             ends.iter().map(|(_, end)| *end).max().context("no snapshot has been taken yet")?;
         let mut early = Vec::new();
         for (name, history) in &histories {
             if let Some((_, end)) = history.kept()
-                && ended::is_early(history, end, ended)?
+                && ended::is_early(history, end, latest)?
             {
                 early.push((name.clone(), end));
             }
@@ -148,7 +148,7 @@ impl Contents {
             Ok([(_, history)]) => Arc::new(history),
             Err(histories_by_name) => Arc::new(CombinedSource::new(histories_by_name)),
         };
-        Ok(Contents { message, ends, early, span: (earliest, ended), series, source })
+        Ok(Contents { message, ends, early, span: (earliest, latest), series, source })
     }
 }
 

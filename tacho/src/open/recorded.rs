@@ -79,7 +79,8 @@ impl RecordedState {
         Ok(recorded)
     }
 
-    /// Returns rules that show the stored alerts, except those that `replayed` has rules for.
+    /// Returns rules that show the stored alerts. Omits an alert if `replayed`, the user's rules,
+    /// has a rule with the same name.
     pub(super) fn rules(
         &self,
         bundles: &[Bundle],

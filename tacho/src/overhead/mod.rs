@@ -34,8 +34,8 @@ use crate::{alerts, settings};
 /// The default duration of the instrumented run. The control run takes half as long.
 const DURATION: Duration = Duration::from_secs(30);
 
-/// The time between starting the profiler and reading it. A thread's first sample publishes all of
-/// its earlier clock reads, which must not count.
+/// The time between starting the profiler and reading it. A thread's first sample reports all of
+/// the clock reads that it made before profiling began, and those must not be counted.
 const PROFILER_WARM_UP: Duration = Duration::from_millis(300);
 
 /// The result of `--overhead`.

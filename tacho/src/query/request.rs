@@ -64,8 +64,8 @@ pub(crate) fn now(backend: &Backend) -> Result<i64, BackendError> {
     backend.instant("time()", None).map(|answer| show::time_of(&answer).unwrap_or_default())
 }
 
-/// Queries the timestamps of an instant query's samples. Only unmodified series have meaningful
-/// timestamps, and they are recognized by still having a metric name.
+/// Queries the timestamps of an instant query's samples. Timestamps are meaningful only for series
+/// that the query returns unchanged. Those still have their metric name.
 fn query_timestamps(
     backend: &Backend,
     args: &QueryArgs,
@@ -76,7 +76,7 @@ fn query_timestamps(
     if samples.is_empty() || samples.iter().any(|sample| sample.labels.metric().is_none()) {
         return None;
     }
-    // A failure only omits the age column.
+    // If this query fails, the table has no age column.
     backend.instant(&format!("timestamp({})", args.expression), Some(at)).ok()
 }
 

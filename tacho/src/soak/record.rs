@@ -130,7 +130,7 @@ fn check(now: &Snapshot) -> anyhow::Result<()> {
 pub struct RecordWorkload {
     engine: Arc<Engine>,
     is_stopped: Arc<AtomicBool>,
-    lanes: Vec<JoinHandle<anyhow::Result<()>>>,
+    clients: Vec<JoinHandle<anyhow::Result<()>>>,
     tally: Arc<Mutex<Tally>>,
 }
 
@@ -145,13 +145,13 @@ impl Workload for RecordWorkload {
         let handles = Handles::register(settings.registry()).context("cannot register metrics")?;
         let count = settings.clients.unwrap_or(THREADS);
         let (is_stopped, tally) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::default()));
-        let mut lanes = Vec::new();
+        let mut clients = Vec::new();
         for number in 0..count {
             let payloads = Values::uniform(0, 1 << 20)?;
-            let lane = Lane {
+            let client = Client {
                 seed: settings.seed,
                 number: number.into(),
-                lanes: count.into(),
+                client_count: count.into(),
                 schedule: Schedule::new(
                     settings.seed,
                     number.into(),
@@ -165,15 +165,15 @@ impl Workload for RecordWorkload {
                 tally: tally.clone(),
             };
             let thread = std::thread::Builder::new().name("soak-lane".to_owned());
-            lanes.push(thread.spawn(|| lane.run()).context("cannot start a thread")?);
+            clients.push(thread.spawn(|| client.run()).context("cannot start a thread")?);
         }
-        Ok(Self { engine: settings.engine.clone(), is_stopped, lanes, tally })
+        Ok(Self { engine: settings.engine.clone(), is_stopped, clients, tally })
     }
 
     async fn check(&mut self) -> anyhow::Result<()> {
-        if let Some(ended) = self.lanes.iter().position(JoinHandle::is_finished) {
-            let lane = self.lanes.swap_remove(ended);
-            join(lane)?;
+        if let Some(ended) = self.clients.iter().position(JoinHandle::is_finished) {
+            let client = self.clients.swap_remove(ended);
+            join(client)?;
             bail!("a thread exited unexpectedly");
         }
         let now = self.engine.refresh();
@@ -184,8 +184,8 @@ impl Workload for RecordWorkload {
     async fn stop(self) -> anyhow::Result<()> {
         // Relaxed: the flag publishes no other data.
         self.is_stopped.store(true, Ordering::Relaxed);
-        let Self { lanes, engine, tally, .. } = self;
-        let joined = tokio::task::spawn_blocking(move || lanes.into_iter().try_for_each(join));
+        let Self { clients, engine, tally, .. } = self;
+        let joined = tokio::task::spawn_blocking(move || clients.into_iter().try_for_each(join));
         joined.await.context("cannot join the threads")??;
         let snapshot = engine.refresh();
         check(&snapshot)?;
@@ -205,15 +205,15 @@ impl Workload for RecordWorkload {
     }
 }
 
-fn join(lane: JoinHandle<anyhow::Result<()>>) -> anyhow::Result<()> {
-    lane.join().map_err(|_| anyhow::anyhow!("a workload thread panicked"))?
+fn join(client: JoinHandle<anyhow::Result<()>>) -> anyhow::Result<()> {
+    client.join().map_err(|_| anyhow::anyhow!("a workload thread panicked"))?
 }
 
-/// Runs one recording thread after another until the run ends.
-struct Lane {
+/// One of the workload's `--clients`. Runs one recording thread after another until the run ends.
+struct Client {
     seed: u64,
     number: u64,
-    lanes: u64,
+    client_count: u64,
     schedule: Schedule,
     handles: Handles,
     operations: Operations,
@@ -221,12 +221,12 @@ struct Lane {
     tally: Arc<Mutex<Tally>>,
 }
 
-impl Lane {
+impl Client {
     fn run(mut self) -> anyhow::Result<()> {
         let sizes = Values::log_normal(4_096.0, 1.5)?;
-        let mut thread = self.number;
+        let mut stream = self.number;
         while !self.is_stopped() {
-            let mut random = Random::stream(self.seed, "record", thread);
+            let mut random = Random::stream(self.seed, "record", stream);
             let lifetime = MEAN_LIFETIME.mul_f64(random.exponential());
             // Use a new thread, so that shards are released and reused.
             let recorded = std::thread::scope(|scope| {
@@ -242,7 +242,7 @@ impl Lane {
             total.sizes += recorded.sizes;
             total.size_sum += recorded.size_sum;
             total.by_peer += recorded.by_peer;
-            thread += self.lanes;
+            stream += self.client_count;
         }
         Ok(())
     }

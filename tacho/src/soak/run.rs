@@ -139,7 +139,7 @@ impl Soak<'_> {
     async fn run_workload<W: Workload>(mut self, mut workload: W) -> anyhow::Result<Report> {
         let watch_result = self.watch(&mut workload).await;
         let duration = self.timeline.elapsed();
-        // Read this before stopping the workload, which frees memory.
+        // Read the memory first, because stopping the workload frees some of it.
         self.read_memory();
         let stopped = workload.stop().await;
         let last = self.engine.stop();
@@ -223,7 +223,7 @@ impl Soak<'_> {
                 let line = progress::line(&progress(&previous, &now, elapsed, total_duration));
                 printer.show_line(&events, &line);
                 next_line = elapsed + line_interval;
-                // The engine ticks independently, so this may still be the previous snapshot.
+                // The engine has its own timer, so `now` may be the same snapshot as `previous`.
                 previous = now.clone();
             }
             if elapsed >= next_minute {

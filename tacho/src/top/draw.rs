@@ -61,8 +61,8 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
     }
     let last = draw_panels(frame, view, state, panels);
     frame.render_widget(Paragraph::new(key_help(view, state, last)), foot);
-    // Ratatui drops control characters, but not bidirectional controls. Escaping them here would
-    // break the layout.
+    // Ratatui drops control characters, but not bidirectional controls, so remove those here.
+    // Escape sequences would be wider than a cell and break the layout.
     for cell in &mut frame.buffer_mut().content {
         if cell.symbol().contains(needs_escape) {
             let symbol = cell.symbol().replace(needs_escape, "");
@@ -350,8 +350,9 @@ fn line_row<'a>(
     Row::from(spans)
 }
 
-/// Shortens a list of labels to `limit` characters. The values distinguish lines, so the label
-/// names are dropped first, and then the start of the text, which lines often share.
+/// Shortens a list of labels to `limit` characters. Label names are dropped first, because the
+/// values are what distinguishes the lines. Next, the start of the text is dropped, because lines
+/// often share it.
 fn shorten(name: &str, limit: usize) -> String {
     if name.chars().count() <= limit {
         return name.to_owned();
@@ -407,11 +408,11 @@ fn state_cell(panel: &Panel, point: Option<f64>) -> Span<'static> {
 /// Draws values as bars scaled to their range, with gaps for missing values.
 fn sparkline(points: &[Option<f64>]) -> String {
     let values = || points.iter().flatten().copied().filter(|value| value.is_finite());
-    let least = values().fold(f64::INFINITY, f64::min).min(0.0);
+    let min_value = values().fold(f64::INFINITY, f64::min).min(0.0);
     let max_value = values().fold(f64::NEG_INFINITY, f64::max);
-    let span = max_value - least;
+    let span = max_value - min_value;
     let bar = |value: f64| {
-        let fraction = if span > 0.0 { (value - least) / span } else { 0.0 };
+        let fraction = if span > 0.0 { (value - min_value) / span } else { 0.0 };
         // The values are finite, and the cast saturates, so the index stays in bounds.
         BARS[((fraction * 6.0).round() as usize).min(6)]
     };

@@ -199,8 +199,9 @@ impl Feed {
         // The expressions of alerts come first, one for each threshold.
         let alert_count = spec.thresholds.len();
         for (nth, target) in spec.targets.iter().enumerate() {
-            // The process substitutes `$window`, because it knows the resolution of its history.
-            let order = Order::of(spec, nth);
+            // `$window` is left in the expression. The process substitutes it, because only the
+            // process knows the resolution of its history.
+            let order = Order::for_target(spec, nth);
             let grid = if nth >= alert_count && histograms > MAX_LINES { coarse } else { fine };
             // A quantile of all histograms is a single series.
             let is_merged = nth >= alert_count && histograms > 0 && target.is_quantile();
@@ -208,8 +209,8 @@ impl Feed {
             let narrowed =
                 (total > MAX_LINES).then(|| self.narrow(&target.expression, order, grid));
             let expression = narrowed.flatten().unwrap_or_else(|| target.expression.clone());
-            // Always show these labels for a narrowed panel, even if all of the worst series share
-            // their values.
+            // Lines are normally named by the labels in which they differ. The few series of a
+            // narrowed panel may all have the same group or node, so always show these labels.
             let declared_labels = spec.labels.iter().map(|label| &*label.name);
             let name_labels =
                 declared_labels.chain(["group", "node", "replica"]).filter(|_| total > MAX_LINES);
@@ -288,7 +289,7 @@ impl Feed {
         }
     }
 
-    /// Rewrites `expression` to select little more than its worst series.
+    /// Rewrites `expression` to select its worst series and few others.
     fn narrow(&self, expression: &str, order: Order<'_>, grid: Grid) -> Option<String> {
         worst::narrow(expression, order, |ranking| self.instant(ranking, grid))
     }
@@ -308,8 +309,8 @@ impl Feed {
             Answer::Matrix(series) => series,
             _ => Vec::new(),
         };
-        // Only a small timeline is reduced to self-reports. In a large one, the worst series are
-        // often one replica's reports about another.
+        // In a small timeline, keep only what each replica reports about itself. A large one is not
+        // filtered, because its worst series are often one replica's report about another.
         let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
         let series = if is_small_timeline { self_reports(series) } else { series };
         let mut differing = differing_labels(&series);

@@ -6,7 +6,8 @@ use serde::Deserialize;
 
 /// How long the process may take to respond before it is shown as unresponsive.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
-/// A manual engine whose time is further behind than this is shown as an ended history.
+/// An engine with a manual clock that lags real time by more than this is shown as a history that
+/// has ended, rather than as a live process.
 const MAX_LIVE_LAG: Duration = Duration::from_secs(3);
 
 /// The result of one poll.
@@ -58,8 +59,9 @@ pub struct Degradation {
 }
 
 impl View {
-    /// The status to show. A healthy status from the process is replaced if there are alerts that
-    /// it ignores, or if the data is stale or incomplete.
+    /// Returns the status to show. If the process reports that it is healthy, this overrides it
+    /// when there are alerts that its status does not take into account, or when the data is stale
+    /// or incomplete.
     pub fn status(&self) -> &str {
         let health = &self.health;
         if !["healthy", "ok", "degraded"].contains(&&*health.status) {

@@ -45,7 +45,7 @@ pub(super) enum Order<'a> {
 
 impl<'a> Order<'a> {
     /// The order of a panel's `nth` expression.
-    pub fn of(panel: &'a PanelSpec, nth: usize) -> Order<'a> {
+    pub fn for_target(panel: &'a PanelSpec, nth: usize) -> Order<'a> {
         match panel.thresholds.get(nth) {
             Some(threshold) if threshold.operator.starts_with('<') => Order::Lowest,
             Some(_) => Order::Highest,
@@ -113,7 +113,8 @@ pub(super) fn narrow(
     }
     let is_common = |name: &str| worst.iter().all(|sample| sample.labels.get(name).is_some());
     values.retain(|name, _| *name != METRIC_NAME && is_common(name));
-    // The empty alternative keeps operands that lack the label.
+    // The pattern starts with an empty alternative, so that it also matches a series that lacks the
+    // label.
     let matcher = |(name, values): (&&str, &BTreeSet<&str>)| {
         let pattern: String =
             values.iter().flat_map(|value| ["|".to_owned(), escape(value)]).collect();

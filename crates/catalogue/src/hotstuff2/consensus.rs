@@ -52,7 +52,7 @@ bundle! {
                    .description("The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.")
                    .action("Check that the process is running and its engine is taking snapshots.")
                    .plotted_apart("Age of the newest sample", "Are new samples arriving?", PanelUnit::Seconds)),
-               // Covers the case in which even the stale sample has expired.
+               // Fires once the last sample is older than the lookback window.
                alert(Alert::when("HotStuffDataAbsent", "absent(hotstuff_committed_height)")
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)

@@ -173,8 +173,8 @@ bundle! {
             "follower_last_heartbeat_timestamp_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How long has a follower been silent?"), titled("Time since the last response"),
                // The silence is measured at the time of the sample, so that a long sampling
-               // interval does not look like silence. The offset excludes a leader that has just
-               // been elected.
+               // interval does not look like silence. The `offset` clause excludes a leader that
+               // has just been elected.
                alert(Alert::when_beyond(
                        "RaftFollowerSilent",
                        "timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
@@ -188,9 +188,9 @@ bundle! {
                    .description("The follower last responded to its leader {{ $value | humanizeDuration }} ago.")
                    .action("Check that its process is running, then check its latest log lines and \
                             the network path to it.")),
-               // Without writes, no other alert shows that a leader has lost its quorum. This alert
-               // fires before `RaftFollowerSilent` and outlasts `RaftRpcErrors`, so that the
-               // followers are not named as the cause.
+               // In an idle group, no other alert shows that a leader has lost its quorum. This
+               // alert starts before `RaftFollowerSilent` and ends after `RaftRpcErrors`.
+               // Otherwise, those alerts would fire alone and blame the followers.
                alert(Alert::when(
                        "RaftLeaderIsolated",
                        "min without (follower) (timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
@@ -245,9 +245,9 @@ bundle! {
         /// Time from proposal to commit, measured at the leader.
         pub commit_latency: Histogram = "commit_latency_seconds", unit(Unit::Nanoseconds)
             => asks("How long does a write wait until it is committed?"), titled("Commit latency"), ranks(), headline(),
-               // The window is shorter than the hold, so that one delay, such as an election,
-               // cannot fire the alert: commits must be slow in every window. The one-minute
-               // quantile is a fallback for samples that are too far apart for the short window.
+               // The 15 s window is shorter than the 30 s hold, so a single delay, such as an
+               // election, leaves the window before the alert can fire. The one-minute quantile is
+               // a fallback for samples that are too far apart for the short window.
                alert(Alert::when_beyond(
                        "RaftCommitLatencyHigh",
                        crate::quantile("0.99", "raft_commit_latency_seconds", "15s") + " or raft:commit_latency_seconds:p99",

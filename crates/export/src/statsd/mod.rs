@@ -358,9 +358,9 @@ impl Encoder for StatsdEncoder {
 struct Line<'a> {
     out: &'a mut Vec<u8>,
     name: &'a [u8],
-    /// The labels, in plain StatsD.
+    /// The labels as a suffix of the name, for plain StatsD.
     path: &'a [u8],
-    /// The labels, in DogStatsD.
+    /// The labels as tags, for DogStatsD.
     tags: &'a [u8],
     is_plain: bool,
 }

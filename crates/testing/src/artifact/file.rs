@@ -12,7 +12,7 @@ use tachometer_support::input::text::utf8;
 /// Wraps an I/O error with the attempted operation, the path and advice.
 pub(super) fn io_error(attempt: &str, path: &Path, error: &io::Error) -> Error {
     let advice = match error.kind() {
-        // For a read, the file name itself may be wrong, so this advice would mislead.
+        // When reading, `NotFound` may mean that the file is missing, rather than its directory.
         ErrorKind::NotFound if attempt != "read" => {
             "; the parent directory does not exist: create it first"
         }

@@ -63,7 +63,7 @@ pub(super) struct LiveRun {
     /// Whether panics of other threads are reported too.
     whole_process: bool,
     state: Mutex<Contents>,
-    /// Holds a message while there are changes to write.
+    /// Wakes the writer thread. The channel holds a message while there are unwritten changes.
     changed: Sender<()>,
     write_lock: Mutex<()>,
     last_error: Mutex<Option<Error>>,
@@ -349,7 +349,8 @@ impl LiveRun {
         if thread == self.owner && state.status == Status::Running {
             state.fail(text.to_owned());
         }
-        // Without the write lock, leave the panic to the writer's next write or to `drop`.
+        // If the write lock was not acquired, the panic reaches the file with the writer's next
+        // write, or in `drop`.
         let Some(write_lock) = write_lock else { return };
         let json = state.render(now);
         drop(state);

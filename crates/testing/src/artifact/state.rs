@@ -107,7 +107,8 @@ pub(super) struct Contents {
     facts: BTreeMap<String, Fact>,
     dropped_facts: u64,
     memory: Vec<(Duration, ProcessMemory)>,
-    /// The earliest events. At the limit, events are dropped between these and `last_events`.
+    /// The earliest events. At the limit, these and `last_events` are kept, and the events in
+    /// between are dropped.
     first_events: Vec<Event>,
     last_events: VecDeque<Event>,
     dropped_events: u64,
