@@ -1,8 +1,8 @@
 //! Binds a metric to its series and their slots, by finding or creating them.
 
 use super::held::{Allocation, Flag, class_of};
-use super::interner::borrowed;
 use super::labels::check_and_sort;
+use super::series_labels::{SeriesLabels, borrowed};
 use super::{Definition, HeldSlot, Kind, REJECTED_RECORDS, Registration, Registry, Rejected, Unit};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_REJECTED};
 use crate::logging::{Level, log_message};
@@ -46,14 +46,13 @@ impl Registry {
         check_distinct(definition, &own)?;
         let mut slots = locks::setup();
         let mut state = self.inner.lock();
-        let labels: Vec<_> =
-            own.iter().map(|own| state.labels.intern_in(&self.scope, own)).collect();
+        let labels: Vec<_> = own.iter().map(|own| state.labels.intern_pairs(own)).collect();
         state.evict_conflicting(definition);
-        for labels in &labels {
-            state.evict(&definition.name, labels);
+        for own in &labels {
+            state.evict(&definition.name, SeriesLabels::new(&self.scope, own));
         }
         state.check(definition)?;
-        if let Some(existing) = state.find(definition, &labels)? {
+        if let Some(existing) = state.find(definition, &self.scope, &labels)? {
             return Ok(existing);
         }
         let allocation = Allocation::new(&mut slots, definition, labels.len())?;
@@ -127,17 +126,18 @@ impl Registry {
         let own = self.own_labels(own.iter().map(borrowed), definition)?;
         let _setup = locks::setup();
         let mut state = self.inner.lock();
-        let labels = state.labels.intern_in(&self.scope, &own);
+        let own = state.labels.intern_pairs(&own);
+        let labels = SeriesLabels::new(&self.scope, &own);
         state.evict_conflicting(definition);
-        state.evict(&definition.name, &labels);
+        state.evict(&definition.name, labels);
         let family = state.family(definition)?;
-        if let Some(series) = family.live(&labels) {
-            return on_existing(&series.source(), &labels);
+        if let Some(series) = family.live(labels) {
+            return on_existing(&series.source(), &labels.to_labels());
         }
         let registered = family.definition.clone();
         let contents = self.contents(&mut state.scopes);
         let registration =
-            Registration::without_slot(registered, source, Some(contents.scope.clone()), labels);
+            Registration::without_slot(registered, source, Some(contents.scope.clone()), own);
         contents.add(&registration);
         state.insert(&registration);
         Ok(())

@@ -37,7 +37,7 @@ impl Registry {
         let Ok(own) = self.own_labels(labels, definition) else { return false };
         let mut slots = locks::setup();
         let mut tables = self.inner.lock();
-        let labels = tables.labels.intern_in(&self.scope, &own);
+        let labels = self.scope.union(&tables.labels.intern_pairs(&own));
         if !tables.families.contains_key(&definition.name) {
             let Ok(family) = tables.family(definition) else { return false };
             family.is_external = true;
@@ -51,7 +51,7 @@ impl Registry {
         if !is_compatible {
             return false;
         }
-        if let Some(live) = family.live(&labels) {
+        if let Some(live) = family.live((&labels).into()) {
             let same = live.registration.borrowed().filter(|_| live.source().slot() == Some(slot));
             // Relaxed: the count is accessed only under the registry's lock.
             return same
@@ -107,9 +107,11 @@ impl Registry {
     ) {
         let Ok(own) = self.own_labels(labels, definition) else { return };
         self.inner.unregister(|tables, _| {
-            let labels = tables.labels.intern_in(&self.scope, &own);
-            let series =
-                tables.families.get(&definition.name).and_then(|family| family.live(&labels));
+            let labels = self.scope.union(&tables.labels.intern_pairs(&own));
+            let series = tables
+                .families
+                .get(&definition.name)
+                .and_then(|family| family.live((&labels).into()));
             let Some(series) = series.filter(|series| series.source().slot() == Some(slot)) else {
                 return;
             };

@@ -4,7 +4,7 @@
 use super::held::Registration;
 use super::members::Members;
 use super::scope::Scope;
-use super::sorted_map::SortedMap;
+use super::sorted_list::{Keyed, SortedList};
 use foldhash::fast::FixedState;
 use std::any::{Any, TypeId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,9 +19,9 @@ type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 #[derive(Debug)]
 pub(super) struct Contents {
     pub(super) scope: Arc<Scope>,
-    /// Keyed by ID. Members of families are not listed. The scope without labels lists nothing,
-    /// because it cannot be unregistered.
-    pub(super) registrations: SortedMap<u64, Weak<Registration>>,
+    /// Members of families are not listed. The scope without labels lists nothing, because it
+    /// cannot be unregistered.
+    pub(super) registrations: SortedList<Weak<Registration>>,
     pub(super) families: Vec<Arc<Members>>,
     /// Keys in the registry's list of collectors.
     pub(super) collectors: Vec<u64>,
@@ -31,8 +31,18 @@ pub(super) struct Contents {
 impl Contents {
     pub(super) fn add(&mut self, registration: &Arc<Registration>) {
         if !self.scope.labels.is_empty() {
-            self.registrations.insert(registration.id(), Arc::downgrade(registration));
+            self.registrations.insert(Arc::downgrade(registration));
         }
+    }
+
+    pub(super) fn remove(&mut self, registration: &Arc<Registration>) {
+        self.registrations.remove(Arc::as_ptr(registration).addr(), |_| true);
+    }
+}
+
+impl Keyed for Weak<Registration> {
+    fn key(&self) -> usize {
+        self.as_ptr().addr()
     }
 }
 
@@ -68,6 +78,11 @@ impl Scopes {
         })
     }
 
+    /// Returns the families that were registered through `scope`.
+    pub(super) fn families_of(&self, scope: &Scope) -> &[Arc<Members>] {
+        self.by_labels.get(&key_of(&scope.labels)).map_or(&[], |contents| &contents.families)
+    }
+
     /// Calls `remove` on the contents of a scope. If that empties the scope, removes it and
     /// returns it.
     ///
@@ -87,13 +102,13 @@ impl Scopes {
     }
 
     /// Removes an expired series from its scope. The scope is kept even if it becomes empty.
-    pub(super) fn forget(&mut self, registration: &Registration) {
+    pub(super) fn forget(&mut self, registration: &Arc<Registration>) {
         if let Some(contents) = registration
             .scope
             .as_ref()
             .and_then(|scope| self.by_labels.get_mut(&key_of(&scope.labels)))
         {
-            contents.registrations.remove(&registration.id());
+            contents.remove(registration);
         }
     }
 

@@ -71,16 +71,14 @@ impl Inner {
     /// the lock.
     fn any_slot(&self, definition: &Arc<Definition>, test: impl Fn(usize) -> bool) -> bool {
         let mut cursor = Cursor::new(definition.clone());
-        let mut slots = [0; CHUNK];
+        let mut slots = Vec::with_capacity(CHUNK);
         loop {
-            let mut len = 0;
             let progress = cursor.advance(self, |series| {
                 if let ValueSource::Histogram(slot) = series.source() {
-                    slots[len] = slot;
-                    len += 1;
+                    slots.push(slot);
                 }
             });
-            let found = slots[..len].iter().any(|slot| test(*slot));
+            let found = slots.drain(..).any(&test);
             if found || progress != Progress::More {
                 return found;
             }

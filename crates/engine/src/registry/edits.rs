@@ -1,6 +1,7 @@
 //! The series that were added and removed since the latest layout.
 
 use super::series::Series;
+use super::series_labels::Labelled as _;
 use std::sync::Arc;
 use tachometer_model::Definition;
 use tachometer_model::layout::{Labels, ValueSource};
@@ -15,6 +16,8 @@ const MIN_CAPACITY: usize = 1 << 10;
 pub(super) struct Edit {
     /// For an addition, the definition that snapshots use.
     pub(super) definition: Arc<Definition>,
+    pub(super) scope: Option<Labels>,
+    /// The labels other than those of `scope`.
     pub(super) labels: Labels,
     pub(super) registration_id: u64,
     /// `None` for a removal.
@@ -27,24 +30,24 @@ impl Edit {
     pub(super) fn add(
         definition: &Arc<Definition>,
         with_durations: Option<&Arc<Definition>>,
-        labels: &Labels,
         series: &Series,
     ) -> Edit {
-        Edit {
-            definition: with_durations.unwrap_or(definition).clone(),
-            labels: labels.clone(),
-            registration_id: series.registration.id(),
-            source: Some(series.layout_source(with_durations.is_some())),
-        }
+        let source = series.layout_source(with_durations.is_some());
+        Edit::new(with_durations.unwrap_or(definition), series, Some(source))
     }
 
-    pub(super) fn remove(labels: &Labels, series: &Series) -> Edit {
-        let registration = &series.registration;
+    pub(super) fn remove(series: &Series) -> Edit {
+        Edit::new(&series.registration.definition, series, None)
+    }
+
+    fn new(definition: &Arc<Definition>, series: &Series, source: Option<ValueSource>) -> Edit {
+        let labels = series.labels();
         Edit {
-            definition: registration.definition.clone(),
-            labels: labels.clone(),
-            registration_id: registration.id(),
-            source: None,
+            definition: definition.clone(),
+            scope: labels.scope.cloned(),
+            labels: labels.own.clone(),
+            registration_id: series.registration.id(),
+            source,
         }
     }
 }

@@ -10,7 +10,6 @@
 
 use super::contents::Contents;
 use super::held::{Flag, NO_DETAIL, width_of};
-use super::interner::Key;
 use super::scan::CHUNK;
 use super::{HeldSlot, Hook, Inner, Kind, Registration, Registry, Tables, checked_labels};
 use crate::logging::{Level, log_message};
@@ -75,10 +74,8 @@ impl Registry {
                 for members in &contents.families {
                     members.end(tables, removed);
                 }
-                for registration in contents
-                    .registrations
-                    .values()
-                    .filter_map(|registration| registration.upgrade())
+                for registration in
+                    contents.registrations.iter().filter_map(|registration| registration.upgrade())
                 {
                     tables.end(&registration, removed);
                 }
@@ -112,8 +109,7 @@ impl Registry {
         let all = self.scope.iter().cloned().chain(own).collect();
         let Ok(labels) = checked_labels(all, Kind::Gauge) else { return false };
         self.inner.unregister(|tables, removed| {
-            let labels = tables.labels.intern(labels);
-            let series = tables.families.get(name).and_then(|family| family.live(&labels));
+            let series = tables.families.get(name).and_then(|family| family.live((&labels).into()));
             series
                 .map(|series| series.registration.clone())
                 .is_some_and(|registration| tables.end(&registration, removed))
@@ -181,7 +177,7 @@ impl Inner {
                 for (index, labels) in registration.labels().enumerate() {
                     let exported = family
                         .series
-                        .get(&Key::of(labels))
+                        .get(labels)
                         .filter(|series| !Arc::ptr_eq(&series.registration, registration));
                     let Some(exported) = exported else { continue };
                     if registration.needs_own_snapshot(&exported.registration) {
@@ -253,10 +249,17 @@ impl Tables {
     /// Ends the series of `registration`. Returns `false` if they have already ended, or cannot
     /// end.
     pub(super) fn end(&mut self, registration: &Arc<Registration>, removed: &mut Removed) -> bool {
-        if registration.is(Flag::Member) && registration.can_end() {
-            let family = self.families.get(&registration.definition.name);
-            let families = family.into_iter().flat_map(|family| family.dynamic.values());
-            for members in families {
+        let name = &registration.definition.name;
+        if registration.is(Flag::Adopted) && registration.can_end() {
+            // The series can be a member in any scope.
+            let family = self.families.get(name);
+            for entry in family.into_iter().flat_map(|family| family.dynamic.iter()) {
+                entry.members.remove_members_of(registration);
+            }
+        } else if registration.is(Flag::Member) && registration.can_end() {
+            let families =
+                registration.scope.iter().flat_map(|scope| self.scopes.families_of(scope));
+            for members in families.filter(|members| members.name() == name) {
                 members.remove_members_of(registration);
             }
         }
@@ -274,8 +277,7 @@ impl Tables {
         }
         self.push_ended(registration);
         if let Some(scope) = &registration.scope {
-            let leave =
-                |contents: &mut Contents| drop(contents.registrations.remove(&registration.id()));
+            let leave = |contents: &mut Contents| contents.remove(registration);
             removed.scopes.extend(self.scopes.leave(&scope.labels, leave));
         }
         true

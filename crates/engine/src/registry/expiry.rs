@@ -9,7 +9,6 @@
 
 use super::held::Flag;
 use super::idle::{Generation, Sweep};
-use super::interner::Key;
 use super::members::Members;
 use super::scan::CHUNK;
 use super::{HeldSlot, Inner, Kind, Registry, checked_labels};
@@ -75,19 +74,18 @@ pub fn unbind(
     let Ok(labels) = checked_labels(all, kind) else { return false };
     let _setup = locks::setup();
     let mut state = registry.inner.lock();
-    let labels = state.labels.intern(labels);
     let family = state.families.get(name);
     if bound.registration().is(Flag::Ended) {
         return true;
     }
-    let Some(series) = family.and_then(|family| family.series.get(&Key::of(&labels))) else {
+    let Some(series) = family.and_then(|family| family.series.get((&labels).into())) else {
         return false;
     };
     // No new holder can be added while the lock is held.
     if !Arc::ptr_eq(&series.registration, bound.registration()) || bound.has_other_holders() {
         return false;
     }
-    state.remove(bound.registration(), &labels);
+    state.remove(bound.registration(), (&labels).into());
     state.scopes.forget(bound.registration());
     state.remove_family_if_unused(name);
     true

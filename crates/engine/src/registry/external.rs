@@ -9,7 +9,7 @@
 //! with [`ExternalHandle::is_evicted`].
 
 use super::held::Flag;
-use super::interner::Key;
+use super::series_labels::SeriesLabels;
 use super::{Definition, Family, Kind, Registration, Registry, Tables, checked_labels};
 use crate::Error;
 use crate::external::reshape::can_reshape;
@@ -59,7 +59,6 @@ pub enum Cause {
 /// A handle to an external series that has been added to a registry.
 #[derive(Debug)]
 pub(crate) struct ExternalHandle {
-    labels: Labels,
     registration: Arc<Registration>,
 }
 
@@ -218,7 +217,7 @@ impl Tables {
             };
             return Err(refuse(cause, current.to_string()));
         }
-        let labels = self.labels.intern(labels);
+        let labels = self.labels.intern(&labels);
         let family = match self.families.get_mut(&definition.name) {
             Some(family) => family,
             None => {
@@ -228,7 +227,7 @@ impl Tables {
             }
         };
         let current = &family.definition;
-        if family.live(&labels).is_some() {
+        if family.live((&labels).into()).is_some() {
             return Err(refuse(Cause::Conflict, format!("{current} with the same labels")));
         }
         // HDR buckets give the count at any bound, so each source gets the bounds that it exports.
@@ -243,12 +242,12 @@ impl Tables {
         }
         let source = ValueSource::External(Arc::new(external));
         let registration =
-            Registration::without_slot(family.definition.clone(), source, None, labels.clone());
+            Registration::without_slot(family.definition.clone(), source, None, labels);
         if has_changed {
             self.edits.stop();
         }
         self.insert(&registration);
-        Ok(ExternalHandle { labels, registration })
+        Ok(ExternalHandle { registration })
     }
 
     /// Returns the family whose name conflicts with an external series or with one of its samples.
@@ -262,7 +261,7 @@ impl Tables {
     }
 
     fn remove_external(&mut self, handle: &ExternalHandle) {
-        self.remove(&handle.registration, &handle.labels);
+        self.remove(&handle.registration, handle.registration.labels_at(0));
         self.remove_family_if_unused(&handle.registration.definition.name);
     }
 
@@ -295,12 +294,12 @@ impl Tables {
         }
     }
 
-    /// Removes the series with the interned `labels`, if it is external or standalone.
-    pub(crate) fn evict(&mut self, name: &str, labels: &Labels) {
+    /// Removes the series that has `labels`, if it is external or standalone.
+    pub(super) fn evict(&mut self, name: &str, labels: SeriesLabels<'_>) {
         // The series that takes its place may be external too.
         while self.had_external
             && let Some(series) =
-                self.families.get(name).and_then(|family| family.series.get(&Key::of(labels)))
+                self.families.get(name).and_then(|family| family.series.get(labels))
             && (series.is_external() || series.registration.borrowed().is_some())
         {
             self.remove(&series.registration.clone(), labels);

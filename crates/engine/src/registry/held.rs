@@ -1,6 +1,7 @@
 //! Ownership of slots, shared between a registry's series and their handles.
 
 use super::scope::Scope;
+use super::series_labels::SeriesLabels;
 use super::{Definition, Kind, Precision};
 use crate::standalone::BorrowedSlots;
 use std::mem::ManuallyDrop;
@@ -104,7 +105,8 @@ pub(crate) struct Registration {
     content: Content,
 }
 
-/// The first slot of a [`Registration`], and the series that use its slots.
+/// The first slot of a [`Registration`], and the series that use its slots. Their labels omit those
+/// of the scope, unless [`Flag::IncludesScope`] is set.
 #[derive(Debug)]
 enum Content {
     /// One series with these labels, whose slots it owns.
@@ -129,6 +131,8 @@ pub(super) enum Flag {
     Excluded = 32,
     /// A later registration [continues](super::resume) it, so it has no final value.
     Superseded = 64,
+    /// Its labels already include those of its scope.
+    IncludesScope = 128,
 }
 
 /// The less common contents of a [`Registration`].
@@ -238,8 +242,18 @@ impl Registration {
     }
 
     /// The labels of its series.
-    pub(super) fn labels(&self) -> std::slice::Iter<'_, Labels> {
-        let all = match &self.content {
+    pub(super) fn labels(&self) -> impl ExactSizeIterator<Item = SeriesLabels<'_>> {
+        (0..self.own_labels().len()).map(|index| self.labels_at(index))
+    }
+
+    /// The labels of the series at `index`.
+    pub(super) fn labels_at(&self, index: usize) -> SeriesLabels<'_> {
+        let scope = self.scope.as_ref().filter(|_| !self.is(Flag::IncludesScope));
+        SeriesLabels { scope: scope.map(|scope| &scope.labels), own: &self.own_labels()[index] }
+    }
+
+    fn own_labels(&self) -> &[Labels] {
+        match &self.content {
             Content::Series(_, labels) => std::slice::from_ref(labels),
             Content::Other(_, other) => match &**other {
                 Other::Source(labels, _)
@@ -248,8 +262,7 @@ impl Registration {
                 Other::Several(all) => all,
                 _ => &[],
             },
-        };
-        all.iter()
+        }
     }
 
     /// The source of the series at `index`.
@@ -270,7 +283,7 @@ impl Registration {
             }
             Some(Other::Slots(len)) => *len,
             _ if self.definition.kind == Kind::StateSet => 1,
-            _ => self.labels().len() * width_of(&self.definition),
+            _ => self.own_labels().len() * width_of(&self.definition),
         };
         Some(Range { class: class_of(&self.definition), slot: self.slot(), len })
     }
@@ -368,10 +381,10 @@ impl HeldSlot {
 
     /// The registration and the labels of the series in the first slot. The slot must not belong to
     /// a rejected metric.
-    pub(super) fn series(&self) -> (&Arc<Registration>, &Labels) {
+    pub(super) fn series(&self) -> (&Arc<Registration>, SeriesLabels<'_>) {
         let owner = self.owners().next().expect("a held slot has an owner");
         let index = (self.slot() - owner.slot()) / width_of(&owner.definition);
-        (owner, owner.labels().nth(index).expect("each slot has a series"))
+        (owner, owner.labels_at(index))
     }
 
     /// The registrations whose slots this holds.

@@ -27,6 +27,7 @@ pub(crate) use register::Options;
 use super::held::{HeldSlot, Registration};
 use super::idle::Idle;
 use super::scope::Scope;
+use super::series_labels::SeriesLabels;
 use encoding::Encoding;
 use filter::Filter;
 use key::{Field, Packed, has_value, is_key};
@@ -50,7 +51,7 @@ pub(crate) struct Members {
     table: Table<Member>,
     definition: Arc<Definition>,
     config: Arc<Config>,
-    /// Its constant labels, interned.
+    /// Its constant labels: those of `home_scope`, and any others that it was registered with.
     scope: Labels,
     pub(crate) scale: DurationScale,
     /// The scope that the family was registered through.
@@ -184,6 +185,10 @@ impl Members {
 
     pub(crate) fn definition(&self) -> &Definition {
         &self.definition
+    }
+
+    pub(super) fn constant_labels(&self) -> SeriesLabels<'_> {
+        (&self.scope).into()
     }
 
     /// Whether the family was unregistered.

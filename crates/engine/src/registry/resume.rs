@@ -15,8 +15,7 @@
 
 use super::edits::Edit;
 use super::held::{Flag, next_registration_id};
-use super::interner::Key;
-use super::resumption::{is_below, labels_of, was_reset};
+use super::resumption::{is_below, was_reset};
 use super::scan::CHUNK;
 use super::{Inner, Kind, Registration, Tables};
 use crate::standalone::BorrowedSlots;
@@ -110,7 +109,7 @@ impl Inner {
             return;
         }
         let mut tables = self.lock();
-        let all = tables.families.get(name).into_iter().flat_map(|family| family.series.values());
+        let all = tables.families.get(name).into_iter().flat_map(|family| family.series.iter());
         let found = all.filter_map(|series| {
             Some((*changed.get(&series.registration.id())?, series.registration.clone()))
         });
@@ -163,7 +162,8 @@ impl Tables {
         self.resumption.remember(ended, borrowed, last);
         // The series may have been registered again already.
         let family = self.families.get(&ended.definition.name);
-        let waiting = family.into_iter().flat_map(|family| family.queue(labels_of(ended)).skip(1));
+        let waiting =
+            family.into_iter().flat_map(|family| family.queue(ended.labels_at(0)).skip(1));
         for series in waiting {
             self.resumption.resume(&series.registration);
         }
@@ -183,15 +183,14 @@ impl Tables {
     fn restart(&mut self, registration: &Arc<Registration>) {
         let Some(borrowed) = registration.borrowed() else { return };
         let Some(family) = self.families.get(&registration.definition.name) else { return };
-        let labels = labels_of(registration);
-        let exported = family.series.get(&Key::of(labels));
+        let exported = family.series.get(registration.labels_at(0));
         let exported = exported.filter(|series| Arc::ptr_eq(&series.registration, registration));
         if let Some(series) = exported {
-            self.edits.push(|| Edit::remove(labels, series));
+            self.edits.push(|| Edit::remove(series));
         }
         borrowed.restart(next_registration_id());
         if let Some(series) = exported {
-            self.edits.push(|| Edit::add(&family.definition, None, labels, series));
+            self.edits.push(|| Edit::add(&family.definition, None, series));
         }
     }
 
@@ -200,7 +199,7 @@ impl Tables {
     fn supersede(&mut self, ended: &Arc<Registration>, cutter: &Cutter) {
         let Some(old) = ended.borrowed() else { return };
         let Some(family) = self.families.get(&ended.definition.name) else { return };
-        let labels = labels_of(ended);
+        let labels = ended.labels_at(0);
         let next = family
             .queue(labels)
             .skip_while(|series| !Arc::ptr_eq(&series.registration, ended))
@@ -211,7 +210,7 @@ impl Tables {
         {
             // The layout carries over the creation time.
             let series =
-                SeriesLayout::new(labels.clone(), ended.source(0), ended.id(), Duration::MAX);
+                SeriesLayout::new(labels.to_labels(), ended.source(0), ended.id(), Duration::MAX);
             new.continue_from(series.to_predecessor());
             ended.set(Flag::Superseded);
             self.remove(ended, labels);

@@ -24,13 +24,9 @@ pub(super) struct Resumption {
 /// The address of a series, and the name and labels of its registration.
 type AbsentKey = (usize, String, Labels);
 
-pub(super) fn labels_of(registration: &Registration) -> &Labels {
-    registration.labels().next().expect("a standalone registration has one series")
-}
-
 fn absent_key(registration: &Registration, borrowed: &BorrowedSlots) -> AbsentKey {
     let address = Arc::as_ptr(borrowed.series()).addr();
-    (address, registration.definition.name.clone(), labels_of(registration).clone())
+    (address, registration.definition.name.clone(), registration.labels_at(0).to_labels())
 }
 
 /// Whether a counter whose slot holds `bits` is below the baseline of `predecessor`.

@@ -3,8 +3,8 @@
 //! The caller holds [`locks::cutter`](tachometer_kernel::locks::cutter), which blocks `fork` while
 //! the registry is locked.
 
-use super::interner::Key;
 use super::list::List;
+use super::sorted_list::Keyed as _;
 use super::{Definition, Inner, Series, Tables};
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -25,7 +25,8 @@ pub(super) fn after<'a, V>(
 #[derive(Debug)]
 pub(super) struct Cursor {
     definition: Arc<Definition>,
-    last: Option<Key>,
+    /// The lowest key that was not visited yet.
+    next: usize,
 }
 
 /// The result of [`Cursor::advance`].
@@ -41,7 +42,7 @@ impl Cursor {
     /// Creates a cursor before the first series of a family. The family is identified by the
     /// address of `definition`.
     pub(super) fn new(definition: Arc<Definition>) -> Cursor {
-        Cursor { definition, last: None }
+        Cursor { definition, next: 0 }
     }
 
     /// Calls `visit` for the next chunk of series, under the registry's lock.
@@ -57,12 +58,15 @@ impl Cursor {
         else {
             return Progress::Removed;
         };
-        for (index, (key, series)) in family.series.after_mut(self.last.take()).enumerate() {
-            visit(series);
-            if index + 1 == CHUNK {
-                self.last = Some(key);
+        let mut visited = 0;
+        for group in family.series.groups_from(self.next) {
+            // A chunk cannot end between series that have the same key.
+            if visited > 0 && visited + group.len() > CHUNK {
+                self.next = group[0].key();
                 return Progress::More;
             }
+            visited += group.len();
+            group.iter_mut().for_each(&mut visit);
         }
         Progress::Done
     }

@@ -1,27 +1,57 @@
 //! A series in the tables of a registry.
 
 use super::held::{HeldSlot, Registration};
+use super::series_labels::{Labelled, SeriesLabels};
+use super::sorted_list::Keyed;
 use std::sync::Arc;
-use tachometer_model::layout::{Labels, ValueSource};
+use tachometer_model::layout::ValueSource;
 
 #[derive(Debug)]
-pub(crate) struct Series {
+pub(super) struct Series {
     /// Keeps the slots until the series is removed; handles hold it too.
     pub(super) registration: Arc<Registration>,
-    /// Its index among the series of `registration`.
-    pub(super) index: u32,
+    /// The [key](SeriesLabels::key) of its labels.
+    key: u32,
+    /// Its index among the series of `registration`. Three bytes keep this type at two words.
+    index: [u8; 3],
     /// Equal to the epoch of the tables if the series was registered after the latest layout was
     /// started.
-    pub(super) epoch: u32,
+    pub(super) epoch: u8,
+}
+
+impl Keyed for Series {
+    fn key(&self) -> usize {
+        self.key as usize
+    }
+}
+
+impl Labelled for Series {
+    fn labels(&self) -> SeriesLabels<'_> {
+        self.registration.labels_at(self.index())
+    }
 }
 
 impl Series {
-    pub(super) fn source(&self) -> ValueSource {
-        self.registration.source(self.index as usize)
+    pub(super) fn new(registration: &Arc<Registration>, index: usize, epoch: u8) -> Series {
+        assert!(index < 1 << 24, "a registration has fewer than 2^24 series");
+        let key = registration.labels_at(index).key();
+        let [index @ .., _] = (index as u32).to_le_bytes();
+        Series { registration: registration.clone(), key, index, epoch }
     }
 
-    pub(super) fn labels(&self) -> &Labels {
-        self.registration.labels().nth(self.index as usize).expect("each series has labels")
+    fn index(&self) -> usize {
+        let [low, middle, high] = self.index;
+        u32::from_le_bytes([low, middle, high, 0]) as usize
+    }
+
+    /// Replaces this series with `next`, which has the same labels. The epoch stays, because a
+    /// layout that is being built still needs a series with these labels.
+    pub(super) fn replace(&mut self, next: Series) {
+        *self = Series { epoch: self.epoch, ..next };
+    }
+
+    pub(super) fn source(&self) -> ValueSource {
+        self.registration.source(self.index())
     }
 
     /// Whether it is an [external](super::external) series.

@@ -2,19 +2,20 @@
 
 use super::contents::Scopes;
 use super::edits::{Edit, EditLog};
-use super::held::{Flag, HeldSlot, Registration};
+use super::family::Family;
+use super::held::{HeldSlot, Registration};
 use super::hook::{Deferred, Hook};
 use super::idle::Sweep;
-use super::interner::{Interner, Key};
+use super::interner::Interner;
 use super::list::List;
 use super::members::{Members, RecentKeys};
 use super::rejected::Rejected;
 use super::resumption::Resumption;
 use super::scope::Scope;
 use super::series::Series;
+use super::series_labels::SeriesLabels;
 use super::settings::{RegistrySettings, Settings};
 use super::slowest::{Slowest, SlowestTables};
-use super::sorted_map::SortedMap;
 use once_cell::race::OnceBox;
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -84,8 +85,8 @@ pub(crate) struct Tables {
     pub(super) final_quantiles: BTreeMap<u64, crate::summary::FinalQuantile>,
     /// See [`request_scrape_times`](super::external::request_scrape_times).
     pub(super) has_history: bool,
-    /// The number of layouts that were started, modulo 2³².
-    pub(super) epoch: u32,
+    /// The number of layouts that were started, modulo 256.
+    pub(super) epoch: u8,
     pub(crate) rejected: Vec<Rejected>,
     pub(crate) settings: Settings,
     /// The hooks that are called before each cut.
@@ -106,42 +107,6 @@ pub(crate) struct Tables {
     /// A random ID that distinguishes this registry's counts from those of another registry or
     /// process.
     pub(super) run: Option<u64>,
-}
-
-#[derive(Debug)]
-pub(crate) struct Family {
-    pub(crate) definition: Arc<Definition>,
-    /// The series that snapshots include. An ended series stays until its final value has been
-    /// published.
-    pub(crate) series: SortedMap<Key, Series>,
-    /// The series that wait for an ended series with the same labels to be removed, oldest first.
-    pub(super) waiting: BTreeMap<Key, Vec<Series>>,
-    /// Its families with dynamic labels, by scope.
-    pub(super) dynamic: SortedMap<Key, Arc<Members>>,
-    /// Whether only external and standalone series have registered it.
-    pub(crate) is_external: bool,
-}
-
-impl Family {
-    /// All series, including the waiting series.
-    pub(super) fn all(&self) -> impl Iterator<Item = &Series> {
-        self.series.values().chain(self.waiting.values().flatten())
-    }
-
-    /// The series of the interned `labels`, oldest first. Snapshots show the first one.
-    pub(super) fn queue(&self, labels: &Labels) -> impl Iterator<Item = &Series> {
-        let key = Key::of(labels);
-        self.series.get(&key).into_iter().chain(self.waiting.get(&key).into_iter().flatten())
-    }
-
-    /// The series of the interned `labels` that has not ended.
-    pub(super) fn live(&self, labels: &Labels) -> Option<&Series> {
-        let key = Key::of(labels);
-        let newest = self.waiting.get(&key).and_then(|waiting| waiting.last());
-        newest
-            .or_else(|| self.series.get(&key))
-            .filter(|series| !series.registration.is(Flag::Ended))
-    }
 }
 
 impl Scope {
@@ -241,14 +206,7 @@ impl Tables {
             if DurationScale::of(definition).is_paired() {
                 self.paired.insert(definition.name.clone(), None);
             }
-            let (series, waiting, dynamic) = Default::default();
-            Family {
-                definition: Arc::new(definition.clone()),
-                series,
-                waiting,
-                dynamic,
-                is_external: false,
-            }
+            Family::new(Arc::new(definition.clone()))
         });
         family.is_external = false;
         family
@@ -269,15 +227,17 @@ impl Tables {
         }
     }
 
-    /// Returns the series of the interned `labels` if they are registered. Returns an error if only
-    /// some are registered, or if they are not in consecutive slots.
+    /// Returns the series that have `labels` in `scope` if they are registered. Returns an error if
+    /// only some are registered, or if they are not in consecutive slots.
     pub(super) fn find(
         &self,
         definition: &Definition,
+        scope: &Labels,
         labels: &[Labels],
     ) -> Result<Option<HeldSlot>, Error> {
         let Some(family) = self.families.get(&definition.name) else { return Ok(None) };
-        let found: Vec<_> = labels.iter().filter_map(|labels| family.live(labels)).collect();
+        let found: Vec<_> =
+            labels.iter().filter_map(|own| family.live(SeriesLabels::new(scope, own))).collect();
         if found.is_empty() {
             return Ok(None);
         }
@@ -290,7 +250,7 @@ impl Tables {
                 || sources.all(|(index, source)| source.is_same(&expected(index))));
         if definition.kind == Kind::StateSet {
             // A subset of another set's states is a conflict.
-            is_complete &= found[0].registration.labels().count() == labels.len();
+            is_complete &= found[0].registration.labels().len() == labels.len();
         }
         if !is_complete {
             let existing = format!(
@@ -312,57 +272,52 @@ impl Tables {
         let paired = DurationScale::of(definition).is_paired().then_some(&self.paired);
         let paired_definition = paired.and_then(|paired| paired.get(&definition.name)?.as_ref());
         for (index, labels) in registration.labels().enumerate() {
-            let series = Series {
-                registration: registration.clone(),
-                index: index as u32,
-                epoch: self.epoch,
-            };
-            match family.series.get_mut(&Key::of(labels)) {
+            let series = Series::new(registration, index, self.epoch);
+            match family.series.get_mut(labels) {
                 None => {
-                    self.edits
-                        .push(|| Edit::add(&family.definition, paired_definition, labels, &series));
-                    family.series.insert(Key::of(labels), series);
+                    self.edits.push(|| Edit::add(&family.definition, paired_definition, &series));
+                    family.series.insert(series);
                 }
                 // The final value of the ended series must be published first.
                 // The sum of a summary is an external gauge, which must wait like the summary's
                 // count.
                 Some(ended) if is_cumulative(definition.kind) || ended.is_external() => {
-                    family.waiting.entry(Key::of(labels)).or_default().push(series);
+                    family.waiting.entry(labels.to_labels()).or_default().push(series);
                 }
                 // A newer value supersedes the final one.
                 Some(ended) => {
-                    self.edits.push(|| Edit::remove(labels, ended));
-                    self.edits
-                        .push(|| Edit::add(&family.definition, paired_definition, labels, &series));
-                    // A layout that is being built still needs a series of these labels.
-                    *ended = Series { epoch: ended.epoch, ..series };
+                    self.edits.push(|| Edit::remove(ended));
+                    self.edits.push(|| Edit::add(&family.definition, paired_definition, &series));
+                    ended.replace(series);
                 }
             }
         }
     }
 
-    /// Removes the series that `registration` has under the interned `labels`, if it still has one.
-    /// The oldest waiting series takes its place.
-    pub(super) fn remove(&mut self, registration: &Arc<Registration>, labels: &Labels) {
+    /// Removes the series that `registration` has under `labels`, if it still has one. The oldest
+    /// waiting series takes its place.
+    pub(super) fn remove(&mut self, registration: &Arc<Registration>, labels: SeriesLabels<'_>) {
         let name = &registration.definition.name;
         let Some(family) = self.families.get_mut(name) else { return };
-        let Some(entry) = family.series.get_mut(&Key::of(labels)) else { return };
+        let Some(entry) = family.series.get_mut(labels) else { return };
         let is_target = |series: &Series| Arc::ptr_eq(&series.registration, registration);
-        let mut waiting = family.waiting.remove(&Key::of(labels)).unwrap_or_default();
+        let waiting =
+            (!family.waiting.is_empty()).then(|| family.waiting.remove(&labels.to_labels()));
+        let mut waiting = waiting.flatten().unwrap_or_default();
         if is_target(entry) {
-            self.edits.push(|| Edit::remove(labels, entry));
+            self.edits.push(|| Edit::remove(entry));
             if waiting.is_empty() {
-                family.series.remove(&Key::of(labels));
+                family.series.take(labels);
             } else {
                 let (next, paired_definition) = (waiting.remove(0), self.paired.get(name));
                 let paired_definition = paired_definition.and_then(Option::as_ref);
-                self.edits.push(|| Edit::add(&family.definition, paired_definition, labels, &next));
-                *entry = Series { epoch: entry.epoch, ..next };
+                self.edits.push(|| Edit::add(&family.definition, paired_definition, &next));
+                entry.replace(next);
             }
         }
         waiting.retain(|series| !is_target(series));
         if !waiting.is_empty() {
-            family.waiting.insert(Key::of(labels), waiting);
+            family.waiting.insert(labels.to_labels(), waiting);
         }
     }
 }

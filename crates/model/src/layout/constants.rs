@@ -11,6 +11,8 @@ pub struct Constants<'a> {
     /// The results, keyed by the address of the input set. The address is not reused, because the
     /// result keeps the input alive.
     extended: HashMap<usize, Labels, RandomState>,
+    /// The same for [`Constants::extend_in`], keyed by the addresses of both input sets.
+    joined: HashMap<[usize; 2], Labels, RandomState>,
     /// Whether [`Constants::add`] has omitted the constant labels from a series.
     pub has_collisions: bool,
 }
@@ -18,7 +20,8 @@ pub struct Constants<'a> {
 impl<'a> Constants<'a> {
     /// Creates an instance that adds the labels in `constant`.
     pub fn new(constant: &'a Labels) -> Self {
-        Constants { constant, extended: HashMap::default(), has_collisions: false }
+        let (extended, joined) = Default::default();
+        Constants { constant, extended, joined, has_collisions: false }
     }
 
     /// Returns `true` if any set has a label with the same name as a constant label. Only then can
@@ -48,6 +51,26 @@ impl<'a> Constants<'a> {
         if !series_labels.is_empty() {
             self.extended.insert(series_labels.address(), all.clone());
         }
+        all
+    }
+
+    /// Like [`Constants::extend`], for the union of `scope` and `own`. The constant labels are
+    /// added once to the scope, so the result takes one allocation.
+    pub fn extend_in(&mut self, scope: Option<&Labels>, own: &Labels) -> Labels {
+        let Some(scope) = scope.filter(|scope| !scope.is_empty()) else { return self.extend(own) };
+        if own.is_empty() {
+            return self.extend(scope);
+        }
+        let key = [scope.address(), own.address()];
+        if let Some(cached) = self.joined.get(&key) {
+            return cached.clone();
+        }
+        let all = if self.overlaps(own) {
+            self.extend(&scope.union(own))
+        } else {
+            self.extend(scope).union(own)
+        };
+        self.joined.insert(key, all.clone());
         all
     }
 

@@ -10,6 +10,7 @@ use super::Constants;
 use super::update::apply_edits;
 use super::{Labels, Layout, SeriesLayout, SeriesList};
 use crate::registry::scan::{Cursor, Progress, after};
+use crate::registry::series_labels::{Labelled as _, SeriesLabels};
 use crate::registry::{Definition, Inner};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -46,15 +47,18 @@ pub(crate) fn layout_of(
     Arc::new(reader.finish(constant, previous))
 }
 
+/// The labels of a scope, and a series that has only its own labels so far.
+type ScopedSeries = (Option<Labels>, SeriesLayout);
+
 /// Copies the series that a registry had when the reader was created.
 struct Reader<'a> {
     registry: &'a Inner,
     /// Empty except for its ID.
     layout: Layout,
-    epoch: u32,
+    epoch: u8,
     since: Duration,
     /// The families copied so far. Some may be empty.
-    families: Vec<(Arc<Definition>, Vec<SeriesLayout>)>,
+    families: Vec<(Arc<Definition>, Vec<ScopedSeries>)>,
     /// The position in the last family, and whether that family exports durations; `None` once the
     /// family is complete.
     current: Option<(Cursor, bool)>,
@@ -87,8 +91,9 @@ impl<'a> Reader<'a> {
             // An old series must not look new when the epoch wraps around.
             series.epoch = self.epoch.wrapping_sub(1);
             let source = series.layout_source(*has_durations);
-            let (labels, registration_id) = (series.labels().clone(), series.registration.id());
-            family.push(SeriesLayout::new(labels, source, registration_id, self.since));
+            let (labels, id) = (series.labels(), series.registration.id());
+            let entry = SeriesLayout::new(labels.own.clone(), source, id, self.since);
+            family.push((labels.scope.cloned(), entry));
         });
         if progress == Progress::Removed {
             family.clear();
@@ -114,23 +119,14 @@ impl<'a> Reader<'a> {
 
     fn finish(self, constant: &Labels, previous: &Layout) -> Layout {
         let (mut layout, mut constants) = (self.layout, Constants::new(constant));
-        for (definition, mut series) in
-            self.families.into_iter().filter(|family| !family.1.is_empty())
+        for (definition, series) in self.families.into_iter().filter(|family| !family.1.is_empty())
         {
-            if constants.can_collide(series.iter().map(|entry| &entry.labels)) {
-                // The order decides which of two series gets the constant labels.
-                series = sorted(series);
-            }
-            let labels = constants.add(series.iter().map(|entry| &entry.labels));
-            for (entry, labels) in series.iter_mut().zip(labels) {
-                entry.labels = labels;
-            }
-            let mut series = sorted(series);
+            let mut series = with_all_labels(series, &mut constants);
             let previous = &previous.families;
             if let Ok(index) =
                 previous.binary_search_by(|family| family.definition.name.cmp(&definition.name))
             {
-                keep_creation_times(&mut series, &previous[index].series);
+                carry_over(&mut series, &previous[index].series);
             }
             for entry in series.iter_mut() {
                 entry.value = layout.take_index(definition.kind);
@@ -139,6 +135,33 @@ impl<'a> Reader<'a> {
         }
         Layout { has_collisions: constants.has_collisions, ..layout }
     }
+}
+
+/// Adds the labels of its scope and the constant labels to each series, and sorts the series.
+fn with_all_labels(mut all: Vec<ScopedSeries>, constants: &mut Constants<'_>) -> Vec<SeriesLayout> {
+    // The order of registration is close to the order in memory, and often to that of the labels.
+    all.sort_unstable_by_key(|(_, entry)| entry.registration_id);
+    let sorted_with = |labels_of: &mut dyn FnMut(Option<&Labels>, &Labels) -> Labels| {
+        let relabel = |(scope, entry): &ScopedSeries| SeriesLayout {
+            labels: labels_of(scope.as_ref(), &entry.labels),
+            source: entry.source.clone(),
+            ..*entry
+        };
+        sorted(all.iter().map(relabel).collect())
+    };
+    let series = sorted_with(&mut |scope, own| constants.extend_in(scope, own));
+    let parts = all.iter().flat_map(|(scope, entry)| scope.iter().chain([&entry.labels]));
+    let has_duplicates = || series.windows(2).any(|pair| pair[0].labels == pair[1].labels);
+    if !(constants.can_collide(parts) && has_duplicates()) {
+        return series;
+    }
+    // The order decides which of two series gets the constant labels.
+    let mut series = sorted_with(&mut |scope, own| SeriesLabels { scope, own }.to_labels());
+    let labels = constants.add(series.iter().map(|entry| &entry.labels));
+    for (entry, labels) in series.iter_mut().zip(labels) {
+        entry.labels = labels;
+    }
+    sorted(series)
 }
 
 /// Sorts series by their labels.
@@ -165,9 +188,9 @@ fn push_sort_key(labels: &Labels, key: &mut Vec<u8>) {
     }
 }
 
-/// Carries over the creation time of each series that is also in `previous`. Both lists are sorted
-/// by labels.
-fn keep_creation_times(series: &mut [SeriesLayout], previous: &SeriesList) {
+/// Carries over the creation time of each series that is also in `previous`, and shares its labels
+/// if they have not changed. Both lists are sorted by labels.
+fn carry_over(series: &mut [SeriesLayout], previous: &SeriesList) {
     let (mut previous, mut unmatched) = (previous.iter().peekable(), HashMap::new());
     for entry in series.iter_mut() {
         let identity = entry.identity();
@@ -176,6 +199,9 @@ fn keep_creation_times(series: &mut [SeriesLayout], previous: &SeriesList) {
         {
             if old.identity() == identity {
                 entry.created_ns = entry.created_ns.min(old.created_ns);
+                if entry.labels == old.labels {
+                    entry.labels = old.labels.clone();
+                }
                 break;
             }
             unmatched.insert(old.identity(), old.created_ns);

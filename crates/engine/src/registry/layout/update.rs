@@ -18,7 +18,7 @@ const MIN_UNUSED: usize = 1 << 10;
 #[derive(Default)]
 struct FamilyEdits<'a> {
     old: Option<(usize, &'a FamilyLayout)>,
-    /// By registration ID and by the address of the labels, which are interned.
+    /// By registration ID and by the address of the series' own labels.
     added: BTreeMap<(u64, usize), &'a Edit>,
     removed: Vec<&'a Edit>,
     /// The indices of the removed series in `old`, in ascending order.
@@ -83,7 +83,7 @@ impl Updater<'_> {
     fn remove(&mut self, edits: &mut FamilyEdits<'_>) {
         let Some((family, FamilyLayout { definition, series, .. })) = edits.old else { return };
         for edit in &edits.removed {
-            let labels = self.constants.extend(&edit.labels);
+            let labels = self.constants.extend_in(edit.scope.as_ref(), &edit.labels);
             let found = series.binary_search_by(|entry| entry.labels.cmp(&labels)).ok();
             edits
                 .removed_indices
@@ -108,7 +108,7 @@ impl Updater<'_> {
             old.filter(|_| removed_indices.len() < series.len()).map(|(_, old)| &old.definition);
         let mut added = Vec::with_capacity(edits.len());
         for edit in edits.values() {
-            let labels = self.constants.extend(&edit.labels);
+            let labels = self.constants.extend_in(edit.scope.as_ref(), &edit.labels);
             let at = match series.binary_search_by(|entry| entry.labels.cmp(&labels)) {
                 Ok(at) if series[at].registration_id == edit.registration_id => continue,
                 Ok(at) => removed_indices.binary_search(&at).ok().map(|_| at)?,

@@ -5,12 +5,30 @@ use super::{Member, MemberState, Members, Position, hash_of};
 use crate::registry::HeldSlot;
 use crate::registry::held::{Allocation, Flag};
 use crate::registry::idle::Idle;
+use crate::registry::scope::Scope;
+use crate::registry::series_labels::SeriesLabels;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_kernel::lease::Lease;
 use tachometer_kernel::locks;
-use tachometer_kernel::slots::Slots;
+use tachometer_model::Definition;
 use tachometer_model::layout::Labels;
+
+/// Creates a series of a family whose `constant` labels include those of `home_scope`.
+pub(super) fn new_series(
+    definition: Arc<Definition>,
+    allocation: Allocation,
+    home_scope: &Arc<Scope>,
+    constant: &Labels,
+    own: Labels,
+) -> HeldSlot {
+    if constant.len() == home_scope.labels.len() {
+        return HeldSlot::owning(definition, allocation, home_scope, &[own]);
+    }
+    let held = HeldSlot::owning(definition, allocation, home_scope, &[constant.union(&own)]);
+    held.registration().set(Flag::IncludesScope);
+    held
+}
 
 impl Members {
     /// Returns the slot of `values` for one update, creating the series if the family has capacity.
@@ -38,11 +56,6 @@ impl Members {
         self.export_overflow();
         self.count_overflow(hash_of(values));
         Some(self.overflow.clone())
-    }
-
-    fn allot(&self, slots: &mut Slots, labels: Labels) -> Option<HeldSlot> {
-        let allocation = Allocation::new(slots, &self.definition, 1).ok()?;
-        Some(HeldSlot::owning(self.definition.clone(), allocation, &self.home_scope, &[labels]))
     }
 
     /// Returns the member for `values`. Creates it if the family has capacity, and cancels its
@@ -75,15 +88,18 @@ impl Members {
             return Some(entry.bound.clone());
         }
         let texts = values.iter().enumerate().map(|(nth, value)| self.encoding(nth).format(*value));
-        let labels = state.labels.intern_in(&self.scope, &self.own_labels(&Vec::from_iter(texts)));
-        state.evict(&self.definition.name, &labels);
-        let registered = state.families[&self.definition.name].live(&labels);
+        let own = state.labels.intern_pairs(&self.own_labels(&Vec::from_iter(texts)));
+        let labels = SeriesLabels::new(&self.scope, &own);
+        state.evict(&self.definition.name, labels);
+        let registered = state.families[&self.definition.name].live(labels);
         let is_adopted = registered.is_some();
         let bound = match registered {
             _ if entries.all.len() >= self.config.limit => None,
             // A series that cannot be adopted does not make the family full.
             Some(series) => Some(series.hold()?),
-            None => self.allot(&mut slots, labels),
+            None => Allocation::new(&mut slots, &self.definition, 1).ok().map(|allocation| {
+                new_series(self.definition.clone(), allocation, &self.home_scope, &self.scope, own)
+            }),
         };
         let Some(bound) = bound else {
             self.export_overflow_in(&mut state);

@@ -6,7 +6,6 @@
 
 use super::Members;
 use super::filter::Filter;
-use crate::registry::interner::Key;
 use crate::registry::{HeldSlot, Inner, Kind, Tables};
 use std::sync::atomic::Ordering;
 use tachometer_kernel::cut::Cutter;
@@ -49,9 +48,8 @@ impl Members {
         let family = &tables.families[&self.definition.name];
         if self.definition.kind == Kind::UpDownCounter {
             self.overflowed.get_or_init(|| Box::new(Filter::new()));
-            tables
-                .overflowed
-                .push(std::sync::Arc::downgrade(&family.dynamic[&Key::of(&self.scope)]));
+            let entry = family.dynamic.get(self.constant_labels()).expect("it has not ended");
+            tables.overflowed.push(std::sync::Arc::downgrade(&entry.members));
         }
         // The overflow series replaces any series that was registered with these labels.
         if let Some(other) = family.live(labels).map(|series| series.registration.clone()) {

@@ -1,12 +1,13 @@
 //! Registers a family with dynamic labels, or finds the existing one.
 
 use super::encoding::Encoding;
+use super::join::new_series;
 use super::{Config, Members, NONE};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::logging::{Level, log_message};
 use crate::registry::configure::configured_buckets;
+use crate::registry::family::Dynamic;
 use crate::registry::held::{Allocation, Flag};
-use crate::registry::interner::Key;
 use crate::registry::scope::Scope;
 use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables};
 use crate::{Error, Unit};
@@ -105,11 +106,11 @@ impl Members {
         keys.iter().zip(options.encodings).try_for_each(|(key, encoding)| encoding.check(key))?;
         let mut slots = locks::setup();
         let mut state = registry.inner.lock();
-        let scope = state.labels.intern(registry.scope.clone());
         state.evict_conflicting(definition);
         state.check(definition)?;
         let family = state.families.get(&definition.name);
-        if let Some(found) = family.and_then(|family| family.dynamic.get(&Key::of(&scope))) {
+        let found = family.and_then(|family| family.dynamic.get((&registry.scope).into()));
+        if let Some(found) = found.map(|entry| &entry.members) {
             let is_same = |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
             if *found.config.keys == *keys && (0..keys.len()).all(is_same) {
                 found.warn_if_options_differ(options);
@@ -121,21 +122,27 @@ impl Members {
         }
         let allocation = Allocation::new(&mut slots, definition, 1)?;
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
-        let labels = state.labels.intern_in(&scope, &[("overflow", "true")]);
+        let own = state.labels.intern_pairs(&[("overflow", "true")]);
         let registered = state.checked_family(definition).definition.clone();
-        let Tables { families, scopes, .. } = &mut *state;
+        let Tables { families, scopes, labels, .. } = &mut *state;
         let family = families.get_mut(&definition.name).expect("made above");
         let contents = home_scope.contents(scopes);
+        let home_scope = contents.scope.clone();
+        let scope = if registry.scope.len() == home_scope.labels.len() {
+            home_scope.labels.clone()
+        } else {
+            labels.intern(&registry.scope)
+        };
         let config = Config::new(keys, options);
-        let sibling = family.dynamic.values().next().filter(|other| *other.config == config);
-        let config = sibling.map_or_else(|| Arc::new(config), |other| other.config.clone());
-        let overflow = HeldSlot::owning(registered, allocation, &contents.scope, &[labels]);
+        let sibling = family.dynamic.iter().next().map(|entry| &entry.members.config);
+        let config =
+            sibling.filter(|other| ***other == config).cloned().unwrap_or_else(|| Arc::new(config));
+        let overflow = new_series(registered, allocation, &home_scope, &scope, own);
         // The overflow series ends only with its family.
         overflow.registration().set(Flag::Pinned);
-        contents.scope.request_sweep();
-        let members =
-            Arc::new(Members::new(contents.scope.clone(), scope.clone(), config, overflow));
-        family.dynamic.insert(Key::of(&scope), members.clone());
+        home_scope.request_sweep();
+        let members = Arc::new(Members::new(home_scope, scope, config, overflow));
+        family.dynamic.insert(Dynamic::new(members.clone()));
         contents.families.push(members.clone());
         Ok(members)
     }

@@ -10,7 +10,6 @@ use super::{MemberState, Members, hash_of};
 use crate::registry::contents::Contents;
 use crate::registry::end::Removed;
 use crate::registry::held::Flag;
-use crate::registry::interner::Key;
 use crate::registry::{Kind, Registration, Tables};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -73,16 +72,14 @@ impl Members {
             tables.push_ended(self.overflow.registration());
         }
         if let Some(family) = tables.families.get_mut(&self.definition.name) {
-            family.dynamic.remove(&Key::of(&self.scope));
+            family.dynamic.take(self.constant_labels());
         }
         tables.remove_family_if_unused(&self.definition.name);
     }
 
     /// Drops the members whose series belong to `registration`, which is about to end.
     pub(in crate::registry) fn remove_members_of(&self, registration: &Arc<Registration>) {
-        for labels in
-            registration.labels().filter(|all| self.scope.iter().all(|label| all.contains(label)))
-        {
+        for labels in registration.labels().filter(|all| all.includes(self.constant_labels())) {
             let value = |key: &String| labels.get(key).unwrap_or_default();
             let texts: Vec<&str> = self.config.keys.iter().map(value).collect();
             let values = texts.iter().enumerate().map(|(nth, text)| self.encoding(nth).parse(text));

@@ -11,7 +11,6 @@
 use super::{Member, MemberList, MemberState, Members, NONE, SOME};
 use crate::registry::held::is_float;
 use crate::registry::idle::{Generation, Step};
-use crate::registry::interner::Key;
 use crate::registry::scan::CHUNK;
 use crate::registry::{Kind, Tables};
 use std::sync::Arc;
@@ -123,8 +122,7 @@ impl Members {
                 continue;
             };
             let (_, labels) = entry.bound.series();
-            let is_waiting =
-                state.families[&self.definition.name].waiting.contains_key(&Key::of(labels));
+            let is_waiting = !state.families[&self.definition.name].waiting_with(labels).is_empty();
             if is_waiting || entry.bound.has_other_holders() || !member.lease.end() {
                 entry.cancel_removal();
                 continue;

@@ -1,0 +1,84 @@
+//! The series of one metric in a registry.
+
+use super::held::Flag;
+use super::members::Members;
+use super::series::Series;
+use super::series_labels::{Labelled, SeriesLabels};
+use super::sorted_list::{Keyed, SortedList};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tachometer_model::Definition;
+use tachometer_model::layout::Labels;
+
+#[derive(Debug)]
+pub(crate) struct Family {
+    pub(crate) definition: Arc<Definition>,
+    /// The series that snapshots include. An ended series stays until its final value has been
+    /// published.
+    pub(super) series: SortedList<Series>,
+    /// The series that wait for an ended series with the same labels to be removed, oldest first.
+    pub(super) waiting: BTreeMap<Labels, Vec<Series>>,
+    /// Its families with dynamic labels, by their constant labels.
+    pub(super) dynamic: SortedList<Dynamic>,
+    /// Whether only external and standalone series have registered it.
+    pub(crate) is_external: bool,
+}
+
+impl Family {
+    pub(super) fn new(definition: Arc<Definition>) -> Family {
+        let (series, waiting, dynamic) = Default::default();
+        Family { definition, series, waiting, dynamic, is_external: false }
+    }
+
+    /// All series, including the waiting series.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Series> {
+        self.series.iter().chain(self.waiting.values().flatten())
+    }
+
+    /// The waiting series that have `labels`, oldest first.
+    pub(super) fn waiting_with(&self, labels: SeriesLabels<'_>) -> &[Series] {
+        if self.waiting.is_empty() {
+            return &[];
+        }
+        self.waiting.get(&labels.to_labels()).map_or(&[], Vec::as_slice)
+    }
+
+    /// The series that have `labels`, oldest first. Snapshots show the first one.
+    pub(super) fn queue<'a>(
+        &'a self,
+        labels: SeriesLabels<'_>,
+    ) -> impl Iterator<Item = &'a Series> + use<'a> {
+        self.series.get(labels).into_iter().chain(self.waiting_with(labels))
+    }
+
+    /// The series that has `labels` and has not ended.
+    pub(super) fn live(&self, labels: SeriesLabels<'_>) -> Option<&Series> {
+        let newest = self.waiting_with(labels).last().or_else(|| self.series.get(labels));
+        newest.filter(|series| !series.registration.is(Flag::Ended))
+    }
+}
+
+/// An entry of [`Family::dynamic`].
+#[derive(Debug)]
+pub(super) struct Dynamic {
+    key: u32,
+    pub(super) members: Arc<Members>,
+}
+
+impl Dynamic {
+    pub(super) fn new(members: Arc<Members>) -> Dynamic {
+        Dynamic { key: members.constant_labels().key(), members }
+    }
+}
+
+impl Keyed for Dynamic {
+    fn key(&self) -> usize {
+        self.key as usize
+    }
+}
+
+impl Labelled for Dynamic {
+    fn labels(&self) -> SeriesLabels<'_> {
+        self.members.constant_labels()
+    }
+}

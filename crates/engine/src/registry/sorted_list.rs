@@ -1,0 +1,179 @@
+//! A sorted collection for the tables that have an entry for each series.
+//!
+//! The nodes of a `BTreeMap` are often half empty, and store keys apart from values. This
+//! collection takes the key from the item, and keeps its items in short blocks with little spare
+//! capacity.
+
+use std::ops::Range;
+
+/// The number of items at which a block is split.
+const MAX_ITEMS: usize = if cfg!(test) { 4 } else { 128 };
+/// A block grows by at most this many items at a time.
+const STEP: usize = MAX_ITEMS.div_ceil(16);
+
+/// An item of a [`SortedList`].
+pub(super) trait Keyed {
+    /// Returns the item's key, which must not change. Several items may have the same key.
+    fn key(&self) -> usize;
+}
+
+#[derive(Debug)]
+pub(super) struct SortedList<T> {
+    /// In ascending order. No block is empty, and items with the same key are in the same block.
+    blocks: Vec<Block<T>>,
+    len: usize,
+}
+
+#[derive(Debug)]
+struct Block<T> {
+    /// The lowest key that belongs to this block. Unused in the first block.
+    start: usize,
+    items: Vec<T>,
+}
+
+impl<T> Default for SortedList<T> {
+    fn default() -> Self {
+        SortedList { blocks: Vec::new(), len: 0 }
+    }
+}
+
+impl<T: Keyed> Block<T> {
+    /// The positions of the items that have `key`.
+    fn range_of(&self, key: usize) -> Range<usize> {
+        let start = self.items.partition_point(|item| item.key() < key);
+        start..start + self.items[start..].iter().take_while(|item| item.key() == key).count()
+    }
+
+    /// Moves the upper half of the items to a new block, unless that would separate equal keys.
+    fn split(&mut self) -> Option<Block<T>> {
+        let start = self.items[self.items.len() / 2].key();
+        let position = Some(self.range_of(start).start).filter(|position| *position > 0)?;
+        let items = self.items.split_off(position);
+        self.items.shrink_to_fit();
+        Some(Block { start, items })
+    }
+}
+
+impl<T: Keyed> SortedList<T> {
+    pub(super) fn len(&self) -> usize {
+        self.len
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// The index of the block that `key` belongs to.
+    fn block_of(&self, key: usize) -> usize {
+        self.blocks.get(1..).map_or(0, |rest| rest.partition_point(|block| block.start <= key))
+    }
+
+    /// The items that have `key`.
+    pub(super) fn with_key(&self, key: usize) -> &[T] {
+        self.blocks.get(self.block_of(key)).map_or(&[], |block| &block.items[block.range_of(key)])
+    }
+
+    pub(super) fn with_key_mut(&mut self, key: usize) -> &mut [T] {
+        let index = self.block_of(key);
+        let Some(block) = self.blocks.get_mut(index) else { return &mut [] };
+        let range = block.range_of(key);
+        &mut block.items[range]
+    }
+
+    /// Adds `item` after the others that have its key.
+    pub(super) fn insert(&mut self, item: T) {
+        if self.blocks.is_empty() {
+            self.blocks = vec![Block { start: 0, items: Vec::new() }];
+        }
+        let index = self.block_of(item.key());
+        let block = &mut self.blocks[index];
+        if block.items.len() == block.items.capacity() {
+            block.items.reserve_exact(block.items.len().clamp(1, STEP));
+        }
+        block.items.insert(block.range_of(item.key()).end, item);
+        self.len += 1;
+        if block.items.len() >= MAX_ITEMS
+            && let Some(upper) = block.split()
+        {
+            self.blocks.insert(index + 1, upper);
+        }
+    }
+
+    /// Removes the first item that has `key` and for which `is_match` returns `true`.
+    pub(super) fn remove(&mut self, key: usize, is_match: impl Fn(&T) -> bool) -> Option<T> {
+        let index = self.block_of(key);
+        let block = self.blocks.get_mut(index)?;
+        let position = block.range_of(key).find(|position| is_match(&block.items[*position]))?;
+        let item = block.items.remove(position);
+        if block.items.is_empty() {
+            self.blocks.remove(index);
+        } else if block.items.capacity() - block.items.len() > STEP {
+            block.items.shrink_to_fit();
+        }
+        if self.blocks.len() < self.blocks.capacity() / 4 {
+            self.blocks.shrink_to_fit();
+        }
+        self.len -= 1;
+        Some(item)
+    }
+
+    /// The items in the order of their keys.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.blocks.iter().flat_map(|block| &block.items)
+    }
+
+    /// The items of each key from `first` on, in ascending order.
+    pub(super) fn groups_from(&mut self, first: usize) -> impl Iterator<Item = &mut [T]> {
+        let index = self.block_of(first);
+        self.blocks[index..]
+            .iter_mut()
+            .flat_map(|block| block.items.chunk_by_mut(|a, b| a.key() == b.key()))
+            .skip_while(move |group| group[0].key() < first)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    impl Keyed for (usize, usize) {
+        fn key(&self) -> usize {
+            self.0
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_sorted_list_behaves_like_a_sorted_vector(
+            steps in prop::collection::vec((0..3, 0..30_usize, 0..30_usize), 0..200),
+        ) {
+            let (mut list, mut model) = (SortedList::default(), Vec::new());
+            for (serial, (operation, key, other)) in steps.into_iter().enumerate() {
+                if operation > 0 {
+                    list.insert((key, serial));
+                    model.push((key, serial));
+                    model.sort_unstable();
+                } else {
+                    let is_match = |item: &(usize, usize)| item.1 % 2 == other % 2;
+                    let position = model.iter().position(|item| item.0 == key && is_match(item));
+                    let expected = position.map(|position| model.remove(position));
+                    prop_assert_eq!(list.remove(key, is_match), expected);
+                }
+                prop_assert!(list.len() == model.len() && list.iter().eq(&model));
+                prop_assert!(list.with_key(other).iter().eq(model.iter().filter(|item| item.0 == other)));
+                let later = model.chunk_by(|a, b| a.0 == b.0).filter(|group| group[0].0 >= other);
+                prop_assert!(list.groups_from(other).map(|group| &*group).eq(later));
+            }
+        }
+    }
+
+    #[test]
+    fn blocks_of_distinct_keys_stay_short() {
+        let mut list = SortedList::default();
+        for serial in 0..101 {
+            list.insert((serial * 37 % 101, serial));
+            assert!(list.blocks.iter().all(|block| block.items.len() < MAX_ITEMS));
+        }
+    }
+}
