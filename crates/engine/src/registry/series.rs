@@ -73,3 +73,11 @@ impl Series {
         Some(HeldSlot::sharing(self.source().slot()?, &[&self.registration]))
     }
 }
+
+#[cfg(all(test, target_pointer_width = "64"))]
+mod tests {
+    #[test]
+    fn a_series_takes_two_words() {
+        assert_eq!(size_of::<super::Series>(), 16);
+    }
+}

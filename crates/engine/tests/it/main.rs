@@ -38,6 +38,7 @@ mod removal;
 #[cfg(not(tachometer_portable))]
 mod reserved_memory;
 mod safety;
+mod scopes;
 mod stages;
 mod standalone;
 mod stragglers;
