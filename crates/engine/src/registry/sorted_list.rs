@@ -40,7 +40,9 @@ impl<T> Default for SortedList<T> {
 impl<T: Keyed> Block<T> {
     /// The positions of the items that have `key`.
     fn range_of(&self, key: usize) -> Range<usize> {
-        let start = self.items.partition_point(|item| item.key() < key);
+        // A block is rarely in the cache. The misses of a scan overlap, unlike those of a binary
+        // search.
+        let start = self.items.iter().take_while(|item| item.key() < key).count();
         start..start + self.items[start..].iter().take_while(|item| item.key() == key).count()
     }
 
