@@ -20,7 +20,7 @@ pub(crate) const ALLOCATION: usize = 16;
 pub(crate) const SHARED: usize = ALLOCATION + 16;
 
 /// How a run of rows relates to the preceding row.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Origin {
     /// The run continues from the previous row.
     Continues,
@@ -139,7 +139,7 @@ impl Runs {
 /// The cumulative value of a histogram before the first row of a block.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Base {
-    /// The histogram did not exist yet.
+    /// The histogram was empty, or did not exist yet.
     #[default]
     None,
     Live(Arc<HistogramSnapshot>),
@@ -162,6 +162,11 @@ impl Base {
             Base::Live(histogram) => Some(explicit::whole(histogram)),
             Base::Packed(bytes) => Some(plain::take_whole(bytes)),
         }
+    }
+
+    /// Returns `true` if the histogram has no values.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.gain().is_none_or(|all| all.is_empty())
     }
 
     /// Returns the same value in a compact encoding that is fast to decode.

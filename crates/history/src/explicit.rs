@@ -48,6 +48,11 @@ pub(crate) fn whole(histogram: &HistogramSnapshot) -> Gain {
     gain
 }
 
+/// Returns `true` if all counts and the sum of a histogram of either kind are zero.
+pub(crate) fn is_zero(histogram: &HistogramSnapshot) -> bool {
+    histogram.is_empty() && whole(histogram).is_empty()
+}
+
 /// Adds the explicit buckets and the sum to `gain`, which initially holds only the HDR buckets.
 /// Returns `false` and leaves it unchanged if any bucket's count has decreased.
 pub(crate) fn complete(gain: &mut Gain, now: &ExplicitBuckets, before: &ExplicitBuckets) -> bool {

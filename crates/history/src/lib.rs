@@ -17,6 +17,9 @@
 //!               └─▶ log     the row as a record of a segment on disk
 //! ```
 //!
+//! A series that has not changed has neither a head nor chunks, only its value and the rows that
+//! contain it.
+//!
 //! A window or a query collects the columns for its time range from all three in-memory stages, and
 //! then reads them without holding a lock.
 

@@ -90,7 +90,7 @@ impl Store {
 
     /// Returns the columns of `series`, or `None` if it has no data in `rows`.
     pub(crate) fn read(&self, series: &Series, rows: &Rows) -> Option<SeriesData> {
-        let column = |part: &Part| series.column(part.tier, part.block, &self.tiers[part.tier]);
+        let column = |part: &Part| series.column(part.block, &self.tiers[part.tier]);
         let columns: Box<[_]> = rows.parts.iter().map(column).collect();
         columns.iter().any(Option::is_some).then(|| {
             let latest = self.latest(series, rows);
@@ -113,7 +113,7 @@ impl Store {
         let tier = &self.tiers[part.tier];
         let newest = tier.newest().map(|time| self.axis.to_reader_time(time));
         let is_last = newest == part.times.last().copied();
-        is_last.then(|| series.latest(part.tier, tier)).flatten()
+        is_last.then(|| series.latest(tier)).flatten()
     }
 }
 

@@ -7,6 +7,10 @@
 
 mod admission;
 pub(crate) mod axis;
+pub(crate) mod columns;
+mod constant;
+mod index;
+mod labels;
 mod layouts;
 mod memory;
 mod rows;
@@ -26,13 +30,15 @@ use crate::owner::Backlog;
 use crate::promql::recorded::RecordedSeries;
 use crate::store::admission::Admission;
 use crate::store::axis::{Axis, millis};
+use crate::store::index::Index;
+use crate::store::labels::OwnedLabels;
 use crate::store::layouts::Ids;
 use crate::store::memory::Packing;
 use crate::store::rows::MIN_HOLD_INTERVAL;
-use crate::store::series::{Key, Series};
+use crate::store::series::Series;
 use crate::store::tier::{Part, Tier};
 use crate::store::track::Class;
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::columns::SnapshotExt as _;
@@ -80,7 +86,7 @@ pub(crate) struct Store {
     pub(crate) tiers: Vec<Tier>,
     pub(crate) series: Vec<Option<Series>>,
     pub(crate) free: Vec<u32>,
-    pub(crate) by_key: HashMap<Key, u32, foldhash::fast::RandomState>,
+    pub(crate) by_key: Index,
     /// The layout of the last snapshot. Its ID is 0 before the first.
     pub(crate) layout: Arc<Layout>,
     ids: Ids,
@@ -123,8 +129,8 @@ pub(crate) struct Store {
     /// The log to which rows are also written.
     pub(crate) log: Option<Log>,
     pub(crate) max_bytes: usize,
-    /// The fixed memory cost of all stored series, in bytes.
-    pub(crate) fixed_bytes: usize,
+    /// The labels of the series that are not in the engine's layout.
+    owned_labels: OwnedLabels,
     /// The size in bytes of the definitions of series that are not in the engine's layout.
     pub(crate) definition_bytes: usize,
     /// The memory used by columns, in bytes.
@@ -141,7 +147,7 @@ impl Store {
     /// A store with tiers of these steps and spans, in milliseconds, finest first.
     pub(crate) fn new(tiers: &[(i64, i64)], max_bytes: usize) -> Self {
         let dense = |index: usize| index > 0 || tiers.len() == 1;
-        let new = |(index, &(step, span))| Tier::new(step, span, dense(index));
+        let new = |(index, &(step, span))| Tier::new(step, span, index > 0, dense(index));
         let axis = Axis::new(tiers.last().map_or(0, |tier| tier.0));
         let tiers = tiers.iter().enumerate().map(new).collect();
         Store { tiers, axis, max_bytes, ..Store::default() }
@@ -286,9 +292,14 @@ impl Store {
             }
             for tier in 0..self.tiers.len() {
                 self.end_in(tier, id);
+                if let Some(columns) = self.tiers[tier].tracks.columns_mut(id) {
+                    let bytes = columns.set_last_histogram(None);
+                    self.column_bytes = self.column_bytes.saturating_add_signed(bytes);
+                }
             }
-            let bytes = self.series[id as usize].as_mut().map_or(0, Series::release);
-            self.column_bytes = self.column_bytes.saturating_add_signed(bytes);
+            if let Some(series) = &mut self.series[id as usize] {
+                series.histogram = None;
+            }
             false
         });
         self.ending = ending;

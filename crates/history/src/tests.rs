@@ -123,11 +123,20 @@ fn staged_scalars_are_read_like_flushed_ones() {
         }
         fixture.append(&mut store);
         snapshots.push((store.axis.last().unwrap(), numbers));
-        let mut tracks = store.series.iter().flatten().map(|series| &series.tracks[0]);
-        let is_behind = tracks.any(|track| !track.has_row(store.tiers[0].rows));
+        let all = || {
+            store
+                .series
+                .iter()
+                .flatten()
+                .filter_map(|series| store.tiers[0].tracks.columns(series.id))
+        };
+        let is_behind = store.series.iter().flatten().any(|series| {
+            let tier = &store.tiers[0];
+            tier.tracks.columns(series.id).is_some() && tier.tracks.end(series.id) < tier.rows
+        });
         staged_snapshots += u64::from(is_behind && store.tiers[0].staged.slots() > 0);
         let open = store.tiers[0].open_block();
-        let mut heads = store.series.iter().flatten().map(|series| &series.tracks[0].head);
+        let mut heads = all().map(|columns| &columns.head);
         unclosed += u64::from(heads.any(|head| !head.is_empty() && head.block < open));
         if step % 23 != 0 && !(238..252).contains(&(step % 240)) {
             continue;
@@ -175,7 +184,7 @@ fn held_histograms_are_read_like_flushed_ones() {
         let sizes =
             |index: usize| snapshot.histogram_with("size", &[("at", &index.to_string())]).ok();
         snapshots.push((store.axis.last().unwrap(), (0..10).map(sizes).collect::<Vec<_>>()));
-        let holds = store.by_key.values().any(|&id| store.tiers[1].staged.held(id).is_some());
+        let holds = store.tiers[1].staged.held_ids().next().is_some();
         staged_snapshots += u64::from(holds);
         if !holds && step % 29 != 0 {
             continue;
@@ -238,7 +247,11 @@ fn a_row_visits_only_the_series_that_changed() {
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], 64 << 20);
     // The series whose columns have grown since their first row.
     let visited = |store: &Store| {
-        let all = store.series.iter().flatten().filter(|series| !series.tracks[0].has_row(1));
+        let all = store
+            .series
+            .iter()
+            .flatten()
+            .filter(|series| store.tiers[0].tracks.end(series.id) != 1);
         let all = all.filter(|series| !series.key.definition.name.starts_with("tachometer_"));
         all.map(|series| series.key.label("at").unwrap().to_owned()).collect::<Vec<_>>()
     };
@@ -311,4 +324,57 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
     // The first row of each process is only a baseline.
     let window = history.window("work_total", &[], Duration::from_secs(300)).unwrap();
     assert_eq!(window.increase().unwrap(), 2 * 100 + 2);
+}
+
+#[test]
+fn a_series_has_columns_only_while_a_tier_retains_a_change() {
+    let fixture = Fixture::new();
+    let level = fixture.metric("level", 0).gauge().unwrap();
+    let size = fixture.metric("size", 0).histogram().unwrap();
+    level.set(3.0);
+    let mut store = Store::new(&[(1_000, 60_000), (2_000, 600_000)], 64 << 20);
+    // Returns, for each of the two series, the number of tiers in which it has columns.
+    let mut run = |seconds: u64| {
+        for _ in 0..seconds {
+            fixture.append(&mut store);
+        }
+        ["level", "size"].map(|name| {
+            let id = store.series_named(|other| other == name).next().unwrap().id;
+            store.tiers.iter().filter_map(|tier| tier.tracks.columns(id)).count()
+        })
+    };
+    assert_eq!(run(1_200), [0, 0]);
+    level.set(4.0);
+    size.record(1);
+    assert_eq!(run(4), [2, 2]);
+    assert_eq!(run(600), [1, 2]);
+    assert_eq!(run(1_200), [0, 2]);
+}
+
+/// Only closed blocks can be dropped, so a large open block of a coarser tier would displace the
+/// rows of the finest tier, which are loaded later.
+#[test]
+fn loading_closes_a_block_that_its_last_changes_fill() {
+    let path = std::env::temp_dir().join(format!("tachometer-history-full-{}", std::process::id()));
+    let (fixture, seconds) = (Fixture::new(), Duration::from_secs);
+    let gauges: Vec<Gauge> =
+        (0..2_200).map(|index| fixture.metric("noise", index).gauge().unwrap()).collect();
+    let builder = History::builder().directory(&path);
+    let builder = builder.tier(seconds(1), seconds(600)).tier(seconds(2), seconds(3_600));
+    let history = builder.clone().start(&fixture.engine).unwrap();
+    let mut random = test_support::random::Random::new(1);
+    // The changes of the last rows are still pending when the tier ends. With them, the block
+    // exceeds 1 MiB.
+    for _ in 0..63 {
+        gauges.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
+        fixture.clock.advance(seconds(2));
+        fixture.engine.refresh();
+        history.flush(seconds(60)).unwrap();
+    }
+    drop(history);
+    let opened = builder.max_bytes(8 << 20).open().unwrap();
+    std::fs::remove_dir_all(&path).unwrap();
+    let coarse = &opened.store().tiers[1];
+    assert!(coarse.rows >= 60);
+    assert_eq!(coarse.first_closed(), coarse.newest());
 }

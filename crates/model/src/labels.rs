@@ -113,6 +113,29 @@ impl Labels {
         Arc::as_ptr(&self.0).addr()
     }
 
+    /// Returns the two sets of a union, or `None` if this set is a list.
+    pub fn parts(&self) -> Option<[&Labels; 2]> {
+        match &*self.0 {
+            Node::List(_) => None,
+            Node::Union { first, second, .. } => Some([first, second]),
+        }
+    }
+
+    /// Returns the heap memory of the set without its [parts](Labels::parts), in bytes. Each
+    /// allocation counts as `overhead` bytes larger than its contents.
+    pub fn own_bytes(&self, overhead: usize) -> usize {
+        let list = |len: usize| overhead + len * size_of::<Pair>();
+        let text = |(name, value): &Pair| 2 * overhead + name.capacity() + value.capacity();
+        let contents = match &*self.0 {
+            Node::List(all) => list(all.len()) + all.iter().map(text).sum::<usize>(),
+            Node::Union { list: aliases, .. } => {
+                aliases.get().map_or(0, |all| overhead + size_of::<Aliases>() + list(all.0.len()))
+            }
+        };
+        // An `Arc` has two reference counts.
+        overhead + 2 * size_of::<usize>() + size_of::<Node>() + contents
+    }
+
     /// Returns `true` if the set has a clone, or is part of a union.
     pub fn is_shared(&self) -> bool {
         Arc::strong_count(&self.0) > 1

@@ -231,12 +231,14 @@ pub struct SeriesLayout {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
     registration_id: u64,
-    slot: Option<usize>,
+    /// `usize::MAX` if the series has no slot. An `Option` would add eight bytes to every series
+    /// of a history.
+    slot: usize,
 }
 
 impl Identity {
     /// An identity that matches no series of this process.
-    pub const NONE: Identity = Identity { registration_id: 0, slot: None };
+    pub const NONE: Identity = Identity { registration_id: 0, slot: usize::MAX };
 }
 
 impl SeriesLayout {
@@ -265,7 +267,10 @@ impl SeriesLayout {
     pub fn identity(&self) -> Identity {
         match self.source.predecessor() {
             Some(predecessor) => predecessor.identity,
-            None => Identity { registration_id: self.registration_id, slot: self.source.slot() },
+            None => Identity {
+                registration_id: self.registration_id,
+                slot: self.source.slot().unwrap_or(usize::MAX),
+            },
         }
     }
 

@@ -1,10 +1,8 @@
 //! A column that is still growing. It belongs to the open block, or to a closed block whose columns
 //! have not all been finished.
 
-#[cfg(feature = "promql")]
-use crate::column::Run;
 use crate::column::chunk::{Body, Chunk, Gains, gains_work, scalars_work};
-use crate::column::{ALLOCATION, Base, Origin, Runs};
+use crate::column::{ALLOCATION, Base, Origin, Run, Runs};
 use crate::packing::pieces::Pieces;
 use crate::packing::plain;
 use std::sync::Arc;
@@ -16,6 +14,8 @@ use tachometer_engine::columns::{Gain, prefetch};
 pub(crate) struct Head {
     /// The number of the column's block. Valid once the column has a row.
     pub(crate) block: u32,
+    /// The last row in which a histogram has an increase, or 0.
+    last_gain_row: u16,
     runs: Runs,
     body: OpenBody,
 }
@@ -24,11 +24,12 @@ pub(crate) struct Head {
 enum OpenBody {
     Same(u64),
     Values(Pieces),
-    Gains { base: Base, rows: Vec<u8>, last: u16 },
+    Gains { base: Base, rows: Vec<u8> },
 }
 
 impl Head {
-    pub(crate) const EMPTY: Head = Head { block: 0, runs: Runs::NONE, body: OpenBody::Same(0) };
+    pub(crate) const EMPTY: Head =
+        Head { block: 0, last_gain_row: 0, runs: Runs::NONE, body: OpenBody::Same(0) };
 
     pub(crate) fn is_empty(&self) -> bool {
         self.runs.first.len == 0
@@ -114,6 +115,15 @@ impl Head {
         self.runs.extend(row, rows);
     }
 
+    /// Adds a run to a column that has the same value in all of its rows: `scalar`, or an empty
+    /// histogram if that is `None`.
+    pub(crate) fn push_constant(&mut self, block: u32, run: Run, scalar: Option<u64>) {
+        let empty = || OpenBody::Gains { base: Base::None, rows: Vec::new() };
+        (self.block, self.body) = (block, scalar.map_or_else(empty, OpenBody::Same));
+        self.runs.push(run.start, run.origin);
+        self.runs.last().len += run.len - 1;
+    }
+
     /// Returns the pieces to which `values` must be added, or `None` if the column is still
     /// constant after adding them.
     fn pieces_for(&mut self, values: &[u64], floats: bool) -> Option<&mut Pieces> {
@@ -142,7 +152,7 @@ impl Head {
         base: impl FnOnce() -> Base,
     ) {
         if self.is_empty() {
-            self.body = OpenBody::Gains { base: base(), rows: Vec::new(), last: 0 };
+            self.body = OpenBody::Gains { base: base(), rows: Vec::new() };
         }
         self.block = block;
         self.runs.extend(row, rows);
@@ -160,7 +170,7 @@ impl Head {
     ) {
         if self.is_empty() {
             let base = if origin == Origin::New { Base::None } else { before() };
-            self.body = OpenBody::Gains { base, rows: Vec::new(), last: 0 };
+            self.body = OpenBody::Gains { base, rows: Vec::new() };
         } else if origin == Origin::Unknown {
             self.runs.push_base(row, before());
         }
@@ -172,7 +182,7 @@ impl Head {
     /// Sets a histogram's increase in `row`, which must come after all rows that have one.
     #[inline]
     fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
-        if let OpenBody::Gains { rows, last, .. } = &mut self.body
+        if let OpenBody::Gains { rows, .. } = &mut self.body
             && !gain.is_empty()
         {
             // An estimate of the encoded size, which is almost never exceeded.
@@ -182,25 +192,22 @@ impl Head {
                 let growth = rows.len() / 4 + rows.len() * (stagger % 64) / 256;
                 rows.reserve_exact(needed.max(growth).max(min_growth));
             }
-            plain::push(rows, u32::from(row - *last), gain);
-            *last = row;
+            plain::push(rows, u32::from(row - self.last_gain_row), gain);
+            self.last_gain_row = row;
         }
     }
 
     /// The last row in which a histogram has an increase, or 0.
     pub(crate) fn last_gain_row(&self) -> u16 {
-        match self.body {
-            OpenBody::Gains { last, .. } => last,
-            OpenBody::Same(_) | OpenBody::Values(_) => 0,
-        }
+        self.last_gain_row
     }
 
     /// Appends encoded increases that follow [`Head::last_gain_row`] and end with `last_row`.
     pub(crate) fn extend_gains(&mut self, encoded: &[u8], last_row: u16) {
-        if let OpenBody::Gains { rows, last, .. } = &mut self.body {
+        if let OpenBody::Gains { rows, .. } = &mut self.body {
             rows.reserve_exact(encoded.len());
             rows.extend_from_slice(encoded);
-            *last = last_row;
+            self.last_gain_row = last_row;
         }
     }
 

@@ -20,9 +20,10 @@ use super::pending::Pending;
 use super::resolve::Resolver;
 use crate::column::{Base, Origin};
 use crate::store::Store;
+use crate::store::columns::SizeChange;
 use crate::store::staged::State;
 use crate::store::tier::RowPosition;
-use crate::store::track::{Class, SizeChange};
+use crate::store::track::Class;
 use crate::total::Total;
 use std::sync::Arc;
 use tachometer_engine::columns::Gain;
@@ -165,10 +166,8 @@ impl<'a> Replay<'a> {
         (state.start_time, state.is_start_unknown, state.segment) =
             (added.start_time, added.is_start_unknown, self.segment);
         for coarser in tier + 1..self.store.tiers.len() {
-            if self.last[coarser].is_none_or(|last| added.start_time > last)
-                && let Some(series) = &mut self.store.series[id as usize]
-            {
-                series.tracks[coarser].restart(start_origin);
+            if self.last[coarser].is_none_or(|last| added.start_time > last) {
+                self.store.tiers[coarser].tracks.restart(id, start_origin);
             }
         }
         let follows = self.store.tiers[tier].staged.state(id) != State::Stopped;
@@ -233,31 +232,37 @@ impl<'a> Replay<'a> {
         pending.drain(id, |id, changes, gains| {
             let class = store.classes[id as usize];
             if class == Class::Histogram {
+                store.create_columns(*tier, id);
                 store.catch_up(*tier, id);
             }
-            let Some(series) = &mut store.series[id as usize] else { return };
-            let track = &mut series.tracks[*tier];
-            let size_change = if class == Class::Histogram {
-                let (before, counts) = (track.head.heap(), &mut states[*tier][id as usize].counts);
-                transcoder.append(changes, gains, &mut track.head, counts);
-                SizeChange { bytes: track.head.heap() as isize - before as isize, chunks: 0 }
-            } else {
-                let changes = changes.iter().map(|change| (change.row, change.value()));
-                track.push_changes(&store.tiers[*tier], class, changes)
-            };
+            let counts = &mut states[*tier][id as usize].counts;
+            let size_change = store.tiers[*tier].update_columns(id, class, |columns, tier| {
+                if class == Class::Histogram {
+                    let before = columns.head.heap();
+                    transcoder.append(changes, gains, &mut columns.head, counts);
+                    SizeChange { bytes: columns.head.heap() as isize - before as isize, chunks: 0 }
+                } else {
+                    let changes = changes.iter().map(|change| (change.row, change.value()));
+                    columns.push_changes(tier, class, changes)
+                }
+            });
+            // The series has been idle only since these changes.
+            store.tiers[*tier].staged.set_follows(id, true);
             store.appended(*tier, size_change);
         });
     }
 
-    /// Adds the first row of a block to every histogram, because its column starts with its
-    /// cumulative value. Also adds it to scalars whose earlier rows were dropped because of the
+    /// Adds the first row of a block to every histogram that has columns, because they start with
+    /// its cumulative value. Also adds it to scalars whose earlier rows were dropped because of the
     /// memory limit.
     fn begin_block(&mut self, row: RowPosition) {
         self.gain.clear();
         for id in 0..self.states[self.tier].len() as u32 {
-            let is_stopped = self.store.tiers[self.tier].staged.state(id) == State::Stopped;
+            let tier = &self.store.tiers[self.tier];
+            let needs_base = self.store.classes[id as usize] == Class::Histogram
+                && tier.tracks.columns(id).is_some();
             if self.states[self.tier][id as usize].is_present
-                && (is_stopped || self.store.classes[id as usize] == Class::Histogram)
+                && (needs_base || tier.staged.state(id) == State::Stopped)
             {
                 let before = self.states[self.tier][id as usize].counts.clone();
                 self.push(row, id, Origin::Continues, before);
@@ -268,27 +273,33 @@ impl<'a> Replay<'a> {
     /// Adds a row directly to the column of a series, with its current scalar value or with
     /// [`Replay::gain`]. `before` is a histogram's cumulative value in the previous row.
     fn push(&mut self, row: RowPosition, id: u32, origin: Origin, before: Base) {
-        let Replay { store, tier, gain, .. } = self;
-        store.stop(*tier, id);
-        let Some(series) = &mut store.series[id as usize] else { return };
-        let (track, state) = (&mut series.tracks[*tier], &mut self.states[*tier][id as usize]);
+        let Replay { store, gain, .. } = self;
+        store.stop(self.tier, id);
+        let (tier, class) = (&mut store.tiers[self.tier], store.classes[id as usize]);
+        let state = &mut self.states[self.tier][id as usize];
         (state.is_present, state.updated_until) = (true, row.number + 1);
-        store.tiers[*tier].staged.set_follows(id, true);
-        if track.has_row(row.number + 1) {
+        tier.staged.set_follows(id, true);
+        if tier.tracks.end(id) > row.number {
             return;
         }
-        let (origin, position) = (track.take_logged_origin(origin), (&store.tiers[*tier], row));
-        let size_change = if series.class == Class::Histogram {
+        let origin = tier.tracks.take_logged_origin(id, origin);
+        let size_change = if class == Class::Histogram {
             let mut base = before;
             if origin == Origin::Unknown {
                 gain.clear();
                 base = state.counts.clone();
             }
-            track.push_logged_histogram(position, origin, (gain, id as usize), base)
+            let is_empty = tier.tracks.columns(id).is_none() && gain.is_empty() && base.is_empty();
+            if is_empty && tier.push_constant(id, row, origin, 0) {
+                return;
+            }
+            tier.update_columns(id, class, |columns, tier| {
+                columns.push_logged_histogram((tier, row), origin, (gain, id as usize), base)
+            })
         } else {
-            track.push_scalar(position, origin, store.values[id as usize], series.class)
+            tier.push_scalar(id, class, (row, origin), store.values[id as usize])
         };
-        store.appended(*tier, size_change);
+        store.appended(self.tier, size_change);
     }
 
     fn finish_row(&mut self, time: i64) {
@@ -374,9 +385,12 @@ impl<'a> Replay<'a> {
                     continue;
                 };
                 restore(tier, id, state.start_time, state.is_start_unknown);
-                if tier > 0 && is_histogram && state.end == store.tiers[tier].rows {
-                    let added_bytes =
-                        series.tracks[tier].set_last_histogram(Some(histogram(state)));
+                if tier > 0
+                    && is_histogram
+                    && state.end == store.tiers[tier].rows
+                    && let Some(columns) = store.tiers[tier].tracks.columns_mut(id)
+                {
+                    let added_bytes = columns.set_last_histogram(Some(histogram(state)));
                     store.column_bytes = store.column_bytes.saturating_add_signed(added_bytes);
                 }
             }

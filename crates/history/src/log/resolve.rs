@@ -76,7 +76,7 @@ impl Resolver {
     ) -> Result<u32, &'static str> {
         let (bytes, labels) = self.names.shared_labels(labels)?;
         let key = Key { definition: definition.clone(), labels, is_summary_sum: false };
-        let known = store.by_key.get(&key).copied();
+        let known = store.find(&key);
         let id = known.unwrap_or_else(|| store.admit(key, Origin::Unknown));
         if known.is_none()
             && let Some(Some(series)) = store.series.get_mut(id as usize)

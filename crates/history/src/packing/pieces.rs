@@ -25,10 +25,18 @@ pub(crate) struct Pieces {
     /// The offset and the number of values of the last piece.
     last: (u16, u16),
     /// Unpacked values that follow the pieces. Only a reader's copy has any.
-    tail: Vec<u64>,
+    tail: Option<Box<Tail>>,
 }
 
+/// Boxed, so that it takes only one word in each growing column.
+#[derive(Clone, Debug)]
+struct Tail(Vec<u64>);
+
 impl Pieces {
+    fn tail(&self) -> &[u64] {
+        self.tail.as_ref().map_or(&[], |tail| &tail.0)
+    }
+
     /// Appends `times` copies of `value`, which must fit in a block.
     pub(crate) fn repeat(&mut self, value: u64, times: usize, floats: bool) {
         self.extend(&[value; HISTORY_BLOCK_ROWS][..times], floats);
@@ -40,7 +48,7 @@ impl Pieces {
     /// Keeping them unpacked until a piece is full would take more memory than all pieces of a
     /// slowly changing series.
     pub(crate) fn extend(&mut self, values: &[u64], floats: bool) {
-        debug_assert!(self.tail.is_empty(), "a reader's copy must only grow through `append`");
+        debug_assert!(self.tail().is_empty(), "a reader's copy must only grow through `append`");
         let (offset, earlier) = (usize::from(self.last.0), usize::from(self.last.1));
         if values.is_empty() {
             return;
@@ -59,8 +67,7 @@ impl Pieces {
 
     /// Appends values without compressing them, for a column that is about to be read.
     pub(crate) fn append(&mut self, values: &[u64]) {
-        self.tail.reserve_exact(values.len());
-        self.tail.extend_from_slice(values);
+        self.tail = Some(Box::new(Tail([self.tail(), values].concat())));
     }
 
     /// Compresses `values` into a new piece.
@@ -78,11 +85,11 @@ impl Pieces {
 
     /// Packs all numbers, for [`values`] and [`value`].
     pub(crate) fn compacted(&self, floats: bool) -> Arc<[u8]> {
-        if self.tail.is_empty() {
+        if self.tail().is_empty() {
             return self.packed[..].into();
         }
         let mut last = Pieces::default();
-        last.pack(&self.tail, floats);
+        last.pack(self.tail(), floats);
         self.packed.iter().chain(&last.packed).copied().collect()
     }
 
@@ -92,25 +99,26 @@ impl Pieces {
     }
 
     pub(crate) fn len(&self) -> usize {
-        usize::from(self.count) + self.tail.len()
+        usize::from(self.count) + self.tail().len()
     }
 
     pub(crate) fn values(&self) -> Vec<u64> {
         let mut values = values(&self.packed, self.len());
-        values.extend_from_slice(&self.tail);
+        values.extend_from_slice(self.tail());
         values
     }
 
     pub(crate) fn value(&self, index: usize) -> Option<u64> {
         match index.checked_sub(self.count.into()) {
-            Some(index) => self.tail.get(index).copied(),
+            Some(index) => self.tail().get(index).copied(),
             None => value(&self.packed, index),
         }
     }
 
     pub(crate) fn heap(&self) -> usize {
         let allocation = |bytes: usize| if bytes > 0 { bytes + ALLOCATION } else { 0 };
-        allocation(self.packed.capacity()) + allocation(8 * self.tail.capacity())
+        let tail = |tail: &Tail| allocation(size_of::<Tail>()) + allocation(8 * tail.0.capacity());
+        allocation(self.packed.capacity()) + self.tail.as_deref().map_or(0, tail)
     }
 }
 

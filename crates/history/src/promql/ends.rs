@@ -189,7 +189,7 @@ impl<'a> Window<'a> {
     pub(super) fn find(&mut self, series: &'a Series) {
         let tiers = &self.store.tiers;
         let parts = self.parts.iter().filter_map(|(part, rows)| {
-            Some((*part, rows.clone(), series.view(part.tier, part.block, &tiers[part.tier])?))
+            Some((*part, rows.clone(), series.view(part.block, &tiers[part.tier])?))
         });
         self.stretches.clear();
         stretches(parts, &mut self.stretches);

@@ -85,10 +85,12 @@ impl Store {
         first_block: u32,
         series: impl Iterator<Item = (u32, [usize; 2])> + Clone,
     ) {
+        let tracks = &self.tiers[0].tracks;
         for (id, _) in series.clone() {
             prefetch::value(&self.series[id as usize]);
+            tracks.prefetch(id);
         }
-        let tracks = series.filter_map(|(id, offsets)| Some((&self.get(id)?.tracks[0], offsets)));
+        let tracks = series.filter_map(|(id, offsets)| Some((tracks.columns(id)?, offsets)));
         for (track, _) in tracks.clone() {
             prefetch::value(track);
         }
@@ -96,12 +98,12 @@ impl Store {
             prefetch_at(track.head.encoded(), last);
             if track.head.block <= first_block {
                 prefetch_at(track.head.encoded(), first);
-            } else if let Some(chunk) = track.chunks.back() {
+            } else if let Some(chunk) = track.chunks.last() {
                 prefetch::value(chunk);
             }
         }
         for (track, [first, _]) in tracks.filter(|(track, _)| track.head.block > first_block) {
-            if let Some(chunk) = track.chunks.back() {
+            if let Some(chunk) = track.chunks.last() {
                 prefetch_at(chunk.encoded(), first);
             }
         }

@@ -6,7 +6,7 @@
 //! are not part of any layout, so an alert that starts or ends adds no work for other series.
 
 use crate::column::Origin;
-use crate::store::series::{Key, Series};
+use crate::store::series::Key;
 use crate::store::{REFUSED, Store};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -119,7 +119,8 @@ impl Store {
         let id = existing_id.unwrap_or_else(|| {
             let admitted = self.admit_recorded(labels);
             let id = admitted.unwrap_or(REFUSED);
-            let bytes = admitted.map(|id| self.get(id).map_or(0, Series::cost) as u32);
+            let bytes = admitted
+                .map(|id| self.get(id).map_or(0, |series| self.max_cost(&series.key)) as u32);
             self.recorded.bytes += bytes.unwrap_or(0) as usize;
             self.recorded.refused += usize::from(admitted.is_none());
             self.recorded.entries.push(labels.clone(), Entry { id, bytes, last_seen, snapshot_ms });
@@ -140,8 +141,8 @@ impl Store {
     /// `None` if the store has no capacity for it.
     fn admit_recorded(&mut self, labels: &Labels) -> Option<u32> {
         let Some(key) = self.recorded.key(labels) else { return Some(REFUSED) };
-        match self.by_key.get(&key) {
-            Some(&id) => Some(id),
+        match self.find(&key) {
+            Some(id) => Some(id),
             // Rules with unbounded labels must not crowd out the application's series.
             None if self.recorded.bytes > self.max_bytes / 4 + self.reserve(&key.definition) => {
                 self.counts.refused += 1;
@@ -157,7 +158,7 @@ impl Store {
         self.admission.transitions += 1;
         self.recorded.bytes -= entry.bytes.unwrap_or(0) as usize;
         self.recorded.refused -= usize::from(entry.bytes.is_none());
-        self.admission.has_ended = true;
+        self.count_ended(entry.id);
         let series = self.series.get_mut(entry.id as usize).and_then(Option::as_mut);
         if let Some(series) = series.filter(|series| !series.in_layout) {
             // Even a short-lived series must still be written to the coarser tiers.

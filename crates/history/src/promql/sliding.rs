@@ -173,7 +173,7 @@ fn each_gain(
         }
         let (start, end) = (span.index, span.index + span.len());
         let each = |_: u32, gain: &Gain| each(gain);
-        match series.view(0, span.block, tier)? {
+        match series.view(span.block, tier)? {
             View::Closed(chunk) => {
                 let (precision, rows) = (series.key.definition.precision, start.into()..end.into());
                 chunk.gained_from(cursor, span.block, precision, (rows, true), each);
@@ -181,7 +181,7 @@ fn each_gain(
             View::Open(Some(head), _) => {
                 plain::rows_from(head.encoded(), cursor, start.into()..end.into(), each);
             }
-            View::Open(None, _) => {}
+            View::Open(None, _) | View::Constant { .. } => {}
         }
         rows.start = span.rows.end;
     }

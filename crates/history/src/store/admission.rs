@@ -7,8 +7,11 @@
 use crate::column::Origin;
 #[cfg(feature = "promql")]
 use crate::promql::interest::Interests;
+use crate::store::columns::Columns;
+use crate::store::index::Index;
+use crate::store::labels::unshared_bytes;
 use crate::store::series::{Key, Series};
-use crate::store::track::Class;
+use crate::store::track::{Class, Track};
 use crate::store::{REFUSED, Store};
 use std::sync::Arc;
 use tachometer_engine::Definition;
@@ -24,6 +27,8 @@ const MIN_ENDED_BYTES: usize = 1 << 20;
 /// The reserve for alerts is the memory limit divided by this number. All series together stay
 /// below the three quarters at which [`Store::enforce_memory_limit`] evicts those that rules read.
 const ALERT_RESERVE_DIVISOR: usize = 16;
+/// The tables that are indexed by ID grow by their length divided by this number.
+const GROWTH_DIVISOR: usize = 32;
 
 fn is_alert(definition: &Definition) -> bool {
     matches!(definition.name.as_str(), "ALERTS" | "ALERTS_FOR_STATE")
@@ -43,8 +48,9 @@ pub(crate) struct Admission {
     pub(crate) removed: u64,
     /// How often a series has become live, or a recorded series has ended.
     pub(crate) transitions: u64,
-    /// Whether series may have ended since their memory was last checked.
-    pub(crate) has_ended: bool,
+    /// An upper bound on the memory of the series that have ended since [`Store::limit_ended`] last
+    /// counted them.
+    newly_ended_bytes: usize,
     /// A reduced memory limit for series that no rule reads, set after some were evicted to make
     /// space for rows.
     ceiling: Option<usize>,
@@ -115,6 +121,28 @@ impl Store {
         None
     }
 
+    /// The memory of a constant series without its labels, in bytes.
+    pub(crate) fn constant_cost(&self) -> usize {
+        let per_tier = size_of::<Track>() + size_of::<u32>();
+        let value = size_of::<u64>() + size_of::<Class>();
+        let tables = size_of::<Option<Series>>() + value + self.tiers.len() * per_tier;
+        // The last byte is for the bit in each tier's set of changed series.
+        tables + tables.div_ceil(GROWTH_DIVISOR) + Index::BYTES + 1
+    }
+
+    /// The most that a series with this key can add to [`Store::fixed_bytes`].
+    pub(crate) fn max_cost(&self, key: &Key) -> usize {
+        self.constant_cost() + self.tiers.len() * Columns::BYTES + unshared_bytes(&key.labels)
+    }
+
+    /// The memory of all series without their rows, in bytes.
+    pub(crate) fn fixed_bytes(&self) -> usize {
+        let columns: usize = self.tiers.iter().map(|tier| tier.tracks.with_columns).sum();
+        self.by_key.len() * self.constant_cost()
+            + columns * Columns::BYTES
+            + self.owned_labels.bytes()
+    }
+
     /// The limit of [`Store::fixed_bytes`] for admitting a series.
     pub(crate) fn series_limit(&self, is_read: bool) -> usize {
         let limit = self.max_bytes / 3 * 2;
@@ -150,11 +178,11 @@ impl Store {
         if is_due {
             self.admission.retry_at = self.counts.generations + RETRY_GENERATIONS;
             if self.admission.ceiling.is_some() && self.bytes() < self.max_bytes / 2 {
-                self.admission.ceiling = Some(self.fixed_bytes + self.max_bytes / 8);
+                self.admission.ceiling = Some(self.fixed_bytes() + self.max_bytes / 8);
             }
         }
         let has_capacity =
-            is_due && self.fixed_bytes + self.max_bytes / 64 < self.series_limit(false);
+            is_due && self.fixed_bytes() + self.max_bytes / 64 < self.series_limit(false);
         #[cfg(feature = "promql")]
         if has_changed || has_capacity {
             self.recorded.retry_refused();
@@ -162,20 +190,19 @@ impl Store {
         (has_changed || has_capacity) && self.admission.refused > 0
     }
 
-    /// Prepares an empty store for `count` series, because growing its map hashes all labels again.
+    /// Prepares an empty store for `count` series, because growing its index hashes all labels again.
     pub(crate) fn expect_series(&mut self, count: usize) {
-        if self.by_key.is_empty() {
-            // Leave half for their labels.
-            let most = self.series_limit(false) / (2 * Series::shared_cost(self.tiers.len()));
-            self.by_key.reserve(count.min(most));
+        if self.by_key.len() == 0 {
+            let most = self.series_limit(false) / self.constant_cost();
+            self.by_key.reserve(count.min(most), &self.series);
         }
     }
 
     /// Adds a series that is in no layout if it fits, and returns its ID or [`REFUSED`].
     pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
-        let cost = Series::shared_cost(self.tiers.len()) + key.label_bytes();
+        let cost = self.max_cost(&key);
         let limit = self.series_limit(is_alert(&key.definition)) + self.reserve(&key.definition);
-        if self.fixed_bytes + self.definition_bytes + cost > limit {
+        if self.fixed_bytes() + self.definition_bytes + cost > limit {
             self.counts.refused += 1;
             return REFUSED;
         }
@@ -192,8 +219,7 @@ impl Store {
     ) -> u32 {
         let id = self.free.pop().unwrap_or_else(|| {
             if self.series.len() == self.series.capacity() {
-                // Grow by an eighth, as `Series::shared_cost` assumes.
-                self.series.reserve_exact(1 + self.series.len() / 8);
+                self.series.reserve_exact(1 + self.series.len() / GROWTH_DIVISOR);
                 self.grow_tables(self.series.capacity());
             }
             self.series.push(None);
@@ -203,14 +229,17 @@ impl Store {
         {
             self.has_scrapes |= key.definition.name == SCRAPE_TIME;
         }
-        self.by_key.insert(key.clone(), id);
         self.admission.inserted += 1;
-        let mut series = Series::new((id, key), identity, origin, self.tiers.len());
+        let mut series = Series::new(id, key, identity);
         series.reach = self.reach(&series.key.definition, &series.key.labels);
-        (series.serial, series.owns_labels) = (self.admission.inserted, owns_labels);
-        self.fixed_bytes += series.cost();
+        series.serial = self.admission.inserted;
+        self.by_key.insert(&series, &self.series);
+        for tier in &mut self.tiers {
+            tier.tracks.restart(id, origin);
+        }
         (self.values[id as usize], self.classes[id as usize]) = (0, series.class);
         self.series[id as usize] = Some(series);
+        self.set_owns_labels(id, owns_labels);
         id
     }
 
@@ -221,6 +250,7 @@ impl Store {
         self.classes.reserve_exact(series - self.classes.len());
         self.classes.resize(series, Class::Integer);
         for tier in &mut self.tiers {
+            tier.tracks.grow(series);
             tier.staged.grow(series);
             tier.changed.grow(series);
         }
@@ -231,22 +261,34 @@ impl Store {
     pub(crate) fn set_owns_labels(&mut self, id: u32, owns_labels: bool) {
         let series = self.series[id as usize].as_mut();
         if let Some(series) = series.filter(|series| series.owns_labels != owns_labels) {
-            self.fixed_bytes -= series.cost();
             series.owns_labels = owns_labels;
-            self.fixed_bytes += series.cost();
+            if owns_labels {
+                self.owned_labels.add(&series.key.labels);
+            } else {
+                self.owned_labels.remove(&series.key.labels);
+            }
         }
+    }
+
+    /// Notes that a series is no longer live, for [`Store::limit_ended`].
+    pub(crate) fn count_ended(&mut self, id: u32) {
+        let bytes = self.get(id).map_or(0, |series| self.max_cost(&series.key));
+        self.admission.newly_ended_bytes = self.admission.newly_ended_bytes.saturating_add(bytes);
     }
 
     /// Removes a series with all of its rows.
     pub(crate) fn remove(&mut self, id: u32) {
+        self.set_owns_labels(id, false);
         let Some(series) = self.series[id as usize].take() else { return };
-        self.fixed_bytes -= series.cost();
-        for (tier, track) in series.tracks.iter().enumerate() {
-            self.column_bytes = self.column_bytes.saturating_sub(track.bytes());
-            self.end_in(tier, id);
-            self.chunks = self.chunks.saturating_sub(track.chunks.len());
+        for index in 0..self.tiers.len() {
+            let tier = &mut self.tiers[index];
+            tier.staged.release(id);
+            tier.staged.set_follows(id, false);
+            let size_change = tier.tracks.remove(id);
+            self.apply_size_change(size_change);
+            self.end_in(index, id);
         }
-        self.by_key.remove(&series.key);
+        self.by_key.remove(&series);
         self.free.push(id);
         self.admission.removed += 1;
         if let Some(log) = &mut self.log {
@@ -259,7 +301,7 @@ impl Store {
     ///
     /// If live series were removed, [`Store::count_refused`] must be called afterwards.
     pub(crate) fn evict(&mut self, target: usize, max_eviction: Eviction) -> u64 {
-        if self.fixed_bytes <= target {
+        if self.fixed_bytes() <= target {
             return 0;
         }
         let (now, step) = (self.counts.generations, self.tiers[0].step as u64);
@@ -280,7 +322,7 @@ impl Store {
         victims.sort_unstable();
         let mut live = 0;
         for ((class, ..), id) in victims {
-            if self.fixed_bytes <= target {
+            if self.fixed_bytes() <= target {
                 break;
             }
             if self.get(id).is_some_and(|series| series.live) {
@@ -306,31 +348,47 @@ impl Store {
         live
     }
 
-    /// Like [`Store::evict`], but also recounts the refused series and delays their readmission.
-    /// Returns `true` if a series was removed.
+    /// Evicts ended series that no rule reads. Only if there are none, it evicts others, recounts
+    /// the refused series and delays their readmission. Returns `true` if a series was removed.
     pub(crate) fn shed(&mut self, target: usize, max_eviction: Eviction) -> bool {
-        let before = self.fixed_bytes;
+        let before = self.fixed_bytes();
         self.evict(target, Eviction::Ended);
-        let is_removable = |series: &Series| max_eviction == Eviction::All || series.reach == 0;
-        if self.fixed_bytes > target && self.series.iter().flatten().any(is_removable) {
+        let is_removable = |series: &Series| match max_eviction {
+            Eviction::Ended => false,
+            Eviction::Unread => series.reach == 0,
+            Eviction::All => true,
+        };
+        if self.fixed_bytes() == before
+            && before > target
+            && self.series.iter().flatten().any(is_removable)
+        {
             self.evict(target, max_eviction);
             self.count_refused();
-            self.admission.ceiling = Some(self.fixed_bytes);
+            self.admission.ceiling = Some(self.fixed_bytes());
             self.admission.retry_at = self.counts.generations + 10 * RETRY_GENERATIONS;
         }
-        self.fixed_bytes < before
+        self.fixed_bytes() < before
     }
 
     /// If ended series use too much memory, removes those that ended earliest, so that churn does
     /// not displace all rows.
     pub(crate) fn limit_ended(&mut self) {
         let limit = (self.max_bytes / 4).max(MIN_ENDED_BYTES);
-        if std::mem::take(&mut self.admission.has_ended) && self.fixed_bytes > limit {
-            let ended = self.series.iter().flatten().filter(|series| !series.live);
-            let bytes: usize = ended.map(Series::cost).sum();
-            if bytes > limit {
-                self.evict(self.fixed_bytes - (bytes - limit / 8 * 7), Eviction::Ended);
-            }
+        // Counting visits all series, so wait until enough of them have ended.
+        if self.admission.newly_ended_bytes < limit / 16 || self.fixed_bytes() <= limit {
+            return;
+        }
+        self.admission.newly_ended_bytes = 0;
+        let live_cost = |series: &Series| {
+            let columns = self.tiers.iter().filter_map(|tier| tier.tracks.columns(series.id));
+            // A live series owns its labels only if a rule records it, and then does not share them.
+            let labels = if series.owns_labels { unshared_bytes(&series.key.labels) } else { 0 };
+            self.constant_cost() + columns.count() * Columns::BYTES + labels
+        };
+        let live = self.series.iter().flatten().filter(|series| series.live);
+        let live_bytes: usize = live.map(live_cost).sum();
+        if self.fixed_bytes() > live_bytes + limit / 16 * 15 {
+            self.evict(live_bytes + limit / 8 * 7, Eviction::Ended);
         }
     }
 }

@@ -109,7 +109,7 @@ impl Store {
             changes.added.iter().map(|position| entry(layout, position.family, position.at));
         Relayout {
             ids,
-            added: added.map(|entry| (entry, self.by_key.get(&key(entry)).copied())).collect(),
+            added: added.map(|entry| (entry, self.find(&key(entry)))).collect(),
             removed: removed.map(|entry| self.ids.get(entry)).collect(),
         }
     }
@@ -142,7 +142,7 @@ impl Store {
                     break;
                 }
             }
-            self.by_key.get(&key((definition, series))).copied()
+            self.find(&key((definition, series)))
         };
         let removed = entries(&self.layout).map(|entry| self.ids.get(entry));
         Relayout {
@@ -204,8 +204,8 @@ impl Store {
         removed.retain(|&id| has_ended(&self.series, id));
         for &id in &removed {
             self.set_owns_labels(id, true);
+            self.count_ended(id);
         }
-        self.admission.has_ended |= !removed.is_empty();
         self.ending.extend(removed);
 
         let (since, had_refused) = (self.last_unix, self.admission.refused > 0);
@@ -244,6 +244,7 @@ impl Store {
     /// far were counted under another key.
     fn resume(&mut self, id: u32, (definition, layout_series): Entry<'_>, has_moved: bool) {
         let continues = self.continues(id, layout_series);
+        self.set_owns_labels(id, false);
         let Some(series) = &mut self.series[id as usize] else { return };
         let restart = if series.identity == Identity::NONE {
             // The series did not come from this engine (it was loaded from disk, for example), so
@@ -258,9 +259,7 @@ impl Store {
         }
         series.identity = layout_series.identity();
         if series.key.labels.address() != layout_series.labels.address() {
-            self.by_key.remove(&series.key);
             series.key.labels = layout_series.labels.clone();
-            self.by_key.insert(series.key.clone(), id);
         }
         if let Some(origin) = restart {
             // The first value is not an increase. After an interruption, readers compare it with
@@ -275,7 +274,6 @@ impl Store {
             // A value below that of the key's previous series is not a reset.
             self.values[id as usize] = 0;
         }
-        self.set_owns_labels(id, false);
         self.mark_in_layout(id, layout_series);
     }
 
@@ -297,7 +295,7 @@ impl Store {
         added: &[(Entry<'_>, Option<u32>)],
         origin_of: impl Fn(&SeriesLayout, Option<u32>) -> Origin,
     ) {
-        let cost = Series::shared_cost(self.tiers.len());
+        let cost = self.constant_cost();
         for is_read in [true, false] {
             let is_candidate = |&&(entry @ (definition, layout_series), _): &&(Entry<'_>, _)| {
                 self.ids.get(entry) == REFUSED
@@ -309,14 +307,16 @@ impl Store {
             if !candidates.is_empty() {
                 self.evict(limit.saturating_sub(candidates.len() * cost), eviction);
             }
+            let room = limit.saturating_sub(self.fixed_bytes()) / cost;
+            self.by_key.reserve(candidates.len().min(room), &self.series);
             for &(entry @ (_, layout_series), found) in candidates {
-                if self.fixed_bytes + cost > limit {
+                if self.fixed_bytes() + cost > limit {
                     break;
                 }
                 let key = key(entry);
-                let id = match self.by_key.get(&key) {
+                let id = match self.find(&key) {
                     // A rule has recorded a series with the same key.
-                    Some(&id) => id,
+                    Some(id) => id,
                     None => self.insert(
                         key,
                         layout_series.identity(),

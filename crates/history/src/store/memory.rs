@@ -6,8 +6,8 @@
 //!
 //! 1. Drop the oldest closed block of the coarsest tier, unless it is a block of the finest tier
 //!    that rules read.
-//! 2. If there are rules, drop the open blocks of the coarser tiers, then each series' blocks that
-//!    no rule reads, and then evict series that no rule reads.
+//! 2. If there are rules, give up what they do not read: ended series, the open blocks of the
+//!    coarser tiers, each series' older blocks, and finally live series.
 //! 3. Drop the remaining closed blocks, and then all rows. The store restarts with the next
 //!    snapshot.
 //! 4. Evict series.
@@ -16,9 +16,9 @@ use crate::column::chunk::DensePacking;
 use crate::limits::{HISTORY_AGING_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK};
 use crate::log::Log;
 use crate::store::admission::Eviction;
-use crate::store::series::Key;
+use crate::store::columns::SizeChange;
+use crate::store::series::{Key, Series};
 use crate::store::tier::Tier;
-use crate::store::track::SizeChange;
 use crate::store::{SHORTEST_RETENTION, Store};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ impl Store {
         let other_bytes = other_bytes + self.axis.heap();
         #[cfg(feature = "promql")]
         let other_bytes = other_bytes + self.recorded.heap();
-        self.fixed_bytes
+        self.fixed_bytes()
             + self.definition_bytes
             + self.column_bytes
             + times
@@ -77,20 +77,20 @@ impl Store {
         if self.fits() {
             return;
         }
-        // The limit can shrink with the memory budget.
-        if self.fixed_bytes > self.max_bytes / 4 * 3 {
-            self.shed(self.series_limit(true), Eviction::All);
-        }
+        // Series grow when they first change, and the limit can shrink with the memory budget.
+        while self.fixed_bytes() > self.max_bytes / 4 * 3
+            && self.shed(self.series_limit(true), Eviction::All)
+        {}
         let now = self.axis.last().max(self.replayed).unwrap_or_default();
         self.drop_rows(now);
         if self.bytes() > self.max_bytes {
             self.axis.forget(now);
             self.release_buffers();
         }
-        let overhead = |store: &Store| store.bytes() - store.fixed_bytes - store.definition_bytes;
+        let overhead = |store: &Store| store.bytes() - store.fixed_bytes() - store.definition_bytes;
         while self.bytes() > self.max_bytes
             && overhead(self) < self.max_bytes
-            && self.shed(self.fixed_bytes / 8 * 7, Eviction::All)
+            && self.shed(self.fixed_bytes() / 8 * 7, Eviction::All)
         {
             self.count_definitions();
         }
@@ -140,14 +140,17 @@ impl Store {
                 last.is_some_and(|last| index > 0 || read_from.is_none_or(|from| last < from))
             };
             let has_rows = |&index: &usize| has_rules && self.tiers[index].oldest().is_some();
+            let coarsest_with_rows = (1..self.tiers.len()).rfind(has_rows);
             if let Some(tier) = (0..self.tiers.len()).rfind(is_droppable) {
                 self.drop_block(tier, now);
-            } else if let Some(tier) = (1..self.tiers.len()).rfind(has_rows) {
+            } else if has_rules && self.shed_ended(now) {
+                continue;
+            } else if let Some(tier) = coarsest_with_rows {
                 self.log_pending(tier, now);
                 self.clear_tier(tier);
                 self.remove_expired_series();
             } else if has_rules
-                && (self.trim(now) || self.shed(self.fixed_bytes / 8 * 7, Eviction::Unread))
+                && (self.trim(now) || self.shed(self.fixed_bytes() / 8 * 7, Eviction::Unread))
             {
                 continue;
             } else if self.tiers[0].first_closed().is_some() {
@@ -162,6 +165,14 @@ impl Store {
         }
     }
 
+    /// Evicts some of the ended series that no rule reads. Returns `true` if there were any.
+    fn shed_ended(&mut self, now: i64) -> bool {
+        for tier in 1..self.tiers.len() {
+            self.log_pending(tier, now);
+        }
+        self.shed(self.fixed_bytes() / 8 * 7, Eviction::Ended)
+    }
+
     /// Drops the oldest closed block of a tier.
     fn drop_block(&mut self, tier: usize, now: i64) {
         // The dropped block may contain a reset that coarser tiers would not store until their next
@@ -174,7 +185,8 @@ impl Store {
         }
         self.tiers[tier].drop_oldest();
         self.tiers[tier].aging.1 = self.series.len();
-        self.counts.displaced += self.drop_expired_chunks(tier, usize::MAX);
+        // Constant series lose rows too, although they have no chunks.
+        self.counts.displaced += self.drop_expired_chunks(tier, usize::MAX).max(1);
     }
 
     /// Logs the values that a tier has not stored yet, because series that have ended would be in
@@ -188,11 +200,13 @@ impl Store {
     /// Drops the finest tier's chunks that are older than any rule reads from their series. Returns
     /// `true` if there were any.
     fn trim(&mut self, now: i64) -> bool {
-        let tier = &self.tiers[0];
+        let tier = &mut self.tiers[0];
         let mut size_change = SizeChange::default();
-        for series in self.series.iter_mut().flatten() {
+        for series in self.series.iter().flatten() {
             let (block, _) = tier.block_from(now - SHORTEST_RETENTION.max(series.reach.into()));
-            size_change.add(series.tracks[0].drop_before(block, None));
+            if let Some(columns) = tier.tracks.columns_mut(series.id) {
+                size_change.add(columns.drop_before(block, None));
+            }
         }
         if size_change.chunks < 0 {
             self.trimmed = tier.block_from(now - SHORTEST_RETENTION).1.or(Some(now));
@@ -212,17 +226,22 @@ impl Store {
         let (mut size_change, mut dropped) = (SizeChange::default(), 0);
         for _ in 0..max_series.min(remaining) {
             next %= self.series.len();
+            let (id, class) = (next as u32, self.classes[next]);
+            next += 1;
+            if self.tiers[tier].tracks.columns(id).is_none() {
+                continue;
+            }
             // No row of a dropped block may be added later.
-            self.catch_up(tier, next as u32);
-            if let Some(series) = &mut self.series[next] {
-                let (track, tier) = (&mut series.tracks[tier], &self.tiers[tier]);
-                size_change.add(track.close_before(tier.open_block(), tier));
+            self.catch_up(tier, id);
+            size_change.add(self.tiers[tier].update_columns(id, class, |columns, tier| {
+                let mut size_change = columns.close_before(tier.open_block(), tier);
                 let freed =
-                    track.drop_before(tier.first_block, Some(tier.rows_of(tier.first_block)));
+                    columns.drop_before(tier.first_block, Some(tier.rows_of(tier.first_block)));
                 dropped -= freed.chunks;
                 size_change.add(freed);
-            }
-            next += 1;
+                size_change
+            }));
+            size_change.add(self.tiers[tier].drop_unneeded_columns(id, class));
         }
         self.tiers[tier].aging = (next, remaining.saturating_sub(max_series));
         let is_done = max_series >= remaining;
@@ -247,29 +266,34 @@ impl Store {
     /// Does about `max_work` units of work on the next column of `self.packing[index]`. Returns the
     /// work done.
     fn pack_next(&mut self, index: usize, max_work: usize) -> usize {
-        self.catch_up(self.packing[index].tier, self.packing[index].next as u32);
+        let Packing { tier, block, next, .. } = self.packing[index];
+        let (id, class) = (next as u32, self.classes[next]);
+        let mut size_change = SizeChange::default();
+        if self.tiers[tier].tracks.columns(id).is_some() {
+            self.catch_up(tier, id);
+            size_change = self.tiers[tier]
+                .update_columns(id, class, |columns, tier| columns.close_before(block + 1, tier));
+        }
         let Store { tiers, series, packing, .. } = self;
-        let Packing { tier, block, next, dense, .. } = &mut packing[index];
-        let is_dense = tiers[*tier].dense;
-        let Some(series) = &mut series[*next] else {
+        let Packing { next, dense, .. } = &mut packing[index];
+        let is_dense = tiers[tier].dense;
+        let Some(columns) = tiers[tier].tracks.columns_mut(id) else {
             (*next, *dense) = (*next + 1, None);
             return Packing::VISIT;
         };
-        let (float, precision) = (series.class.is_float(), series.key.definition.precision);
-        let track = &mut series.tracks[*tier];
-        let mut size_change = track.close_before(*block + 1, &tiers[*tier]);
-        let before = track.head.heap();
-        track.head.compact();
-        size_change.bytes += track.head.heap() as isize - before as isize;
+        let precision = || Some(series[id as usize].as_ref()?.key.definition.precision);
+        let before = columns.head.heap();
+        columns.head.compact();
+        size_change.bytes += columns.head.heap() as isize - before as isize;
         let mut work = Packing::VISIT;
-        match track.chunks.iter_mut().find(|chunk| chunk.needs_packing()) {
+        match columns.chunks.iter_mut().find(|chunk| chunk.needs_packing()) {
             None => (*next, *dense) = (*next + 1, None),
             Some(chunk) => {
                 let before = chunk.heap();
                 *dense = dense
                     .take()
                     .filter(|packing| chunk.is_source_of(packing))
-                    .or_else(|| is_dense.then(|| chunk.dense_packing(precision)).flatten());
+                    .or_else(|| is_dense.then(|| chunk.dense_packing(precision()?)).flatten());
                 match dense.take() {
                     Some(mut packing) => {
                         let done = packing.advance(max_work);
@@ -282,7 +306,7 @@ impl Store {
                     }
                     None => {
                         work += chunk.work(is_dense);
-                        chunk.pack(float, is_dense);
+                        chunk.pack(class.is_float(), is_dense);
                     }
                 }
                 size_change.bytes += chunk.heap() as isize - before as isize;
@@ -294,16 +318,12 @@ impl Store {
 
     /// Drops all rows of a tier.
     fn clear_tier(&mut self, tier: usize) {
-        for series in self.series.iter_mut().flatten() {
-            if series.live {
-                self.tiers[tier].changed.insert(series.id);
-            }
-            let track = &mut series.tracks[tier];
-            self.column_bytes = self.column_bytes.saturating_sub(track.bytes());
-            let chunks = track.clear();
-            self.chunks = self.chunks.saturating_sub(chunks);
-            self.counts.displaced += 1 + chunks as u64;
+        for series in self.series.iter().flatten().filter(|series| series.live) {
+            self.tiers[tier].changed.insert(series.id);
         }
+        let size_change = self.tiers[tier].tracks.clear();
+        self.counts.displaced += (self.by_key.len() + size_change.chunks.unsigned_abs()) as u64;
+        self.apply_size_change(size_change);
         self.tiers[tier].clear();
         // The last snapshot was dropped too, so it must not become a row later.
         self.tiers[tier].stored_generation = self.counts.generations;
@@ -325,9 +345,9 @@ impl Store {
         let stored_generation =
             self.tiers.iter().map(|tier| tier.stored_generation).min().unwrap_or_default();
         for id in 0..self.series.len() as u32 {
-            if self
-                .get(id)
-                .is_some_and(|series| series.is_expired() && series.last_seen <= stored_generation)
+            let has_ended = |series: &Series| !series.live && series.last_seen <= stored_generation;
+            if self.get(id).is_some_and(has_ended)
+                && !self.tiers.iter().any(|tier| tier.contains(id))
             {
                 self.remove(id);
             }
@@ -353,11 +373,20 @@ impl Store {
     #[cfg(test)]
     pub(crate) fn counted(&self) -> (usize, usize) {
         let series = || self.series.iter().flatten();
-        let fixed: usize = series().map(|series| series.cost()).sum();
-        let tracks = || series().flat_map(|series| &series.tracks);
-        let columns: usize = tracks().map(|track| track.bytes()).sum();
-        let bytes = self.bytes() - self.fixed_bytes - self.column_bytes + fixed + columns;
-        (bytes, tracks().map(|track| track.chunks.len()).sum())
+        let mut labels = super::labels::OwnedLabels::default();
+        for series in series().filter(|series| series.owns_labels) {
+            labels.add(&series.key.labels);
+        }
+        assert_eq!(labels.len(), self.owned_labels.len());
+        assert_eq!(series().count(), self.by_key.len());
+        let (mut bytes, mut chunks) = (self.bytes() - self.column_bytes, 0);
+        for tier in &self.tiers {
+            tier.tracks.check_counts();
+            for columns in series().filter_map(|series| tier.tracks.columns(series.id)) {
+                (bytes, chunks) = (bytes + columns.bytes(), chunks + columns.chunks.len());
+            }
+        }
+        (bytes, chunks)
     }
 }
 

@@ -3,13 +3,14 @@
 
 use crate::column::Origin;
 use crate::column::chunk::scalars_work;
+use crate::explicit;
 use crate::limits::{HISTORY_HELD_GENERATIONS, HISTORY_STAGED_ROWS};
 use crate::log::Value;
+use crate::store::columns::SizeChange;
 use crate::store::memory::Packing;
-use crate::store::series::Series;
 use crate::store::staged::State;
-use crate::store::tier::RowPosition;
-use crate::store::track::{Class, SizeChange};
+use crate::store::tier::{RowPosition, Tier};
+use crate::store::track::Class;
 use crate::store::{BATCH, Store};
 use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
 
@@ -100,6 +101,7 @@ impl Store {
             State::Slot(slot) => slot,
             State::Stopped => return false,
             State::Idle => {
+                self.create_columns(tier, id);
                 self.catch_up(tier, id);
                 self.tiers[tier].staged.activate(id)
             }
@@ -109,11 +111,11 @@ impl Store {
     }
 
     /// Holds the current value of a histogram. Returns `false` if the series is not a histogram
-    /// that follows the tier.
+    /// that has columns and follows the tier.
     fn hold(&mut self, tier: usize, id: u32) -> bool {
-        let staged = &mut self.tiers[tier].staged;
+        let Tier { staged, tracks, .. } = &mut self.tiers[tier];
         let now = self.series[id as usize].as_ref().and_then(|series| series.histogram.as_ref());
-        let now = now.filter(|_| staged.state(id) == State::Idle);
+        let now = now.filter(|_| staged.state(id) == State::Idle && tracks.columns(id).is_some());
         now.map(|now| staged.hold(id, now.clone())).is_some()
     }
 
@@ -122,21 +124,33 @@ impl Store {
     fn push_series(&mut self, tier_index: usize, row: RowPosition, id: u32, precomputed: &Gains) {
         self.catch_up(tier_index, id);
         let Store { series, tiers, gain, log, .. } = self;
-        let Some(series) = &mut series[id as usize] else { return };
-        let (track, position) = (&mut series.tracks[tier_index], (&tiers[tier_index], row));
-        let (mut origin, is_logged) = track.take_origin(row);
-        let (size_change, value) = match &series.histogram {
+        let Some(series) = &series[id as usize] else { return };
+        let (tier, class) = (&mut tiers[tier_index], series.class);
+        let (mut origin, is_logged) = tier.tracks.take_origin(id, row);
+        let mut size_change = SizeChange::default();
+        let value = match &series.histogram {
             Some(now) => {
-                origin =
-                    track.gained(origin, now, gain, Some((precomputed, series.source as usize)));
-                let size_change =
-                    track.push_histogram(position, origin, (now.clone(), gain), id as usize);
-                (size_change, Value::Histogram(now, gain))
+                let is_empty = tier.tracks.columns(id).is_none() && explicit::is_zero(now);
+                if is_empty && tier.push_constant(id, row, origin, 0) {
+                    gain.clear();
+                } else {
+                    size_change = tier.update_columns(id, class, |columns, tier| {
+                        let precomputed = Some((precomputed, series.source as usize));
+                        origin = columns.gained(origin, now, gain, precomputed);
+                        columns.push_histogram(
+                            (tier, row),
+                            origin,
+                            (now.clone(), gain),
+                            id as usize,
+                        )
+                    });
+                }
+                Value::Histogram(now, gain)
             }
             None => {
                 let value = self.values[id as usize];
-                let size_change = track.push_scalar(position, origin, value, series.class);
-                (size_change, Value::Scalar(value, series.class.is_float()))
+                size_change = tier.push_scalar(id, class, (row, origin), value);
+                Value::Scalar(value, class.is_float())
             }
         };
         if let Some(log) = log {
@@ -201,20 +215,25 @@ impl Store {
     /// Prefetches the memory that is needed to add rows to the series `ids`. Each pass follows one
     /// more pointer, so that the cache misses of all series overlap.
     fn prefetch(&self, tier: usize, ids: impl Iterator<Item = u32> + Clone, with_buckets: bool) {
+        let Tier { staged, tracks, .. } = &self.tiers[tier];
+        let histogram_ids = ids.clone().filter(|&id| self.classes[id as usize] == Class::Histogram);
         for id in ids.clone() {
+            tracks.prefetch(id);
+        }
+        for id in histogram_ids.clone() {
             prefetch::value(&self.series[id as usize]);
         }
-        let all = ids.filter_map(|id| self.get(id));
-        for series in all.clone() {
-            prefetch::value(&series.tracks[tier]);
+        let all = ids.filter_map(|id| tracks.columns(id));
+        for columns in all.clone() {
+            prefetch::value(columns);
         }
-        for series in all.clone() {
-            series.tracks[tier].head.prefetch();
+        for columns in all {
+            columns.head.prefetch();
         }
-        let staged = &self.tiers[tier].staged;
-        let histograms = all.filter(|series| series.class == Class::Histogram).flat_map(|series| {
-            let next = staged.held(series.id).or(series.histogram.as_ref());
-            next.into_iter().chain(&series.tracks[tier].last_histogram)
+        let histograms = histogram_ids.flat_map(|id| {
+            let next = staged.held(id).or_else(|| self.get(id)?.histogram.as_ref());
+            let last = tracks.columns(id).and_then(|columns| columns.last_histogram.as_ref());
+            next.into_iter().chain(last)
         });
         for histogram in histograms.clone() {
             prefetch::shared(histogram);
@@ -233,11 +252,12 @@ impl Store {
     /// Adds the rows of a slot to its series' column, and releases the slot if the series has not
     /// changed in them.
     fn flush(&mut self, tier: usize, slot: usize) {
-        let staged = &self.tiers[tier].staged;
-        let Some(series) = staged.owner(slot).and_then(|id| self.get(id)) else { return };
-        let (id, track) = (series.id, &series.tracks[tier]);
-        let is_idle = track.end < staged.end
-            && (track.end..staged.end).all(|row| staged.value(slot, row) == track.value);
+        let Tier { staged, tracks, .. } = &self.tiers[tier];
+        let Some(id) = staged.owner(slot) else { return };
+        let is_idle = tracks.columns(id).is_some_and(|columns| {
+            columns.end < staged.end
+                && (columns.end..staged.end).all(|row| staged.value(slot, row) == columns.value)
+        });
         if is_idle {
             self.tiers[tier].staged.release(id);
         } else {
@@ -267,25 +287,36 @@ impl Store {
         }
     }
 
-    /// Writes all of a series' completed staged rows to its columns.
+    /// Gives a series columns, unless it has them already.
+    pub(crate) fn create_columns(&mut self, tier: usize, id: u32) {
+        if self.tiers[tier].tracks.columns(id).is_none() {
+            let class = self.classes[id as usize];
+            let size_change =
+                self.tiers[tier].update_columns(id, class, |_, _| SizeChange::default());
+            self.appended(tier, size_change);
+        }
+    }
+
+    /// Writes all of a series' completed staged rows to its track.
     #[inline]
     pub(crate) fn catch_up(&mut self, tier_index: usize, id: u32) {
-        let Store { series, tiers, gain, .. } = self;
-        let Some(series) = &mut series[id as usize] else { return };
-        let (tier, track) = (&mut tiers[tier_index], &mut series.tracks[tier_index]);
-        if track.end >= tier.staged.end {
+        let Store { classes, tiers, gain, .. } = self;
+        let tier = &mut tiers[tier_index];
+        let Some(columns) = tier.tracks.columns(id) else { return tier.catch_up_constant(id) };
+        if columns.end >= tier.staged.end {
             return;
         }
-        let mut size_change = track.catch_up(tier, series.class, tier.staged.state(id));
-        if let Some(now) = tier.staged.take_held(id) {
-            let origin = track.gained(Origin::Continues, &now, gain, None);
-            size_change.add(track.push_histogram(
-                (tier, tier.last_row()),
-                origin,
-                (now, gain),
-                id as usize,
-            ));
-        }
+        let (class, state) = (classes[id as usize], tier.staged.state(id));
+        let held = tier.staged.take_held(id);
+        let size_change = tier.update_columns(id, class, |columns, tier| {
+            let mut size_change = columns.catch_up(tier, class, state);
+            if let Some(now) = held {
+                let origin = columns.gained(Origin::Continues, &now, gain, None);
+                let row = (tier, tier.last_row());
+                size_change.add(columns.push_histogram(row, origin, (now, gain), id as usize));
+            }
+            size_change
+        });
         self.appended(tier_index, size_change);
     }
 
@@ -312,9 +343,7 @@ impl Store {
         for tier in 0..self.tiers.len() {
             self.stop(tier, id);
             self.tiers[tier].changed.insert(id);
-            if let Some(series) = &mut self.series[id as usize] {
-                series.tracks[tier].restart(origin);
-            }
+            self.tiers[tier].tracks.restart(id, origin);
         }
     }
 
@@ -352,14 +381,16 @@ impl Store {
     pub(crate) fn close(&mut self, tier_index: usize) {
         let tier = &mut self.tiers[tier_index];
         let block = tier.close();
-        let histograms = self.classes.iter().zip(&self.series);
-        let histograms = histograms.filter(|(class, _)| **class == Class::Histogram);
-        let work = |series: &Series| series.tracks[tier_index].head.work(tier.dense);
-        let (count, work) = histograms
-            .filter_map(|(_, series)| series.as_ref())
-            .fold((0, 0), |(count, sum), series| (count + 1, sum + work(series)));
-        let scalars = scalars_work(tier.rows_of(block), tier.dense) * (self.by_key.len() - count);
-        let work = work + scalars + Packing::VISIT * self.series.len();
+        let scalar_work = scalars_work(tier.rows_of(block), tier.dense);
+        let work = self.classes.iter().zip(0..).filter_map(|(&class, id)| {
+            let columns = tier.tracks.columns(id)?;
+            Some(if class == Class::Histogram {
+                columns.head.work(tier.dense)
+            } else {
+                scalar_work
+            })
+        });
+        let work = work.sum::<usize>() + Packing::VISIT * self.series.len();
         let generations = self.counts.generations - tier.closed_at;
         tier.closed_at = self.counts.generations;
         for packing in self.packing.iter_mut().filter(|packing| packing.tier == tier_index) {

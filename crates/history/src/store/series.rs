@@ -1,14 +1,14 @@
-//! One series: its name and labels, its current value, and its columns in each tier.
+//! One series: its name and labels, and its state. Each tier stores its [rows](super::track).
 
 use crate::column::chunk::Chunk;
-use crate::column::head::Head;
-use crate::column::{ALLOCATION, Base, Origin, SHARED};
+use crate::column::{ALLOCATION, SHARED};
+use crate::explicit;
 use crate::store::staged::State;
 use crate::store::tier::Tier;
-use crate::store::track::{Class, Track, staged_end};
+use crate::store::track::Class;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
-use tachometer_engine::columns::{Gain, Identity, is_histogram};
+use tachometer_engine::columns::{Identity, is_histogram};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
@@ -61,13 +61,6 @@ impl Key {
         self.number(bits) / self.definition.unit.divisor() as f64
     }
 
-    /// Returns the size of the labels, in bytes.
-    pub(crate) fn label_bytes(&self) -> usize {
-        let label_size =
-            |(name, value): &(String, String)| 48 + 2 * ALLOCATION + name.len() + value.len();
-        ALLOCATION + self.labels.iter().map(label_size).sum::<usize>()
-    }
-
     /// Returns the size of the definition, in bytes. All series of a metric share it.
     pub(crate) fn definition_bytes(&self) -> usize {
         let Definition { name, help, .. } = &*self.definition;
@@ -111,23 +104,17 @@ pub(crate) struct Series {
     pub(crate) histogram: Option<Arc<HistogramSnapshot>>,
     /// The histogram's index in the snapshot in which it last changed.
     pub(crate) source: u32,
-    pub(crate) tracks: Box<[Track]>,
 }
 
 impl Series {
-    pub(crate) fn new(
-        (id, key): (u32, Key),
-        identity: Identity,
-        origin: Origin,
-        tiers: usize,
-    ) -> Self {
+    pub(crate) fn new(id: u32, key: Key, identity: Identity) -> Self {
         Series {
             class: Class::of(key.definition.kind),
             key,
             id,
             serial: 0,
             reach: 0,
-            owns_labels: true,
+            owns_labels: false,
             starts_at_zero: true,
             has_resumed: false,
             #[cfg(feature = "promql")]
@@ -138,68 +125,24 @@ impl Series {
             last_seen: 0,
             histogram: None,
             source: 0,
-            tracks: (0..tiers).map(|tier| Track::new(origin, tier > 0)).collect(),
         }
     }
 
-    /// The memory that a series takes apart from its rows and labels.
-    pub(crate) fn shared_cost(tiers: usize) -> usize {
-        // The hash map may be half empty. The tables indexed by ID have an eighth of spare
-        // capacity.
-        let map = 2 * (size_of::<(Key, u32)>() + 1);
-        let value = size_of::<u64>() + size_of::<Class>();
-        let tables = size_of::<Option<Series>>() + value + (1 + tiers) * size_of::<u32>();
-        map + tables * 9 / 8 + ALLOCATION + tiers * size_of::<Track>()
+    /// The column of a block in `tier`.
+    pub(crate) fn column(&self, block: u32, tier: &Tier) -> Option<Chunk> {
+        tier.column(self.id, self.class, block)
     }
 
-    /// Returns the size of the series in bytes, excluding its rows.
-    pub(crate) fn cost(&self) -> usize {
-        let labels = if self.owns_labels { self.key.label_bytes() } else { 0 };
-        Series::shared_cost(self.tracks.len()) + labels
-    }
-
-    /// Drops the last state of a histogram that has ended in all tiers, and returns the change in
-    /// bytes.
-    pub(crate) fn release(&mut self) -> isize {
-        self.histogram = None;
-        self.tracks.iter_mut().map(|track| track.set_last_histogram(None)).sum()
-    }
-
-    /// Returns `true` if the history no longer has any data for the series.
-    pub(crate) fn is_expired(&self) -> bool {
-        !self.live
-            && self.tracks.iter().all(|track| track.chunks.is_empty() && track.head.is_empty())
-    }
-
-    /// The column of a block in `tier`, whose index is `tier_index`.
-    pub(crate) fn column(&self, tier_index: usize, block: u32, tier: &Tier) -> Option<Chunk> {
-        let track = &self.tracks[tier_index];
-        if let Some(chunk) = track.closed(block) {
-            return Some(chunk.clone());
-        }
-        let mut head = track.open(block).cloned().unwrap_or(Head::EMPTY);
-        let state = tier.staged.state(self.id);
-        if let Some(span) = tier.span_in(block, track.end..staged_end(tier, self.class, state)) {
-            track.extend(&mut head, tier, &span, (self.class, state), true);
-        }
-        if let Some(now) = tier.staged.held(self.id).filter(|_| block == tier.open_block()) {
-            let mut gain = Gain::default();
-            let origin = track.gained(Origin::Continues, now, &mut gain, None);
-            let (row, base) =
-                ((block, tier.last_row().index), || Base::of(track.last_histogram.clone()));
-            head.push_histogram(row, (&gain, self.id as usize), origin, base);
-        }
-        head.finish()
-    }
-
-    /// The value of a histogram in the last row of `tier`, whose index is `tier_index`, if a
-    /// snapshot of it is available.
-    pub(crate) fn latest(&self, tier_index: usize, tier: &Tier) -> Option<Arc<HistogramSnapshot>> {
-        let track = &self.tracks[tier_index];
-        let latest = match tier.staged.state(self.id) {
-            State::Slot(_) => tier.staged.held(self.id),
-            State::Idle => track.last_histogram.as_ref(),
-            State::Stopped => track.last_histogram.as_ref().filter(|_| track.has_row(tier.rows)),
+    /// The value of a histogram in the last row of `tier`, if a snapshot of it is available.
+    pub(crate) fn latest(&self, tier: &Tier) -> Option<Arc<HistogramSnapshot>> {
+        let latest = match (tier.staged.state(self.id), tier.tracks.columns(self.id)) {
+            (State::Slot(_), _) => tier.staged.held(self.id),
+            (State::Idle, Some(columns)) => columns.last_histogram.as_ref(),
+            (State::Idle, None) => self.histogram.as_ref().filter(|now| explicit::is_zero(now)),
+            (State::Stopped, Some(columns)) if columns.end == tier.rows => {
+                columns.last_histogram.as_ref()
+            }
+            (State::Stopped, _) => None,
         };
         latest.filter(|_| self.in_layout).cloned()
     }

@@ -88,7 +88,6 @@ impl Staged {
 
     /// Returns `true` if the series is known to have been idle since before the row with this
     /// number, so that this row and all later ones repeat its value.
-    #[cfg(feature = "promql")]
     #[inline]
     pub(crate) fn is_idle_before(&self, id: u32, row: u64) -> bool {
         // The count wraps, which only makes the series appear to have been idle for less time.

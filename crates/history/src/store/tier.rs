@@ -4,6 +4,7 @@ use crate::column::ALLOCATION;
 use crate::packing::numbers;
 use crate::store::slowest::Slowest;
 use crate::store::staged::{IdSet, Staged};
+use crate::store::track::Tracks;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
@@ -25,6 +26,10 @@ pub(crate) struct Tier {
     /// Whether the columns of closed blocks are fully compressed. Those of the finest tier expire
     /// soon and are read most often, so they are barely compressed, unless it is the only tier.
     pub(crate) dense: bool,
+    /// Whether there is a finer tier.
+    pub(crate) is_coarse: bool,
+    /// The rows of each series.
+    pub(crate) tracks: Tracks,
     /// Closed blocks.
     blocks: VecDeque<ClosedBlock>,
     /// The size of the closed blocks, in bytes.
@@ -129,8 +134,8 @@ impl Part {
 }
 
 impl Tier {
-    pub(crate) fn new(step: i64, span: i64, dense: bool) -> Self {
-        Tier { step, span, dense, pace: 1, ..Tier::default() }
+    pub(crate) fn new(step: i64, span: i64, is_coarse: bool, dense: bool) -> Self {
+        Tier { step, span, is_coarse, dense, pace: 1, ..Tier::default() }
     }
 
     pub(crate) fn open_block(&self) -> u32 {
@@ -148,6 +153,11 @@ impl Tier {
     pub(crate) fn last_row(&self) -> RowPosition {
         let index = self.open.len() as u16 - 1;
         RowPosition { number: self.rows - 1, block: self.open_block(), index }
+    }
+
+    /// The number of the oldest retained row, or of the next row if there is none.
+    pub(crate) fn first_row(&self) -> u64 {
+        self.blocks.front().map_or(self.rows - self.open.len() as u64, |closed| closed.start)
     }
 
     /// The part of `rows` that is in `block`.
@@ -234,13 +244,15 @@ impl Tier {
         self.aging = (0, 0);
     }
 
-    /// Returns the size in bytes of the times, the staged rows and the slowest operations.
+    /// Returns the size in bytes of the times, the staged rows, the presences of constant series
+    /// and the slowest operations.
     pub(crate) fn heap(&self) -> usize {
         let spare_bytes = (self.blocks.capacity() - self.blocks.len()) * size_of::<ClosedBlock>();
         self.closed_bytes
             + 8 * self.open.capacity()
             + spare_bytes
             + self.staged.heap()
+            + self.tracks.presences.heap()
             + self.slowest.heap()
     }
 

@@ -1,33 +1,18 @@
-//! The columns of one series in one tier.
+//! The rows of each series in one tier: either a [constant](super::constant) or
+//! [columns](super::columns).
+//!
+//! A series starts as a constant, and gets columns with its first change. It becomes a constant
+//! again when the tier has dropped all rows in which it changed.
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
-use crate::column::{Base, Origin, histogram_bytes};
-use crate::explicit;
-use crate::limits::{HISTORY_COMPACTION_ROWS, HISTORY_STAGED_ROWS};
+use crate::column::{Base, Origin};
+use crate::store::columns::{Columns, SizeChange, staged_end};
+use crate::store::constant::{ABSENT, Presences, TierRun};
 use crate::store::staged::State;
-use crate::store::tier::{RowPosition, Span, Tier};
-use std::collections::VecDeque;
-use std::sync::Arc;
-use tachometer_engine::columns::is_gauge;
-use tachometer_engine::columns::{Gain, Gains};
-use tachometer_engine::{HistogramSnapshot, Kind};
-use tachometer_support::limits::HISTORY_BLOCK_ROWS;
-
-/// A change in the memory that columns take.
-#[derive(Clone, Copy, Debug, Default)]
-#[must_use]
-pub(crate) struct SizeChange {
-    pub(crate) bytes: isize,
-    pub(crate) chunks: isize,
-}
-
-impl SizeChange {
-    pub(crate) fn add(&mut self, other: SizeChange) {
-        self.bytes += other.bytes;
-        self.chunks += other.chunks;
-    }
-}
+use crate::store::tier::{RowPosition, Tier};
+use tachometer_engine::Kind;
+use tachometer_engine::columns::{Gain, is_gauge, prefetch};
 
 /// The type of the values in a series' columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,378 +37,315 @@ impl Class {
         }
     }
 
+    /// Returns `value`, unless this is the class of histograms.
+    pub(super) fn scalar(self, value: u64) -> Option<u64> {
+        (self != Class::Histogram).then_some(value)
+    }
+
     pub(crate) fn is_float(self) -> bool {
         matches!(self, Class::Float | Class::FloatCounter)
     }
 }
 
-#[derive(Debug)]
-pub(crate) struct Track {
-    /// The columns of closed blocks, by time.
-    pub(crate) chunks: VecDeque<Chunk>,
-    pub(crate) head: Head,
-    /// One more than the number of the last row in the columns.
-    pub(super) end: u64,
-    /// The scalar value in the last row.
-    pub(super) value: u64,
-    /// The histogram in the last row.
-    pub(super) last_histogram: Option<Arc<HistogramSnapshot>>,
+/// How the next row of a series relates to its last one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NextOrigin {
     /// The origin of the next row, if it does not continue the last one.
-    next_origin: Option<Origin>,
-    /// Whether `next_origin` is set only because all rows were dropped from memory. The log still
-    /// has them.
+    origin: Option<Origin>,
+    /// Whether `origin` is set only because all rows were dropped from memory. The log still has
+    /// them.
     cleared: bool,
-    /// Whether the tier is a coarser one. If so, `last_histogram` counts as the history's memory;
-    /// in the finest tier, the engine keeps it alive anyway.
-    is_coarse: bool,
+}
+
+impl NextOrigin {
+    fn restart(origin: Origin) -> NextOrigin {
+        NextOrigin { origin: Some(origin), cleared: false }
+    }
+}
+
+#[derive(Debug)]
+pub(super) enum Track {
+    /// `value` is 0 for a histogram. `presence` is an ID in [`Tracks::presences`].
+    Constant {
+        value: u64,
+        presence: u32,
+        next: NextOrigin,
+    },
+    Columns(Box<Columns>),
 }
 
 impl Track {
-    pub(super) fn new(origin: Origin, is_coarse: bool) -> Track {
-        Track {
-            chunks: VecDeque::new(),
-            head: Head::EMPTY,
-            end: 0,
-            value: 0,
-            last_histogram: None,
-            next_origin: Some(origin),
-            cleared: false,
-            is_coarse,
+    fn without_rows(next: NextOrigin) -> Track {
+        Track::Constant { value: 0, presence: ABSENT, next }
+    }
+
+    fn unused() -> Track {
+        Track::without_rows(NextOrigin::restart(Origin::New))
+    }
+
+    fn next(&mut self) -> &mut NextOrigin {
+        match self {
+            Track::Constant { next, .. } => next,
+            Track::Columns(columns) => &mut columns.next,
+        }
+    }
+}
+
+/// The tracks of all series in one tier.
+#[derive(Debug, Default)]
+pub(crate) struct Tracks {
+    /// By ID.
+    all: Vec<Track>,
+    pub(super) presences: Presences,
+    /// The number of series that have columns.
+    pub(super) with_columns: usize,
+}
+
+impl Tracks {
+    /// Grows the table to `series` entries.
+    pub(super) fn grow(&mut self, series: usize) {
+        self.all.reserve_exact(series - self.all.len());
+        self.all.resize_with(series, Track::unused);
+    }
+
+    #[inline]
+    pub(super) fn get(&self, id: u32) -> &Track {
+        &self.all[id as usize]
+    }
+
+    /// The columns of a series, unless it is constant.
+    #[inline]
+    pub(crate) fn columns(&self, id: u32) -> Option<&Columns> {
+        match self.get(id) {
+            Track::Constant { .. } => None,
+            Track::Columns(columns) => Some(columns),
         }
     }
 
-    /// The column of a closed block.
-    pub(super) fn closed(&self, block: u32) -> Option<&Chunk> {
-        // Most queries read the newest block, and searching for it would miss the CPU's cache.
-        if !self.head.is_empty() && self.head.block <= block {
-            return None;
+    /// Like [`Tracks::columns`], but mutable.
+    pub(crate) fn columns_mut(&mut self, id: u32) -> Option<&mut Columns> {
+        match &mut self.all[id as usize] {
+            Track::Constant { .. } => None,
+            Track::Columns(columns) => Some(columns),
         }
-        let chunk = self.chunks.get(self.chunks.partition_point(|chunk| chunk.last < block));
-        chunk.filter(|chunk| chunk.first <= block)
     }
 
-    /// Returns the column of `block`, if it is still growing.
-    pub(super) fn open(&self, block: u32) -> Option<&Head> {
-        Some(&self.head).filter(|head| !head.is_empty() && head.block == block)
+    /// Prefetches the entry of a series in the table.
+    pub(crate) fn prefetch(&self, id: u32) {
+        prefetch::value(self.get(id));
     }
 
-    /// Returns `true` if the columns include the last row of a tier that has `rows` rows.
-    pub(crate) fn has_row(&self, rows: u64) -> bool {
-        rows > 0 && self.end == rows
+    /// One more than the number of the series' last row that is not staged.
+    pub(crate) fn end(&self, id: u32) -> u64 {
+        match self.get(id) {
+            Track::Constant { presence, .. } => self.presences.get(*presence).end(),
+            Track::Columns(columns) => columns.end,
+        }
     }
 
-    /// Restarts the series in its next row, with the given `origin`.
-    pub(crate) fn restart(&mut self, origin: Origin) {
-        (self.next_origin, self.cleared) = (Some(origin), false);
+    /// Restarts a series in its next row, with the given `origin`.
+    pub(crate) fn restart(&mut self, id: u32, origin: Origin) {
+        *self.all[id as usize].next() = NextOrigin::restart(origin);
     }
 
     /// Returns the origin of `row`, which must be the series' next row, and whether the log should
     /// record that origin.
-    pub(super) fn take_origin(&mut self, row: RowPosition) -> (Origin, bool) {
-        let default_origin = if self.has_row(row.number) { Origin::Continues } else { Origin::New };
-        (self.next_origin.take().unwrap_or(default_origin), !std::mem::take(&mut self.cleared))
+    pub(super) fn take_origin(&mut self, id: u32, row: RowPosition) -> (Origin, bool) {
+        let is_adjacent = row.number > 0 && self.end(id) == row.number;
+        let default_origin = if is_adjacent { Origin::Continues } else { Origin::New };
+        let next = self.all[id as usize].next();
+        (next.origin.take().unwrap_or(default_origin), !std::mem::take(&mut next.cleared))
     }
 
-    /// Like [`Track::take_origin`], for a row that was loaded from the log with `origin`.
-    pub(crate) fn take_logged_origin(&mut self, origin: Origin) -> Origin {
-        self.cleared = false;
-        self.next_origin.take().filter(|_| origin == Origin::Continues).unwrap_or(origin)
+    /// Like [`Tracks::take_origin`], for a row that was loaded from the log with `origin`.
+    pub(crate) fn take_logged_origin(&mut self, id: u32, origin: Origin) -> Origin {
+        let next = self.all[id as usize].next();
+        next.cleared = false;
+        next.origin.take().filter(|_| origin == Origin::Continues).unwrap_or(origin)
     }
 
-    /// Advances to `block`, and calls `add` to append the rows before row number `end` to its
-    /// column.
-    fn append(
-        &mut self,
-        tier: &Tier,
-        block: u32,
-        end: u64,
-        add: impl FnOnce(&mut Self),
-    ) -> SizeChange {
-        let mut size_change = self.close_before(block, tier);
-        let before = self.heap();
-        add(self);
-        self.end = end;
-        size_change.bytes += self.heap() as isize - before as isize;
-        size_change
+    /// Replaces the track of a series by a constant, and returns the change in size.
+    fn replace(&mut self, id: u32, constant: Track) -> SizeChange {
+        match std::mem::replace(&mut self.all[id as usize], constant) {
+            Track::Constant { presence, .. } => {
+                self.presences.release(presence);
+                SizeChange::default()
+            }
+            Track::Columns(columns) => {
+                self.with_columns -= 1;
+                let (bytes, chunks) = (columns.bytes() as isize, columns.chunks.len() as isize);
+                SizeChange { bytes: -bytes, chunks: -chunks }
+            }
+        }
     }
 
-    /// Writes the staged rows of a series in `state` to its columns, except for a held histogram.
-    pub(super) fn catch_up(&mut self, tier: &Tier, class: Class, state: State) -> SizeChange {
-        self.catch_up_to(staged_end(tier, class, state), tier, class, state)
+    /// Drops the rows of a series, so that its ID can be reused.
+    pub(super) fn remove(&mut self, id: u32) -> SizeChange {
+        self.replace(id, Track::unused())
     }
 
-    /// Like [`Track::catch_up`], for the rows before number `end`.
-    fn catch_up_to(&mut self, end: u64, tier: &Tier, class: Class, state: State) -> SizeChange {
+    /// Drops the rows of all series. Their next rows have an unknown origin.
+    pub(super) fn clear(&mut self) -> SizeChange {
         let mut size_change = SizeChange::default();
-        while let Some(span) = tier.first_span(self.end..end) {
-            size_change.add(self.append(tier, span.block, span.rows.end, |track| {
-                let mut head = std::mem::replace(&mut track.head, Head::EMPTY);
-                track.value = track.extend(&mut head, tier, &span, (class, state), false);
-                head.compact();
-                track.head = head;
-            }));
+        for id in 0..self.all.len() as u32 {
+            let NextOrigin { origin, cleared } = *self.all[id as usize].next();
+            let cleared = cleared || origin.is_none();
+            let next = NextOrigin { origin: origin.or(Some(Origin::Unknown)), cleared };
+            size_change.add(self.replace(id, Track::without_rows(next)));
         }
-        if self.end < end {
-            // The tier has dropped all of these rows.
-            self.end = end;
-            if let State::Slot(slot) = state
-                && class != Class::Histogram
-            {
-                self.value = tier.staged.value(slot, end - 1);
-            }
-        }
+        self.presences = Presences::default();
         size_change
     }
 
-    /// Adds the staged rows of `span` to `head`, and returns the last value. Set `is_read_only` if
-    /// the column will only be read afterwards.
-    pub(super) fn extend(
-        &self,
-        head: &mut Head,
-        tier: &Tier,
-        span: &Span,
-        (class, state): (Class, State),
-        is_read_only: bool,
-    ) -> u64 {
-        let (start, floats) = ((span.block, span.index), class.is_float());
-        match (class, state) {
-            (Class::Histogram, _) => {
-                head.repeat_histogram(start, span.len(), || Base::of(self.last_histogram.clone()));
-            }
-            (_, State::Slot(slot)) => {
-                let buffer = &mut [0; HISTORY_STAGED_ROWS];
-                let values = tier.staged.values(slot, span.rows.clone(), buffer);
-                head.extend_scalars(start, values, floats, is_read_only);
-                return values[values.len() - 1];
-            }
-            _ => head.repeat_scalar(start, span.len(), self.value, floats),
-        }
-        self.value
-    }
-
-    /// Adds a row with a scalar value.
-    pub(crate) fn push_scalar(
-        &mut self,
-        (tier, row): (&Tier, RowPosition),
-        origin: Origin,
-        value: u64,
-        class: Class,
-    ) -> SizeChange {
-        self.append(tier, row.block, row.number + 1, |track| {
-            track.head.push_scalar((row.block, row.index), value, origin, class.is_float());
-            track.value = value;
-        })
-    }
-
-    /// Adds rows to an idle scalar, up to its last change. Each change has the index of a row of the
-    /// open block, in ascending order, and the value from that row on.
-    pub(crate) fn push_changes(
-        &mut self,
-        tier: &Tier,
-        class: Class,
-        changes: impl Iterator<Item = (u16, u64)>,
-    ) -> SizeChange {
-        let (last, mut changes) = (tier.last_row(), changes.peekable());
-        let block_start = last.number - u64::from(last.index);
-        let Some(&(first, _)) = changes.peek() else { return SizeChange::default() };
-        let mut size_change =
-            self.catch_up_to(block_start + u64::from(first), tier, class, State::Idle);
-        // This is later than `first` only if a damaged row has the series twice.
-        let start = (self.end - block_start) as usize;
-        let (mut values, mut end, mut value) = ([0; HISTORY_BLOCK_ROWS], start, self.value);
-        for (row, next) in changes {
-            let row = usize::from(row);
-            while end < row {
-                values[end] = value;
-                end += 1;
-            }
-            (values[row], end, value) = (next, end.max(row + 1), next);
-        }
-        size_change.add(self.append(tier, last.block, block_start + end as u64, |track| {
-            let rows = (start as u16..).step_by(HISTORY_STAGED_ROWS);
-            for (piece, row) in values[start..end].chunks(HISTORY_STAGED_ROWS).zip(rows) {
-                track.head.extend_scalars((last.block, row), piece, class.is_float(), false);
-            }
-            track.value = value;
-        }));
-        size_change
-    }
-
-    /// Adds a row in which a histogram has the value `now`, and gained `gain`. `stagger` differs
-    /// between series, so that they compact their columns in different rows.
-    pub(super) fn push_histogram(
-        &mut self,
-        (tier, row): (&Tier, RowPosition),
-        origin: Origin,
-        (now, gain): (Arc<HistogramSnapshot>, &Gain),
-        stagger: usize,
-    ) -> SizeChange {
-        self.append(tier, row.block, row.number + 1, |track| {
-            let before = track.last_histogram.replace(now);
-            let base = || {
-                Base::of(if origin == Origin::Continues {
-                    before
-                } else {
-                    track.last_histogram.clone()
-                })
-            };
-            track.head.push_histogram((row.block, row.index), (gain, stagger), origin, base);
-            // In the finest tier all blocks begin with one snapshot, so each histogram packs its
-            // base at a different row.
-            if track.is_coarse || usize::from(row.index) > stagger % HISTORY_COMPACTION_ROWS {
-                track.head.compact();
-            }
-        })
-    }
-
-    /// Like [`Track::push_histogram`], for a row from a log. `base` is used if the row begins a
-    /// column or has an unknown origin.
-    pub(crate) fn push_logged_histogram(
-        &mut self,
-        (tier, row): (&Tier, RowPosition),
-        origin: Origin,
-        (gain, stagger): (&Gain, usize),
-        base: Base,
-    ) -> SizeChange {
-        self.append(tier, row.block, row.number + 1, |track| {
-            track.head.push_histogram((row.block, row.index), (gain, stagger), origin, || base);
-        })
-    }
-
-    /// Sets `gain` to what a histogram gained in a row with this origin. Returns the row's actual
-    /// origin, which is [`Origin::New`] if a count decreased.
-    ///
-    /// `precomputed` has the gains that the engine computed, and the histogram's index in them.
-    pub(super) fn gained(
-        &self,
-        origin: Origin,
-        now: &Arc<HistogramSnapshot>,
-        gain: &mut Gain,
-        precomputed: Option<(&Gains, usize)>,
-    ) -> Origin {
-        match (origin, &self.last_histogram) {
-            (Origin::Continues, Some(last_histogram)) if Arc::ptr_eq(last_histogram, now) => {
-                gain.clear()
-            }
-            (Origin::Continues, Some(last_histogram)) => {
-                let is_precomputed = precomputed.is_some_and(|(precomputed, index)| {
-                    precomputed.copy_into(index, last_histogram, gain)
-                });
-                let is_monotonic = is_precomputed || gain.set(now, last_histogram);
-                match now.explicit().zip(last_histogram.explicit()) {
-                    None if is_monotonic => {}
-                    None => return Origin::New,
-                    Some((all, before)) if !explicit::complete(gain, all, before) => {
-                        *gain = explicit::whole(now);
-                        return Origin::New;
-                    }
-                    Some(_) if is_monotonic => {}
-                    // Only the HDR buckets decreased, not the explicit ones. That is not a reset,
-                    // but a gain cannot express it.
-                    Some(_) => {
-                        gain.clear();
-                        return Origin::Unknown;
-                    }
-                }
-            }
-            (Origin::Unknown, _) => gain.clear(),
-            _ => *gain = explicit::whole(now),
-        }
-        origin
-    }
-
-    /// Replaces the histogram of the last row, and returns the change in bytes.
-    pub(crate) fn set_last_histogram(
-        &mut self,
-        last_histogram: Option<Arc<HistogramSnapshot>>,
-    ) -> isize {
-        let before = self.heap();
-        self.last_histogram = last_histogram;
-        self.heap() as isize - before as isize
-    }
-
-    /// The memory of the growing column and of the last histogram.
-    fn heap(&self) -> usize {
-        self.head.heap()
-            + self.last_histogram.as_deref().filter(|_| self.is_coarse).map_or(0, histogram_bytes)
-    }
-
-    /// The memory of all columns, in bytes.
-    pub(crate) fn bytes(&self) -> usize {
-        let chunks: usize = self.chunks.iter().map(Chunk::heap).sum();
-        self.heap() + chunks + self.list_bytes()
-    }
-
-    /// The memory of the list of chunks.
-    fn list_bytes(&self) -> usize {
-        self.chunks.capacity() * size_of::<Chunk>()
-    }
-
-    /// Closes the growing column if it belongs to a block before `block`.
-    #[inline]
-    pub(crate) fn close_before(&mut self, block: u32, tier: &Tier) -> SizeChange {
-        if self.head.is_empty() || self.head.block >= block {
-            return SizeChange::default();
-        }
-        self.close(tier.rows_of(self.head.block))
-    }
-
-    fn close(&mut self, rows: usize) -> SizeChange {
-        let before = self.head.heap() + self.list_bytes();
-        let (mut chunks, mut closed) = (0, 0);
-        if let Some(chunk) = std::mem::replace(&mut self.head, Head::EMPTY).finish()
-            && !self.chunks.back_mut().is_some_and(|last| last.extend(&chunk, rows))
-        {
-            if self.chunks.len() == self.chunks.capacity() {
-                self.chunks.reserve_exact(1 + self.chunks.len() / 16);
-            }
-            (chunks, closed) = (1, chunk.heap());
-            self.chunks.push_back(chunk);
-        }
-        SizeChange { bytes: (self.list_bytes() + closed) as isize - before as isize, chunks }
-    }
-
-    /// Drops the columns before `block`.
-    ///
-    /// A chunk that reaches into `block` is shortened only if the number of `rows` of that block is
-    /// given.
-    pub(crate) fn drop_before(&mut self, block: u32, rows: Option<usize>) -> SizeChange {
-        let (mut dropped, mut bytes, list_bytes) = (0, 0, self.list_bytes());
-        while self.chunks.front().is_some_and(|chunk| chunk.last < block) {
-            bytes += self.chunks.pop_front().map_or(0, |chunk| chunk.heap());
-            dropped += 1;
-        }
-        if let Some((chunk, rows)) = self.chunks.front_mut().zip(rows) {
-            bytes += chunk.heap();
-            chunk.advance(block, rows);
-            bytes -= chunk.heap();
-        }
-        if self.chunks.capacity() > 2 * self.chunks.len() + 4 {
-            self.chunks.shrink_to(self.chunks.len() + 1);
-        }
-        SizeChange {
-            bytes: self.list_bytes() as isize - (list_bytes + bytes) as isize,
-            chunks: -dropped,
-        }
-    }
-
-    /// Drops all rows, and returns the number of chunks. The next row has an unknown origin.
-    pub(crate) fn clear(&mut self) -> usize {
-        let dropped = self.chunks.len();
-        self.chunks = VecDeque::new();
-        self.head = Head::EMPTY;
-        self.cleared |= self.next_origin.is_none();
-        self.next_origin = Some(self.next_origin.unwrap_or(Origin::Unknown));
-        self.last_histogram = None;
-        dropped
+    /// Checks the counts of columns and of the users of presences.
+    #[cfg(test)]
+    pub(super) fn check_counts(&self) {
+        let has_columns = |track: &&Track| matches!(track, Track::Columns(_));
+        assert_eq!(self.all.iter().filter(has_columns).count(), self.with_columns);
+        let has_presence = |track: &&Track| matches!(track, Track::Constant { presence, .. } if *presence != ABSENT);
+        assert_eq!(self.all.iter().filter(has_presence).count(), self.presences.users());
     }
 }
 
-/// Returns the exclusive end of the rows that [`Track::extend`] can add to a series in `state`.
-pub(super) fn staged_end(tier: &Tier, class: Class, state: State) -> u64 {
-    match (class, state) {
-        (_, State::Stopped) => 0,
-        (Class::Histogram, State::Slot(_)) => tier.staged.end - 1,
-        _ => tier.staged.end,
+impl Tier {
+    /// Calls `update` with the columns of a series. A constant series gets columns first.
+    #[inline]
+    pub(crate) fn update_columns(
+        &mut self,
+        id: u32,
+        class: Class,
+        update: impl FnOnce(&mut Columns, &Tier) -> SizeChange,
+    ) -> SizeChange {
+        let track = std::mem::replace(&mut self.tracks.all[id as usize], Track::unused());
+        let (mut columns, mut size_change) = match track {
+            Track::Columns(columns) => (columns, SizeChange::default()),
+            Track::Constant { value, presence, next } => {
+                let rows = (value, self.tracks.presences.get(presence));
+                let (columns, size_change) = Columns::of_constant(self, class, rows, next);
+                self.tracks.presences.release(presence);
+                self.tracks.with_columns += 1;
+                (Box::new(columns), size_change)
+            }
+        };
+        size_change.add(update(&mut columns, self));
+        self.tracks.all[id as usize] = Track::Columns(columns);
+        size_change
+    }
+
+    /// Adds `row` to a constant series, which must have no staged rows. `value` is 0 for an empty
+    /// histogram. Returns `false`, and adds nothing, if the series needs columns for this row.
+    pub(crate) fn push_constant(
+        &mut self,
+        id: u32,
+        row: RowPosition,
+        origin: Origin,
+        value: u64,
+    ) -> bool {
+        self.append_constant(id, TierRun { start: row.number, end: row.number + 1, origin }, value)
+    }
+
+    /// Adds `row` to a scalar series, which must have no staged rows.
+    pub(crate) fn push_scalar(
+        &mut self,
+        id: u32,
+        class: Class,
+        (row, origin): (RowPosition, Origin),
+        value: u64,
+    ) -> SizeChange {
+        if self.push_constant(id, row, origin, value) {
+            return SizeChange::default();
+        }
+        self.update_columns(id, class, |columns, tier| {
+            columns.push_scalar((tier, row), origin, value, class)
+        })
+    }
+
+    /// Adds the staged rows of a constant series to its presence.
+    pub(super) fn catch_up_constant(&mut self, id: u32) {
+        if let Track::Constant { value, .. } = *self.tracks.get(id)
+            && self.staged.state(id) == State::Idle
+        {
+            let (start, end) = (self.tracks.end(id), self.staged.end);
+            if start < end {
+                // This extends or replaces the last run, so it cannot fail.
+                self.append_constant(id, TierRun { start, end, origin: Origin::Continues }, value);
+            }
+        }
+    }
+
+    fn append_constant(&mut self, id: u32, run: TierRun, new_value: u64) -> bool {
+        let first_row = self.first_row();
+        let Tracks { all, presences, .. } = &mut self.tracks;
+        let Track::Constant { value, presence, .. } = &mut all[id as usize] else { return false };
+        if *presence != ABSENT && *value != new_value {
+            return false;
+        }
+        let Some(appended) = presences.append(*presence, run, first_row) else { return false };
+        (*value, *presence) = (new_value, appended);
+        true
+    }
+
+    /// Replaces the columns of a series by a constant, if the retained rows are known to allow it.
+    /// The columns must be up to date.
+    pub(super) fn drop_unneeded_columns(&mut self, id: u32, class: Class) -> SizeChange {
+        let first_row = self.first_row();
+        let Some(columns) = self.tracks.columns(id) else { return SizeChange::default() };
+        let (value, next) = (columns.value, columns.next);
+        let constant = if self.staged.state(id) == State::Stopped {
+            // A series that is in the last row can still continue.
+            let has_ended = columns.end < self.rows && columns.last_histogram.is_none();
+            (has_ended && columns.is_empty()).then(|| Track::without_rows(next))
+        } else {
+            let is_constant = class != Class::Histogram
+                && first_row < self.staged.end
+                && self.staged.is_idle_before(id, first_row);
+            is_constant.then(|| {
+                let run =
+                    TierRun { start: first_row, end: first_row + 1, origin: Origin::Continues };
+                Track::Constant { value, presence: self.tracks.presences.acquire(&[run]), next }
+            })
+        };
+        constant.map_or_else(SizeChange::default, |constant| self.tracks.replace(id, constant))
+    }
+
+    /// Returns `true` if a retained row may contain the series.
+    pub(super) fn contains(&self, id: u32) -> bool {
+        match self.tracks.columns(id) {
+            Some(columns) => !columns.is_empty(),
+            None if self.staged.state(id) == State::Idle => self.first_row() < self.rows,
+            None => self.first_row() < self.tracks.end(id),
+        }
+    }
+
+    /// The column of a series in a block.
+    pub(super) fn column(&self, id: u32, class: Class, block: u32) -> Option<Chunk> {
+        let (mut head, state) = (Head::EMPTY, self.staged.state(id));
+        let columns = match self.tracks.get(id) {
+            Track::Columns(columns) => columns,
+            Track::Constant { value, presence, .. } => {
+                let presence = self.tracks.presences.get(*presence);
+                for run in presence.in_block(self, block, state == State::Idle) {
+                    head.push_constant(block, run, class.scalar(*value));
+                }
+                return head.finish();
+            }
+        };
+        if let Some(chunk) = columns.closed(block) {
+            return Some(chunk.clone());
+        }
+        if let Some(open) = columns.open(block) {
+            head = open.clone();
+        }
+        if let Some(span) = self.span_in(block, columns.end..staged_end(self, class, state)) {
+            columns.extend(&mut head, self, &span, (class, state), true);
+        }
+        if let Some(now) = self.staged.held(id).filter(|_| block == self.open_block()) {
+            let mut gain = Gain::default();
+            let origin = columns.gained(Origin::Continues, now, &mut gain, None);
+            let (row, base) =
+                ((block, self.last_row().index), || Base::of(columns.last_histogram.clone()));
+            head.push_histogram(row, (&gain, id as usize), origin, base);
+        }
+        head.finish()
     }
 }

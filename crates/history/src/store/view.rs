@@ -4,16 +4,25 @@ use crate::column::chunk::Chunk;
 use crate::column::head::Head;
 use crate::column::{Origin, Run};
 use crate::reading::Column;
+use crate::store::columns::staged_end;
+use crate::store::constant::Presence;
 use crate::store::series::Series;
 use crate::store::staged::{Staged, State};
 use crate::store::tier::Tier;
-use crate::store::track::staged_end;
+use crate::store::track::Track;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum View<'a> {
     Closed(&'a Chunk),
     /// A growing column, and the staged rows that have not been written to it.
     Open(Option<&'a Head>, PendingRows<'a>),
+    /// The column of a [constant](super::constant) series.
+    Constant {
+        value: u64,
+        presence: &'a Presence,
+        tier: &'a Tier,
+        follows: bool,
+    },
 }
 
 /// The rows of one block that have not yet been written to a series' column.
@@ -49,28 +58,30 @@ impl PendingRows<'_> {
 }
 
 impl Series {
-    /// The column of a block in `tier`, whose index is `tier_index`. The view excludes the row of a
-    /// held histogram.
-    pub(crate) fn view<'a>(
-        &'a self,
-        tier_index: usize,
-        block: u32,
-        tier: &'a Tier,
-    ) -> Option<View<'a>> {
-        let track = &self.tracks[tier_index];
-        if let Some(chunk) = track.closed(block) {
+    /// The column of a block in `tier`. The view excludes the row of a held histogram.
+    pub(crate) fn view<'a>(&self, block: u32, tier: &'a Tier) -> Option<View<'a>> {
+        let (staged, state) = (&tier.staged, tier.staged.state(self.id));
+        let columns = match *tier.tracks.get(self.id) {
+            Track::Columns(ref columns) => columns,
+            Track::Constant { value, presence, .. } => {
+                let (presence, follows) =
+                    (tier.tracks.presences.get(presence), state == State::Idle);
+                let has_rows = presence.in_block(tier, block, follows).next().is_some();
+                return has_rows.then_some(View::Constant { value, presence, tier, follows });
+            }
+        };
+        if let Some(chunk) = columns.closed(block) {
             return Some(View::Closed(chunk));
         }
-        let (staged, state) = (&tier.staged, tier.staged.state(self.id));
-        let span = tier.span_in(block, track.end..staged_end(tier, self.class, state));
+        let span = tier.span_in(block, columns.end..staged_end(tier, self.class, state));
         let values = match (state, &span) {
             (State::Slot(slot), Some(span)) => {
                 Values::Staged { staged, slot, first_row: span.rows.start }
             }
-            _ => Values::Same(track.value),
+            _ => Values::Same(columns.value),
         };
         let (start, rows) = span.map_or((0, 0), |span| (span.index, span.len().into()));
-        let head = track.open(block);
+        let head = columns.open(block);
         (head.is_some() || rows > 0)
             .then_some(View::Open(head, PendingRows { values, start, rows }))
     }
@@ -80,6 +91,9 @@ impl Column for View<'_> {
     fn runs(self, block: u32, rows: usize, mut each: impl FnMut(Run)) {
         match self {
             View::Closed(chunk) => chunk.runs(block, rows).for_each(each),
+            View::Constant { presence, tier, follows, .. } => {
+                presence.in_block(tier, block, follows).for_each(each);
+            }
             View::Open(head, pending) => {
                 head.into_iter().flat_map(Head::runs).for_each(&mut each);
                 if let Some(run) = pending.run() {
@@ -92,6 +106,7 @@ impl Column for View<'_> {
     fn value(self, index: usize) -> u64 {
         match self {
             View::Closed(chunk) => chunk.value(index),
+            View::Constant { value, .. } => value,
             View::Open(head, pending) => match head.filter(|head| index < head.len()) {
                 Some(head) => head.value(index),
                 None => pending.value(index - head.map_or(0, Head::len)),

@@ -4,6 +4,7 @@
 
 mod changed;
 mod clock;
+mod constant;
 mod damage;
 mod disk;
 mod fixture;

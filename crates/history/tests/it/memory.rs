@@ -162,6 +162,58 @@ fn the_reported_size_matches_the_allocator() {
     });
 }
 
+/// Returns the reported size per series of a history whose series never change, after checking it
+/// against the allocator. If `ends` is set, the series end and only the history keeps their labels.
+fn bytes_per_constant_series(seconds: u64, ends: bool) -> usize {
+    let (groups, metrics) = (100, 10);
+    let registry = Registry::new();
+    let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+    let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
+    let engine = builder.label("service", "broker").start().unwrap();
+    let register = |group: usize| {
+        let scope = registry.scope([("group", format!("orders/{group}"))]).unwrap();
+        for at in 0..metrics {
+            let metric = |name: &str| scope.metric(name, "Of a test.").label("at", at.to_string());
+            metric("work_total").counter().unwrap();
+            metric("level").gauge().unwrap().set((group * metrics + at) as f64);
+            metric("size").histogram().unwrap();
+        }
+        scope
+    };
+    let scopes: Vec<_> = (0..groups).map(register).collect();
+    let history = History::builder().start(&engine).unwrap();
+    for second in 0..seconds {
+        if ends && second == seconds / 2 {
+            scopes.iter().for_each(|scope| scope.unregister());
+        }
+        clock.advance(Duration::from_secs(1));
+        engine.refresh();
+    }
+    assert_eq!(history.series(), 3 * groups * metrics);
+    let (reported, with_history) = (history.bytes(), LIVE.load(Ordering::Relaxed));
+    drop(history);
+    // The registry frees unused labels over several snapshots.
+    for _ in 0..100 {
+        engine.refresh();
+    }
+    let freed = (with_history - LIVE.load(Ordering::Relaxed)) as usize;
+    eprintln!("SIZE {freed} {reported}");
+    assert!((reported / 2..=reported).contains(&freed), "{freed} bytes freed, {reported} counted");
+    reported / (3 * groups * metrics)
+}
+
+#[test]
+fn constant_series_take_little_memory_however_long_they_live() {
+    own_process(|| {
+        for seconds in [30, 4_000] {
+            let bytes = bytes_per_constant_series(seconds, false);
+            assert!(bytes <= 160, "{bytes} bytes per series after {seconds} s");
+        }
+        let bytes = bytes_per_constant_series(200, true);
+        assert!(bytes <= 240, "{bytes} bytes per ended series");
+    });
+}
+
 #[test]
 fn a_refused_query_allocates_little() {
     own_process(|| {

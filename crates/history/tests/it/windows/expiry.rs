@@ -1,8 +1,11 @@
 //! Series that expire and reappear.
 
+use std::collections::VecDeque;
 use std::time::Duration;
+use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Counter, Engine, Gauge, History, ManualClock, Registry};
 use test_support::manual_engine_with_clock;
+use test_support::random::Random;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
@@ -60,7 +63,7 @@ fn dropping_ended_series_early_is_counted_but_does_not_degrade_monitoring() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(true);
     let engine = engine.start().unwrap();
-    let history = History::builder().max_bytes(8 << 20).start(&engine).unwrap();
+    let history = History::builder().max_bytes(4 << 20).start(&engine).unwrap();
     for number in 0..100 {
         let group = registry.scope([("group", number.to_string())]).unwrap();
         for metric in 0..100 {
@@ -77,4 +80,42 @@ fn dropping_ended_series_early_is_counted_but_does_not_degrade_monitoring() {
     assert!(history.series() < 10_000, "ended series were dropped");
     let dropped = engine.refresh().counter("tachometer_history_dropped_chunks_total");
     assert!(dropped.unwrap() > 0);
+}
+
+/// The rows and the ended series both outgrow the memory limit, while the live series fit.
+#[test]
+fn a_full_history_refuses_no_series_while_groups_are_replaced_for_hours() {
+    const GROUPS: usize = 20;
+    const MAX_BYTES: usize = 512 << 10;
+    let (registry, clock) = (Registry::new(), ManualClock::at(START));
+    let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(true);
+    let engine = engine.start().unwrap();
+    let history = History::builder().max_bytes(MAX_BYTES).start(&engine).unwrap();
+    let rules = "groups: [{name: g, rules: [{alert: A, expr: 'delta(level_0[1m]) > 1e9'}]}]";
+    let rules = RuleFile::parse("rules.yml", rules).unwrap();
+    let _manager = RuleManager::builder().file(rules).start(&engine, &history).unwrap();
+    let register = |number: usize| {
+        let scope = registry.scope([("group", number.to_string())]).unwrap();
+        let gauge = |metric: usize| scope.gauge(&format!("level_{metric}"), "A level.").unwrap();
+        let levels: Vec<Gauge> = (0..20).map(gauge).collect();
+        (scope, levels)
+    };
+    let mut groups: VecDeque<_> = (0..GROUPS).map(register).collect();
+    let mut random = Random::new(1);
+    for step in 0..3_600 {
+        groups.pop_front().unwrap().0.unregister();
+        groups.push_back(register(GROUPS + step));
+        for level in groups.iter().flat_map(|(_, levels)| &levels[..5]) {
+            level.set(random.below(1 << 20) as f64);
+        }
+        clock.advance(Duration::from_secs(2));
+        let refused = engine.refresh().counter("tachometer_history_refused_series_total");
+        assert_eq!(refused, Ok(0), "in step {step}");
+        assert!(history.bytes() <= MAX_BYTES);
+        // With default settings, a history that retains a minute is healthy.
+        let (from, to) = history.kept().unwrap();
+        assert!(step < 30 || to - from >= Duration::from_secs(60), "in step {step}");
+    }
+    let all = history.window("level_0", &[], Duration::from_secs(60)).unwrap();
+    assert!(all.series().count() >= GROUPS + 29, "the ended series that the rule reads remain");
 }

@@ -1,0 +1,158 @@
+//! The rows of a series whose value has not changed: a scalar, or an empty histogram.
+//!
+//! Most series of a large application never change. Instead of columns, they have one value and a
+//! [`Presence`]: the rows of the tier that contain them. Series that appear and end together share
+//! it, so a constant series takes no more memory as time passes.
+
+use crate::column::{ALLOCATION, Origin, Run};
+use crate::store::tier::{Span, Tier};
+use foldhash::fast::RandomState;
+use hashbrown::HashTable;
+use std::hash::BuildHasher;
+
+/// A series that has more runs than this in the retained rows of a tier gets columns.
+const MAX_RUNS: usize = 8;
+
+/// Consecutive rows that contain a series, by their numbers in the tier. They can span blocks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct TierRun {
+    pub(super) start: u64,
+    pub(super) end: u64,
+    pub(super) origin: Origin,
+}
+
+impl TierRun {
+    /// Returns `span`, which must be within this run, as a run of its block.
+    pub(super) fn part(self, span: &Span) -> Run {
+        let origin = if span.rows.start == self.start { self.origin } else { Origin::Continues };
+        Run { start: span.index, len: span.len(), origin }
+    }
+}
+
+/// The rows of a tier that contain a constant series, without those that are
+/// [staged](super::staged).
+#[derive(Debug, Default)]
+pub(crate) struct Presence {
+    /// In ascending order. The tier may have dropped their rows.
+    runs: Vec<TierRun>,
+    /// The number of series that have this presence.
+    users: u32,
+}
+
+impl Presence {
+    pub(super) fn runs(&self) -> impl Iterator<Item = TierRun> {
+        self.runs.iter().copied()
+    }
+
+    /// One more than the number of the last row, or 0.
+    pub(super) fn end(&self) -> u64 {
+        self.runs.last().map_or(0, |run| run.end)
+    }
+
+    /// Returns the runs in `block`. If the series `follows` the tier, they include the staged rows.
+    pub(super) fn in_block(
+        &self,
+        tier: &Tier,
+        block: u32,
+        follows: bool,
+    ) -> impl Iterator<Item = Run> {
+        self.runs().enumerate().filter_map(move |(index, run)| {
+            let is_open = follows && index + 1 == self.runs.len();
+            let end = if is_open { run.end.max(tier.staged.end) } else { run.end };
+            Some(run.part(&tier.span_in(block, run.start..end)?))
+        })
+    }
+}
+
+/// The distinct presences of a tier's series. A series without rows has none.
+#[derive(Debug, Default)]
+pub(super) struct Presences {
+    /// By ID. Unused entries have no runs.
+    all: Vec<Presence>,
+    free: Vec<u32>,
+    /// The IDs that are in use, hashed by their runs.
+    index: HashTable<u32>,
+    hasher: RandomState,
+    /// The memory of all runs, in bytes.
+    run_bytes: usize,
+}
+
+/// The ID of the presence without rows.
+pub(super) const ABSENT: u32 = u32::MAX;
+
+impl Presences {
+    #[inline]
+    pub(super) fn get(&self, id: u32) -> &Presence {
+        static NO_ROWS: Presence = Presence { runs: Vec::new(), users: 0 };
+        self.all.get(id as usize).unwrap_or(&NO_ROWS)
+    }
+
+    /// Returns the ID of the presence with these runs, and adds a user to it.
+    pub(super) fn acquire(&mut self, runs: &[TierRun]) -> u32 {
+        let Presences { all, free, index, hasher, run_bytes } = self;
+        let hash = hasher.hash_one(runs);
+        if let Some(&id) = index.find(hash, |&id| all[id as usize].runs == runs) {
+            all[id as usize].users += 1;
+            return id;
+        }
+        let id = free.pop().unwrap_or_else(|| {
+            all.push(Presence::default());
+            all.len() as u32 - 1
+        });
+        all[id as usize] = Presence { runs: runs.to_vec(), users: 1 };
+        index.insert_unique(hash, id, |&id| hasher.hash_one(&all[id as usize].runs[..]));
+        *run_bytes += size_of_val(runs) + ALLOCATION;
+        id
+    }
+
+    /// Removes a user from a presence, and frees it if that was the last.
+    pub(super) fn release(&mut self, id: u32) {
+        let Some(presence) = self.all.get_mut(id as usize) else { return };
+        presence.users -= 1;
+        if presence.users == 0 {
+            let runs = &std::mem::take(&mut presence.runs)[..];
+            let hash = self.hasher.hash_one(runs);
+            if let Ok(entry) = self.index.find_entry(hash, |&other| other == id) {
+                entry.remove();
+            }
+            self.run_bytes -= size_of_val(runs) + ALLOCATION;
+            self.free.push(id);
+        }
+    }
+
+    /// Replaces the presence `id` by one that also has the rows of `next`, and returns its ID.
+    /// Leaves out the runs that lie before `first_row`. Returns `None`, and changes nothing, if
+    /// there would be too many runs.
+    pub(super) fn append(&mut self, id: u32, next: TierRun, first_row: u64) -> Option<u32> {
+        let (mut runs, mut len) = ([TierRun::default(); MAX_RUNS], 0);
+        for run in self.get(id).runs().filter(|run| run.end > first_row) {
+            runs[len] = run;
+            len += 1;
+        }
+        match runs[..len].last_mut() {
+            Some(last) if next.origin == Origin::Continues && last.end == next.start => {
+                last.end = next.end;
+            }
+            _ => {
+                *runs.get_mut(len)? = next;
+                len += 1;
+            }
+        }
+        let appended = self.acquire(&runs[..len]);
+        self.release(id);
+        Some(appended)
+    }
+
+    /// The number of series that have a presence.
+    #[cfg(test)]
+    pub(super) fn users(&self) -> usize {
+        self.all.iter().map(|presence| presence.users as usize).sum()
+    }
+
+    pub(super) fn heap(&self) -> usize {
+        self.all.capacity() * size_of::<Presence>()
+            + self.free.capacity() * size_of::<u32>()
+            + self.index.allocation_size()
+            + self.run_bytes
+    }
+}

@@ -1,0 +1,54 @@
+//! Finds series by their keys. The index holds only IDs, because the series have the keys.
+
+use crate::store::Store;
+use crate::store::series::{Key, Series};
+use foldhash::fast::RandomState;
+use hashbrown::HashTable;
+use std::hash::BuildHasher;
+
+#[derive(Debug, Default)]
+pub(crate) struct Index {
+    ids: HashTable<u32>,
+    hasher: RandomState,
+}
+
+fn key_of(all: &[Option<Series>], id: u32) -> Option<&Key> {
+    all[id as usize].as_ref().map(|series| &series.key)
+}
+
+impl Index {
+    /// The memory per series. An entry takes five bytes, and a table that has just grown is 7/16
+    /// full.
+    pub(super) const BYTES: usize = 12;
+
+    pub(crate) fn len(&self) -> usize {
+        self.ids.len()
+    }
+
+    /// Makes room for `additional` series. Growing the table hashes the keys of `all` again.
+    pub(super) fn reserve(&mut self, additional: usize, all: &[Option<Series>]) {
+        let hash = |&id: &u32| key_of(all, id).map_or(0, |key| self.hasher.hash_one(key));
+        self.ids.reserve(additional, hash);
+    }
+
+    /// Adds a series whose key differs from those of `all`.
+    pub(super) fn insert(&mut self, series: &Series, all: &[Option<Series>]) {
+        let hash = |&id: &u32| key_of(all, id).map_or(0, |key| self.hasher.hash_one(key));
+        self.ids.insert_unique(self.hasher.hash_one(&series.key), series.id, hash);
+    }
+
+    pub(super) fn remove(&mut self, series: &Series) {
+        let hash = self.hasher.hash_one(&series.key);
+        if let Ok(entry) = self.ids.find_entry(hash, |&id| id == series.id) {
+            entry.remove();
+        }
+    }
+}
+
+impl Store {
+    /// Returns the ID of the series with this key.
+    pub(crate) fn find(&self, key: &Key) -> Option<u32> {
+        let Index { ids, hasher } = &self.by_key;
+        ids.find(hasher.hash_one(key), |&id| key_of(&self.series, id) == Some(key)).copied()
+    }
+}

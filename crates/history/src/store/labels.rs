@@ -1,0 +1,73 @@
+//! Counts the memory of the labels that the history keeps alive.
+//!
+//! Series share label sets, and sets share their parts. Each part counts once.
+
+use crate::column::ALLOCATION;
+use foldhash::fast::RandomState;
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use tachometer_engine::naming::Labels;
+
+/// The memory of an entry in [`OwnedLabels::sets`], which may be half empty.
+const ENTRY_BYTES: usize = 2 * (size_of::<(usize, Set)>() + 1);
+
+#[derive(Debug, Default)]
+pub(crate) struct OwnedLabels {
+    /// By address. The series keep the sets alive.
+    sets: HashMap<usize, Set, RandomState>,
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct Set {
+    /// The number of series and of other sets that refer to this one.
+    users: u32,
+    /// Its share of [`OwnedLabels::bytes`].
+    bytes: u32,
+}
+
+fn own_bytes(labels: &Labels) -> usize {
+    labels.own_bytes(ALLOCATION) + ENTRY_BYTES
+}
+
+/// Returns the memory of `labels` in bytes, if no other series shares any part of them.
+pub(super) fn unshared_bytes(labels: &Labels) -> usize {
+    own_bytes(labels) + labels.parts().into_iter().flatten().map(unshared_bytes).sum::<usize>()
+}
+
+impl OwnedLabels {
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Adds the labels of a series, which must keep them until it has [removed](Self::remove) them.
+    pub(super) fn add(&mut self, labels: &Labels) {
+        match self.sets.entry(labels.address()) {
+            Entry::Occupied(set) => set.into_mut().users += 1,
+            Entry::Vacant(entry) => {
+                let bytes = u32::try_from(own_bytes(labels)).unwrap_or(u32::MAX);
+                entry.insert(Set { users: 1, bytes });
+                self.bytes += bytes as usize;
+                labels.parts().into_iter().flatten().for_each(|part| self.add(part));
+            }
+        }
+    }
+
+    pub(super) fn remove(&mut self, labels: &Labels) {
+        let Entry::Occupied(mut set) = self.sets.entry(labels.address()) else { return };
+        set.get_mut().users -= 1;
+        if set.get().users == 0 {
+            self.bytes -= set.remove().bytes as usize;
+            labels.parts().into_iter().flatten().for_each(|part| self.remove(part));
+            if self.sets.len() < self.sets.capacity() / 4 {
+                self.sets.shrink_to_fit();
+            }
+        }
+    }
+
+    /// The number of distinct sets and parts.
+    #[cfg(test)]
+    pub(super) fn len(&self) -> usize {
+        self.sets.len()
+    }
+}

@@ -1,0 +1,173 @@
+//! Compares series that rarely change with a model. They appear, change, end and return, outlive
+//! the blocks and the retention of both tiers, and are loaded from a log.
+
+use crate::log::fixture::{START, TempDir, flush, seconds};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tachometer::history::HistoryBuilder;
+use tachometer::query::{Answer, Query, Settings};
+use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Registry};
+use test_support::loopback::PATIENCE;
+use test_support::manual_engine_with_clock;
+use test_support::random::Random;
+
+const FINE_SPAN: u64 = 100;
+const COARSE_STEP: u64 = 2;
+const COARSE_SPAN: u64 = 500;
+
+/// The mean number of seconds between the events of a key.
+const INTERVALS: [u64; 4] = [10, 150, 900, u64::MAX];
+/// Each key has its own combination of intervals for changing, and for ending or returning.
+const KEYS: usize = INTERVALS.len() * INTERVALS.len();
+
+#[derive(Default)]
+struct Model {
+    /// The published values of each key in `level`, `work_total` and `size_count`, by second.
+    values: [[BTreeMap<u64, f64>; 3]; KEYS],
+    /// The seconds in which each key's counter and histogram were updated.
+    updates: [Vec<u64>; KEYS],
+}
+
+fn second_of(time: Duration) -> u64 {
+    time.as_secs() - START
+}
+
+impl Model {
+    /// Checks the last `span` seconds before `now`.
+    fn check(&self, history: &History, now: u64, span: u64) {
+        let (from, to) = (seconds(START + now - span), seconds(START + now));
+        let is_fine = span < FINE_SPAN;
+        let clock = history.between("clock", &[], from, to).unwrap();
+        let rows = clock.series().next().unwrap().points();
+        let rows: Vec<u64> = rows.iter().map(|point| second_of(point.0)).collect();
+        assert!(rows.len() as u64 >= if is_fine { span } else { span / COARSE_STEP });
+        for (key, ([values, counters, counts], updates)) in
+            self.values.iter().zip(&self.updates).enumerate()
+        {
+            let (key, context) = (key.to_string(), format!("key {key}, {span} s before {now}"));
+            let window = |name| history.between(name, &[("key", &key)], from, to).ok();
+            let points = window("level").map(|window| window.series().next().unwrap().points());
+            let levels: BTreeMap<u64, f64> = (points.iter().flatten())
+                .filter_map(|(time, level)| Some((second_of(*time), (*level)?)))
+                .collect();
+            for row in &rows {
+                // A coarse row also has the last value of a series that ended during its step.
+                let earlier =
+                    values.get(&(row - 1)).filter(|_| !is_fine && levels.contains_key(row));
+                let expected = values.get(row).or(earlier).copied();
+                assert_eq!(levels.get(row).copied(), expected, "{context}: row {row}");
+            }
+            let (low, high) = (second_of(clock.bounds().0), second_of(clock.bounds().1));
+            let expected = updates.iter().filter(|&&at| low < at && at <= high).count() as u64;
+            let increase = window("work_total").map_or(0, |window| window.increase().unwrap());
+            let count = window("size").map_or(0, |window| window.count().unwrap());
+            assert_eq!((increase, count), (expected, expected), "{context}");
+            if is_fine {
+                let recent = |values: &BTreeMap<u64, f64>| {
+                    Vec::from_iter(values.range(now - span + 1..).map(|entry| *entry.1))
+                };
+                let present = recent(values);
+                let query = |function: &str, name: &str| {
+                    query(history, &format!("{function}({name}{{key='{key}'}}[{span}s])"), to)
+                };
+                let samples = Some(present.len() as f64).filter(|samples| *samples > 0.0);
+                assert_eq!(query("count_over_time", "level"), samples, "{context}");
+                for (name, values) in [("work_total", counters), ("size_count", counts)] {
+                    assert_eq!(query("last_over_time", name), recent(values).pop(), "{context}");
+                }
+                // `delta` reads the ends of the window in place.
+                let is_level = present.windows(2).all(|pair| pair[0] == pair[1]);
+                if is_level {
+                    let delta = (present.len() > 1).then_some(0.0);
+                    assert_eq!(query("delta", "level"), delta, "{context}");
+                }
+            }
+        }
+    }
+
+    fn check_all(&self, history: &History, now: u64) {
+        for span in [7, FINE_SPAN - 10, COARSE_SPAN - 10].into_iter().filter(|span| span + 5 < now)
+        {
+            self.check(history, now, span);
+        }
+    }
+
+    /// Runs a process for these seconds.
+    fn run(&mut self, builder: &HistoryBuilder, (first, last): (u64, u64), random: &mut Random) {
+        let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first - 1)));
+        let engine = manual_engine_with_clock(&registry, &clock);
+        let history = builder.clone().start(&engine).unwrap();
+        history.loaded(PATIENCE).unwrap();
+        let metric = |name: &str| registry.metric(name, "Of a model.");
+        let work: Family<Counter, 1> = metric("work_total").family(["key"]).unwrap();
+        let level: Family<Gauge, 1> = metric("level").family(["key"]).unwrap();
+        let size: Family<Histogram, 1> = metric("size").family(["key"]).unwrap();
+        let now = metric("clock").gauge().unwrap();
+        let mut is_present = [false; KEYS];
+        for second in first..=last {
+            for (index, is_present) in is_present.iter_mut().enumerate() {
+                let (key, len) = (index.to_string(), INTERVALS.len());
+                let changes = random.below(INTERVALS[index % len]) == 0;
+                let toggles = second == first || random.below(INTERVALS[index / len]) == 0;
+                *is_present ^= toggles;
+                if toggles && *is_present {
+                    let _ = (work.handle([&key]), size.handle([&key]));
+                    level.at([&key]).set(1.0);
+                } else if toggles {
+                    work.remove([&key]);
+                    level.remove([&key]);
+                    size.remove([&key]);
+                } else if changes && *is_present {
+                    work.at([&key]).inc();
+                    level.at([&key]).set(random.below(3) as f64);
+                    size.at([&key]).record(second);
+                    self.updates[index].push(second);
+                }
+            }
+            now.set(second as f64);
+            clock.advance(seconds(1));
+            let snapshot = engine.refresh();
+            for (key, values) in self.values.iter_mut().enumerate() {
+                let key = key.to_string();
+                let labels = [("key", key.as_str())];
+                let published = [
+                    snapshot.gauge_with("level", &labels),
+                    snapshot.counter_with("work_total", &labels).map(|count| count as f64),
+                    snapshot.histogram_with("size", &labels).map(|all| all.count() as f64),
+                ];
+                for (values, value) in values.iter_mut().zip(published) {
+                    values.extend(value.map(|value| (second, value)));
+                }
+            }
+            if second % 59 == 0 || second == last {
+                flush(&history);
+                self.check_all(&history, second);
+            }
+        }
+    }
+}
+
+#[test]
+fn rarely_changing_series_match_the_model() {
+    for seed in 1..=3 {
+        let (dir, mut model, mut random) = (TempDir::new(), Model::default(), Random::new(seed));
+        let builder = History::builder()
+            .directory(dir.log())
+            .tier(seconds(1), seconds(FINE_SPAN))
+            .tier(seconds(COARSE_STEP), seconds(COARSE_SPAN));
+        let mut first = 1;
+        for length in [1_500, 40, 300, 1_100] {
+            let last = first + length + random.below(240);
+            model.run(&builder, (first, last), &mut random);
+            model.check_all(&builder.clone().open().unwrap(), last);
+            first = last + 1;
+        }
+    }
+}
+
+fn query(history: &History, text: &str, time: Duration) -> Option<f64> {
+    let time = time.as_millis() as i64;
+    let answer = Query::parse(text).unwrap().instant(history, time, &Settings::default());
+    let Ok(Answer::Vector(samples)) = answer else { panic!("{answer:?}") };
+    samples.first().and_then(|sample| sample.value.as_float())
+}
