@@ -122,8 +122,9 @@
 //! [`HistoryBuilder::max_bytes`] limits memory use. At the limit, retention is shortened, beginning
 //! with the oldest block of the coarsest tier (`tachometer_history_dropped_chunks_total`).
 //!
-//! Series may take two thirds of the limit, at about 500 bytes each, not counting their rows.
-//! Beyond that, series that have ended are removed and further series are refused
+//! Series may take two thirds of the limit, not counting their rows: about 150 bytes for a series
+//! that has not changed, and 450 bytes for one that has. Beyond that, series that have ended are
+//! removed and further series are refused
 //! (`tachometer_history_refused_series_total`). The series that a `RuleManager`'s rules select have
 //! priority: they replace other series, and the time range that the rules read is dropped last.
 //! Refused series are accepted when there is space again.

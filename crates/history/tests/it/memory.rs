@@ -197,7 +197,6 @@ fn bytes_per_constant_series(seconds: u64, ends: bool) -> usize {
         engine.refresh();
     }
     let freed = (with_history - LIVE.load(Ordering::Relaxed)) as usize;
-    eprintln!("SIZE {freed} {reported}");
     assert!((reported / 2..=reported).contains(&freed), "{freed} bytes freed, {reported} counted");
     reported / (3 * groups * metrics)
 }

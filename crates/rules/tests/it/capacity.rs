@@ -69,14 +69,14 @@ impl Fixture {
 #[test]
 fn series_that_rules_read_replace_others_in_a_full_history() {
     let fixture = Fixture::new(256 << 10);
-    let _filler = fixture.gauges("a_filler", 1_000);
+    let _filler = fixture.gauges("a_filler", 3_000);
     let down = fixture.gauges("z_down", 20);
     let requests = fixture.registry.counter("z_requests_total", "Test.").unwrap();
     down[7].set(1.0);
     requests.add(1_000_000);
     fixture.run(3);
     assert_eq!(fixture.query_value(&fixture.history, "count(z_down)"), None);
-    let refused = 1_021 - fixture.history.series();
+    let refused = 3_021 - fixture.history.series();
     assert!(reports(&fixture.engine, &format!("cannot fit {refused} series")));
 
     // Rules that are loaded after the history is full.
@@ -106,7 +106,7 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
 #[test]
 fn a_full_history_stores_alerts() {
     let fixture = Fixture::new(256 << 10);
-    let _filler = fixture.gauges("a_filler", 1_000);
+    let _filler = fixture.gauges("a_filler", 3_000);
     let down = fixture.gauges("z_down", 20);
     let _manager = fixture.rules("{alert: Down, expr: z_down == 1}");
     fixture.run(3);
@@ -155,7 +155,7 @@ fn refusals_are_logged_when_they_start_and_end() {
         let brief =
             fixture.registry.metric("brief_total", "Test.").expire_after(Duration::from_secs(5));
         let brief = brief.family::<Counter, 1>(["at"]).unwrap();
-        (0..300).for_each(|at| brief.at([&at.to_string()]).inc());
+        (0..600).for_each(|at| brief.at([&at.to_string()]).inc());
         let _kept = fixture.gauges("kept", 10);
         fixture.run(2);
         assert!(reports(&fixture.engine, "cannot fit"));
