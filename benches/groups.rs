@@ -4,6 +4,7 @@
 //! measurement:
 //!
 //! - `watch GROUPS SECONDS`: the memory and CPU time of monitoring.
+//! - `churn GROUPS SECONDS`: like `watch`, but the oldest group is replaced every two seconds.
 //! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium
 //!   shows the dashboard.
 //! - `scrape GROUPS`: the size of `/metrics` in full, with `sum_over`, and with the ten worst
@@ -35,6 +36,7 @@ type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 const START: Duration = Duration::from_secs(1_800_000_000);
 const ENTRIES_PER_SECOND: u64 = 10;
 const LEADERLESS_EVERY: usize = 100;
+const SECONDS_PER_REPLACEMENT: u64 = 2;
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(15);
 const MIB: f64 = (1 << 20) as f64;
 
@@ -42,16 +44,18 @@ fn main() -> Result {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match &args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [] => {
-            let all: [&[&str]; 5] = [
+            let all: [&[&str]; 6] = [
                 &["watch", "1000", "1200"],
                 &["watch", "10000", "400"],
+                &["churn", "1000", "400"],
                 &["dashboard", "1000", "400"],
                 &["scrape", "1000"],
                 &["open", "1000", "660"],
             ];
             all.into_iter().try_for_each(run_in_fresh_process)
         }
-        ["watch", groups, seconds] => watch(groups.parse()?, seconds.parse()?),
+        ["watch", groups, seconds] => watch(groups.parse()?, seconds.parse()?, |_, _| Ok(())),
+        ["churn", groups, seconds] => watch(groups.parse()?, seconds.parse()?, replace_group),
         ["dashboard", groups, seconds] => dashboard(groups.parse()?, seconds.parse()?),
         ["scrape", groups] => {
             scrape(groups.parse()?).and_then(|()| run_in_fresh_process(&["worst", groups]))
@@ -70,9 +74,8 @@ fn main() -> Result {
             write(groups.parse()?, seconds.parse()?, Path::new(path))
         }
         ["read", groups, path] => open(groups.parse()?, Path::new(path)),
-        _ => {
-            Err("usage: groups [watch|dashboard|open GROUPS SECONDS | scrape|worst GROUPS]".into())
-        }
+        _ => Err("usage: groups [watch|churn|dashboard|open GROUPS SECONDS | scrape|worst GROUPS]"
+            .into()),
     }
 }
 
@@ -88,8 +91,24 @@ fn status_bytes(field: &str) -> Result<f64> {
     Ok(value.ok_or("no such field")?.trim().parse::<f64>()? * 1024.0)
 }
 
+type Group = (RaftMetrics, [PeerMetrics; 2]);
+
+fn group_scope(registry: &Registry, number: usize) -> Result<Registry> {
+    Ok(registry.scope([("group", format!("orders/{number}"))])?)
+}
+
+fn register_group(registry: &Registry, number: usize, has_leader: bool) -> Result<Group> {
+    let raft = RaftMetrics::register(&group_scope(registry, number)?)?;
+    raft.running.set(1.0);
+    raft.node_state.at(["1"]).set(NodeState::Leader.value());
+    raft.current_leader.set(if has_leader { 1.0 } else { -1.0 });
+    let peers = [raft.peer("2"), raft.peer("3")];
+    Ok((raft, peers))
+}
+
 struct Node {
-    groups: Vec<(RaftMetrics, [PeerMetrics; 2])>,
+    groups: Vec<Group>,
+    registry: Registry,
     clock: ManualClock,
     engine: Engine,
     random: u64,
@@ -104,17 +123,11 @@ impl Node {
         let (registry, clock) = (Registry::new(), ManualClock::at(START));
         let mut groups = Vec::new();
         for group in 0..count {
-            let scope = registry.scope([("group", format!("orders/{group}"))])?;
-            let raft = RaftMetrics::register(&scope)?;
-            raft.running.set(1.0);
-            raft.node_state.at(["1"]).set(NodeState::Leader.value());
-            raft.current_leader.set(if group % LEADERLESS_EVERY == 0 { -1.0 } else { 1.0 });
-            let peers = [raft.peer("2"), raft.peer("3")];
-            groups.push((raft, peers));
+            groups.push(register_group(&registry, group, group % LEADERLESS_EVERY != 0)?);
         }
         let engine = engine.registry(&registry).own_metrics(true).manual(&clock);
         let engine = engine.label("service", "broker").label("node", "1").start()?;
-        Ok(Node { groups, clock, engine, random: 88_172_645_463_325_252 })
+        Ok(Node { groups, registry, clock, engine, random: 88_172_645_463_325_252 })
     }
 
     /// Records one second of work, and returns the CPU time of the snapshot after it.
@@ -185,13 +198,27 @@ fn check_alerts(manager: &RuleManager, groups: usize) -> Result {
     })
 }
 
-fn watch(groups: usize, seconds: u64) -> Result {
+/// Replaces the oldest group, if that is due. The leaderless groups stay, so that their alerts keep
+/// firing.
+fn replace_group(node: &mut Node, second: u64) -> Result {
+    let (count, step) = (node.groups.len(), (second / SECONDS_PER_REPLACEMENT) as usize);
+    if !second.is_multiple_of(SECONDS_PER_REPLACEMENT) || step % count % LEADERLESS_EVERY == 0 {
+        return Ok(());
+    }
+    node.groups[step % count] = register_group(&node.registry, step + count, true)?;
+    group_scope(&node.registry, step)?.unregister();
+    Ok(())
+}
+
+/// Calls `prepare` before each second.
+fn watch(groups: usize, seconds: u64, prepare: fn(&mut Node, u64) -> Result) -> Result {
     let initial_resident = status_bytes("VmRSS:")?;
     let mut node = Node::start(groups)?;
     let history = History::builder().start(&node.engine)?;
     let manager = RuleManager::builder().file(shipped_rules()?).start(&node.engine, &history)?;
     let (mut times, mut history_bytes) = (Vec::new(), 0);
     for second in 1..=seconds {
+        prepare(&mut node, second)?;
         times.push(node.run_one_second(second));
         history_bytes = history.bytes().max(history_bytes);
     }
