@@ -6,6 +6,7 @@
 //! coarser tier's last step. Instant queries at the time of the latest snapshot read only that
 //! snapshot.
 
+mod changes;
 mod classic;
 mod ends;
 mod entries;
@@ -33,6 +34,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, OnceLock};
 use tachometer_engine::columns::Gain;
 use tachometer_engine::{Definition, Kind, SlowOperation};
+use tachometer_query::bound::Bind;
 use tachometer_query::current::{charge, counts_from_zero};
 use tachometer_query::{
     Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
@@ -246,6 +248,10 @@ impl Source for History {
             }
         };
         all.into_values().map(describe).collect()
+    }
+
+    fn as_bind(&self) -> Option<&dyn Bind> {
+        Some(self)
     }
 }
 

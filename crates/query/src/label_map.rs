@@ -1,8 +1,7 @@
 //! [`LabelMap`], a map for label sets that are looked up in the same order again and again.
 
+use crate::label_index::LabelIndex;
 use crate::labels::Labels;
-use foldhash::fast::RandomState;
-use std::collections::HashMap;
 use std::ops::{Index, IndexMut};
 
 /// A map from label sets to values, which are stored contiguously and can be indexed by position.
@@ -13,7 +12,7 @@ use std::ops::{Index, IndexMut};
 #[derive(Debug)]
 pub struct LabelMap<V> {
     entries: Vec<Entry<V>>,
-    positions: HashMap<Labels, u32, RandomState>,
+    positions: LabelIndex,
     /// The position that was last found or inserted. Like [`Entry::next`], it is only a hint.
     last: usize,
 }
@@ -28,13 +27,13 @@ struct Entry<V> {
 
 impl<V> Default for LabelMap<V> {
     fn default() -> Self {
-        LabelMap { entries: Vec::new(), positions: HashMap::default(), last: 0 }
+        LabelMap { entries: Vec::new(), positions: LabelIndex::default(), last: 0 }
     }
 }
 
 impl<V> LabelMap<V> {
     /// The average memory per entry, including spare capacity.
-    pub const ENTRY_BYTES: usize = size_of::<Entry<V>>() * 9 / 8 + 2 * size_of::<(Labels, u32)>();
+    pub const ENTRY_BYTES: usize = size_of::<Entry<V>>() * 9 / 8 + LabelIndex::ENTRY_BYTES;
 
     /// Returns the number of entries. Their positions are below this number.
     pub fn len(&self) -> usize {
@@ -48,7 +47,11 @@ impl<V> LabelMap<V> {
 
     /// Returns the value for `labels`, without affecting the order that [`LabelMap::find`] expects.
     pub fn get(&self, labels: &Labels) -> Option<&V> {
-        Some(&self[*self.positions.get(labels)? as usize])
+        Some(&self[self.search(labels)? as usize])
+    }
+
+    fn search(&self, labels: &Labels) -> Option<u32> {
+        self.positions.find(labels, |position| self.labels(position as usize))
     }
 
     /// Returns the position of `labels`.
@@ -58,7 +61,7 @@ impl<V> LabelMap<V> {
         if self.entries.get(expected).is_some_and(|entry| entry.labels == *labels) {
             self.last = expected;
         } else {
-            self.advance_to(*self.positions.get(labels)?);
+            self.advance_to(self.search(labels)?);
         }
         Some(self.last)
     }
@@ -69,8 +72,8 @@ impl<V> LabelMap<V> {
         if position == self.entries.capacity() {
             self.entries.reserve_exact(position / 8 + 1);
         }
-        let replaced = self.positions.insert(labels.clone(), position as u32);
-        debug_assert!(replaced.is_none());
+        debug_assert!(self.search(&labels).is_none());
+        self.positions.insert(&labels, position as u32);
         self.entries.push(Entry { labels, value, next: 0 });
         self.advance_to(position as u32);
         position
@@ -86,13 +89,13 @@ impl<V> LabelMap<V> {
     /// Removes the entry at `position`, and moves the last entry there.
     pub fn swap_remove(&mut self, position: usize) -> V {
         let removed = self.entries.swap_remove(position);
-        self.positions.remove(&removed.labels);
+        self.positions.remove(&removed.labels, position as u32);
         if let Some(moved) = self.entries.get(position) {
-            self.positions.insert(moved.labels.clone(), position as u32);
+            self.positions.remove(&moved.labels, self.entries.len() as u32);
+            self.positions.insert(&moved.labels, position as u32);
         }
         if self.entries.capacity() > 4 * self.entries.len() {
             self.entries.shrink_to_fit();
-            self.positions.shrink_to_fit();
         }
         removed.value
     }
@@ -126,6 +129,7 @@ impl<V> IndexMut<usize> for LabelMap<V> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use std::collections::HashMap;
 
     proptest! {
         #[test]

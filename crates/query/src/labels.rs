@@ -277,6 +277,11 @@ impl Labels {
         }
     }
 
+    /// Returns 32 bits of the set's hash.
+    pub(crate) fn short_hash(&self) -> u32 {
+        self.hash as u32
+    }
+
     /// Returns the hash that the result of [`Labels::filtered`] would have.
     pub(crate) fn filtered_hash(&self, keep: impl Fn(&str) -> bool) -> u64 {
         hash_and_length(self.pairs().iter().filter(|label| keep(label.name()))).0

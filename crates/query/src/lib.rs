@@ -29,6 +29,7 @@ mod eval;
 mod explain;
 mod format;
 mod functions;
+mod label_index;
 mod label_map;
 mod labels;
 mod language;

@@ -5,6 +5,7 @@
 //! [staleness marker](STALE). All other NaNs are ordinary values.
 
 use super::answer::{Answer, InstantSample, Query};
+use super::bound::Bind;
 use super::distribution::Distribution;
 use super::error::QueryError;
 use super::labels::Labels;
@@ -161,6 +162,12 @@ pub trait Source: Send + Sync {
     fn evaluates(&self) -> bool {
         false
     }
+
+    /// Returns the means to bind rules to this source's series. This is not part of the public API.
+    #[doc(hidden)]
+    fn as_bind(&self) -> Option<&dyn Bind> {
+        None
+    }
 }
 
 /// Allows a shared source, such as `rules.source()` or an `Arc<History>`, to be used directly.
@@ -234,6 +241,10 @@ impl<S: Source + ?Sized> Source for Arc<S> {
 
     fn evaluates(&self) -> bool {
         (**self).evaluates()
+    }
+
+    fn as_bind(&self) -> Option<&dyn Bind> {
+        (**self).as_bind()
     }
 }
 

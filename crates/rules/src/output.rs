@@ -2,9 +2,12 @@
 //! previous evaluation, and then need not be rebuilt.
 
 use super::file::Rule;
+use foldhash::fast::RandomState;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_query::{InstantSample, Labels, METRIC_NAME, Sample, SharedLabel};
+use tachometer_query::{InstantSample, Labels, METRIC_NAME, Sample, SharedLabel, clone_labels};
+
+type LabelSet<'a> = HashSet<&'a Labels, RandomState>;
 
 /// The label sets that a recording rule's expression returned, and those of the corresponding
 /// recorded series.
@@ -23,16 +26,20 @@ impl OutputLabels {
             let added = [(METRIC_NAME, rule.name.as_str())].into_iter().chain(rule.labels());
             let added: Vec<_> =
                 added.map(|(name, value)| SharedLabel::new(name.into(), value.into())).collect();
-            let cached: HashMap<_, _> = self.results.iter().zip(&*self.recorded).collect();
-            let output = |result: &Labels| match cached.get(result) {
-                Some(&recorded) => recorded.clone(),
+            let positions = find_all(&self.results, results.clone());
+            let output = |(result, position): (&Labels, &Option<usize>)| match position {
+                Some(position) => self.recorded[*position].clone(),
                 None => SharedLabel::add_to(result, &added),
             };
-            let recorded: Arc<[Labels]> = results.clone().map(output).collect();
-            if recorded.iter().collect::<HashSet<_>>().len() < recorded.len() {
+            let recorded: Arc<[Labels]> = results.clone().zip(&positions).map(output).collect();
+            // The cached sets are distinct, so any duplicate involves a new one.
+            let (mut new, all) = (LabelSet::default(), || recorded.iter().zip(&positions));
+            if all().any(|(labels, position)| position.is_none() && !new.insert(labels))
+                || all().any(|(labels, position)| position.is_some() && new.contains(labels))
+            {
                 return None;
             }
-            *self = OutputLabels { results: results.cloned().collect(), recorded };
+            *self = OutputLabels { results: clone_labels(results).collect(), recorded };
         }
         Some(&self.recorded)
     }
@@ -45,11 +52,46 @@ pub(crate) fn ended(previous: &mut Arc<[Labels]>, samples: &[(Labels, Sample)]) 
     if current.clone().eq(&**previous) {
         return Vec::new();
     }
-    let (previous_set, current_set): (HashSet<_>, HashSet<_>) =
-        (previous.iter().collect(), current.clone().collect());
-    let ended = previous_set.difference(&current_set).copied().cloned().collect();
-    *previous = current.cloned().collect();
+    let mut is_found = vec![false; previous.len()];
+    for position in find_all(previous, current.clone()).into_iter().flatten() {
+        is_found[position] = true;
+    }
+    let missing = previous.iter().zip(is_found).filter(|(_, is_found)| !is_found);
+    let mut ended: LabelSet<'_> = missing.map(|(labels, _)| labels).collect();
+    // Two alerts can record the same series, which does not end while one of them remains.
+    for labels in current.clone() {
+        ended.remove(labels);
+    }
+    let ended = ended.into_iter().cloned().collect();
+    *previous = clone_labels(current).collect();
     ended
+}
+
+/// Returns the position in `old` of each set of `new`, if it has one. No position is returned twice.
+///
+/// The lists are usually sorted and nearly equal, so they are merged, and only the sets that the
+/// merge does not pair are put in a hash table.
+fn find_all<'a>(
+    old: &[Labels],
+    new: impl Iterator<Item = &'a Labels> + Clone,
+) -> Vec<Option<usize>> {
+    let mut remaining = old.iter().zip(0..).peekable();
+    let mut unpaired = HashMap::<_, _, RandomState>::default();
+    let mut pair = |labels: &Labels| {
+        while let Some((old, position)) = remaining.next_if(|(old, _)| *old <= labels) {
+            if old == labels {
+                return Some(position);
+            }
+            unpaired.insert(old, position);
+        }
+        None
+    };
+    let mut positions: Vec<_> = new.clone().map(&mut pair).collect();
+    unpaired.extend(remaining);
+    for (labels, position) in new.zip(&mut positions).filter(|(_, position)| position.is_none()) {
+        *position = unpaired.remove(labels);
+    }
+    positions
 }
 
 #[cfg(test)]

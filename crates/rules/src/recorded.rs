@@ -4,6 +4,7 @@
 pub(crate) mod retention;
 mod selection;
 pub(crate) mod table;
+mod union;
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap};

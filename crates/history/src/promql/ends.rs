@@ -6,11 +6,11 @@
 use super::entries::Entry;
 use crate::reading::{Cell, Rows, Stretch, stretches};
 use crate::store::Store;
-use crate::store::series::{Key, Series};
+use crate::store::series::Series;
 use crate::store::tier::Part;
 use crate::store::view::View;
 use std::ops::Range;
-use tachometer_engine::columns::is_counter;
+use tachometer_engine::columns::{is_counter, is_histogram};
 use tachometer_query::Ends;
 use tachometer_query::current::counts_from_zero;
 
@@ -44,7 +44,9 @@ impl Store {
         };
         let mut has_data = false;
         for entry in entries {
-            let key = self.float_key(entry)?;
+            if !self.is_float(entry) {
+                return None;
+            }
             if !entry.is_live {
                 continue;
             }
@@ -52,7 +54,7 @@ impl Store {
                 Some(series) => self.last_scrape(series, row_ms).filter(|time| *time >= from_ms)?,
                 None => row_ms,
             };
-            each(entry.index, time_ms, key.exported(self.values[entry.id as usize]));
+            each(entry.index, time_ms, entry.exported(self.values[entry.id as usize]));
             has_data = true;
         }
         Some(has_data)
@@ -69,11 +71,10 @@ impl Store {
         Window::of(self, &rows).each(entries, each)
     }
 
-    /// Returns a key with the definition of the entry's series, or `None` for a histogram.
     #[inline]
-    fn float_key(&self, entry: &Entry) -> Option<&Key> {
-        debug_assert_eq!(*entry, entry.refreshed(self));
-        Some(&self.get(entry.prototype)?.key).filter(|key| !key.is_histogram())
+    fn is_float(&self, entry: &Entry) -> bool {
+        debug_assert_eq!(Some(*entry), self.get(entry.id).map(|now| Entry::new(now, entry.index)));
+        !is_histogram(entry.kind)
     }
 
     /// Returns the entry's series if it may be scraped.
@@ -121,13 +122,13 @@ impl Extent {
 
     /// Returns the ends of a series that has the value `bits` in all rows.
     #[inline]
-    fn constant(&self, key: &Key, bits: u64) -> Ends {
-        let value = key.exported(bits);
+    fn constant(&self, entry: &Entry, bits: u64) -> Ends {
+        let value = entry.exported(bits);
         Ends {
             first: (self.first_ms, value),
             last: (self.last_ms, value),
             samples: self.rows.end - self.rows.start,
-            lost: is_counter(key.definition.kind).then_some(0.0),
+            lost: is_counter(entry.kind).then_some(0.0),
         }
     }
 }
@@ -167,13 +168,15 @@ impl<'a> Window<'a> {
                 store.prefetch_columns(extent.first_block, series);
             }
             for entry in batch {
-                let key = store.float_key(entry)?;
                 // A window can contain a series under both its old and its new definition.
-                if store.scraped(entry).is_some() || previous == Some(entry.index) {
+                if !store.is_float(entry)
+                    || store.scraped(entry).is_some()
+                    || previous == Some(entry.index)
+                {
                     return None;
                 }
                 let ends = match constant_extent(entry) {
-                    Some(extent) => Some(extent.constant(key, store.values[entry.id as usize])),
+                    Some(extent) => Some(extent.constant(entry, store.values[entry.id as usize])),
                     None => self.read(store.get(entry.id)?),
                 };
                 if let Some(ends) = &ends {

@@ -5,23 +5,22 @@
 //! [`Series`]. If columns must be read, [`Store::prefetch_columns`] overlaps the cache misses of many series.
 
 use crate::store::Store;
-use crate::store::series::Series;
-use std::sync::Arc;
+use crate::store::series::{Series, exported};
 use tachometer_engine::columns::prefetch;
+use tachometer_engine::{Kind, Unit};
 use tachometer_query::Labels;
 
 /// The number of bytes that are prefetched at each position in a column.
 const PREFETCHED_BYTES: usize = 96;
 
-/// A selected series. It is valid until the store's [`Version`] changes.
+/// A selected series. It is valid until the store logs a change for its ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Entry {
     pub(super) id: u32,
-    /// The ID of a series with the same definition. Most entries of a selection share one
-    /// prototype, which therefore stays in the CPU's cache.
-    pub(super) prototype: u32,
     /// The index of the series' labels. A series whose definition changed has several entries.
     pub(super) index: u32,
+    pub(super) kind: Kind,
+    unit: Unit,
     /// See [`Series::live`].
     pub(super) is_live: bool,
     /// See [`Series::in_layout`].
@@ -29,52 +28,38 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    pub(super) fn new(series: &Series, index: u32) -> Entry {
+        Entry {
+            id: series.id,
+            index,
+            kind: series.key.definition.kind,
+            unit: series.key.definition.unit,
+            is_live: series.live,
+            in_layout: series.in_layout,
+        }
+    }
+
     /// Returns the entries of `selected`, which is sorted by labels, and the distinct labels.
     pub(super) fn all(selected: Vec<(&Series, Labels)>) -> (Vec<Entry>, Vec<Labels>) {
         let mut entries = Vec::with_capacity(selected.len());
         let mut distinct = Vec::with_capacity(selected.len());
-        let mut previous: Option<&Series> = None;
         for (series, labels) in selected {
             if distinct.last() != Some(&labels) {
                 distinct.push(labels);
             }
-            previous.take_if(|other| !Arc::ptr_eq(&other.key.definition, &series.key.definition));
-            entries.push(Entry {
-                id: series.id,
-                prototype: previous.get_or_insert(series).id,
-                index: distinct.len() as u32 - 1,
-                is_live: series.live,
-                in_layout: series.in_layout,
-            });
+            entries.push(Entry::new(series, distinct.len() as u32 - 1));
         }
         (entries, distinct)
     }
 
-    /// Returns the entry with the current state of its series, which must still be in the store.
-    pub(super) fn refreshed(self, store: &Store) -> Entry {
-        let Some(series) = store.get(self.id) else { return self };
-        Entry { is_live: series.live, in_layout: series.in_layout, ..self }
+    /// Decodes the bits of a stored value, in the exported unit.
+    #[inline]
+    pub(super) fn exported(&self, bits: u64) -> f64 {
+        exported(self.kind, self.unit, bits)
     }
-}
-
-/// Changes whenever the entries of a selection may have changed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Version {
-    /// How many series the store has inserted and removed.
-    pub(super) series: (u64, u64),
-    /// The ID of the layout, and how often a series has started or ended within a layout. `None`
-    /// without a layout, because loading a log also starts and ends series.
-    pub(super) presence: Option<(u64, u64)>,
 }
 
 impl Store {
-    pub(super) fn version(&self) -> Version {
-        Version {
-            series: (self.admission.inserted, self.admission.removed),
-            presence: (self.layout.id > 0).then_some((self.layout.id, self.admission.transitions)),
-        }
-    }
-
     /// Prefetches the memory for reading a window of the finest tier that starts in `first_block`.
     /// Each item of `series` is an ID and the byte offsets at which its first and last columns are
     /// read.

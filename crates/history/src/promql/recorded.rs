@@ -129,7 +129,7 @@ impl Store {
         // If the application has a series with the same key, that series takes precedence.
         if let Some(series) = series.filter(|series| !series.in_layout) {
             if !std::mem::replace(&mut series.live, true) {
-                self.admission.transitions += 1;
+                self.log_change(id);
                 self.restart(id, Origin::New);
             }
             self.set_value(id, value.to_bits());
@@ -154,7 +154,6 @@ impl Store {
     fn end_recorded(&mut self, labels: &Labels) {
         let Some(position) = self.recorded.entries.find(labels) else { return };
         let entry = self.recorded.entries.swap_remove(position);
-        self.admission.transitions += 1;
         self.recorded.bytes -= entry.bytes.unwrap_or(0) as usize;
         self.recorded.refused -= usize::from(entry.bytes.is_none());
         self.admission.has_ended = true;
@@ -163,6 +162,7 @@ impl Store {
             // Even a short-lived series must still be written to the coarser tiers.
             (series.live, series.last_seen) = (false, entry.last_seen);
             self.ending.push(entry.id);
+            self.log_change(entry.id);
         }
     }
 

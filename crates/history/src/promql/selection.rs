@@ -1,17 +1,17 @@
-//! Binds a selector to the IDs of its series. The IDs are looked up again only when the store adds
-//! or removes a series.
+//! Binds a selector to the IDs of its series, and keeps them current from the store's log of
+//! changes.
 
 use super::QuerySeries;
+use super::changes::{Changes, Version};
 use super::ends::Window;
-use super::entries::{Entry, Version};
+use super::entries::Entry;
+use super::series_cache::is_selected;
 use super::sliding::SlidingWindow;
-use super::windows::WindowCache;
 use crate::History;
 use crate::store::series::Series;
-use crate::store::{BATCH, Store};
-use std::collections::HashMap;
+use crate::store::{BATCH, REFUSED, Store};
 use std::sync::Arc;
-use tachometer_query::bound::{Bind, Found, Gained, Selection, Shape};
+use tachometer_query::bound::{Bind, Found, Gained, Selection, Shape, insert_all};
 use tachometer_query::{Ends, Labels, Matcher};
 
 impl Bind for History {
@@ -29,15 +29,10 @@ struct BoundSelection {
 #[derive(Default)]
 struct SelectedSeries {
     matchers: Arc<[Matcher]>,
-    /// The store's cache of windows and its size limit. The cache also identifies the store, which
-    /// is replaced once the history has loaded.
-    cache: (Arc<WindowCache>, usize),
     /// The store's version at the last update.
     version: Version,
     /// Sorted by labels.
     entries: Vec<Entry>,
-    /// The [`Series::serial`] of each entry.
-    serials: Vec<u64>,
     shape: Shape,
     /// The window of each entry, if the selection is read as histograms.
     windows: Vec<SlidingWindow>,
@@ -45,40 +40,73 @@ struct SelectedSeries {
 }
 
 impl SelectedSeries {
-    /// Updates the entries if series were added, removed, started or ended since the last call.
+    /// Updates the entries of the series that were added, removed, started or ended since the last
+    /// call.
     fn update(&mut self, history: &History, store: &Store) -> Option<()> {
-        let mut series_cache = history.shared.owner.series_cache();
-        let cache = series_cache.windows(store);
-        if !Arc::ptr_eq(&cache.0, &self.cache.0) {
-            *self = SelectedSeries { matchers: self.matchers.clone(), ..SelectedSeries::default() };
+        if self.version == store.version() {
+            return Some(());
         }
-        self.cache = cache;
-        let version = store.version();
-        if self.version.series != version.series {
-            self.replace(series_cache.select(store, &self.matchers).ok()?);
-        } else if self.version.presence != version.presence || version.presence.is_none() {
-            for entry in &mut self.entries {
-                *entry = entry.refreshed(store);
+        let mut cache = history.shared.owner.series_cache();
+        let added = match store.changes_since(self.version).filter(|_| !self.shape.is_sparse()) {
+            Some(changes) => {
+                self.refresh(&changes);
+                let added = changes.added().filter(|series| is_selected(series, &*self.matchers));
+                cache.with_labels(store, added)
             }
-        }
-        self.version = version;
+            None => {
+                let matchers = self.matchers.clone();
+                *self = SelectedSeries { matchers, ..SelectedSeries::default() };
+                cache.select(store, &self.matchers).ok()?
+            }
+        };
+        self.insert(added);
+        self.version = store.version();
         Some(())
     }
 
-    /// Replaces the entries. The shape and the windows are kept as far as possible.
-    fn replace(&mut self, selected: Vec<(&Series, Labels)>) {
-        let serials: Vec<u64> = selected.iter().map(|(series, _)| series.serial).collect();
-        let (entries, labels) = Entry::all(selected);
-        self.entries = entries;
-        if serials == self.serials {
+    /// Updates or removes the entries that have changed.
+    fn refresh(&mut self, changes: &Changes<'_>) {
+        let mut has_removed = false;
+        for entry in self.entries.iter_mut().filter(|entry| changes.contains(entry.id)) {
+            match changes.retained(entry.id) {
+                Some(series) => *entry = Entry::new(series, entry.index),
+                None => (entry.id, has_removed) = (REFUSED, true),
+            }
+        }
+        if !has_removed {
             return;
         }
-        if !self.windows.is_empty() {
-            let mut old: HashMap<_, _> = self.serials.iter().zip(self.windows.drain(..)).collect();
-            let kept = serials.iter().map(|serial| old.remove(serial));
-            self.windows = kept.map(Option::unwrap_or_default).collect();
+        let is_retained = |entry: &Entry| entry.id != REFUSED;
+        for same_labels in self.entries.chunk_by(|a, b| a.index == b.index) {
+            if !same_labels.iter().any(is_retained) {
+                self.shape.remove(same_labels[0].index);
+            }
         }
-        (self.serials, self.shape) = (serials, labels.into());
+        let mut entries = self.entries.iter();
+        self.windows.retain(|_| entries.next().is_some_and(is_retained));
+        self.entries.retain(is_retained);
+    }
+
+    /// Adds entries for `added`, which is sorted by labels.
+    fn insert(&mut self, added: Vec<(&Series, Labels)>) {
+        let SelectedSeries { entries, shape, windows, .. } = self;
+        let mut new: Vec<(usize, Entry)> = Vec::with_capacity(added.len());
+        shape.reserve(added.len());
+        for (series, labels) in added {
+            let position = entries.partition_point(|entry| shape[entry.index] <= labels);
+            let previous =
+                entries[..position].last().into_iter().chain(new.last().map(|new| &new.1));
+            let shared = previous.map(|entry| entry.index).find(|index| shape[*index] == labels);
+            new.push((
+                position,
+                Entry::new(series, shared.unwrap_or_else(|| shape.insert(labels))),
+            ));
+        }
+        if !windows.is_empty() {
+            let empty = new.iter().map(|(position, _)| (*position, SlidingWindow::default()));
+            insert_all(windows, empty.collect());
+        }
+        insert_all(entries, new);
     }
 
     /// See [`Selection::increases`].
@@ -97,6 +125,7 @@ impl SelectedSeries {
         // lock.
         let extent = window.extent.clone()?;
         let (mut previous, mut has_data) = (None, false);
+        let cache = history.shared.owner.series_cache().windows(&store);
         self.windows.resize_with(self.entries.len(), SlidingWindow::default);
         for (position, entry) in self.entries.iter().enumerate() {
             if position % BATCH == 0 {
@@ -122,8 +151,8 @@ impl SelectedSeries {
             } else {
                 sliding.clear();
                 let Some(reading) = store.read(series, &rows) else { continue };
-                let labels = self.shape[entry.index as usize].clone();
-                let queried = QuerySeries::new((series, labels), (reading, None), &self.cache);
+                let labels = self.shape[entry.index].clone();
+                let queried = QuerySeries::new((series, labels), (reading, None), &cache);
                 each(entry.index, Gained::Series(&queried));
             }
             // Fall back if the window contains a series under both its old and its new definition.
@@ -183,7 +212,7 @@ impl Selection for BoundSelection {
     }
 
     fn bytes(&self) -> usize {
-        let SelectedSeries { entries, serials, shape, window_bytes, .. } = &self.series;
-        size_of_val(&**entries) + size_of_val(&**serials) + size_of_val(&**shape) + window_bytes
+        let SelectedSeries { entries, shape, window_bytes, .. } = &self.series;
+        entries.capacity() * size_of::<Entry>() + shape.bytes() + window_bytes
     }
 }

@@ -4,45 +4,42 @@
 //! longer than reading the matches. When series are added or removed, the cache is updated instead
 //! of rebuilt.
 
+use super::changes::{Changes, Version};
 use super::narrow::{is_uniform, narrow};
 use super::windows::WindowCache;
 use crate::store::Store;
 use crate::store::series::{Key, Series};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_engine::resources::Allowance;
+use tachometer_query::bound::insert_all;
 use tachometer_query::current::charge;
 use tachometer_query::{Labels, METRIC_NAME, Matcher, QueryError, SharedLabel};
 
 /// The approximate size of a cached name or string, apart from its text.
 const OVERHEAD: usize = 96;
 
-/// The size limits of the caches, in 64ths of the history's memory limit.
-#[derive(Clone, Copy)]
-struct Shares {
+/// A part of the cache that has its own size limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Part {
     /// Names that rules select.
-    rules: usize,
+    Rules,
     /// Other names.
-    others: usize,
-    windows: usize,
+    Others,
+    Windows,
 }
 
-const WITH_RULES: Shares = Shares { rules: 20, others: 4, windows: 8 };
-const WITHOUT_RULES: Shares = Shares { rules: 0, others: 1, windows: 1 };
+/// The size limit of each [`Part`], in 64ths of the history's memory limit.
+const SHARES_WITH_RULES: [usize; 3] = [20, 4, 8];
+const SHARES_WITHOUT_RULES: [usize; 3] = [0, 1, 1];
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Entry {
     id: u32,
-    /// See [`Series::serial`].
-    serial: u64,
     labels: Labels,
 }
 
 impl Entry {
-    fn series<'a>(&self, store: &'a Store) -> Option<&'a Series> {
-        store.get(self.id).filter(|series| series.serial == self.serial)
-    }
-
     fn bytes(&self) -> usize {
         size_of::<Entry>() + 32 + self.labels.len() * size_of::<SharedLabel>()
     }
@@ -61,14 +58,47 @@ struct CachedMetric {
     /// Whether all entries are known to have the same label names.
     is_uniform: bool,
     bytes: usize,
-    is_for_rules: bool,
+    part: Part,
+}
+
+impl CachedMetric {
+    /// Drops the entries of removed series, and inserts `added`.
+    fn update(&mut self, changes: &Changes<'_>, mut added: Vec<Entry>) {
+        let CachedMetric { entries, bytes, .. } = self;
+        let len_before = entries.len();
+        entries.retain(|entry| {
+            let is_removed = changes.contains(entry.id) && changes.retained(entry.id).is_none();
+            if is_removed {
+                *bytes -= entry.bytes();
+            }
+            !is_removed
+        });
+        if !self.is_uniform && entries.len() < len_before {
+            self.is_uniform = is_uniform(entries);
+        }
+        if entries.capacity() > 4 * entries.len() {
+            entries.shrink_to_fit();
+        }
+        added.sort_by(|a, b| a.labels.cmp(&b.labels));
+        let compared = Vec::from_iter(entries.first().into_iter().chain(&added));
+        self.is_uniform &= is_uniform(&compared);
+        *bytes += added.iter().map(Entry::bytes).sum::<usize>();
+        let position = |new: &Entry| entries.partition_point(|entry| entry.labels <= new.labels);
+        let added = added.into_iter().map(|new| (position(&new), new)).collect();
+        insert_all(entries, added);
+    }
+
+    fn find(&self, labels: &Labels) -> Option<&Labels> {
+        let position = self.entries.binary_search_by(|entry| entry.labels.cmp(labels)).ok()?;
+        Some(&self.entries[position].labels)
+    }
 }
 
 /// The cache. It is only used while the store is locked.
 #[derive(Debug, Default)]
 pub(crate) struct SeriesCache {
-    /// How many series the store had inserted and removed at the last update.
-    version: (u64, u64),
+    /// The store's version at the last update.
+    version: Version,
     names: HashMap<Box<str>, CachedMetric, foldhash::fast::RandomState>,
     interner: LabelInterner,
     windows: Arc<WindowCache>,
@@ -78,28 +108,53 @@ pub(crate) struct SeriesCache {
 impl SeriesCache {
     /// Returns the cache of histogram windows and its size limit.
     pub(crate) fn windows(&mut self, store: &Store) -> (Arc<WindowCache>, usize) {
-        let max_bytes = self.limit(store, 0, |shares| shares.windows);
+        let max_bytes = self.limit(store, 0, Part::Windows);
         (self.windows.clone(), max_bytes)
     }
 
     /// The size limit of one part of the cache, if the cache is to grow by `extra_bytes` bytes.
-    fn limit(&mut self, store: &Store, extra_bytes: usize, part: fn(Shares) -> usize) -> usize {
-        let shares = if store.admission.interests.is_empty() { WITHOUT_RULES } else { WITH_RULES };
-        let all = shares.rules + shares.others + shares.windows;
-        let names = [true, false].map(|is_for_rules| self.bytes(is_for_rules));
-        let windows = self.windows.bytes();
-        let used = names[0] + names[1] + windows;
+    fn limit(&mut self, store: &Store, extra_bytes: usize, part: Part) -> usize {
+        let has_rules = !store.admission.interests.is_empty();
+        let shares = if has_rules { SHARES_WITH_RULES } else { SHARES_WITHOUT_RULES };
+        let (share, all) = (shares[part as usize], shares.iter().sum::<usize>());
+        let sizes = [Part::Rules, Part::Others, Part::Windows].map(|part| self.bytes(part));
+        let used: usize = sizes.iter().sum();
         // The windows count twice to leave them space to grow after the store's lock is released.
-        let allowed = self.allowance.ask(used + extra_bytes + windows, store.max_bytes / 64 * all);
+        let wanted = used + extra_bytes + sizes[Part::Windows as usize];
+        let allowed = self.allowance.ask(wanted, store.max_bytes / 64 * all);
         self.allowance.hold(used);
-        (allowed / all * part(shares))
-            .max(allowed.saturating_sub(used))
-            .min(store.max_bytes / 64 * part(shares))
+        // The allowance grows with the total size, so a part must be able to use all that the other
+        // parts leave of it.
+        let left_by_others = allowed.saturating_sub(used - sizes[part as usize]);
+        (allowed / all * share).max(left_by_others).min(store.max_bytes / 64 * share)
     }
 
-    fn bytes(&self, is_for_rules: bool) -> usize {
-        let all = self.names.values().filter(|cached| cached.is_for_rules == is_for_rules);
-        all.map(|cached| cached.bytes).sum()
+    fn bytes(&self, part: Part) -> usize {
+        if part == Part::Windows {
+            return self.windows.bytes();
+        }
+        self.names.values().filter(|cached| cached.part == part).map(|cached| cached.bytes).sum()
+    }
+
+    /// Returns `all` with their labels, sorted by labels.
+    pub(super) fn with_labels<'a>(
+        &mut self,
+        store: &Store,
+        all: impl Iterator<Item = &'a Series>,
+    ) -> Vec<(&'a Series, Labels)> {
+        self.update(store);
+        let mut found = Vec::new();
+        for series in all {
+            let labels = self.interner.entry(series).labels;
+            // Share the memory of the cached set, if there is one.
+            let metric = self.names.get(series.key.definition.name.as_str());
+            found.push((
+                series,
+                metric.and_then(|metric| metric.find(&labels)).cloned().unwrap_or(labels),
+            ));
+        }
+        found.sort_by(|a, b| a.1.cmp(&b.1));
+        found
     }
 
     /// The series of `store` that satisfy all `matchers`, sorted by labels.
@@ -140,77 +195,79 @@ impl SeriesCache {
 
     /// Caches the series of a name if they fit.
     fn cache(&mut self, store: &Store, name: &str) {
-        let is_for_rules = store.admission.interests.names(name);
+        let part = if store.admission.interests.names(name) { Part::Rules } else { Part::Others };
         let all: Vec<&Series> = store.series_named(|other| other == name).collect();
         let estimate = |series: &&Series| {
             size_of::<Entry>() + 32 + (series.key.labels.len() + 1) * size_of::<SharedLabel>()
         };
         let bytes = OVERHEAD + name.len() + all.iter().map(estimate).sum::<usize>();
-        let max_bytes = self.limit(store, bytes, share_for(is_for_rules));
+        let max_bytes = self.limit(store, bytes, part);
         if bytes > max_bytes {
             return;
         }
-        if self.bytes(is_for_rules) + bytes > max_bytes {
-            if is_for_rules {
+        if self.bytes(part) + bytes > max_bytes {
+            if part == Part::Rules {
                 // Rules read all of their names in turn, so evicting one name for another would not
                 // help.
                 return;
             }
-            self.names.retain(|_, cached| cached.is_for_rules);
+            self.names.retain(|_, cached| cached.part == Part::Rules);
             self.interner.prune();
         }
         let mut entries: Vec<Entry> =
             all.iter().map(|series| self.interner.entry(series)).collect();
         entries.sort_by(|a, b| a.labels.cmp(&b.labels));
-        self.names.insert(
-            name.into(),
-            CachedMetric { is_uniform: is_uniform(&entries), entries, bytes, is_for_rules },
-        );
+        // This differs from the estimate if labels have empty values.
+        let bytes = OVERHEAD + name.len() + entries.iter().map(Entry::bytes).sum::<usize>();
+        let cached = CachedMetric { is_uniform: is_uniform(&entries), entries, bytes, part };
+        self.names.insert(name.into(), cached);
     }
 
     /// Applies the additions and removals of series since the last call.
     fn update(&mut self, store: &Store) {
-        let version = (store.admission.inserted, store.admission.removed);
-        let (inserted, removed) = std::mem::replace(&mut self.version, version);
-        if version == (inserted, removed) || self.names.is_empty() {
+        let version = std::mem::replace(&mut self.version, store.version());
+        if version == self.version {
             return;
         }
-        let mut grown = HashSet::new();
-        for series in store.series.iter().flatten().filter(|series| series.serial > inserted) {
-            let name = series.key.definition.name.as_str();
-            if let Some(cached) = self.names.get_mut(name) {
-                cached.entries.push(self.interner.entry(series));
-                grown.insert(name);
-            }
+        match store.changes_since(version) {
+            Some(changes) => self.apply(&changes),
+            None => self.names.clear(),
         }
-        for (name, cached) in &mut self.names {
-            let before = cached.entries.len();
-            if version.1 != removed {
-                cached.entries.retain(|entry| entry.series(store).is_some());
-            }
-            let has_grown = grown.contains(&**name);
-            if has_grown {
-                cached.entries.sort_by(|a, b| a.labels.cmp(&b.labels));
-                cached.is_uniform = is_uniform(&cached.entries);
-            }
-            if has_grown || cached.entries.len() < before {
-                let entries: usize = cached.entries.iter().map(Entry::bytes).sum();
-                cached.bytes = OVERHEAD + name.len() + entries;
-            }
-        }
-        for is_for_rules in [false, true] {
-            if self.bytes(is_for_rules) > self.limit(store, 0, share_for(is_for_rules)) {
-                self.names.retain(|_, cached| cached.is_for_rules != is_for_rules);
+        for part in [Part::Others, Part::Rules] {
+            if self.bytes(part) > self.limit(store, 0, part) {
+                self.names.retain(|_, cached| cached.part != part);
             }
         }
         if self.interner.bytes > 2 * self.interner.pruned_bytes {
             self.interner.prune();
         }
     }
+
+    fn apply(&mut self, changes: &Changes<'_>) {
+        let mut added: HashMap<&str, Vec<Entry>> = HashMap::new();
+        for series in changes.added() {
+            let name = series.key.definition.name.as_str();
+            if self.names.contains_key(name) {
+                added.entry(name).or_default().push(self.interner.entry(series));
+            }
+        }
+        for (name, cached) in &mut self.names {
+            cached.update(changes, added.remove(&**name).unwrap_or_default());
+        }
+    }
 }
 
-fn share_for(is_for_rules: bool) -> fn(Shares) -> usize {
-    if is_for_rules { |shares| shares.rules } else { |shares| shares.others }
+/// Returns `true` if `series` satisfies all `matchers`.
+pub(super) fn is_selected<'a>(
+    series: &Series,
+    matchers: impl IntoIterator<Item = &'a Matcher>,
+) -> bool {
+    matchers.into_iter().all(|matcher| {
+        matcher.matches_value(match matcher.name() {
+            METRIC_NAME => &series.key.definition.name,
+            name => series.key.label(name).unwrap_or_default(),
+        })
+    })
 }
 
 /// Returns the series that satisfy `matchers`, by scanning the whole store.
@@ -219,10 +276,7 @@ fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a 
         matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
     let all = store
         .series_named(move |name| name_matchers.iter().all(|matcher| matcher.matches_value(name)));
-    all.filter(move |series| {
-        let value = |name: &str| series.key.label(name).unwrap_or_default();
-        others.iter().all(|matcher| matcher.matches_value(value(matcher.name())))
-    })
+    all.filter(move |series| is_selected(series, others.iter().copied()))
 }
 
 /// Interns labels, so that series share them and can compare them by address.
@@ -255,7 +309,7 @@ impl LabelInterner {
         let series_labels = labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let all = [(METRIC_NAME, definition.name.as_str())].into_iter().chain(series_labels);
         let labels = all.map(|(name, value)| self.intern(name, value)).collect();
-        Entry { id: series.id, serial: series.serial, labels: SharedLabel::into_set(labels) }
+        Entry { id: series.id, labels: SharedLabel::into_set(labels) }
     }
 
     /// Drops the labels that no series uses.

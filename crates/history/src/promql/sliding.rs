@@ -23,7 +23,7 @@ const MAX_BUCKETS: usize = 4096;
 const GRANULE: usize = 16;
 
 /// The window of one histogram, in the finest tier.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct SlidingWindow {
     /// The numbers of the window's rows in which the series has samples. Empty before the first
     /// read.
@@ -189,7 +189,7 @@ fn each_gain(
 }
 
 /// The counts of a range of adjacent buckets.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Buckets {
     /// The ordinal of the first bucket.
     lowest: usize,

@@ -39,10 +39,9 @@ pub(crate) struct Admission {
     pub(crate) refuses_rule_inputs: bool,
     /// The number of series that were ever inserted.
     pub(crate) inserted: u64,
-    /// The number of series that were ever removed.
-    pub(crate) removed: u64,
-    /// How often a series has become live, or a recorded series has ended.
-    pub(crate) transitions: u64,
+    /// The IDs of the series that were inserted or removed, or that started or ended.
+    #[cfg(feature = "promql")]
+    pub(crate) changes: tachometer_query::bound::ChangeLog,
     /// Whether series may have ended since their memory was last checked.
     pub(crate) has_ended: bool,
     /// A reduced memory limit for series that no rule reads, set after some were evicted to make
@@ -211,7 +210,16 @@ impl Store {
         self.fixed_bytes += series.cost();
         (self.values[id as usize], self.classes[id as usize]) = (0, series.class);
         self.series[id as usize] = Some(series);
+        self.log_change(id);
         id
+    }
+
+    /// Tells queries that a series was inserted or removed, or that it started or ended.
+    pub(crate) fn log_change(&mut self, id: u32) {
+        #[cfg(feature = "promql")]
+        self.admission.changes.push(id, self.series.len());
+        #[cfg(not(feature = "promql"))]
+        let _ = id;
     }
 
     /// Grows the other tables that are indexed by ID to `series` entries.
@@ -248,7 +256,7 @@ impl Store {
         }
         self.by_key.remove(&series.key);
         self.free.push(id);
-        self.admission.removed += 1;
+        self.log_change(id);
         if let Some(log) = &mut self.log {
             log.forget(id);
         }

@@ -204,6 +204,7 @@ impl Store {
         removed.retain(|&id| has_ended(&self.series, id));
         for &id in &removed {
             self.set_owns_labels(id, true);
+            self.log_change(id);
         }
         self.admission.has_ended |= !removed.is_empty();
         self.ending.extend(removed);
@@ -275,6 +276,9 @@ impl Store {
             // A value below that of the key's previous series is not a reset.
             self.values[id as usize] = 0;
         }
+        if !continues {
+            self.log_change(id);
+        }
         self.set_owns_labels(id, false);
         self.mark_in_layout(id, layout_series);
     }
@@ -283,7 +287,6 @@ impl Store {
     fn mark_in_layout(&mut self, id: u32, layout_series: &SeriesLayout) {
         if let Some(series) = &mut self.series[id as usize] {
             (series.live, series.in_layout) = (true, true);
-            self.admission.transitions += 1;
             series.starts_at_zero = layout_series.starts_at_zero();
             series.key.is_summary_sum = layout_series.is_summary_sum();
             self.include(id);
@@ -316,7 +319,10 @@ impl Store {
                 let key = key(entry);
                 let id = match self.by_key.get(&key) {
                     // A rule has recorded a series with the same key.
-                    Some(&id) => id,
+                    Some(&id) => {
+                        self.log_change(id);
+                        id
+                    }
                     None => self.insert(
                         key,
                         layout_series.identity(),

@@ -10,7 +10,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, Identity, is_histogram};
 use tachometer_engine::naming::Labels;
-use tachometer_engine::{Definition, HistogramSnapshot, Kind};
+use tachometer_engine::{Definition, HistogramSnapshot, Kind, Unit};
 
 /// Identifies a series over time. A series that expires and returns has the same key.
 #[derive(Clone, Debug)]
@@ -49,16 +49,12 @@ impl Key {
 
     /// Decodes the bits of a stored value, in the recorded unit.
     pub(crate) fn number(&self, bits: u64) -> f64 {
-        match self.definition.kind {
-            Kind::Counter => bits as f64,
-            Kind::UpDownCounter => bits as i64 as f64,
-            _ => f64::from_bits(bits),
-        }
+        number(self.definition.kind, bits)
     }
 
     /// As [`Key::number`], in the exported unit.
     pub(crate) fn exported(&self, bits: u64) -> f64 {
-        self.number(bits) / self.definition.unit.divisor() as f64
+        exported(self.definition.kind, self.definition.unit, bits)
     }
 
     /// Returns the size of the labels, in bytes.
@@ -77,6 +73,20 @@ impl Key {
     pub(crate) fn label(&self, name: &str) -> Option<&str> {
         self.labels.get(name)
     }
+}
+
+fn number(kind: Kind, bits: u64) -> f64 {
+    match kind {
+        Kind::Counter => bits as f64,
+        Kind::UpDownCounter => bits as i64 as f64,
+        _ => f64::from_bits(bits),
+    }
+}
+
+/// Decodes the bits of a stored value, in the exported unit.
+#[inline]
+pub(crate) fn exported(kind: Kind, unit: Unit, bits: u64) -> f64 {
+    number(kind, bits) / unit.divisor() as f64
 }
 
 #[derive(Debug)]

@@ -1,91 +1,111 @@
 //! [`Mapping`] groups series by a subset of their labels.
 
-use super::{Shape, Vector};
+use super::{LogPosition, Outcome, Shape, Vector};
 use crate::error::Result;
+use crate::label_index::LabelIndex;
 use crate::labels::{Labels, SharedLabel, is_metadata};
 use crate::request::Request;
-use crate::value::LabelSetIds;
-use std::sync::Arc;
 
-/// Assigns an ID to each series of one or two shapes. Two series get the same ID if their retained
-/// labels are equal.
+/// The ID for an index that the input does not use.
+const UNUSED: u32 = u32::MAX;
+/// The memory that a request is charged for each series that is looked up.
+const BYTES_PER_LOOKUP: usize = 48;
+
+/// Assigns an ID to each series of one or two vectors. Two series get the same ID if their retained
+/// labels are equal. An ID stays the same for as long as any series has it.
 #[derive(Default)]
 pub(super) struct Mapping {
-    inputs: Vec<Shape>,
+    /// For each input, the position in its shape's log at the last update.
+    positions: [LogPosition; 2],
     /// For each input, the ID of each of its series.
-    pub(super) ids: Vec<Vec<u32>>,
-    /// The number of distinct IDs.
-    pub(super) count: usize,
-    /// The retained labels of each ID. Only [`Mapping::update_with_shape`] sets this.
-    pub(super) shape: Shape,
-    shape_bytes: usize,
+    ids: [Vec<u32>; 2],
+    /// The retained labels of each ID.
+    shape: Shape,
+    index: LabelIndex,
+    /// The number of series that have each ID.
+    members: Vec<u32>,
+    label_bytes: usize,
 }
 
 impl Mapping {
-    /// Computes the IDs if an input has changed, and returns `true` in that case. `keep` must be
-    /// the same in every call.
+    /// Updates the IDs of the series that have changed since the last call. `keep` must be the same
+    /// in every call.
     pub(super) fn update(
         &mut self,
         request: &Request,
-        inputs: &[&Shape],
-        keep: impl Fn(&str) -> bool,
-    ) -> Result<bool> {
-        let is_same = |(old, new): (&Shape, &&Shape)| Arc::ptr_eq(old, new);
-        if self.inputs.len() == inputs.len() && self.inputs.iter().zip(inputs).all(is_same) {
-            return Ok(false);
-        }
-        let series = inputs.iter().map(|shape| shape.len()).sum();
-        let (mut table, mut ids) = (LabelSetIds::new(request, series, keep)?, Vec::new());
-        for shape in inputs {
-            ids.push(shape.iter().map(|labels| table.id(labels) as u32).collect());
-        }
-        let inputs = inputs.iter().map(|&shape| shape.clone()).collect();
-        *self = Mapping { inputs, ids, count: table.len(), ..Mapping::default() };
-        Ok(true)
-    }
-
-    /// Like [`Mapping::update`], but also computes the labels of each ID.
-    pub(super) fn update_with_shape(
-        &mut self,
-        request: &Request,
-        inputs: &[&Shape],
+        inputs: &[&Vector],
         keep: impl Fn(&str) -> bool,
     ) -> Result<()> {
-        if !self.update(request, inputs, &keep)? {
-            return Ok(());
+        if self.shape.is_sparse() {
+            *self = Mapping::default();
         }
-        let mut shape = Vec::with_capacity(self.count);
-        let all = inputs.iter().flat_map(|shape| shape.iter());
-        for (labels, &id) in all.zip(self.ids.iter().flatten()) {
-            if id as usize == shape.len() {
-                shape.push(labels.filtered(&keep));
+        for (side, input) in inputs.iter().enumerate() {
+            let log = input.shape.changes();
+            if self.positions[side] == log.end() {
+                continue;
             }
-        }
-        if shape[..] == inputs[0][..] {
-            self.shape = inputs[0].clone();
-        } else {
-            let bytes = |set: &Labels| size_of::<Labels>() + set.len() * size_of::<SharedLabel>();
-            self.shape_bytes = shape.iter().map(bytes).sum();
-            self.shape = shape.into();
+            let limit = input.shape.index_limit();
+            let changed: Vec<u32> = match log.since(self.positions[side]) {
+                Some(changed) => changed.iter().collect(),
+                None => (0..limit.max(self.ids[side].len()) as u32).collect(),
+            };
+            request.charge(changed.len() * BYTES_PER_LOOKUP)?;
+            self.positions[side] = log.end();
+            grow(&mut self.ids[side], limit, UNUSED);
+            let keep = |name: &str| keep(name) && !(input.drops_name && is_metadata(name));
+            let mut replaced = Vec::new();
+            for index in changed {
+                let labels = input.shape.get(index);
+                let id = labels.map_or(UNUSED, |labels| self.join(labels.filtered(keep)));
+                let old = std::mem::replace(&mut self.ids[side][index as usize], id);
+                replaced.extend((old != UNUSED).then_some(old));
+            }
+            self.ids[side].truncate(limit);
+            // This comes last, so that a series that only moved to another index keeps its ID.
+            for id in replaced {
+                self.leave(id);
+            }
         }
         Ok(())
     }
 
-    /// Converts the indices of `samples` from the first input's shape to the mapping's shape.
-    /// Returns `None` if two samples would have the same labels.
-    pub(super) fn apply(&self, mut samples: Vec<(u32, f64)>) -> Option<Vector> {
-        let ids = &self.ids[0];
-        // If all IDs are distinct, they equal the indices.
-        if ids.len() != self.count {
-            let mut is_taken = vec![false; self.count];
-            for (index, _) in &mut samples {
-                *index = ids[*index as usize];
-                if std::mem::replace(&mut is_taken[*index as usize], true) {
-                    return None;
-                }
-            }
+    /// Adds a member to the ID of `labels`, and returns that ID.
+    fn join(&mut self, labels: Labels) -> u32 {
+        let id = self.index.find(&labels, |id| &self.shape[id]).unwrap_or_else(|| {
+            self.label_bytes += label_bytes(&labels);
+            let id = self.shape.insert(labels);
+            self.index.insert(&self.shape[id], id);
+            grow(&mut self.members, self.shape.index_limit(), 0);
+            id
+        });
+        self.members[id as usize] += 1;
+        id
+    }
+
+    /// Removes a member from `id`, and frees the ID if that was the last.
+    fn leave(&mut self, id: u32) {
+        self.members[id as usize] -= 1;
+        if self.members[id as usize] == 0 {
+            self.label_bytes -= label_bytes(&self.shape[id]);
+            self.index.remove(&self.shape[id], id);
+            self.shape.remove(id);
         }
-        Some(Vector { shape: self.shape.clone(), samples })
+    }
+
+    /// Returns the ID of a series of the input `side`.
+    #[inline]
+    pub(super) fn id(&self, side: usize, index: u32) -> u32 {
+        self.ids[side][index as usize]
+    }
+
+    /// Returns a number that is greater than all IDs.
+    pub(super) fn id_limit(&self) -> usize {
+        self.members.len()
+    }
+
+    /// Returns the vector of `samples`, whose indices are IDs.
+    pub(super) fn vector(&self, samples: Vec<(u32, f64)>) -> Vector {
+        Vector::new(self.shape.clone(), samples)
     }
 
     /// Adds each sample of the first input to the accumulator of its ID. Returns the IDs in order
@@ -96,10 +116,10 @@ impl Mapping {
         new: impl Fn() -> A,
         add: impl Fn(&mut A, f64),
     ) -> Vec<(u32, A)> {
-        let mut positions = vec![u32::MAX; self.count];
-        let mut accumulators = Vec::with_capacity(self.count.min(samples.len()));
+        let mut positions = vec![u32::MAX; self.id_limit()];
+        let mut accumulators = Vec::with_capacity(self.id_limit().min(samples.len()));
         for &(index, value) in samples {
-            let id = self.ids[0][index as usize];
+            let id = self.id(0, index);
             let position = &mut positions[id as usize];
             if *position == u32::MAX {
                 *position = accumulators.len() as u32;
@@ -110,16 +130,50 @@ impl Mapping {
         accumulators
     }
 
-    /// Drops the metric name. Returns `None` if two samples would then have the same labels.
-    pub(super) fn drop_name(&mut self, request: &Request, vector: Vector) -> super::Outcome {
+    /// Drops the labels that `keep` rejects. Returns `None` if two samples would then have the same
+    /// labels.
+    pub(super) fn retain_labels(
+        &mut self,
+        request: &Request,
+        mut vector: Vector,
+        keep: impl Fn(&str) -> bool,
+    ) -> Outcome {
         if vector.samples.is_empty() {
-            return Ok(Some(Vector::default()));
+            return Ok(Some(vector));
         }
-        self.update_with_shape(request, &[&vector.shape], |name| !is_metadata(name))?;
-        Ok(self.apply(vector.samples))
+        self.update(request, &[&vector], keep)?;
+        let mut is_taken = vec![false; self.id_limit()];
+        for (index, _) in &mut vector.samples {
+            *index = self.id(0, *index);
+            if std::mem::replace(&mut is_taken[*index as usize], true) {
+                return Ok(None);
+            }
+        }
+        Ok(Some(self.vector(vector.samples)))
+    }
+
+    /// Drops the metric name. Returns `None` if two samples would then have the same labels.
+    pub(super) fn drop_name(&mut self, request: &Request, vector: Vector) -> Outcome {
+        if vector.drops_name || vector.shape.has_one_name() {
+            return Ok(Some(Vector { drops_name: true, ..vector }));
+        }
+        self.retain_labels(request, vector, |name| !is_metadata(name))
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.ids.iter().map(|ids| size_of_val(&**ids)).sum::<usize>() + self.shape_bytes
+        let numbers = self.ids[0].capacity() + self.ids[1].capacity() + self.members.capacity();
+        numbers * size_of::<u32>() + self.shape.bytes() + self.index.bytes() + self.label_bytes
     }
+}
+
+fn label_bytes(labels: &Labels) -> usize {
+    labels.len() * size_of::<SharedLabel>()
+}
+
+/// Extends `list` to at least `len` elements, with little spare capacity.
+fn grow(list: &mut Vec<u32>, len: usize, value: u32) {
+    if list.capacity() < len {
+        list.reserve_exact(len - list.len() + list.len() / 8);
+    }
+    list.resize(len.max(list.len()), value);
 }

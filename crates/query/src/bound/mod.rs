@@ -1,18 +1,23 @@
-//! Evaluates an instant query repeatedly, processing labels only when the set of series changes.
+//! Evaluates an instant query repeatedly, processing the labels of each series only once.
 //!
 //! A rule reads the same series every second. For each node of the rule's expression, [`Bindings`]
 //! stores which series the node selects and how they are grouped and matched. An intermediate
-//! result is then a [`Shape`], which rarely changes, and a list of indices and floats.
+//! result is then a list of floats with indices into a [`Shape`]. Each shape has a [`ChangeLog`],
+//! so when series are added or removed, each node processes only those series.
 //!
 //! A node is passed to the general evaluator if its operation is not supported here, if it has
 //! histograms, or if it would fail. Results, their order and errors are the same either way.
 
+mod changes;
 mod mapping;
 mod operators;
 mod selection;
 mod selectors;
+mod shape;
 
-pub use selection::{Bind, Counts, Found, Gained, Selection, Shape};
+pub use changes::{ChangeLog, IndexSet, LogPosition, insert_all};
+pub use selection::{Bind, Counts, Found, Gained, Selection};
+pub use shape::Shape;
 
 use crate::answer::{Answer, InstantSample, Query};
 use crate::context::Context;
@@ -79,10 +84,14 @@ impl Bindings {
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
             let general = Evaluation::new(inputs.source, &context, query.text(), steps, None);
             if let Some(vector) = (Run { general, inputs }).try_bound(&mut self.0, &query.root)? {
-                let labels = vector.samples.iter().map(|&(index, _)| &vector.shape[index as usize]);
-                let samples = clone_labels(labels).zip(&vector.samples).map(|(labels, sample)| {
-                    InstantSample { labels, time_ms, value: Sample::Float(sample.1) }
-                });
+                let labels = vector.samples.iter().map(|&(index, _)| &vector.shape[index]);
+                let samples =
+                    clone_labels(labels).zip(&vector.samples).map(|(mut labels, sample)| {
+                        if vector.drops_name {
+                            labels.drop_name();
+                        }
+                        InstantSample { labels, time_ms, value: Sample::Float(sample.1) }
+                    });
                 return Ok(Answer::Vector(samples.collect()));
             }
         }
@@ -106,6 +115,15 @@ struct Vector {
     shape: Shape,
     /// The index in `shape` and the value of each sample, in the general evaluator's order.
     samples: Vec<(u32, f64)>,
+    /// Whether the samples lack the metric name that `shape` has. This saves a copy of the shape
+    /// without the name.
+    drops_name: bool,
+}
+
+impl Vector {
+    fn new(shape: Shape, samples: Vec<(u32, f64)>) -> Vector {
+        Vector { shape, samples, drops_name: false }
+    }
 }
 
 /// The state that one node of the expression keeps between evaluations.
@@ -136,7 +154,7 @@ impl State {
             + self.selection.as_ref().map_or(0, |selection| selection.bytes())
             + self.signatures.bytes()
             + self.results.bytes()
-            + self.general.first().map_or(0, Labels::bytes) * self.general.len()
+            + self.general.get(0).map_or(0, Labels::bytes) * self.general.index_limit()
     }
 }
 
@@ -162,10 +180,10 @@ impl Run<'_> {
         let samples = floats.zip(0..).map(|(value, index)| Some((index, value?)));
         let Some(samples) = samples.collect() else { return Ok(None) };
         let labels = present.map(|series| &series.labels);
-        if !labels.clone().eq(&*state.general) {
+        if !labels.clone().eq(state.general.iter().map(|(_, labels)| labels)) {
             state.general = labels.cloned().collect();
         }
-        Ok(Some(Vector { shape: state.general.clone(), samples }))
+        Ok(Some(Vector::new(state.general.clone(), samples)))
     }
 
     /// Evaluates a node from its bindings, and applies the limits to the result.

@@ -1,14 +1,14 @@
 //! Bound evaluation of functions, aggregations and binary operators. The arithmetic is shared with
 //! the general evaluator.
 
-use super::{Outcome, Run, State, Vector};
+use super::{Outcome, Run, Shape, State, Vector};
 use crate::aggregate::Accumulator;
 use crate::binary::apply_to_floats;
 use crate::functions::label::absent_labels;
 use crate::functions::math::NumberFunction;
 use crate::functions::number::Sum;
 use crate::labels::is_metadata;
-use crate::plan::{Aggregate, AggregateOp, Binary, ManySide, Needs, Node, Op, Type};
+use crate::plan::{Aggregate, AggregateOp, Binary, Grouping, ManySide, Needs, Node, Op, Type};
 use crate::value::Sample;
 
 impl Run<'_> {
@@ -34,7 +34,7 @@ impl Run<'_> {
             if !vector.samples.is_empty() {
                 return Vector::default();
             }
-            Vector { shape: [absent_labels(inner)].into(), samples: vec![(0, 1.0)] }
+            Vector::new(Shape::from_iter([absent_labels(inner)]), vec![(0, 1.0)])
         }))
     }
 
@@ -50,8 +50,8 @@ impl Run<'_> {
             return Ok(Some(vector));
         }
         let (groups, request) = (&mut state.results, &self.general.request);
-        groups.update_with_shape(request, &[&vector.shape], |name| expr.grouping.keeps(name))?;
-        request.charge(groups.count * size_of::<(u32, Accumulator)>())?;
+        groups.update(request, &[&vector], |name| expr.grouping.keeps(name))?;
+        request.charge(groups.id_limit() * size_of::<(u32, Accumulator)>())?;
         // `sum` is the most common aggregation, and a `Sum` is far smaller than an `Accumulator`.
         let samples = if expr.op == AggregateOp::Sum {
             let sums = groups.accumulate(&vector.samples, Sum::default, Sum::add);
@@ -66,7 +66,7 @@ impl Run<'_> {
             let all = groups.accumulate(&vector.samples, || Accumulator::new(expr.op), add);
             all.into_iter().filter_map(finish).collect()
         };
-        Ok(Some(Vector { shape: groups.shape.clone(), samples }))
+        Ok(Some(groups.vector(samples)))
     }
 
     pub(super) fn binary(&mut self, state: &mut State, expr: &Binary) -> Outcome {
@@ -102,7 +102,7 @@ impl Run<'_> {
         let (lhs, rhs) =
             if expr.matching.side == ManySide::Right { (rhs, lhs) } else { (lhs, rhs) };
         let keep = |name: &str| expr.matching.labels.keeps(name);
-        state.signatures.update(&self.general.request, &[&lhs.shape, &rhs.shape], keep)?;
+        state.signatures.update(&self.general.request, &[&lhs, &rhs], keep)?;
         if expr.op.is_set() {
             self.set_operation(state, expr.op, lhs, rhs)
         } else {
@@ -133,8 +133,8 @@ impl Run<'_> {
 
     fn set_operation(&self, state: &mut State, op: Op, mut lhs: Vector, rhs: Vector) -> Outcome {
         let State { signatures, results, .. } = state;
-        let signature = |side: usize, index: u32| signatures.ids[side][index as usize] as usize;
-        let mut is_present = vec![false; signatures.count];
+        let signature = |side: usize, index: u32| signatures.id(side, index) as usize;
+        let mut is_present = vec![false; signatures.id_limit()];
         if op != Op::Or {
             for (index, _) in &rhs.samples {
                 is_present[signature(1, *index)] = true;
@@ -142,14 +142,14 @@ impl Run<'_> {
             lhs.samples.retain(|(index, _)| is_present[signature(0, *index)] == (op == Op::And));
             return Ok(Some(lhs));
         }
-        // The series of the left side keep their indices in the union.
-        results.update_with_shape(&self.general.request, &[&lhs.shape, &rhs.shape], |_| true)?;
-        for (index, _) in &lhs.samples {
+        results.update(&self.general.request, &[&lhs, &rhs], |_| true)?;
+        for (index, _) in &mut lhs.samples {
             is_present[signature(0, *index)] = true;
+            *index = results.id(0, *index);
         }
         let added = rhs.samples.iter().filter(|(index, _)| !is_present[signature(1, *index)]);
-        lhs.samples.extend(added.map(|&(index, value)| (results.ids[1][index as usize], value)));
-        Ok(Some(Vector { shape: results.shape.clone(), samples: lhs.samples }))
+        lhs.samples.extend(added.map(|&(index, value)| (results.id(1, index), value)));
+        Ok(Some(results.vector(lhs.samples)))
     }
 
     /// Returns `None` if a match is ambiguous, which the general evaluator then reports.
@@ -161,33 +161,34 @@ impl Run<'_> {
         one: &Vector,
     ) -> Outcome {
         let (State { signatures, results, .. }, side) = (state, expr.matching.side);
-        let keeps_name = expr.op.is_comparison() && !expr.return_bool;
-        results.update_with_shape(&self.general.request, &[&many.shape], |name| {
-            (keeps_name || !is_metadata(name))
-                && (side != ManySide::None || expr.matching.labels.includes(name))
-        })?;
-        let mut one_values = vec![None; signatures.count];
+        let mut one_values = vec![None; signatures.id_limit()];
         for &(index, value) in &one.samples {
-            if one_values[signatures.ids[1][index as usize] as usize].replace(value).is_some() {
+            if one_values[signatures.id(1, index) as usize].replace(value).is_some() {
                 return Ok(None);
             }
         }
-        let (mut is_matched, mut is_taken) =
-            (vec![false; one_values.len()], vec![false; results.count]);
+        let mut is_matched = vec![false; one_values.len()];
         let mut samples = Vec::with_capacity(many.samples.len());
-        for (index, value) in many.samples {
-            let signature = signatures.ids[0][index as usize] as usize;
+        for &(index, value) in &many.samples {
+            let signature = signatures.id(0, index) as usize;
             let Some(other) = one_values[signature] else { continue };
-            let result = results.ids[0][index as usize];
-            if std::mem::replace(&mut is_taken[result as usize], true)
-                || std::mem::replace(&mut is_matched[signature], true) && side == ManySide::None
-            {
+            if std::mem::replace(&mut is_matched[signature], true) && side == ManySide::None {
                 return Ok(None);
             }
             let (lhs, rhs) = if side == ManySide::Right { (other, value) } else { (value, other) };
-            samples.extend(apply_to_floats(expr, lhs, rhs).map(|value| (result, value)));
+            samples.extend(apply_to_floats(expr, lhs, rhs).map(|value| (index, value)));
         }
-        Ok(Some(Vector { shape: results.shape.clone(), samples }))
+        let (vector, request) = (Vector { samples, ..many }, &self.general.request);
+        let keeps_name = expr.op.is_comparison() && !expr.return_bool;
+        let keeps_other_labels = side != ManySide::None
+            || matches!(&expr.matching.labels, Grouping::Without(names) if names.is_empty());
+        match (keeps_other_labels, keeps_name) {
+            (true, true) => Ok(Some(vector)),
+            (true, false) => results.drop_name(request, vector),
+            (false, _) => results.retain_labels(request, vector, |name| {
+                (keeps_name || !is_metadata(name)) && expr.matching.labels.includes(name)
+            }),
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! [`Bind`] and [`Selection`], which a source implements so that selectors can be bound to it.
 
-use crate::labels::Labels;
+use super::Shape;
 use crate::matcher::Matcher;
 use crate::source::{Ends, Series};
 use std::fmt;
@@ -9,10 +9,6 @@ use std::sync::Arc;
 /// The number of buckets that [`Counts::quantile`] sums before it compares the sum with the target
 /// rank.
 const BUCKETS_PER_BLOCK: usize = 16;
-
-/// A list of distinct label sets. Shapes are compared by pointer, so a new allocation invalidates
-/// everything that was computed from the labels.
-pub type Shape = Arc<[Labels]>;
 
 /// A source to which selectors can be bound.
 pub trait Bind {
@@ -23,8 +19,9 @@ pub trait Bind {
 /// The series of one selector.
 ///
 /// Each method reads the window `from_ms..=to_ms` and calls `each` at most once per series, in
-/// ascending order of the index in [`Found::shape`]. If a method returns `None`, the evaluator
-/// discards the values passed to `each` and reads the [`Source`](crate::Source) instead.
+/// ascending order of labels, with the series' index in [`Found::shape`]. If a method returns
+/// `None`, the evaluator discards the values passed to `each` and reads the
+/// [`Source`](crate::Source) instead.
 pub trait Selection: Send {
     /// Reads the same samples as [`Source::latest`](crate::Source::latest). Supports only floats.
     fn latest(
@@ -53,7 +50,7 @@ pub trait Selection: Send {
 /// The outcome of reading a [`Selection`].
 #[derive(Debug)]
 pub struct Found {
-    /// The selected series in ascending order, including those without samples.
+    /// The selected series, including those without samples.
     pub shape: Shape,
     /// Whether any series had data.
     pub has_data: bool,

@@ -52,7 +52,7 @@ impl Run<'_> {
         let Some(Found { shape, has_data }) = found else { return Ok(None) };
         (self.inputs.on_read)(has_data);
         self.general.count_samples(read)?;
-        let vector = Vector { shape, samples };
+        let vector = Vector::new(shape, samples);
         if keeps_name {
             return Ok(Some(vector));
         }

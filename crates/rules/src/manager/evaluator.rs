@@ -25,7 +25,6 @@ use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
 use tachometer_history::rules::{Interest, Priority, now_ms, prioritize, record, retention_ms};
 use tachometer_query::Source;
-use tachometer_query::bound::Bind;
 use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::worker::Worker;
 
@@ -221,7 +220,7 @@ impl Evaluator {
         let evaluations_before = rules.evaluations;
         // There may be no later evaluation, so every group is due.
         let tick = if self.mailbox.is_closing() { Duration::MAX } else { self.engine.interval() };
-        let series = (&*self.source, self.history.as_ref().map(|history| history as &dyn Bind));
+        let series = (&*self.source, self.source.as_bind());
         let evaluate = || rules.evaluate_due(tick, now_ms, series, generation.is_some());
         // The panic hook has reported the panic. The next snapshot evaluates the remaining rules.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {

@@ -1,10 +1,10 @@
 //! Binds selectors to both the recorded series and the underlying source.
 
-use super::table::RecordedTable;
-use super::{Layers, Map, Recorded};
+use super::union::{Layer, Union};
+use super::{Layers, Recorded};
 use std::sync::Arc;
-use tachometer_query::bound::{Bind, Found, Gained, Selection, Shape};
-use tachometer_query::{Ends, Labels, Matcher};
+use tachometer_query::bound::{Bind, Found, Gained, Selection};
+use tachometer_query::{Ends, Matcher};
 
 impl Bind for Layers<&Recorded, &dyn Bind> {
     fn bind(&self, matchers: &Arc<[Matcher]>) -> Box<dyn Selection> {
@@ -12,9 +12,7 @@ impl Bind for Layers<&Recorded, &dyn Bind> {
             base: self.base.bind(matchers),
             recorded: self.recorded.clone(),
             matchers: matchers.clone(),
-            version: 0,
-            selected: Vec::new(),
-            union: None,
+            union: Union::default(),
         })
     }
 }
@@ -24,51 +22,23 @@ struct OverlaySelection {
     base: Box<dyn Selection>,
     recorded: Recorded,
     matchers: Arc<[Matcher]>,
-    /// The [version](RecordedTable::version) of the table at the last update.
-    version: u64,
-    /// The positions of the recorded series that match. They do not change during a read, because
-    /// only the evaluating thread writes to the table.
-    selected: Vec<usize>,
-    union: Option<Union>,
-}
-
-/// The series of both layers.
-struct Union {
-    base: Shape,
-    shape: Shape,
-    /// For each series of `shape`, its index in `base` and its position in the table.
-    indices: Vec<[Option<u32>; 2]>,
-}
-
-impl Union {
-    fn new(base: Shape, table: &RecordedTable, selected: &[usize]) -> Union {
-        let entry = |&position: &usize| (table.series.labels(position), position as u32);
-        let mut recorded: Map<_, _> = selected.iter().map(entry).collect();
-        let base_series = base.iter().zip(0..);
-        let mut all: Vec<(&Labels, _)> = base_series
-            .map(|(labels, index)| (labels, [Some(index), recorded.remove(labels)]))
-            .collect();
-        all.extend(recorded.into_iter().map(|(labels, index)| (labels, [None, Some(index)])));
-        all.sort_by(|a, b| a.0.cmp(b.0));
-        let indices = all.iter().map(|(_, indices)| *indices).collect();
-        let shape = if all.len() == base.len() {
-            base.clone()
-        } else {
-            all.iter().map(|(labels, _)| Labels::clone(labels)).collect()
-        };
-        Union { base, shape, indices }
-    }
+    /// Empty unless a recorded series matches. Positions in the table do not change during a read,
+    /// because only the evaluating thread writes to it.
+    union: Union,
 }
 
 impl OverlaySelection {
-    /// Updates the list of recorded series, and returns `true` if there are any.
+    /// Updates the recorded series of the union, and returns `true` if there are any.
     fn select(&mut self) -> bool {
-        let table = self.recorded.read();
-        let version = table.version(&self.matchers);
-        if std::mem::replace(&mut self.version, version) != version {
-            (self.selected, self.union) = (table.select(&self.matchers).collect(), None);
-        }
-        !self.selected.is_empty()
+        let (table, matchers) = (self.recorded.read(), &self.matchers);
+        let selected = |position: u32| {
+            let position = position as usize;
+            let labels = (position < table.series.len()).then(|| table.series.labels(position))?;
+            matchers.iter().all(|matcher| matcher.matches(labels)).then_some(labels)
+        };
+        let all = || table.select(matchers).map(|position| position as u32).collect();
+        self.union.update(Layer::Recorded, &table.changes, selected, all);
+        !self.union.members().is_empty()
     }
 }
 
@@ -82,17 +52,18 @@ impl Selection for OverlaySelection {
         if !self.select() {
             return self.base.latest(from_ms, to_ms, each);
         }
-        let mut base_samples = Vec::with_capacity(self.selected.len());
+        let mut base_samples = Vec::with_capacity(self.union.members().len());
         let mut push = |index, time_ms, value| base_samples.push((index, (time_ms, value)));
         let base = self.base.latest(from_ms, to_ms, &mut push)?.shape;
-        self.union.take_if(|union| !Arc::ptr_eq(&union.base, &base));
+        let all = || base.iter().map(|(index, _)| index).collect();
+        self.union.update(Layer::Base, base.changes(), |index| base.get(index), all);
         let table = self.recorded.read();
-        let union = self.union.get_or_insert_with(|| Union::new(base, &table, &self.selected));
         let (mut base_samples, mut has_data) = (base_samples.into_iter().peekable(), false);
-        for (&[in_base, in_recorded], index) in union.indices.iter().zip(0..) {
+        for member in self.union.members() {
+            let in_base = member.position(Layer::Base);
             let stored = base_samples.next_if(|(index, _)| Some(*index) == in_base);
             // A recorded sample takes precedence over the source's, which is older.
-            let recorded = in_recorded.and_then(|position| {
+            let recorded = member.position(Layer::Recorded).and_then(|position| {
                 table.prefetch_after(position as usize);
                 table.series[position as usize].last_until(to_ms)
             });
@@ -103,10 +74,10 @@ impl Selection for OverlaySelection {
                 (None, Some((_, sample))) => sample,
                 _ => continue,
             };
-            each(index, time_ms, value);
+            each(member.index, time_ms, value);
             has_data = true;
         }
-        Some(Found { shape: union.shape.clone(), has_data })
+        Some(Found { shape: self.union.shape().clone(), has_data })
     }
 
     fn ends(
@@ -128,7 +99,6 @@ impl Selection for OverlaySelection {
     }
 
     fn bytes(&self) -> usize {
-        let union = |union: &Union| size_of_val(&*union.shape) + size_of_val(&*union.indices);
-        self.base.bytes() + size_of_val(&*self.selected) + self.union.as_ref().map_or(0, union)
+        self.base.bytes() + self.union.bytes()
     }
 }

@@ -4,6 +4,7 @@ use foldhash::fast::RandomState;
 use std::collections::{HashMap, HashSet, VecDeque};
 use tachometer_engine::columns::prefetch;
 use tachometer_engine::resources::Allowance;
+use tachometer_query::bound::ChangeLog;
 use tachometer_query::{LabelMap, Labels, Matcher, Sample};
 use tachometer_support::limits::MAX_RECORDED_SERIES;
 
@@ -40,23 +41,15 @@ impl Reach {
     }
 }
 
-/// The series that have one metric name.
-#[derive(Debug, Default)]
-struct Metric {
-    positions: HashSet<usize, RandomState>,
-    /// The table's version when `positions` last changed.
-    version: u64,
-}
-
 /// The recorded series. They are stored contiguously, because each evaluation visits all of them.
 #[derive(Debug, Default)]
 pub(crate) struct RecordedTable {
     pub(super) series: LabelMap<RecordedSeries>,
     /// An index by metric name. Nearly all queries select one name, and usually one that no rule
     /// records.
-    by_name: HashMap<Box<str>, Metric, RandomState>,
-    /// How often a series was added, moved or removed.
-    version: u64,
+    by_name: HashMap<Box<str>, HashSet<usize, RandomState>, RandomState>,
+    /// The positions at which a series was added or removed.
+    pub(super) changes: ChangeLog,
     pub(crate) dropped: u64,
     /// How often a limit has refused a series or shortened the retention.
     pub(crate) losses: u64,
@@ -75,22 +68,13 @@ impl RecordedTable {
     pub(super) fn select(&self, matchers: &[Matcher]) -> impl Iterator<Item = usize> {
         let name = matchers.iter().find_map(Matcher::metric);
         let named = name.and_then(|name| self.by_name.get(name));
-        let named = named.into_iter().flat_map(|metric| metric.positions.iter().copied());
+        let named = named.into_iter().flatten().copied();
         let all = 0..if name.is_none() { self.series.len() } else { 0 };
         let others =
             matchers.iter().filter(move |matcher| name.is_none() || matcher.metric() != name);
         named.chain(all).filter(move |&position| {
             others.clone().all(|matcher| matcher.matches(self.series.labels(position)))
         })
-    }
-
-    /// Returns a number that changes whenever the result of [`RecordedTable::select`] does. It is
-    /// zero only if that result is empty.
-    pub(super) fn version(&self, matchers: &[Matcher]) -> u64 {
-        match matchers.iter().find_map(Matcher::metric) {
-            Some(name) => self.by_name.get(name).map_or(0, |metric| metric.version),
-            None => self.version,
-        }
     }
 
     /// Appends a sample. It is dropped and counted if it is not newer than the last sample of its
@@ -149,22 +133,20 @@ impl RecordedTable {
     }
 
     fn add_to_index(&mut self, position: usize) {
-        self.version += 1;
-        let metric = self.by_name.entry(name_of(self.series.labels(position)).into()).or_default();
-        metric.positions.insert(position);
-        metric.version = self.version;
+        self.changes.push(position as u32, self.series.len());
+        let name = name_of(self.series.labels(position));
+        self.by_name.entry(name.into()).or_default().insert(position);
     }
 
     fn remove_from_index(&mut self, position: usize) {
-        self.version += 1;
+        self.changes.push(position as u32, self.series.len());
         let name = name_of(self.series.labels(position));
-        let Some(metric) = self.by_name.get_mut(name) else { return };
-        metric.positions.remove(&position);
-        metric.version = self.version;
-        if metric.positions.is_empty() {
+        let Some(positions) = self.by_name.get_mut(name) else { return };
+        positions.remove(&position);
+        if positions.is_empty() {
             self.by_name.remove(name);
-        } else if metric.positions.capacity() > 4 * metric.positions.len() {
-            metric.positions.shrink_to_fit();
+        } else if positions.capacity() > 4 * positions.len() {
+            positions.shrink_to_fit();
         }
     }
 

@@ -1,11 +1,16 @@
 //! Checks that bound queries and rules match the general evaluator while series start, end and
 //! reset.
 
+mod churn;
+
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::catalogue::raft::{RaftMetrics, Rpc, RpcError};
-use tachometer::query::{Answer, Matcher, Query, QueryError, Series, Settings, Source};
+use tachometer::history::HistoryBuilder;
+use tachometer::query::{
+    Answer, Ends, InstantSample, Labels, Matcher, Query, QueryError, Series, Settings, Source,
+};
 use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSettings, Rules};
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
 use tachometer_query::bound::{Bindings, Inputs};
@@ -25,10 +30,14 @@ struct Fixture {
 
 impl Fixture {
     fn new(seed: u64) -> Fixture {
+        Fixture::with_history(seed, History::builder())
+    }
+
+    fn with_history(seed: u64, history: HistoryBuilder) -> Fixture {
         let clock = ManualClock::at(Duration::from_millis(START_MS as u64));
         let registry = Registry::new();
         let engine = manual_engine_with_clock(&registry, &clock);
-        let history = History::builder().start(&engine).unwrap();
+        let history = history.start(&engine).unwrap();
         Fixture { registry, clock, engine, history, now_ms: START_MS, random: Random::new(seed) }
     }
 
@@ -152,6 +161,38 @@ impl Source for CountingSource<'_> {
     }
 }
 
+/// Wraps a history so that rules cannot be bound to it.
+struct GeneralSource(History);
+
+impl Source for GeneralSource {
+    fn select(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+        self.0.select(matchers, from_ms, to_ms)
+    }
+
+    fn latest(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Option<Vec<InstantSample>>, QueryError> {
+        self.0.latest(matchers, from_ms, to_ms)
+    }
+
+    fn ends(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
+        self.0.ends(matchers, from_ms, to_ms)
+    }
+}
+
 /// Asserts that the bound and general evaluators return the same values in the same order. Returns
 /// the number of samples, or `None` if the bound query fell back to the general evaluator to read a
 /// series.
@@ -260,8 +301,7 @@ fn the_shipped_rules_match_the_general_evaluator() {
     let builder = |last: &Arc<LastEvaluation>| {
         RuleManager::builder().file(file.clone()).observer(last.clone())
     };
-    // A manager only binds its rules to the engine's own history.
-    let source = Arc::new(fixture.history.clone());
+    let source = Arc::new(GeneralSource(fixture.history.clone()));
     let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
     let manager = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
     let mut groups = [const { None }; 3];
@@ -341,7 +381,7 @@ fn rules_that_read_recorded_series_match_the_general_evaluator() {
     let builder = |last: &Arc<LastEvaluation>| {
         RuleManager::builder().settings(settings.clone()).file(file.clone()).observer(last.clone())
     };
-    let source = Arc::new(fixture.history.clone());
+    let source = Arc::new(GeneralSource(fixture.history.clone()));
     let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
     let _bound = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
     let mut stored = ["level:positive", "ALERTS", "delta(jobs:rate[4s])"].map(unbound);

@@ -1,0 +1,151 @@
+//! [`ChangeLog`] tells the readers of a table which of its entries have changed.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// A log may hold this many changes, however small its table is.
+const MIN_CAPACITY: usize = 256;
+
+/// The indices of the entries that most recently changed in a table.
+///
+/// The log holds at least one change per eight entries. A reader that falls further behind must
+/// read the whole table, which then costs no more than a few times the changes that it missed.
+#[derive(Clone, Debug)]
+pub struct ChangeLog {
+    id: usize,
+    /// The number of changes before `recent`.
+    dropped: u64,
+    recent: Vec<u32>,
+}
+
+/// A position in a [`ChangeLog`]. The default belongs to no log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LogPosition {
+    log: usize,
+    changes: u64,
+}
+
+impl Default for ChangeLog {
+    fn default() -> ChangeLog {
+        static NEXT_ID: AtomicUsize = AtomicUsize::new(1);
+        ChangeLog { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), dropped: 0, recent: Vec::new() }
+    }
+}
+
+impl ChangeLog {
+    /// Records that the entry at `index` changed, in a table of `table_len` entries.
+    pub fn push(&mut self, index: u32, table_len: usize) {
+        if self.recent.len() >= MIN_CAPACITY.max(table_len / 4) {
+            let half = self.recent.len() / 2;
+            self.recent.drain(..half);
+            self.dropped += half as u64;
+        }
+        self.recent.push(index);
+    }
+
+    /// Returns the position after the last change.
+    pub fn end(&self) -> LogPosition {
+        LogPosition { log: self.id, changes: self.dropped + self.recent.len() as u64 }
+    }
+
+    /// Returns the entries that changed after `position`. Returns `None` if the position is too old
+    /// or belongs to another log, in which case any entry may have changed.
+    pub fn since(&self, position: LogPosition) -> Option<IndexSet> {
+        let start =
+            position.changes.checked_sub(self.dropped).filter(|_| position.log == self.id)?;
+        Some(IndexSet::of(self.recent.get(start as usize..)?))
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.recent.capacity() * size_of::<u32>()
+    }
+}
+
+/// A set of indices, with one bit for each.
+#[derive(Debug)]
+pub struct IndexSet(Vec<u64>);
+
+impl IndexSet {
+    fn of(indices: &[u32]) -> IndexSet {
+        let mut words = vec![0; indices.iter().max().map_or(0, |max| *max as usize / 64 + 1)];
+        for &index in indices {
+            words[index as usize / 64] |= 1 << (index % 64);
+        }
+        IndexSet(words)
+    }
+
+    /// Returns `true` if the set contains `index`.
+    #[inline]
+    pub fn contains(&self, index: u32) -> bool {
+        self.0.get(index as usize / 64).is_some_and(|word| word >> (index % 64) & 1 == 1)
+    }
+
+    /// Returns the indices in ascending order.
+    pub fn iter(&self) -> impl Iterator<Item = u32> {
+        let words = self.0.iter().zip(0u32..).filter(|(word, _)| **word != 0);
+        words.flat_map(|(&word, number)| {
+            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| 64 * number + bit)
+        })
+    }
+}
+
+/// Inserts each item before the element that has its position now. The positions must not decrease.
+/// No element is moved more than once.
+pub fn insert_all<T: Clone>(list: &mut Vec<T>, items: Vec<(usize, T)>) {
+    let Some((_, placeholder)) = items.first() else { return };
+    let mut end = list.len();
+    if list.capacity() < end + items.len() {
+        list.reserve_exact(items.len() + end / 8);
+    }
+    list.resize(end + items.len(), placeholder.clone());
+    for (earlier_items, (position, item)) in items.into_iter().enumerate().rev() {
+        for from in (position..end).rev() {
+            list.swap(from, from + earlier_items + 1);
+        }
+        list[position + earlier_items] = item;
+        end = position;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn a_reader_gets_all_changes_or_none() {
+        let (mut log, table_len) = (ChangeLog::default(), 2_000);
+        let all: Vec<u32> = (0..1_500).map(|step| step * step % 1_999).collect();
+        let mut positions = vec![log.end()];
+        for &index in &all {
+            log.push(index, table_len);
+            positions.push(log.end());
+        }
+        for (start, &position) in positions.iter().enumerate() {
+            let Some(changed) = log.since(position) else {
+                assert!(all.len() - start > table_len / 8);
+                continue;
+            };
+            let expected = BTreeSet::from_iter(all[start..].iter().copied());
+            assert!(changed.iter().eq(expected.iter().copied()));
+            assert!((0..2_100).filter(|index| changed.contains(*index)).eq(expected));
+        }
+        assert!(log.since(positions[0]).is_none());
+        assert!(ChangeLog::default().since(LogPosition::default()).is_none());
+        assert!(ChangeLog::default().since(ChangeLog::default().end()).is_none());
+    }
+
+    proptest! {
+        #[test]
+        fn inserting_at_sorted_positions_merges_two_lists(mut list: Vec<u8>, mut added: Vec<u8>) {
+            list.sort_unstable();
+            added.sort_unstable();
+            let mut expected = [&list[..], &added].concat();
+            expected.sort_unstable();
+            let items = added.iter().map(|new| (list.partition_point(|old| old < new), *new));
+            let items = items.collect();
+            insert_all(&mut list, items);
+            prop_assert_eq!(list, expected);
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! [`Shape`]: the series that a selector or an operation can return.
+
+use super::changes::ChangeLog;
+use crate::labels::Labels;
+use std::ops::Index;
+use std::sync::Arc;
+
+/// A shape with up to this many unused indices is never [sparse](Shape::is_sparse).
+const MAX_IGNORED_GAPS: usize = 64;
+
+/// Distinct label sets, in no particular order. A set keeps its index until it is removed, so that
+/// whatever was computed from it stays valid while other sets come and go.
+///
+/// Cloning is cheap, but changing a shape copies it while a clone exists. Readers therefore keep
+/// only their position in [`Shape::changes`] between evaluations.
+#[derive(Clone, Debug, Default)]
+pub struct Shape(Arc<Table>);
+
+#[derive(Clone, Debug, Default)]
+struct Table {
+    sets: Vec<Option<Labels>>,
+    /// The unused indices.
+    free: Vec<u32>,
+    changes: ChangeLog,
+    /// The first set that was inserted.
+    first: Option<Labels>,
+    /// Whether a set has ever differed from `first` in its metric name, type or unit.
+    has_mixed_names: bool,
+}
+
+impl Shape {
+    /// Adds a set that the shape does not contain, and returns its index.
+    pub fn insert(&mut self, labels: Labels) -> u32 {
+        if self.0.free.is_empty() {
+            self.reserve(1);
+        }
+        let table = Arc::make_mut(&mut self.0);
+        let first = table.first.get_or_insert_with(|| labels.clone());
+        table.has_mixed_names |= !first.has_same_metadata(&labels);
+        let index = table.free.pop().unwrap_or_else(|| {
+            table.sets.push(None);
+            table.sets.len() as u32 - 1
+        });
+        table.sets[index as usize] = Some(labels);
+        table.changes.push(index, table.sets.len());
+        index
+    }
+
+    /// Makes space for `additional` sets.
+    pub fn reserve(&mut self, additional: usize) {
+        let Table { sets, free, .. } = Arc::make_mut(&mut self.0);
+        let needed = additional.saturating_sub(free.len());
+        if sets.capacity() < sets.len() + needed {
+            sets.reserve_exact(needed + sets.len() / 8);
+        }
+    }
+
+    /// Removes the set at `index`, which a later set may reuse.
+    pub fn remove(&mut self, index: u32) {
+        let table = Arc::make_mut(&mut self.0);
+        let removed = table.sets[index as usize].take();
+        debug_assert!(removed.is_some());
+        table.free.push(index);
+        table.changes.push(index, table.sets.len());
+    }
+
+    /// Returns the set at `index`, or `None` if the index is unused.
+    #[inline]
+    pub fn get(&self, index: u32) -> Option<&Labels> {
+        self.0.sets.get(index as usize)?.as_ref()
+    }
+
+    /// Returns all sets with their indices.
+    pub fn iter(&self) -> impl Iterator<Item = (u32, &Labels)> {
+        self.0.sets.iter().zip(0..).filter_map(|(labels, index)| Some((index, labels.as_ref()?)))
+    }
+
+    /// Returns the log of the indices at which a set was inserted or removed.
+    pub fn changes(&self) -> &ChangeLog {
+        &self.0.changes
+    }
+
+    /// Returns `true` if most indices are unused. The owner should then build a new shape.
+    pub fn is_sparse(&self) -> bool {
+        self.0.free.len() > MAX_IGNORED_GAPS.max(self.index_limit() / 4 * 3)
+    }
+
+    /// Returns the memory in use, excluding the labels that the sets point to.
+    pub fn bytes(&self) -> usize {
+        let Table { sets, free, changes, .. } = &*self.0;
+        sets.capacity() * size_of::<Labels>() + free.capacity() * size_of::<u32>() + changes.bytes()
+    }
+
+    /// Returns a number that is greater than all indices.
+    pub(super) fn index_limit(&self) -> usize {
+        self.0.sets.len()
+    }
+
+    /// Returns `true` if the sets are known to stay distinct without their metric names.
+    pub(super) fn has_one_name(&self) -> bool {
+        !self.0.has_mixed_names
+    }
+}
+
+impl Index<u32> for Shape {
+    type Output = Labels;
+
+    #[inline]
+    fn index(&self, index: u32) -> &Labels {
+        self.get(index).expect("the index is in use")
+    }
+}
+
+/// Assigns the indices in order, starting at zero.
+impl FromIterator<Labels> for Shape {
+    fn from_iter<I: IntoIterator<Item = Labels>>(all: I) -> Shape {
+        let mut shape = Shape::default();
+        for labels in all {
+            shape.insert(labels);
+        }
+        shape
+    }
+}

@@ -1,0 +1,118 @@
+//! [`Union`] merges the recorded series that a selector matches with those of the underlying source.
+
+use tachometer_query::Labels;
+use tachometer_query::bound::{ChangeLog, LogPosition, Shape, insert_all};
+
+/// The position of a series in a layer that does not have it.
+const ABSENT: u32 = u32::MAX;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Layer {
+    /// The underlying source. Positions are indices in the shape of its selection.
+    Base,
+    /// The table of recorded series.
+    Recorded,
+}
+
+/// A series that is in one or both layers.
+#[derive(Clone, Copy)]
+pub(super) struct Member {
+    /// The index in [`Union::shape`].
+    pub(super) index: u32,
+    positions: [u32; 2],
+}
+
+impl Member {
+    pub(super) fn position(&self, layer: Layer) -> Option<u32> {
+        Some(self.positions[layer as usize]).filter(|position| *position != ABSENT)
+    }
+}
+
+/// The selected series of both layers. It is emptied when the last recorded series is removed,
+/// because the base can then be read directly.
+#[derive(Default)]
+pub(super) struct Union {
+    shape: Shape,
+    /// Sorted by labels.
+    members: Vec<Member>,
+    /// For each layer, the position in its log at the last update.
+    log_positions: [LogPosition; 2],
+}
+
+impl Union {
+    pub(super) fn shape(&self) -> &Shape {
+        &self.shape
+    }
+
+    pub(super) fn members(&self) -> &[Member] {
+        &self.members
+    }
+
+    /// Applies the changes in one layer's `log`. `selected` returns the labels at a position if
+    /// they are selected, and `all` returns the positions of all selected series.
+    ///
+    /// The base must be updated after the recorded series.
+    pub(super) fn update<'a>(
+        &mut self,
+        layer: Layer,
+        log: &ChangeLog,
+        selected: impl Fn(u32) -> Option<&'a Labels>,
+        all: impl FnOnce() -> Vec<u32>,
+    ) {
+        if layer == Layer::Recorded && self.shape.is_sparse() {
+            *self = Union::default();
+        }
+        let since = std::mem::replace(&mut self.log_positions[layer as usize], log.end());
+        if since == log.end() {
+            return;
+        }
+        let changed = log.since(since);
+        for member in &mut self.members {
+            let position = &mut member.positions[layer as usize];
+            if changed.as_ref().is_none_or(|changed| changed.contains(*position)) {
+                *position = ABSENT;
+            }
+        }
+        let changed = changed.map_or_else(all, |changed| changed.iter().collect());
+        let added =
+            changed.into_iter().filter_map(|position| Some((selected(position)?, position)));
+        self.insert(layer, added.collect());
+        self.members.retain(|member| {
+            let is_gone = member.positions == [ABSENT; 2];
+            if is_gone {
+                self.shape.remove(member.index);
+            }
+            !is_gone
+        });
+        let has_recorded =
+            self.members.iter().any(|member| member.position(Layer::Recorded).is_some());
+        if !has_recorded && !self.members.is_empty() {
+            *self = Union { log_positions: self.log_positions, ..Union::default() };
+            self.log_positions[Layer::Base as usize] = LogPosition::default();
+        }
+    }
+
+    /// Sets the positions of series in `layer`, and adds members for those that are new.
+    fn insert(&mut self, layer: Layer, mut added: Vec<(&Labels, u32)>) {
+        added.sort_by_key(|(labels, _)| *labels);
+        let mut new = Vec::new();
+        for (labels, position) in added {
+            match self.members.binary_search_by(|member| self.shape[member.index].cmp(labels)) {
+                Ok(found) => self.members[found].positions[layer as usize] = position,
+                Err(before) => {
+                    let mut positions = [ABSENT; 2];
+                    positions[layer as usize] = position;
+                    new.push((
+                        before,
+                        Member { index: self.shape.insert(labels.clone()), positions },
+                    ));
+                }
+            }
+        }
+        insert_all(&mut self.members, new);
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.shape.bytes() + self.members.capacity() * size_of::<Member>()
+    }
+}

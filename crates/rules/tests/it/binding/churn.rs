@@ -1,0 +1,211 @@
+//! Checks bindings while series appear, end, are evicted, are refused and are admitted again.
+
+use super::{Fixture, GeneralSource, LastEvaluation, START_MS, compare, expression, unbound};
+use std::cell::Cell;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::query::{Labels, MatchOp, Matcher, Query, Settings};
+use tachometer::rules::{RuleFile, RuleManager, RuleSettings};
+use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
+use tachometer_query::bound::{Bind, Inputs, Shape};
+
+/// The series of one value of the label `a`.
+struct Group {
+    scope: Registry,
+    members: Vec<(Counter, Gauge, Histogram)>,
+}
+
+/// Groups that come and go.
+#[derive(Default)]
+struct Groups {
+    live: VecDeque<Group>,
+    created: u64,
+}
+
+impl Groups {
+    fn add(&mut self, registry: &Registry) {
+        // The names are not in order, and some return after they were evicted.
+        let scope = registry.scope([("a", (self.created * 37 % 101).to_string())]).unwrap();
+        let member = |b: &str| {
+            let metric = |name: &str| scope.metric(name, "Test.").label("b", b);
+            let wait = metric("wait_seconds").unit(Unit::Nanoseconds).histogram().unwrap();
+            (metric("jobs_total").counter().unwrap(), metric("level").gauge().unwrap(), wait)
+        };
+        let members = ["x", "y"].map(member).into();
+        self.live.push_back(Group { scope, members });
+        self.created += 1;
+    }
+
+    /// Replaces the oldest group now and then, and updates all series.
+    fn work(&mut self, fixture: &mut Fixture, count: usize) {
+        let random = &mut fixture.random;
+        let kept = count - random.below(2) as usize;
+        for group in self.live.drain(..self.live.len().saturating_sub(kept)) {
+            group.scope.unregister();
+        }
+        while self.live.len() < count {
+            self.add(&fixture.registry);
+        }
+        for (jobs, level, wait) in self.live.iter().flat_map(|group| &group.members) {
+            jobs.add(random.below(3));
+            level.set(random.below(4) as f64 - 1.0);
+            wait.record(50_000 + random.magnitude(12));
+        }
+    }
+}
+
+fn small_history(seed: u64) -> Fixture {
+    Fixture::with_history(seed, History::builder().max_bytes(256 << 10))
+}
+
+/// The number of groups at each second. They do not all fit while there are 70.
+fn group_count(second: u64) -> usize {
+    if (70..90).contains(&second) { 70 } else { 6 }
+}
+
+fn file(rules: &str) -> RuleFile {
+    RuleFile::parse("rules.yml", &format!("groups: [{{name: g, rules: [{rules}]}}]")).unwrap()
+}
+
+#[test]
+fn random_expressions_match_the_general_evaluator() {
+    let (mut evaluations, mut bound) = (0, 0);
+    let [by_name, by_pattern] =
+        ["level", "{__name__=~'level'}"].map(|text| Query::parse(text).unwrap());
+    for seed in 0..2 {
+        let (mut fixture, mut groups) = (small_history(seed), Groups::default());
+        let mut queries: Vec<_> =
+            (0..60).map(|index| unbound(&expression(&mut fixture.random, index % 4))).collect();
+        for second in 0..200 {
+            groups.work(&mut fixture, group_count(second));
+            fixture.snapshot();
+            let (history, now_ms, settings) =
+                (&fixture.history, fixture.now_ms, Settings::default());
+            let general =
+                |query: &Query| format!("{:?}", query.instant(history, now_ms, &settings));
+            // The history caches the series of a name, but searches for those of a pattern.
+            assert_eq!(general(&by_name), general(&by_pattern), "at {second}");
+            for ((query, bindings), index) in queries.iter_mut().zip(0..) {
+                // Some queries fall behind by more changes than the history remembers.
+                if fixture.random.below(if index % 5 == 0 { 40 } else { 4 }) > 0 {
+                    continue;
+                }
+                // `compare` reads only rows, and a full history drops those of the finest tier.
+                let has_read = Cell::new(false);
+                let on_read = |has_data| has_read.set(has_read.get() || has_data);
+                let inputs = Inputs { source: history, bind: history, on_read: &on_read };
+                let answer = bindings.instant(query, inputs, now_ms, &settings);
+                assert_eq!(format!("{answer:?}"), general(query), "{query:?} at {second}");
+                evaluations += 1;
+                bound += usize::from(has_read.get());
+            }
+        }
+        assert!(fixture.history.series() < 6 * 101, "no series was evicted");
+    }
+    assert!(bound > evaluations / 4, "{bound} of {evaluations} evaluations read bound series");
+}
+
+const RULES: &str = "\
+    {record: 'level:positive', expr: level > 0}, \
+    {record: 'jobs:rate', expr: 'sum without (b) (rate(jobs_total[5s]))'}, \
+    {record: 'wait:p90', expr: 'histogram_quantile(0.9, rate(wait_seconds[9s]))'}, \
+    {record: ratio, expr: 'level:positive / on (a) group_left () jobs:rate'}, \
+    {record: either, expr: 'level:positive{b=\"x\"} or wait:p90'}, \
+    {record: top, expr: 'topk(5, jobs_total) * level'}, \
+    {alert: Low, expr: 'level < 0 unless ignoring (b) jobs:rate > 2.5'}, \
+    {record: alerts, expr: count by (a) (ALERTS)}";
+
+#[test]
+fn rules_match_the_general_evaluator() {
+    let (mut fixture, mut groups) = (small_history(4), Groups::default());
+    let settings =
+        RuleSettings { recorded_retention: Duration::from_secs(8), ..RuleSettings::default() };
+    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
+    let builder = |last: &Arc<LastEvaluation>| {
+        RuleManager::builder().settings(settings.clone()).file(file(RULES)).observer(last.clone())
+    };
+    let source = Arc::new(GeneralSource(fixture.history.clone()));
+    let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
+    let _bound = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
+    for second in 0..160 {
+        groups.work(&mut fixture, group_count(second));
+        fixture.snapshot();
+        assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
+    }
+}
+
+#[test]
+fn replayed_rules_match_the_general_evaluator() {
+    let (mut fixture, mut groups) = (Fixture::new(6), Groups::default());
+    let _recording =
+        RuleManager::builder().file(file(RULES)).start(&fixture.engine, &fixture.history).unwrap();
+    for _ in 0..60 {
+        groups.work(&mut fixture, 6);
+        fixture.snapshot();
+    }
+    let clock = ManualClock::at(Duration::from_millis(START_MS as u64));
+    let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
+    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
+    let builder = |last: &Arc<LastEvaluation>| {
+        RuleManager::builder().file(file(RULES)).observer(last.clone())
+    };
+    let source = Arc::new(GeneralSource(fixture.history.clone()));
+    let _general = builder(&general).start_over(&engine, source).unwrap();
+    let _bound = builder(&bound).start_over(&engine, Arc::new(fixture.history.clone())).unwrap();
+    for step in 0..25 {
+        engine.refresh();
+        assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {step}");
+        clock.advance(Duration::from_secs(3));
+    }
+    assert!(bound.0.lock().unwrap().contains("wait:p90"));
+}
+
+/// The layout stays the same throughout: new rules alone make the history exchange series.
+#[test]
+fn evicted_and_readmitted_series_are_bound_again() {
+    let mut fixture = small_history(0);
+    for (name, count) in [("a_filler", 1_000), ("z_level", 20)] {
+        for at in 0..count {
+            let metric = fixture.registry.metric(name, "Test.");
+            metric.label("at", at.to_string()).gauge().unwrap().set(f64::from(at));
+        }
+    }
+    let mut queries = ["z_level", "a_filler * 2", "last_over_time(z_level[2s])"].map(unbound);
+    let manager = RuleManager::builder().start(&fixture.engine, &fixture.history).unwrap();
+    let mut counts = Vec::new();
+    for name in ["a_filler", "z_level", "a_filler", "z_level"] {
+        manager.replace([file(&format!("{{alert: A, expr: {name} < 0}}"))]);
+        for _ in 0..3 {
+            fixture.snapshot();
+            counts.push(
+                queries.each_mut().map(|query| compare(&fixture, query, &Settings::default())),
+            );
+        }
+    }
+    let mut levels: Vec<_> = counts.iter().map(|counts| counts[0]).collect();
+    levels.dedup();
+    assert_eq!(levels, [0, 20, 0, 20].map(Some), "{counts:?}");
+}
+
+#[test]
+fn a_replaced_group_changes_only_its_own_series_in_a_selection() {
+    let (mut fixture, mut groups) = (Fixture::new(0), Groups::default());
+    let matchers = Arc::from([Matcher::new("__name__", MatchOp::Equal, "level").unwrap()]);
+    let mut selection = fixture.history.bind(&matchers);
+    let mut read = |groups: &mut Groups| {
+        groups.work(&mut fixture, 40);
+        fixture.snapshot();
+        selection.latest(fixture.now_ms, fixture.now_ms, &mut |_, _, _| {}).unwrap().shape
+    };
+    let indices = |shape: &Shape| -> BTreeMap<Labels, u32> {
+        shape.iter().map(|(index, labels)| (labels.clone(), index)).collect()
+    };
+    let first = read(&mut groups);
+    let (position, before) = (first.changes().end(), indices(&first));
+    let last = (0..20).map(|_| read(&mut groups)).last().unwrap();
+    let (added, after) = (2 * (groups.created as usize - 40), indices(&last));
+    assert!(added > 0);
+    assert_eq!(last.changes().since(position).unwrap().iter().count(), added);
+    assert!(before.iter().all(|(labels, index)| after[labels] == *index));
+}
