@@ -123,7 +123,7 @@ impl Node {
         let (registry, clock) = (Registry::new(), ManualClock::at(START));
         let mut groups = Vec::new();
         for group in 0..count {
-            groups.push(register_group(&registry, group, group % LEADERLESS_EVERY != 0)?);
+            groups.push(register_group(&registry, group, !group.is_multiple_of(LEADERLESS_EVERY))?);
         }
         let engine = engine.registry(&registry).own_metrics(true).manual(&clock);
         let engine = engine.label("service", "broker").label("node", "1").start()?;
@@ -202,7 +202,9 @@ fn check_alerts(manager: &RuleManager, groups: usize) -> Result {
 /// firing.
 fn replace_group(node: &mut Node, second: u64) -> Result {
     let (count, step) = (node.groups.len(), (second / SECONDS_PER_REPLACEMENT) as usize);
-    if !second.is_multiple_of(SECONDS_PER_REPLACEMENT) || step % count % LEADERLESS_EVERY == 0 {
+    if !second.is_multiple_of(SECONDS_PER_REPLACEMENT)
+        || (step % count).is_multiple_of(LEADERLESS_EVERY)
+    {
         return Ok(());
     }
     node.groups[step % count] = register_group(&node.registry, step + count, true)?;

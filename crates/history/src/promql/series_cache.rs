@@ -326,3 +326,22 @@ impl LabelInterner {
 fn label_bytes(label: &SharedLabel) -> usize {
     2 * OVERHEAD + label.name().len() + label.value().len()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::promql::interest::Interest;
+
+    #[test]
+    fn the_names_of_rules_may_grow_to_their_whole_share() {
+        let mut store = Store::new(&[(1_000, 300_000)], 64 << 20);
+        let _priority = store.admission.interests.add(Interest::default());
+        let (mut cache, share) = (SeriesCache::default(), 20 << 20);
+        for bytes in (100_000..2 * share).step_by(100_000) {
+            let cached =
+                CachedMetric { entries: Vec::new(), is_uniform: true, bytes, part: Part::Rules };
+            cache.names.insert("level".into(), cached);
+            assert_eq!(bytes <= cache.limit(&store, 0, Part::Rules), bytes <= share, "{bytes}");
+        }
+    }
+}

@@ -56,12 +56,12 @@ impl Groups {
 }
 
 fn small_history(seed: u64) -> Fixture {
-    Fixture::with_history(seed, History::builder().max_bytes(256 << 10))
+    Fixture::with_history(seed, History::builder().max_bytes(192 << 10))
 }
 
-/// The number of groups at each second. They do not all fit while there are 70.
+/// The number of groups at each second. They do not all fit while there are 95.
 fn group_count(second: u64) -> usize {
-    if (70..90).contains(&second) { 70 } else { 6 }
+    if (70..90).contains(&second) { 95 } else { 6 }
 }
 
 fn file(rules: &str) -> RuleFile {
@@ -77,9 +77,13 @@ fn random_expressions_match_the_general_evaluator() {
         let (mut fixture, mut groups) = (small_history(seed), Groups::default());
         let mut queries: Vec<_> =
             (0..60).map(|index| unbound(&expression(&mut fixture.random, index % 4))).collect();
+        let (mut has_refused, mut has_evicted) = (false, false);
         for second in 0..200 {
+            let stored_before = fixture.history.series();
             groups.work(&mut fixture, group_count(second));
             fixture.snapshot();
+            has_refused |= fixture.history.series() < 6 * group_count(second);
+            has_evicted |= fixture.history.series() < stored_before;
             let (history, now_ms, settings) =
                 (&fixture.history, fixture.now_ms, Settings::default());
             let general =
@@ -101,7 +105,7 @@ fn random_expressions_match_the_general_evaluator() {
                 bound += usize::from(has_read.get());
             }
         }
-        assert!(fixture.history.series() < 6 * 101, "no series was evicted");
+        assert_eq!((has_refused, has_evicted), (true, true));
     }
     assert!(bound > evaluations / 4, "{bound} of {evaluations} evaluations read bound series");
 }
@@ -165,7 +169,7 @@ fn replayed_rules_match_the_general_evaluator() {
 #[test]
 fn evicted_and_readmitted_series_are_bound_again() {
     let mut fixture = small_history(0);
-    for (name, count) in [("a_filler", 1_000), ("z_level", 20)] {
+    for (name, count) in [("a_filler", 3_000), ("z_level", 20)] {
         for at in 0..count {
             let metric = fixture.registry.metric(name, "Test.");
             metric.label("at", at.to_string()).gauge().unwrap().set(f64::from(at));
