@@ -44,10 +44,9 @@ pub(crate) struct Admission {
     pub(crate) refuses_rule_inputs: bool,
     /// The number of series that were ever inserted.
     pub(crate) inserted: u64,
-    /// The number of series that were ever removed.
-    pub(crate) removed: u64,
-    /// How often a series has become live, or a recorded series has ended.
-    pub(crate) transitions: u64,
+    /// The IDs of the series that were inserted or removed, or that started or ended.
+    #[cfg(feature = "promql")]
+    pub(crate) changes: tachometer_query::bound::ChangeLog,
     /// An upper bound on the memory of the series that have ended since [`Store::limit_ended`] last
     /// counted them.
     newly_ended_bytes: usize,
@@ -240,7 +239,16 @@ impl Store {
         (self.values[id as usize], self.classes[id as usize]) = (0, series.class);
         self.series[id as usize] = Some(series);
         self.set_owns_labels(id, owns_labels);
+        self.log_change(id);
         id
+    }
+
+    /// Tells queries that a series was inserted or removed, or that it started or ended.
+    pub(crate) fn log_change(&mut self, id: u32) {
+        #[cfg(feature = "promql")]
+        self.admission.changes.push(id, self.series.len());
+        #[cfg(not(feature = "promql"))]
+        let _ = id;
     }
 
     /// Grows the other tables that are indexed by ID to `series` entries.
@@ -290,7 +298,7 @@ impl Store {
         }
         self.by_key.remove(&series);
         self.free.push(id);
-        self.admission.removed += 1;
+        self.log_change(id);
         if let Some(log) = &mut self.log {
             log.forget(id);
         }
