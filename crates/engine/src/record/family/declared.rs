@@ -1,24 +1,28 @@
 //! The declaration of a family with run-time labels, which is registered on first use.
 
 use super::Metric;
-use super::once_arc::OnceArc;
 use crate::Error;
 use crate::record::handle::HandleSlot;
 use crate::record::ignored::{IgnoredSetters, Setter};
 use crate::registry::members::encoding::Encoding;
 use crate::registry::members::{Members, Options};
 use crate::registry::{Definition, HeldSlot, Kind, Registry};
-use std::fmt;
+use once_cell::race::OnceBox;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::{fmt, mem};
 use tachometer_kernel::sync::held::Busy;
 
 /// The state and logic common to [`Family`](crate::Family) and [`TypedFamily`](crate::TypedFamily).
 /// `K` is the array of label names.
 pub(super) struct Declared<K> {
-    members: OnceArc<Members>,
+    members: OnceBox<Arc<Members>>,
     /// A setter that is called after registration moves `members` here, so that the next use takes
     /// the slow path and logs a warning.
-    parked: OnceArc<Members>,
+    parked: OnceBox<Arc<Members>>,
+    /// Whether `members` is set. This is a separate flag because a `const fn` cannot read a
+    /// `OnceBox`.
+    is_bound: AtomicBool,
     ignored: IgnoredSetters,
     name: &'static str,
     help: &'static str,
@@ -36,8 +40,9 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         encodings: &'static [Encoding],
     ) -> Self {
         Declared {
-            members: OnceArc::new(),
-            parked: OnceArc::new(),
+            members: OnceBox::new(),
+            parked: OnceBox::new(),
+            is_bound: AtomicBool::new(false),
             ignored: IgnoredSetters::NONE,
             name,
             help,
@@ -49,17 +54,22 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
 
     /// Wraps a family that is already registered. `keys` are placeholders.
     pub(super) fn from_members(members: Arc<Members>, keys: K) -> Self {
-        let family = Self::new(members.definition().kind, "", "", keys, &[]);
-        family.members.get_or_set(members);
+        let mut family = Self::new(members.definition().kind, "", "", keys, &[]);
+        family.is_bound = AtomicBool::new(true);
+        // The cell is fresh: this cannot fail.
+        let _ = family.members.set(Box::new(members));
         family
     }
 
     /// Whether `setter` can still take effect. If not, the family's next use logs a warning.
     #[track_caller]
     pub(super) const fn accepts(&mut self, setter: Setter) -> bool {
-        // `parked` is normally empty, so this leaks only if an earlier setter was already ignored
-        // and logged.
-        if !self.members.move_to(&mut self.parked) && self.ignored.is_empty() {
+        if mem::replace(&mut self.is_bound, AtomicBool::new(false)).into_inner() {
+            let members = mem::replace(&mut self.members, OnceBox::new());
+            // A `const fn` cannot drop the old cell. The cell is normally empty, so this leaks only
+            // if an earlier setter was already ignored and logged.
+            mem::forget(mem::replace(&mut self.parked, members));
+        } else if self.ignored.is_empty() {
             return true;
         }
         self.ignored.add(setter);
@@ -81,20 +91,14 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
     }
 
     #[inline(always)]
-    pub(super) fn members(&self) -> &Members {
+    pub(super) fn members(&self) -> &Arc<Members> {
         match self.members.get() {
             Some(members) => members,
             None => self.bind(),
         }
     }
 
-    /// Returns the members for another handle to the family.
-    pub(super) fn share(&self) -> Arc<Members> {
-        self.members();
-        self.members.to_arc().expect("the family is registered")
-    }
-
-    fn registered(&self) -> Option<&Members> {
+    fn registered(&self) -> Option<&Arc<Members>> {
         self.members.get().or_else(|| self.parked.get())
     }
 
@@ -103,24 +107,30 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
     /// registration.
     #[inline(always)]
     pub(super) fn members_for_record(&self) -> Option<&Members> {
-        self.members.get().or_else(|| self.bind_for_record())
+        self.members.get().or_else(|| self.bind_for_record()).map(|members| &**members)
     }
 
     #[cold]
     #[inline(never)]
-    fn bind_for_record(&self) -> Option<&Members> {
+    fn bind_for_record(&self) -> Option<&Arc<Members>> {
         Busy::begin().map(|_busy| self.bind()).or_else(|| self.registered())
     }
 
     #[cold]
     #[inline(never)]
-    fn bind(&self) -> &Members {
-        self.members.get_or_set(match self.parked.to_arc() {
-            Some(members) => {
-                self.ignored.warn(members.name());
-                members
-            }
-            None => Members::register_static(&self.definition(), self.keys.as_ref(), self.options),
+    fn bind(&self) -> &Arc<Members> {
+        self.members.get_or_init(|| {
+            // Relaxed: read only with exclusive access.
+            self.is_bound.store(true, Ordering::Relaxed);
+            Box::new(match self.parked.get() {
+                Some(members) => {
+                    self.ignored.warn(members.name());
+                    members.clone()
+                }
+                None => {
+                    Members::register_static(&self.definition(), self.keys.as_ref(), self.options)
+                }
+            })
         })
     }
 

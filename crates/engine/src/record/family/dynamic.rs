@@ -232,7 +232,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
 impl<M: Metric, const N: usize> Clone for Family<M, N> {
     /// Returns another handle to the same family. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
-        Self::from_members(self.declared.share())
+        Self::from_members(self.declared.members().clone())
     }
 }
 

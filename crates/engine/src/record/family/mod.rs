@@ -10,8 +10,6 @@ pub(crate) mod dynamic;
 pub(crate) mod enums;
 pub(crate) mod label_set;
 pub(crate) mod lookup;
-#[allow(unsafe_code)]
-mod once_arc;
 pub(crate) mod typed;
 pub(crate) mod typed_labels;
 

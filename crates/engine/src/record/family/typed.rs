@@ -157,7 +157,7 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
 impl<M: Metric, L: TypedLabels> Clone for TypedFamily<M, L> {
     /// Returns another handle to the same family. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
-        Self::from_members(self.declared.share())
+        Self::from_members(self.declared.members().clone())
     }
 }
 
