@@ -1,9 +1,10 @@
 //! Stores a float histogram in the columns of an HDR histogram.
 //!
-//! The first ordinals of its [`Gain`]s are the explicit buckets, including `+Inf`. The HDR buckets
-//! of its detail follow. The sum is the change in the *bits* of the `f64`, so all gains up to a row
-//! add up to exactly the sum in that row. The sum of a range of rows is the difference of two such
-//! floats; see [`SeriesData::float_sum`](crate::reading::SeriesData::float_sum).
+//! A [`Gain`] identifies each bucket by its index, or *ordinal*. The explicit buckets, including
+//! `+Inf`, have the first ordinals, and the HDR buckets of the detail follow. The sum is the change
+//! in the *bits* of the `f64`, so all gains up to a row add up to exactly the sum in that row. The
+//! sum of a range of rows is the difference of two such floats; see
+//! [`SeriesData::float_sum`](crate::reading::SeriesData::float_sum).
 
 use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, bucket_count_of};
 use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;

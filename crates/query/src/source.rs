@@ -163,7 +163,8 @@ pub trait Source: Send + Sync {
         false
     }
 
-    /// Returns the means to bind rules to this source's series. This is not part of the public API.
+    /// Returns this source as a [`Bind`], if rules can be bound to its series. This is not part of
+    /// the public API.
     #[doc(hidden)]
     fn as_bind(&self) -> Option<&dyn Bind> {
         None

@@ -18,7 +18,8 @@ pub(crate) struct Family {
     pub(super) series: SortedList<Series>,
     /// The series that wait for an ended series with the same labels to be removed, oldest first.
     pub(super) waiting: BTreeMap<Labels, Vec<Series>>,
-    /// Its families with dynamic labels, by their constant labels.
+    /// The member tables of this metric, if it has dynamic labels. There is one for each set of
+    /// constant labels that it was registered with.
     pub(super) dynamic: SortedList<Dynamic>,
     /// Whether only external and standalone series have registered it.
     pub(crate) is_external: bool,

@@ -121,7 +121,7 @@ pub(super) enum Flag {
     Ended = 1,
     /// A `static` handle records in it, so it cannot be unregistered.
     Pinned = 2,
-    /// A family with dynamic labels has one of its series as a member.
+    /// One of this registration's series is a member of a family with dynamic labels.
     Member = 4,
     /// The series is a member of a family that did not create it.
     Adopted = 8,

@@ -11,7 +11,8 @@ use tachometer_model::page::Baseline;
 /// The resumption state of one registry.
 #[derive(Debug, Default)]
 pub(super) struct Resumption {
-    /// The number of discontinuities in the process at the last snapshot.
+    /// How often a standalone counter in this process had been reset or widened to a float, as of
+    /// the last snapshot.
     pub(super) discontinuities: u64,
     /// The series that were unregistered and still exist.
     absent: BTreeMap<AbsentKey, (Weak<Series>, Predecessor)>,

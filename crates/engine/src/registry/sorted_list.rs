@@ -40,8 +40,8 @@ impl<T> Default for SortedList<T> {
 impl<T: Keyed> Block<T> {
     /// The positions of the items that have `key`.
     fn range_of(&self, key: usize) -> Range<usize> {
-        // A block is rarely in the cache. The misses of a scan overlap, unlike those of a binary
-        // search.
+        // Scan linearly: a block is rarely in the CPU's cache, and the cache misses of a scan
+        // overlap, unlike those of a binary search.
         let start = self.items.iter().take_while(|item| item.key() < key).count();
         start..start + self.items[start..].iter().take_while(|item| item.key() == key).count()
     }
@@ -124,7 +124,7 @@ impl<T: Keyed> SortedList<T> {
         self.blocks.iter().flat_map(|block| &block.items)
     }
 
-    /// The items of each key from `first` on, in ascending order.
+    /// Returns one slice of items for each key that is at least `first`, in ascending order.
     pub(super) fn groups_from(&mut self, first: usize) -> impl Iterator<Item = &mut [T]> {
         let index = self.block_of(first);
         self.blocks[index..]

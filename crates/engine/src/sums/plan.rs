@@ -139,7 +139,7 @@ fn sum_of(
         parts.iter().filter_map(|part| all.exemplars[*part].as_ref()).max_by_key(latest);
     HistogramRow {
         histogram: Arc::new(sum),
-        // Ended series only change together with the layout.
+        // The version can ignore `ended`, which changes only when the layout does.
         version: parts.iter().fold(0, |sum: u64, part| sum.wrapping_add(all.versions[*part])),
         extremes: Extremes::default(),
         exemplars: exemplars.cloned(),

@@ -20,7 +20,8 @@ use tachometer_model::layout::{FamilyLayout, Identity, Labels, Layout, SeriesLay
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 
-/// The selection and the accounts of one reader.
+/// The state that one reader keeps between exports: which groups are selected as the worst, and an
+/// [`Account`] that divides each sum between those groups and the remainder.
 #[derive(Debug)]
 pub(super) struct Split {
     engine: EngineHandle,

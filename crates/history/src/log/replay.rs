@@ -246,15 +246,15 @@ impl<'a> Replay<'a> {
                     columns.push_changes(tier, class, changes)
                 }
             });
-            // The series has been idle only since these changes.
+            // Restart the count of idle rows, because the series has just changed.
             store.tiers[*tier].staged.set_follows(id, true);
             store.appended(*tier, size_change);
         });
     }
 
-    /// Adds the first row of a block to every histogram that has columns, because they start with
-    /// its cumulative value. Also adds it to scalars whose earlier rows were dropped because of the
-    /// memory limit.
+    /// Adds the first row of a block to every histogram that has columns, because each of its
+    /// columns starts with its cumulative value. Also adds it to scalars whose earlier rows were
+    /// dropped because of the memory limit.
     fn begin_block(&mut self, row: RowPosition) {
         self.gain.clear();
         for id in 0..self.states[self.tier].len() as u32 {

@@ -123,8 +123,8 @@ impl SeriesCache {
         let wanted = used + extra_bytes + sizes[Part::Windows as usize];
         let allowed = self.allowance.ask(wanted, store.max_bytes / 64 * all);
         self.allowance.hold(used);
-        // The allowance grows with the total size, so a part must be able to use all that the other
-        // parts leave of it.
+        // The allowance grows with the total size, so a part may exceed its share of the allowance
+        // by using what the other parts leave unused.
         let left_by_others = allowed.saturating_sub(used - sizes[part as usize]);
         (allowed / all * share).max(left_by_others).min(store.max_bytes / 64 * share)
     }
@@ -136,7 +136,7 @@ impl SeriesCache {
         self.names.values().filter(|cached| cached.part == part).map(|cached| cached.bytes).sum()
     }
 
-    /// Returns `all` with their labels, sorted by labels.
+    /// Pairs each series of `all` with its labels, and sorts the pairs by labels.
     pub(super) fn with_labels<'a>(
         &mut self,
         store: &Store,

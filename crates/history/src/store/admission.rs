@@ -356,8 +356,9 @@ impl Store {
         live
     }
 
-    /// Evicts ended series that no rule reads. Only if there are none, it evicts others, recounts
-    /// the refused series and delays their readmission. Returns `true` if a series was removed.
+    /// Evicts ended series that no rule reads. If there are none, evicts other series as far as
+    /// `max_eviction` allows, recounts the refused series and delays their readmission. Returns
+    /// `true` if a series was removed.
     pub(crate) fn shed(&mut self, target: usize, max_eviction: Eviction) -> bool {
         let before = self.fixed_bytes();
         self.evict(target, Eviction::Ended);
@@ -389,7 +390,8 @@ impl Store {
         self.admission.newly_ended_bytes = 0;
         let live_cost = |series: &Series| {
             let columns = self.tiers.iter().filter_map(|tier| tier.tracks.columns(series.id));
-            // A live series owns its labels only if a rule records it, and then does not share them.
+            // The labels of a live series count only if a rule records it. Such labels are not
+            // shared.
             let labels = if series.owns_labels { unshared_bytes(&series.key.labels) } else { 0 };
             self.constant_cost() + columns.count() * Columns::BYTES + labels
         };

@@ -356,8 +356,8 @@ impl Columns {
 
     /// Drops the columns before `block`.
     ///
-    /// A chunk that reaches into `block` is shortened only if the number of `rows` of that block is
-    /// given.
+    /// A chunk that starts before `block` and extends into it is shortened only if `rows`, the
+    /// number of rows in `block`, is given.
     pub(crate) fn drop_before(&mut self, block: u32, rows: Option<usize>) -> SizeChange {
         let list_bytes = self.list_bytes();
         let dropped = self.chunks.iter().take_while(|chunk| chunk.last < block).count();

@@ -49,7 +49,8 @@ impl Presence {
         self.runs.last().map_or(0, |run| run.end)
     }
 
-    /// Returns the runs in `block`. If the series `follows` the tier, they include the staged rows.
+    /// Returns the runs in `block`. Set `follows` if the series is in every new row of the tier;
+    /// its last run then extends over the [staged](super::staged) rows.
     pub(super) fn in_block(
         &self,
         tier: &Tier,

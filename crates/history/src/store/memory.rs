@@ -185,7 +185,7 @@ impl Store {
         }
         self.tiers[tier].drop_oldest();
         self.tiers[tier].aging.1 = self.series.len();
-        // Constant series lose rows too, although they have no chunks.
+        // Count at least one chunk, because constant series lose rows too but have no chunks.
         self.counts.displaced += self.drop_expired_chunks(tier, usize::MAX).max(1);
     }
 

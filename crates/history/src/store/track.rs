@@ -285,8 +285,8 @@ impl Tier {
         true
     }
 
-    /// Replaces the columns of a series by a constant, if the retained rows are known to allow it.
-    /// The columns must be up to date.
+    /// Replaces the columns of a series by a constant, if it is a scalar that has been idle in all
+    /// retained rows, or if it has ended and has no rows left. The columns must be up to date.
     pub(super) fn drop_unneeded_columns(&mut self, id: u32, class: Class) -> SizeChange {
         let first_row = self.first_row();
         let Some(columns) = self.tracks.columns(id) else { return SizeChange::default() };

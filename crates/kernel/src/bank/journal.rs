@@ -10,8 +10,9 @@
 //! ring is empty.
 //!
 //! The ring begins at [`JOURNAL`], unless the cut has moved it into the bank's pool to enlarge it.
-//! The cut does that only after draining the bank and before freeing it. Freeing releases, and the
-//! next thread acquires the bank, so the writer and the reader always use the same ring.
+//! The cut does that only after draining the bank and before freeing it. Freeing the bank is a
+//! release operation, which pairs with the next writer's acquire, so the writer and the reader
+//! always use the same ring.
 
 use super::Pool;
 use crate::storage::Cells;

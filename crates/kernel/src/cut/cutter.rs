@@ -433,7 +433,9 @@ fn close_all_gates(epoch: u64, cut: &mut Cut) {
 /// `bucket_bytes`.
 ///
 /// A burst that is spread over thousands of histograms fills each block with a few values. Such
-/// blocks take much more memory than journal entries, and much longer to read.
+/// blocks take much more memory than journal entries, and much longer to read. So if the buckets
+/// were large and their values would have taken less space as entries, the journal is sized for all
+/// values plus a quarter. Otherwise it shrinks to at most twice its backlog.
 fn next_journal_bytes(capacity: usize, backlog: usize, values: u64, bucket_bytes: usize) -> usize {
     if bucket_bytes > JOURNAL_BYTES / 8 && (1..bucket_bytes as u64 / 8).contains(&values) {
         (backlog + 8 * values as usize) / 4 * 5

@@ -76,8 +76,9 @@ impl Access {
     /// Begins an update inside the thread's open group, whose state is `state`.
     fn join(active: ActiveBank, state: u64) -> Access {
         active.bank.store(STATE, UPDATING);
-        // A cut that gives up on this group must see this store. Otherwise it would count as
-        // settled, and could expire the series that this update uses.
+        // A cut that gives up on this group must see this store. Otherwise it would take the thread
+        // to be between two updates (see `Cut::is_settled`), and could expire the series that this
+        // update uses.
         barrier::light_in_any_mode();
         let gates = [SCALAR_GATE, HISTOGRAM_GATE].map(|gate| active.bank.load(gate) as usize);
         if usable_slots(active.shard) != (Extent { scalars: gates[0], histograms: gates[1] }) {

@@ -7,8 +7,9 @@ const MIN_CAPACITY: usize = 256;
 
 /// The indices of the entries that most recently changed in a table.
 ///
-/// The log holds at least one change per eight entries. A reader that falls further behind must
-/// read the whole table, which then costs no more than a few times the changes that it missed.
+/// For a table of `n` entries, the log keeps at least the last `n / 8` changes. A reader that falls
+/// further behind must read the whole table, which costs at most a few times as much as processing
+/// the changes that it missed.
 #[derive(Clone, Debug)]
 pub struct ChangeLog {
     id: usize,
@@ -88,8 +89,8 @@ impl IndexSet {
     }
 }
 
-/// Inserts each item before the element that has its position now. The positions must not decrease.
-/// No element is moved more than once.
+/// Inserts each item into `list` at its position. Positions are indices in the list as it was
+/// before any insertion, and must not decrease. No element is moved more than once.
 pub fn insert_all<T: Clone>(list: &mut Vec<T>, items: Vec<(usize, T)>) {
     let Some((_, placeholder)) = items.first() else { return };
     let mut end = list.len();

@@ -6,7 +6,7 @@ use crate::label_index::LabelIndex;
 use crate::labels::{Labels, SharedLabel, is_metadata};
 use crate::request::Request;
 
-/// The ID for an index that the input does not use.
+/// The entry of [`Mapping::ids`] for an index at which the input's shape has no series.
 const UNUSED: u32 = u32::MAX;
 /// The memory that a request is charged for each series that is looked up.
 const BYTES_PER_LOOKUP: usize = 48;

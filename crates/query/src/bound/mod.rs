@@ -2,8 +2,9 @@
 //!
 //! A rule reads the same series every second. For each node of the rule's expression, [`Bindings`]
 //! stores which series the node selects and how they are grouped and matched. An intermediate
-//! result is then a list of floats with indices into a [`Shape`]. Each shape has a [`ChangeLog`],
-//! so when series are added or removed, each node processes only those series.
+//! result is then a list of floats with indices into a [`Shape`], the table of label sets that the
+//! node can return. Each shape has a [`ChangeLog`], so when series are added or removed, each node
+//! processes only those series.
 //!
 //! A node is passed to the general evaluator if its operation is not supported here, if it has
 //! histograms, or if it would fail. Results, their order and errors are the same either way.

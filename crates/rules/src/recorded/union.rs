@@ -35,7 +35,7 @@ pub(super) struct Union {
     shape: Shape,
     /// Sorted by labels.
     members: Vec<Member>,
-    /// For each layer, the position in its log at the last update.
+    /// For each layer, how far its change log had been read at the last update.
     log_positions: [LogPosition; 2],
 }
 
@@ -48,8 +48,9 @@ impl Union {
         &self.members
     }
 
-    /// Applies the changes in one layer's `log`. `selected` returns the labels at a position if
-    /// they are selected, and `all` returns the positions of all selected series.
+    /// Applies the changes in one layer's `log`. `selected` returns the labels of the series at a
+    /// position in that layer, if the selector matches it. `all` returns the positions of all
+    /// matching series, and is called only if the log does not reach back to the last update.
     ///
     /// The base must be updated after the recorded series.
     pub(super) fn update<'a>(

@@ -51,7 +51,8 @@ pub const MAX_HTTP_QUERIES: usize = 64;
 pub const MAX_HTTP_FORM_BYTES: usize = 256 << 10;
 /// The maximum number of parameters in a query API request.
 pub const MAX_HTTP_PARAMETERS: usize = 256;
-/// The maximum size of a query API response. It fits 50 series with
+/// The maximum size of an API response, except for the result of a PromQL query, to which
+/// [`MAX_HTTP_QUERY_ANSWER_BYTES`] applies. It fits 50 series with
 /// [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
 pub const MAX_HTTP_ANSWER_BYTES: usize = 16 << 20;
 /// The maximum size of the response to a PromQL query, which is held in memory only in chunks. It

@@ -139,7 +139,8 @@ impl<'a> Reader<'a> {
 
 /// Adds the labels of its scope and the constant labels to each series, and sorts the series.
 fn with_all_labels(mut all: Vec<ScopedSeries>, constants: &mut Constants<'_>) -> Vec<SeriesLayout> {
-    // The order of registration is close to the order in memory, and often to that of the labels.
+    // Presort by registration. The labels are then read roughly in the order in which they were
+    // allocated, and are often nearly sorted already.
     all.sort_unstable_by_key(|(_, entry)| entry.registration_id);
     let sorted_with = |labels_of: &mut dyn FnMut(Option<&Labels>, &Labels) -> Labels| {
         let relabel = |(scope, entry): &ScopedSeries| SeriesLayout {
@@ -155,7 +156,8 @@ fn with_all_labels(mut all: Vec<ScopedSeries>, constants: &mut Constants<'_>) ->
     if !(constants.can_collide(parts) && has_duplicates()) {
         return series;
     }
-    // The order decides which of two series gets the constant labels.
+    // The constant labels make two series equal, so one of them must go without. `Constants::add`
+    // chooses by the order of its input, so first sort the series by their other labels.
     let mut series = sorted_with(&mut |scope, own| SeriesLabels { scope, own }.to_labels());
     let labels = constants.add(series.iter().map(|entry| &entry.labels));
     for (entry, labels) in series.iter_mut().zip(labels) {
