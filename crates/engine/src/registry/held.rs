@@ -141,7 +141,7 @@ enum Other {
     /// The labels and the source of a series that has no slot.
     Source(Labels, ValueSource),
     /// The labels and the detail of a float histogram whose slots it owns.
-    Buckets(Labels, u32),
+    FloatHistogram(Labels, u32),
     /// The labels of a standalone series, which owns the slots.
     Borrowed(Labels, BorrowedSlots),
     /// The labels of several series whose slots it owns, in the order of their slots or states.
@@ -257,7 +257,7 @@ impl Registration {
             Content::Series(_, labels) => std::slice::from_ref(labels),
             Content::Other(_, other) => match &**other {
                 Other::Source(labels, _)
-                | Other::Buckets(labels, _)
+                | Other::FloatHistogram(labels, _)
                 | Other::Borrowed(labels, _) => std::slice::from_ref(labels),
                 Other::Several(all) => all,
                 _ => &[],
@@ -271,7 +271,7 @@ impl Registration {
         match self.other() {
             Some(Other::Source(_, source)) => source.clone(),
             Some(Other::Borrowed(_, borrowed)) => borrowed.source(),
-            Some(&Other::Buckets(_, detail)) => ValueSource::Buckets { slot, detail },
+            Some(&Other::FloatHistogram(_, detail)) => ValueSource::Buckets { slot, detail },
             _ => ValueSource::nth(kind, slot, index * width_of(&self.definition)),
         }
     }
@@ -296,7 +296,7 @@ impl Drop for Registration {
         if let Some(range) = self.range() {
             retire(range);
         }
-        if let Some(&Other::Buckets(_, detail)) = self.other() {
+        if let Some(&Other::FloatHistogram(_, detail)) = self.other() {
             retire_detail(detail, self.definition.precision);
         }
         if let Some(borrowed) = self.borrowed().filter(|_| !self.is(Flag::Ended)) {
@@ -343,7 +343,7 @@ impl HeldSlot {
     ) -> HeldSlot {
         let content = match labels {
             [single] if definition.kind == Kind::FloatHistogram => {
-                Content::other(range.slot, Other::Buckets(single.clone(), detail))
+                Content::other(range.slot, Other::FloatHistogram(single.clone(), detail))
             }
             [single] => Content::Series(slot_to_u32(range.slot), single.clone()),
             _ => Content::other(range.slot, Other::Several(labels.into())),
@@ -411,7 +411,7 @@ impl HeldSlot {
     #[inline]
     pub(crate) fn detail(&self) -> u32 {
         match self.registration.other() {
-            Some(&Other::Buckets(_, detail)) => detail,
+            Some(&Other::FloatHistogram(_, detail)) => detail,
             _ => NO_DETAIL,
         }
     }

@@ -157,7 +157,7 @@ impl Store {
         let entry = self.recorded.entries.swap_remove(position);
         self.recorded.bytes -= entry.bytes.unwrap_or(0) as usize;
         self.recorded.refused -= usize::from(entry.bytes.is_none());
-        self.count_ended(entry.id);
+        self.note_ended(entry.id);
         let series = self.series.get_mut(entry.id as usize).and_then(Option::as_mut);
         if let Some(series) = series.filter(|series| !series.in_layout) {
             // Even a short-lived series must still be written to the coarser tiers.

@@ -279,7 +279,7 @@ impl Store {
     }
 
     /// Notes that a series is no longer live, for [`Store::limit_ended`].
-    pub(crate) fn count_ended(&mut self, id: u32) {
+    pub(crate) fn note_ended(&mut self, id: u32) {
         let bytes = self.get(id).map_or(0, |series| self.max_cost(&series.key));
         self.admission.newly_ended_bytes = self.admission.newly_ended_bytes.saturating_add(bytes);
     }

@@ -204,7 +204,7 @@ impl Store {
         removed.retain(|&id| has_ended(&self.series, id));
         for &id in &removed {
             self.set_owns_labels(id, true);
-            self.count_ended(id);
+            self.note_ended(id);
             self.log_change(id);
         }
         self.ending.extend(removed);
