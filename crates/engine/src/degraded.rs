@@ -11,10 +11,10 @@
 
 use crate::LabelEnum as _;
 use crate::Registry;
-use crate::adapter::attached;
-use crate::aggregate::time::{Clock as _, EngineClock, Moment};
 use crate::limits::{DEFAULT_INTERVAL, DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use crate::logging::{Level, log_message};
+use crate::registry::attached::attached;
+use crate::time::engine_clock::{Clock as _, EngineClock, Moment};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;

@@ -17,6 +17,23 @@
 //! | [`runtime`] | Attaches components to a running engine. |
 //! | [`standalone`] | Records in metrics that exist outside any registry. |
 
+// The modules form layers, and each imports only from earlier layers:
+//
+// 1. `limits`, `setters`, `options`, `time`, `recent`, `sketch`, `process`
+// 2. `declaration`
+// 3. `registry`
+// 4. `record`, `worst`
+// 5. `budget`, `degraded`
+// 6. `external`
+// 7. `peaks`, `standalone`, `summary`
+// 8. `aggregate`
+// 9. `sums`
+// 10. The public modules that only re-export, such as `adapter` and `declare`
+//
+// The one exception is that `registry` imports from `standalone`, because their data refers both
+// ways: a registry keeps the standalone series that it includes alive, and a standalone metric adds
+// each new series to the registries that include it.
+
 #![deny(unsafe_code)]
 #![warn(missing_docs)]
 
@@ -24,12 +41,14 @@ pub mod adapter;
 mod aggregate;
 mod budget;
 pub mod columns;
+mod declaration;
 pub mod declare;
 mod degraded;
 pub mod diagnostics;
 pub mod external;
 pub mod limits;
 pub mod naming;
+mod options;
 mod peaks;
 mod process;
 mod recent;
@@ -38,20 +57,22 @@ mod registry;
 pub mod resources;
 pub mod runtime;
 mod setters;
+mod sketch;
 pub mod standalone;
 mod summary;
 mod sums;
+mod time;
+mod worst;
 
 use tachometer_model::logging;
 
 pub use crate::aggregate::engine::{Engine, EngineBuilder};
-pub use crate::aggregate::time::{Clock, ManualClock, Moment};
 pub use crate::budget::Budget;
+pub use crate::declaration::Combine;
 pub use crate::peaks::{PeakGauge, Peaks};
 pub use crate::process::{ProcessSettings, barrier_mode};
 pub use crate::record::builder::MetricBuilder;
 pub use crate::record::bundle::{BundleField, Unregister};
-pub use crate::record::clock::Stamp;
 pub use crate::record::counter::{Counter, CounterRef};
 pub use crate::record::family::Metric;
 pub use crate::record::family::dynamic::Family;
@@ -65,7 +86,6 @@ pub use crate::record::float::handles::{FloatCounter, FloatHistogram};
 pub use crate::record::gauge::{Gauge, GaugeRef};
 pub use crate::record::group::{Group, group};
 pub use crate::record::histogram::{Histogram, HistogramRef};
-pub use crate::record::manual_time::TimerClock;
 pub use crate::record::operations::{Operation, Operations};
 pub use crate::record::owned_timer::{LookupTimer, OwnedTimer};
 pub use crate::record::prepare::prepare_thread;
@@ -74,18 +94,18 @@ pub use crate::record::stages::{StageTimer, Stages};
 pub use crate::record::state_set::StateSet;
 pub use crate::record::timer::{SampledTimer, Timer};
 pub use crate::record::updown::{UpDownCounter, UpDownCounterRef};
-pub use crate::registry::{
-    Buckets, Collector, Definition, Kind, Precision, Registry, RegistrySettings, Rejected, Unit,
-    WeakRegistry,
-};
+pub use crate::registry::{Collector, Registry, RegistrySettings, Rejected, WeakRegistry};
 pub use crate::summary::{Summary, SummarySettings};
-pub use crate::sums::{Combine, Worst};
+pub use crate::time::clock::Stamp;
+pub use crate::time::engine_clock::{Clock, ManualClock, Moment};
+pub use crate::time::manual_time::TimerClock;
+pub use crate::worst::Worst;
 pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;
-pub use tachometer_model::Error;
 #[cfg(feature = "hdr-v2")]
 pub use tachometer_model::snapshot::hdr_log::HdrInterval;
 pub use tachometer_model::snapshot::{
     Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, SlowOperation, Snapshot, Straggler,
     Value,
 };
+pub use tachometer_model::{Buckets, Definition, Error, Kind, Precision, Unit};

@@ -10,8 +10,7 @@ pub use gauge::PeakGauge;
 pub(crate) use histograms::HistogramPeaks;
 
 use crate::Error;
-use crate::registry::settings::check_pattern;
-use crate::sums::worst::in_setting;
+use crate::registry::settings::{check_pattern, in_setting};
 use std::time::Duration;
 use tachometer_support::sync::Mutex;
 

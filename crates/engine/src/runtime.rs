@@ -9,11 +9,12 @@ pub use crate::aggregate::own::{declarations as own_declarations, in_scope, regi
 pub use crate::aggregate::pulse::{EngineStatus, LATE_INTERVALS};
 pub use crate::aggregate::subscribe::Subscriber;
 pub use crate::aggregate::tick::is_tick;
-pub use crate::aggregate::time::{SystemClock, unix_now};
 pub use crate::peaks::configure_peaks;
 pub use crate::registry::{is_registered, registry_age, registry_id};
-pub use crate::sums::worst::{DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, configure_worst};
-pub use crate::sums::{ActiveAlerts, Urgency};
+pub use crate::time::engine_clock::{SystemClock, unix_now};
+pub use crate::worst::{
+    ActiveAlerts, DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, Urgency, configure_worst,
+};
 pub use tachometer_kernel::time::Instant;
 pub use tachometer_kernel::{HAS_THREADS, spawn_thread};
 pub use tachometer_model::error::spawn_error;

@@ -1,9 +1,9 @@
 //! Combines series over a label, so that an export has a few series where the process has
 //! thousands.
 //!
-//! Two settings do this. [`SumOver`] sums counters and histograms. [`Worst`] does the same, and
-//! then splits the worst groups out of each sum. A *group* is one value of the label that `Worst`
-//! names.
+//! Two settings do this. [`SumOver`] sums counters and histograms. [`Worst`](crate::Worst) does the
+//! same, and then splits the worst groups out of each sum. A *group* is one value of the label that
+//! `Worst` names.
 //!
 //! | Module | Step |
 //! |---|---|
@@ -21,28 +21,16 @@ mod ranking;
 mod rules;
 mod split;
 mod tracker;
-pub(crate) mod worst;
 
-pub use ranking::{ActiveAlerts, Urgency};
 pub use rules::SumOver;
-pub(crate) use rules::matches_pattern;
 pub use tracker::{SumState, SumTracker};
-pub use worst::{Combine, Worst};
 
 use crate::aggregate::handle::EngineHandle;
 use crate::degraded::Part;
 use plan::Plan;
 use split::Split;
 use std::sync::Arc;
-use tachometer_model::layout::{FamilyLayout, Layout};
 use tachometer_model::snapshot::{Snapshot, SnapshotExt as _};
-
-/// Returns the family `name` of `layout`.
-pub(crate) fn family<'a>(layout: &'a Layout, name: &str) -> Option<&'a FamilyLayout> {
-    let index =
-        layout.families.binary_search_by(|family| family.definition.name.as_str().cmp(name));
-    Some(&layout.families[index.ok()?])
-}
 
 /// Derives snapshots in which metrics are combined over labels, for one reader.
 #[derive(Debug)]
@@ -54,8 +42,8 @@ pub struct LabelSums {
 }
 
 impl LabelSums {
-    /// Subscribes to `engine`, and combines series as `sum_over` and the engine's [`Worst`] setting
-    /// specify. Returns `None` if nothing is to be combined.
+    /// Subscribes to `engine`, and combines series as `sum_over` and the engine's
+    /// [`Worst`](crate::Worst) setting specify. Returns `None` if nothing is to be combined.
     pub fn new(engine: &EngineHandle, sum_over: &SumOver) -> Option<LabelSums> {
         let tracker = SumTracker::new(engine, engine.latest(), sum_over, Part::Http)?;
         let subscriber = Arc::downgrade(&tracker);

@@ -4,10 +4,10 @@
 use super::core::Core;
 use super::pulse::EngineStatus;
 use super::subscribe::Subscriber;
-use super::time::{Clock, EngineClock, Moment};
 use crate::degraded::{Condition, Conditions, Degradation, Part};
 use crate::limits::DEFAULT_INTERVAL;
-use crate::sums::{ActiveAlerts, Worst};
+use crate::time::engine_clock::{Clock, EngineClock, Moment};
+use crate::worst::{ActiveAlerts, Worst};
 use crate::{Engine, Registry, Snapshot};
 use std::sync::{Arc, PoisonError, Weak};
 use std::time::Duration;

@@ -14,8 +14,6 @@ pub(crate) mod own;
 mod paired;
 pub(crate) mod pulse;
 mod sources;
-mod steady;
 mod stragglers;
 pub(crate) mod subscribe;
 pub(crate) mod tick;
-pub(crate) mod time;

@@ -5,11 +5,11 @@
 
 use crate::budget::memory::{Kept, Memory};
 use crate::budget::processor::{KINDS, Processor, Work};
-use crate::declare::{Bundle, Label};
+use crate::declaration::{Bundle, Label};
 use crate::degraded::{Degradation, Part};
 use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
-use crate::record::clock;
 use crate::registry::{Registry, Unit};
+use crate::time::clock;
 use crate::{
     BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, LabelEnum as _,
     MetricBuilder,

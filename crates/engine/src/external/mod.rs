@@ -6,7 +6,7 @@
 
 mod collected;
 mod publisher;
-pub(crate) mod reshape;
+mod reshape;
 mod table;
 mod update;
 

@@ -9,17 +9,6 @@ use tachometer_model::definition::{DefinitionExt as _, shape_of};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::histogram::parts::{Parts, Sums};
 
-/// Whether histograms of `from` can be converted to `to`, although their shapes differ.
-pub(crate) fn can_reshape(from: &Definition, to: &Definition) -> bool {
-    match (from.kind, to.kind) {
-        (Kind::FloatHistogram, Kind::FloatHistogram) => true,
-        (Kind::FloatHistogram, Kind::Histogram) | (Kind::Histogram, Kind::FloatHistogram) => {
-            from.unit.divisor() == to.unit.divisor()
-        }
-        _ => false,
-    }
-}
-
 /// Converts `histogram` to the bucket layout of the metric `target`. Returns `None` if the
 /// conversion is unnecessary or impossible. `last` is the previous result for the same series.
 pub(super) fn reshape(

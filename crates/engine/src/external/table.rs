@@ -3,7 +3,7 @@
 
 use super::update::{SeriesKey, Update};
 use crate::registry::external::{Cause, ExternalHandle, Refusal};
-use crate::summary::FinalQuantile;
+use crate::sketch::FinalQuantile;
 use crate::{Definition, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
 use std::sync::Arc;

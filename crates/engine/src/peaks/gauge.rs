@@ -4,8 +4,10 @@
 //! like the float. The cut drains that histogram like any other, and finds its exact extremes. The
 //! value itself is one atomic word that publishes nothing else, so all accesses to it are relaxed.
 
-use crate::adapter::{Generation, Sweep, add_sweeper, register_slot};
 use crate::recent::RecentMax;
+use crate::record::builder::register_slot;
+use crate::registry::expiry::add_sweeper;
+use crate::registry::idle::{Generation, Sweep};
 use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry, Unit};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

@@ -9,7 +9,8 @@ use crate::degraded::{Condition, Part, registry_condition};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
 use crate::logging::{Level, log_message};
 use crate::recent::RecentMax;
-use crate::sums::{family, matches_pattern};
+use crate::registry::layout::find_family;
+use crate::registry::settings::matches_pattern;
 use crate::{HistogramSnapshot, Registry};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -145,7 +146,7 @@ impl HistogramPeaks {
                 continue;
             }
             let (gauge, help) = name_and_help(name);
-            if family(layout, &gauge).is_some_and(|other| other.definition.help != help) {
+            if find_family(layout, &gauge).is_some_and(|other| other.definition.help != help) {
                 conflicting_name = Some(gauge);
                 continue;
             }
@@ -167,7 +168,7 @@ impl HistogramPeaks {
         }
         self.tracked.retain(|histogram, by_labels| {
             let (name, help) = name_and_help(histogram);
-            let gauges = family(layout, &name).filter(|gauges| gauges.definition.help == help);
+            let gauges = find_family(layout, &name).filter(|gauges| gauges.definition.help == help);
             for series in gauges.into_iter().flat_map(|gauges| &gauges.series) {
                 if let Some(tracked) = by_labels.get_mut(&series.labels) {
                     tracked.gauge = Some(series.value);

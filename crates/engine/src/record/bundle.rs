@@ -7,8 +7,8 @@ use super::builder::MetricBuilder;
 use super::family::enums::{EnumLabels, LabelEnum};
 use super::family::{Metric, dynamic::Family, enums::EnumFamily};
 use super::state_set::StateSet;
-use crate::adapter::declare_bundle;
-use crate::declare::{Bundle, Label};
+use crate::declaration::{Bundle, Label};
+use crate::registry::declare_bundle;
 use crate::{
     Counter, Error, Gauge, Histogram, Kind, Registry, TypedFamily, TypedLabels, UpDownCounter,
 };

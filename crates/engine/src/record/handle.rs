@@ -1,11 +1,11 @@
 //! The part common to all handles: a slot that is bound at registration or on first use.
 
-use super::clock;
 use super::details::Details;
 use super::ignored::Setter;
 use crate::Error;
-use crate::registry::members::Options;
+use crate::options::Options;
 use crate::registry::{Buckets, Definition, HeldSlot, Inner, Kind, Precision, Registry, Unit};
+use crate::time::clock;
 use std::fmt;
 use std::sync::Arc;
 use tachometer_kernel::binding::{Binding, Route};

@@ -11,8 +11,6 @@
 
 pub(crate) mod builder;
 pub(crate) mod bundle;
-#[allow(unsafe_code)]
-pub(crate) mod clock;
 pub(crate) mod counter;
 #[allow(unsafe_code)]
 mod details;
@@ -26,7 +24,6 @@ pub(crate) mod histogram;
 pub(crate) mod ignored;
 pub(crate) mod label_values;
 pub(crate) mod lease;
-pub(crate) mod manual_time;
 pub(crate) mod operations;
 pub(crate) mod owned_timer;
 pub(crate) mod prepare;

@@ -1,9 +1,10 @@
 //! Tracks operations while they are in progress. The protocol is in the kernel's `operations`
 //! module.
 
-use super::clock;
-use crate::adapter::{add_weak_collector, attached};
 use crate::logging::{Level, log_message};
+use crate::registry::attached::attached;
+use crate::registry::collectors::add_weak_collector;
+use crate::time::clock;
 use crate::{Error, Gauge, Registry, Unit};
 use std::borrow::Cow;
 use std::fmt;

@@ -1,7 +1,7 @@
 //! Prepares a thread, so that its updates have no first-use costs.
 
-use super::clock;
 use crate::Error;
+use crate::time::clock;
 use tachometer_kernel::locks;
 use tachometer_kernel::record::Access;
 

@@ -1,8 +1,8 @@
 //! Timers, which record the duration of every call, or of one call in N, in a histogram.
 
 use super::histogram::HistogramRef;
-use super::{clock, manual_time};
 use crate::limits::MAX_SAMPLE_EVERY;
+use crate::time::{clock, manual_time};
 use std::cell::Cell;
 use std::mem;
 use std::num::NonZeroU32;

@@ -12,8 +12,7 @@ use super::held::Flag;
 use super::series_labels::SeriesLabels;
 use super::{Definition, Family, Kind, Registration, Registry, Tables, checked_labels};
 use crate::Error;
-use crate::external::reshape::can_reshape;
-use crate::summary::FinalQuantile;
+use crate::sketch::FinalQuantile;
 use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_model::definition::DefinitionExt as _;
@@ -175,6 +174,17 @@ impl Family {
 
     fn has_live_series(&self) -> bool {
         self.all().any(|series| !series.registration.is(Flag::Ended))
+    }
+}
+
+/// Whether histograms of `from` can be converted to `to`, although their shapes differ.
+fn can_reshape(from: &Definition, to: &Definition) -> bool {
+    match (from.kind, to.kind) {
+        (Kind::FloatHistogram, Kind::FloatHistogram) => true,
+        (Kind::FloatHistogram, Kind::Histogram) | (Kind::Histogram, Kind::FloatHistogram) => {
+            from.unit.divisor() == to.unit.divisor()
+        }
+        _ => false,
     }
 }
 

@@ -8,7 +8,7 @@
 //! A flag marks a family as full, so that a flood of label values reaches the overflow series
 //! without taking a lock.
 
-pub(crate) mod encoding;
+mod encoding;
 mod filter;
 mod hold;
 mod join;
@@ -22,13 +22,12 @@ mod sweep;
 pub(crate) use hold::Reservation;
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
-pub(crate) use register::Options;
 
 use super::held::{HeldSlot, Registration};
 use super::idle::Idle;
 use super::scope::Scope;
 use super::series_labels::SeriesLabels;
-use encoding::Encoding;
+use crate::options::Encoding;
 use filter::Filter;
 use key::{Field, Packed, has_value, is_key};
 use once_cell::race::OnceBox;

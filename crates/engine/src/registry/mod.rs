@@ -58,7 +58,8 @@ pub use rejected::Rejected;
 use series::Series;
 pub(crate) use state::{Inner, Tables};
 
-use crate::declare::Bundle;
+use crate::declaration::Bundle;
+use crate::time::engine_clock::unix_now;
 use contents::{Contents, Scopes};
 use family::Family;
 use once_cell::sync::Lazy;
@@ -216,7 +217,7 @@ pub fn registry_id(registry: &Registry) -> u64 {
     *registry.inner.lock().run.get_or_insert_with(|| {
         // WebAssembly has no process IDs.
         let process = if cfg!(target_family = "wasm") { 0 } else { std::process::id() };
-        RandomState::new().hash_one((process, crate::runtime::unix_now()))
+        RandomState::new().hash_one((process, unix_now()))
     })
 }
 

@@ -137,6 +137,22 @@ pub fn check_pattern(pattern: &str) -> Result<(), Error> {
     Err(Error::InvalidSetting { setting: "precision_of", reason })
 }
 
+/// Whether `name` matches `pattern`, which is a name or a prefix followed by `*`.
+pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
+    match pattern.strip_suffix('*') {
+        Some(prefix) => name.starts_with(prefix),
+        None => name == pattern,
+    }
+}
+
+/// Attributes the error of a name or a pattern to `setting`.
+pub(crate) fn in_setting(setting: &'static str) -> impl Fn(Error) -> Error {
+    move |error| match error {
+        Error::InvalidSetting { reason, .. } => Error::InvalidSetting { setting, reason },
+        other => Error::InvalidSetting { setting, reason: other.to_string() },
+    }
+}
+
 /// The settings of a registry, and the metric that has made them final.
 #[derive(Debug, Default)]
 pub(crate) struct Settings {

@@ -82,7 +82,7 @@ pub(crate) struct Tables {
     pub(super) resumption: Resumption,
     /// The values from which the quantiles of ended summaries were computed, by the ID of each
     /// quantile's registration.
-    pub(super) final_quantiles: BTreeMap<u64, crate::summary::FinalQuantile>,
+    pub(super) final_quantiles: BTreeMap<u64, crate::sketch::FinalQuantile>,
     /// See [`request_scrape_times`](super::external::request_scrape_times).
     pub(super) has_history: bool,
     /// The number of layouts that were started, modulo 256.
@@ -103,7 +103,7 @@ pub(crate) struct Tables {
     /// engine takes the creation times of the series from it.
     pub(super) last_snapshot: Option<(u64, Arc<dyn Any + Send + Sync>)>,
     /// The descriptions of the bundles that are registered here.
-    pub(super) bundles: Vec<Arc<crate::declare::Bundle>>,
+    pub(super) bundles: Vec<Arc<crate::declaration::Bundle>>,
     /// A random ID that distinguishes this registry's counts from those of another registry or
     /// process.
     pub(super) run: Option<u64>,

@@ -1,15 +1,16 @@
 //! The series of a summary, which are recorded in shared atomics and published before each
 //! snapshot.
 
-use super::sketch::{FinalQuantile, Sketch, Window};
 use super::{Summary, SummarySettings};
-use crate::adapter::{add_sweeper, add_weak_collector, attached};
-use crate::degraded::{Condition, Part};
-use crate::diagnostics::registry_condition;
+use crate::degraded::{Condition, Part, registry_condition};
 use crate::external::{Collected, CollectedFamily, CollectedValue, LabelPairs, SeriesKey};
 use crate::logging::Level;
+use crate::registry::attached::attached;
+use crate::registry::collectors::add_weak_collector;
+use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Generation, Sweep};
 use crate::registry::{checked_labels, inherited};
+use crate::sketch::{FinalQuantile, Sketch, Window};
 use crate::{Definition, Error, Kind, Precision, Registry, Unit};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};

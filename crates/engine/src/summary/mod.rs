@@ -1,9 +1,6 @@
 //! Summaries: quantiles over a sliding window, exported as `{quantile="…"}` series.
 
 pub(crate) mod family;
-mod sketch;
-
-pub(crate) use sketch::FinalQuantile;
 
 use crate::{Error, Registry};
 use family::{SharedState, Summaries};

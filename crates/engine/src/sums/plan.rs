@@ -1,9 +1,9 @@
 //! Computes the sums of a snapshot, including the final values of ended series.
 
 use super::amount::{Amount, merge};
-use super::family;
 use super::rules::Rules;
 use super::tracker::{Ended, SumState};
+use crate::registry::layout::find_family;
 use crate::{Exemplar, HistogramSnapshot};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ impl Plan {
         let all = &state.latest.columns().layout;
         let mut plan = Plan { source: all.id, scalars: vec![0; all.scalars], ..Plan::default() };
         let mut layout = Layout::unique();
-        let only_ended = state.ended.iter().filter(|(name, _)| family(all, name).is_none());
+        let only_ended = state.ended.iter().filter(|(name, _)| find_family(all, name).is_none());
         let only_ended: Vec<_> = only_ended
             .map(|(_, Ended { definition, bounds, .. })| FamilyLayout {
                 definition: definition.clone(),

@@ -9,14 +9,14 @@
 //! selected groups. Otherwise resolved alerts would hide the one group that has not recovered.
 
 use super::amount::Amount;
-use super::family;
 use super::rules::Rules;
-use super::worst::Worst;
 use crate::aggregate::handle::EngineHandle;
-use crate::declare::Bundle;
+use crate::declaration::Bundle;
 use crate::degraded::{Condition, Part};
 use crate::logging::{Level, log_message};
 use crate::recent::RecentMax;
+use crate::registry::layout::find_family;
+use crate::worst::{Urgency, Worst};
 use crate::{Snapshot, Value};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -35,24 +35,6 @@ const SHORTEST_WINDOW: Duration = Duration::from_secs(10);
 const STARTUP: Duration = Duration::from_secs(60);
 /// The quantile by which histograms are ranked.
 const QUANTILE: f64 = 0.99;
-
-/// How urgent an alert is, in ascending order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Urgency {
-    /// Its condition holds, but not yet for long enough.
-    Pending,
-    /// It is firing.
-    Firing,
-    /// It is firing, and its severity is critical.
-    Critical,
-}
-
-/// Provides the alerts by which [`Worst`] ranks groups.
-pub trait ActiveAlerts: Send + Sync {
-    /// Calls `visit` with the value of `label` in each pending or firing alert that has this label.
-    /// It must not wait for an evaluation.
-    fn visit(&self, label: &str, visit: &mut dyn FnMut(&str, Urgency));
-}
 
 /// A greater rank is worse. The score is never NaN.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
@@ -133,7 +115,7 @@ impl Ranking {
     fn score(&mut self, worst: &Worst, bundles: &[Arc<Bundle>], snapshot: &Snapshot) {
         let label = &worst.label;
         let labelled = |name: &str| {
-            family(&snapshot.columns().layout, name).filter(|family| {
+            find_family(&snapshot.columns().layout, name).filter(|family| {
                 family.series.iter().any(|series| series.labels.get(label).is_some())
             })
         };

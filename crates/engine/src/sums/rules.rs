@@ -1,7 +1,8 @@
 //! Decides which series are combined, and which labels their sum has.
 
-use super::family;
-use super::worst::{OTHER, REMAINDER, Worst};
+use crate::registry::layout::find_family;
+use crate::registry::settings::matches_pattern;
+use crate::worst::{OTHER, REMAINDER, Worst};
 use crate::{Definition, Kind};
 use std::sync::Arc;
 use tachometer_model::definition::{is_counter, is_cumulative};
@@ -28,14 +29,6 @@ impl SumOver {
     /// followed by `*`.
     pub fn add(&mut self, label: &str, pattern: &str) {
         self.0.push((label.to_owned(), pattern.to_owned()));
-    }
-}
-
-/// Whether `name` matches `pattern`, which is a name or a prefix followed by `*`.
-pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
-    match pattern.strip_suffix('*') {
-        Some(prefix) => name.starts_with(prefix),
-        None => name == pattern,
     }
 }
 
@@ -146,8 +139,9 @@ fn is_part_of_distribution(layout: &Layout, counter: &FamilyLayout) -> bool {
     let Some(stem) = name.strip_suffix("_count").or(name.strip_suffix("_bucket")) else {
         return false;
     };
-    let sibling =
-        |suffix| family(layout, &format!("{stem}{suffix}")).filter(|family| is_external(family));
+    let sibling = |suffix| {
+        find_family(layout, &format!("{stem}{suffix}")).filter(|family| is_external(family))
+    };
     let has_buckets = sibling("_bucket").is_some_and(|family| has_any(family, &["le"]));
     let is_summary = sibling("").is_some_and(|family| family.definition.kind == Kind::Summary)
         || sibling("_sum")

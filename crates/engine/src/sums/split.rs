@@ -2,13 +2,13 @@
 
 use super::account::{Account, Reading};
 use super::amount::Amount;
-use super::family;
 use super::plan::Plan;
 use super::ranking::Ranking;
 use super::rules::{Rule, Rules};
-use super::worst::{Combine, REMAINDER, Worst};
 use crate::aggregate::handle::EngineHandle;
-use crate::declare::Bundle;
+use crate::declaration::{Bundle, Combine};
+use crate::registry::layout::find_family;
+use crate::worst::{REMAINDER, Worst};
 use crate::{Definition, Exemplar, Kind, Snapshot};
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -85,7 +85,7 @@ impl Split {
         let (mut families, mut key) = (Vec::new(), (summed.id, Vec::new()));
         for sums in &summed.families {
             let FamilyLayout { definition, bounds, series } = sums;
-            let recorded = family(all, &definition.name);
+            let recorded = find_family(all, &definition.name);
             let rule = rules.of_family(all, recorded.unwrap_or(sums));
             if !series.iter().any(|entry| rule.is_remainder(&entry.labels)) {
                 families.push(sums.clone());
@@ -125,7 +125,7 @@ impl Split {
     ) -> Vec<SeriesLayout> {
         let (definition, values) = (metric.definition, &metric.snapshot.columns().scalars);
         let stem = definition.name.strip_suffix("_min").or(definition.name.strip_suffix("_max"));
-        let stem = stem.and_then(|name| family(&metric.snapshot.columns().layout, name));
+        let stem = stem.and_then(|name| find_family(&metric.snapshot.columns().layout, name));
         let stem = stem
             .map(|family| &*family.definition)
             .filter(|definition| definition.kind == Kind::Gauge);

@@ -2,10 +2,10 @@
 
 use super::Metric;
 use crate::Error;
+use crate::options::{Encoding, Options};
 use crate::record::handle::HandleSlot;
 use crate::record::ignored::{IgnoredSetters, Setter};
-use crate::registry::members::encoding::Encoding;
-use crate::registry::members::{Members, Options};
+use crate::registry::members::Members;
 use crate::registry::{Definition, HeldSlot, Kind, Registry};
 use once_cell::race::OnceBox;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //! index calculation.
 
 use super::{Metric, SeriesAt};
-use crate::declare::Label;
+use crate::declaration::Label;
 use crate::record::handle::{Combinations, HandleSlot, discard_route};
 use crate::record::ignored::Setter;
 use crate::registry::{Buckets, HeldSlot, Kind, Precision};

@@ -6,8 +6,8 @@ use super::Metric;
 use super::enums::LabelEnum;
 use super::label_set::LabelSet;
 use super::lookup::Lookup;
+use crate::options::Encoding;
 use crate::registry::members::Members;
-use crate::registry::members::encoding::Encoding;
 use crate::registry::members::key::Packed;
 
 mod sealed {

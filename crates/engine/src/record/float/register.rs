@@ -3,9 +3,9 @@
 use super::bounds::Bounds;
 use super::family::{FloatFamily, FloatMetric};
 use super::handles::{FloatCounter, FloatHistogram};
-use crate::declare::Label;
+use crate::declaration::Label;
 use crate::record::builder::register_slot;
-use crate::record::clock;
+use crate::time::clock;
 use crate::{Buckets, BundleField, Error, Kind, MetricBuilder, Unit};
 use tachometer_model::definition::DefinitionExt as _;
 

@@ -4,21 +4,9 @@
 use super::key::Packed;
 use crate::Error;
 use crate::limits::MAX_LABEL_VALUE_BYTES;
+use crate::options::Encoding;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-
-/// How the values of one label are stored in keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Encoding {
-    /// As text.
-    Text,
-    /// As a `u64`.
-    Unsigned,
-    /// As the bits of an `i64`.
-    Signed,
-    /// As an index into this list of names.
-    OneOf(&'static [&'static str]),
-}
 
 impl Encoding {
     /// Returns the encoding of the label at index `nth`. `encodings` is empty if all labels are

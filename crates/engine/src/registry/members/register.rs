@@ -1,20 +1,19 @@
 //! Registers a family with dynamic labels, or finds the existing one.
 
-use super::encoding::Encoding;
 use super::join::new_series;
 use super::{Config, Members, NONE};
+use crate::Error;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::logging::{Level, log_message};
+use crate::options::{Encoding, Options};
 use crate::registry::configure::configured_buckets;
 use crate::registry::family::Dynamic;
 use crate::registry::held::{Allocation, Flag};
 use crate::registry::scope::Scope;
-use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables};
-use crate::{Error, Unit};
+use crate::registry::{Definition, HeldSlot, Kind, Registry, Tables};
 use once_cell::race::OnceBox;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 use tachometer_kernel::locks::{self, reclaim};
 use tachometer_kernel::table::Table;
 use tachometer_model::definition::DefinitionExt as _;
@@ -22,28 +21,7 @@ use tachometer_model::definition::explicit_definition;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::Labels;
 
-/// The settings of a metric or family, other than its name.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Options {
-    pub(crate) unit: Unit,
-    pub(crate) precision: Option<Precision>,
-    pub(crate) buckets: Buckets,
-    pub(crate) limit: Option<usize>,
-    pub(crate) expire_after: Option<Duration>,
-    /// The encoding of each label of a typed family.
-    pub(crate) encodings: &'static [Encoding],
-}
-
 impl Options {
-    pub(crate) const DEFAULT: Options = Options {
-        unit: Unit::None,
-        precision: None,
-        buckets: Buckets::Auto,
-        limit: None,
-        expire_after: None,
-        encodings: &[],
-    };
-
     /// Returns the definition of the metric `name`, with the defaults of `registry` applied.
     pub(crate) fn definition(
         &self,

@@ -24,7 +24,7 @@ pub enum Condition {
     },
 }
 
-/// An alert of a bundle. See the [module documentation](super) for an example.
+/// An alert of a bundle. See the [module documentation](crate::declare) for an example.
 #[derive(Clone, Debug, PartialEq)]
 #[must_use = "an alert has no effect until it is added to a declaration"]
 pub struct Alert {

@@ -147,7 +147,7 @@ impl EngineClock {
 
     /// Returns the number of wall clock jumps, and how many seconds the wall clock is ahead of this
     /// one.
-    pub(super) fn jumps(&self) -> (u64, f64) {
+    pub(crate) fn jumps(&self) -> (u64, f64) {
         let (jumps, offset) = match self {
             EngineClock::System(_) => steady().jumps(),
             EngineClock::Manual(_, time) => time.jumps(),

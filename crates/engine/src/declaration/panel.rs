@@ -2,7 +2,7 @@
 
 use super::prefix::Rename;
 use super::threshold::{Bound, Severity};
-use crate::{Kind, Unit};
+use tachometer_model::{Kind, Unit};
 
 /// The placeholder for the rate window in a panel's expressions. The program that draws the panel
 /// chooses the window.

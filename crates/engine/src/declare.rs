@@ -51,19 +51,9 @@
 //! [`Registry::bundles`](crate::Registry::bundles) lists the bundles that are registered in a
 //! registry, with their prefixes. The dashboard shows their panels.
 
-mod alert;
-mod bundle;
-mod markdown;
-mod panel;
-mod prefix;
-pub mod scan;
-mod series;
-mod threshold;
-
+pub use crate::declaration::{
+    Alert, Apart, Bound, Bundle, Condition, Label, Panel, PanelKind, PanelUnit, Series, Severity,
+    Target, Threshold, WINDOW, scan,
+};
 #[doc(hidden)]
 pub use crate::record::bundle::{Field, Fields, field};
-pub use alert::{Alert, Condition};
-pub use bundle::Bundle;
-pub use panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, WINDOW};
-pub use series::{Label, Series};
-pub use threshold::{Bound, Severity};

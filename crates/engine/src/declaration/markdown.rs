@@ -4,9 +4,9 @@ use super::alert::{Alert, Condition};
 use super::bundle::Bundle;
 use super::panel::{Panel, PanelKind, PanelUnit};
 use super::series::{Label, Series};
-use crate::{Kind, Unit};
 use std::fmt::Write as _;
 use std::time::Duration;
+use tachometer_model::{Kind, Unit};
 
 /// The rate window used in the documentation.
 const RATE_WINDOW: &str = "1m";

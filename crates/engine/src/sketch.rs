@@ -1,13 +1,13 @@
 //! Counts floats of any sign and magnitude in buckets of bounded relative width, and finds
 //! quantiles over a sliding window.
 
-use crate::Precision;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_kernel::sync::held::Busy;
+use tachometer_model::Precision;
 
 /// The sign and the exponent of a float select an octave (a power-of-two range of buckets) in a
 /// two-level table. Each level has this many entries.
@@ -18,9 +18,9 @@ type Level<T> = Box<[OnceLock<T>]>;
 
 /// The values that were recorded since the last [drain](Sketch::drain).
 #[derive(Debug)]
-pub(super) struct Sketch {
+pub(crate) struct Sketch {
     /// How many bits of the mantissa select a bucket in an octave.
-    pub(super) bits: u32,
+    pub(crate) bits: u32,
     octaves: Level<Level<Box<[AtomicU64]>>>,
     /// The [`rank`]s of the smallest and the largest value.
     min: AtomicU64,
@@ -49,7 +49,7 @@ fn initialized<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)> {
 }
 
 impl Sketch {
-    pub(super) fn new(precision: Precision) -> Sketch {
+    pub(crate) fn new(precision: Precision) -> Sketch {
         let bits = tachometer_model::definition::shape_of(precision).half_bits();
         Sketch {
             bits,
@@ -61,7 +61,7 @@ impl Sketch {
     }
 
     /// Counts the finite `value` `n` times.
-    pub(super) fn record(&self, value: f64, n: u64) {
+    pub(crate) fn record(&self, value: f64, n: u64) {
         // Adding zero turns -0 into 0.
         let rank = rank(value + 0.0);
         let octave = (rank >> MANTISSA_BITS) as usize;
@@ -128,13 +128,13 @@ impl Slice {
 
 /// The recent values of a series, in slices that expire as a whole.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Window {
+pub(crate) struct Window {
     slices: VecDeque<Slice>,
 }
 
 impl Window {
     /// Moves the values of `sketch` into the slice for the time `now`, and returns their number.
-    pub(super) fn take(
+    pub(crate) fn take(
         &mut self,
         sketch: &Sketch,
         now: Option<Duration>,
@@ -149,7 +149,7 @@ impl Window {
     }
 
     /// Drops the slices that began `length` or more before `now`. Returns whether there were any.
-    pub(super) fn expire(&mut self, now: Duration, length: Duration) -> bool {
+    pub(crate) fn expire(&mut self, now: Duration, length: Duration) -> bool {
         let before = self.slices.len();
         for slice in &mut self.slices {
             slice.started_at = slice.started_at.or(Some(now));
@@ -160,7 +160,7 @@ impl Window {
 
     /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are
     /// the exact extremes. `bits` is the sketch's [`Sketch::bits`].
-    pub(super) fn quantiles(&self, bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
+    pub(crate) fn quantiles(&self, bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
         let mut buckets: Vec<(u32, u64)> = self
             .slices
             .iter()
@@ -199,9 +199,9 @@ impl Window {
 /// One quantile of a summary that has ended, with the values that it was computed from.
 #[derive(Debug)]
 pub(crate) struct FinalQuantile {
-    pub(super) window: Arc<Window>,
-    pub(super) bits: u32,
-    pub(super) quantile: f64,
+    pub(crate) window: Arc<Window>,
+    pub(crate) bits: u32,
+    pub(crate) quantile: f64,
 }
 
 impl FinalQuantile {

@@ -4,8 +4,7 @@
 //! replacement.
 
 use super::clock;
-use crate::aggregate::time::unix_now;
-use crate::{Clock as _, ManualClock, Moment};
+use super::engine_clock::{Clock as _, ManualClock, Moment, unix_now};
 use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::hash::{BuildHasher as _, DefaultHasher, Hasher as _, RandomState};
@@ -146,12 +145,12 @@ fn with_installed<T>(f: impl FnOnce(&InstalledClock) -> T) -> Option<T> {
 }
 
 /// Returns whether this thread has an installed clock.
-pub(super) fn is_installed() -> bool {
+pub(crate) fn is_installed() -> bool {
     with_installed(|_| ()).is_some()
 }
 
 /// Returns a random seed, which in a simulation is the same in every run.
-pub(super) fn sampler_seed() -> u64 {
+pub(crate) fn sampler_seed() -> u64 {
     if let Some(number) = with_installed(|clock| clock.samplers.replace(clock.samplers.get() + 1)) {
         let mut hasher = DefaultHasher::new();
         hasher.write_u64(number);

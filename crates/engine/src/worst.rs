@@ -1,8 +1,7 @@
 //! The setting that exports the worst values of a label and a remainder.
 
-use super::rules::matches_pattern;
-use crate::declare::{Bundle, Series};
-use crate::registry::settings::check_pattern;
+use crate::declaration::{Bundle, Combine, Series};
+use crate::registry::settings::{check_pattern, in_setting, matches_pattern};
 use crate::{Definition, Error, Kind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,9 +13,9 @@ pub const DEFAULT_WORST_HOLD: Duration = Duration::from_secs(5 * 60);
 /// The default for [`Worst::handover`].
 pub const DEFAULT_WORST_HANDOVER: Duration = Duration::from_secs(30);
 /// The value of the group's label in the remainder.
-pub(super) const OTHER: &str = "(other)";
+pub(crate) const OTHER: &str = "(other)";
 /// The label that only the series of the remainder have.
-pub(super) const REMAINDER: &str = "remainder";
+pub(crate) const REMAINDER: &str = "remainder";
 
 /// Exports only the worst values of a label, such as the ten slowest of 10,000 Raft groups, and
 /// combines the others into a remainder.
@@ -57,34 +56,15 @@ pub(super) const REMAINDER: &str = "remainder";
 #[derive(Clone, Debug, PartialEq)]
 #[must_use]
 pub struct Worst {
-    pub(super) label: String,
-    pub(super) count: usize,
+    pub(crate) label: String,
+    pub(crate) count: usize,
     metrics: Vec<String>,
     /// The metric to rank by, and whether its lowest value is the worst.
     by: Option<(String, bool)>,
-    pub(super) alerts_first: bool,
-    pub(super) hold: Duration,
-    pub(super) handover: Duration,
+    pub(crate) alerts_first: bool,
+    pub(crate) hold: Duration,
+    pub(crate) handover: Duration,
     combined: Vec<(String, Combine)>,
-}
-
-/// How the values of a gauge are combined in the remainder of [`Worst`].
-///
-/// The default is `Sum` for up-down counters and for names that end in `_bytes`, `Min` for names
-/// that end in `_min` and where [lower values are worse](Series::low_is_worse), and `Max`
-/// otherwise. The `_min` and `_max` of a gauge that is summed are summed too, so that they remain
-/// bounds of the sum. NaN values are ignored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Combine {
-    /// The sum, for sizes.
-    Sum,
-    /// The largest value, for lags and ages.
-    Max,
-    /// The smallest value.
-    Min,
-    /// The remainder has no such gauge. This suits IDs and enumerations.
-    Omit,
 }
 
 impl Worst {
@@ -149,7 +129,7 @@ impl Worst {
         self
     }
 
-    pub(super) fn covers(&self, name: &str) -> bool {
+    pub(crate) fn covers(&self, name: &str) -> bool {
         match &self.metrics[..] {
             [] => !name.starts_with("tachometer_"),
             patterns => patterns.iter().any(|pattern| matches_pattern(pattern, name)),
@@ -158,7 +138,7 @@ impl Worst {
 
     /// Returns the metric to rank by, and whether its lowest value is the worst. A declared metric
     /// is used only if it `exists`.
-    pub(super) fn ranked_by<'a>(
+    pub(crate) fn ranked_by<'a>(
         &'a self,
         bundles: &'a [Arc<Bundle>],
         exists: impl Fn(&str) -> bool,
@@ -174,7 +154,7 @@ impl Worst {
 
     /// Returns how the values of `gauge` are combined. If `gauge` is the `_min` or `_max` of
     /// another gauge, `stem` is that gauge.
-    pub(super) fn combination(
+    pub(crate) fn combination(
         &self,
         gauge: &Definition,
         stem: Option<&Definition>,
@@ -208,12 +188,22 @@ fn declared(bundles: &[Arc<Bundle>]) -> impl Iterator<Item = &Series> {
     bundles.iter().flat_map(|bundle| bundle.series())
 }
 
-/// Attributes the error of a name or a pattern to `setting`.
-pub(crate) fn in_setting(setting: &'static str) -> impl Fn(Error) -> Error {
-    move |error| match error {
-        Error::InvalidSetting { reason, .. } => Error::InvalidSetting { setting, reason },
-        other => Error::InvalidSetting { setting, reason: other.to_string() },
-    }
+/// How urgent an alert is, in ascending order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Urgency {
+    /// Its condition holds, but not yet for long enough.
+    Pending,
+    /// It is firing.
+    Firing,
+    /// It is firing, and its severity is critical.
+    Critical,
+}
+
+/// Provides the alerts by which [`Worst`] ranks groups.
+pub trait ActiveAlerts: Send + Sync {
+    /// Calls `visit` with the value of `label` in each pending or firing alert that has this label.
+    /// It must not wait for an evaluation.
+    fn visit(&self, label: &str, visit: &mut dyn FnMut(&str, Urgency));
 }
 
 /// Checks the names and patterns of `worst`.

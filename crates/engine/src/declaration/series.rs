@@ -3,10 +3,10 @@
 use super::alert::Alert;
 use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, defaults};
 use super::prefix::Rename;
-use crate::registry::members::Options;
-use crate::{Buckets, Combine, Kind, Precision, Unit};
+use crate::options::Options;
 use std::time::Duration;
 use tachometer_model::definition::is_histogram;
+use tachometer_model::{Buckets, Kind, Precision, Unit};
 
 /// A label of a declared series.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +15,25 @@ pub struct Label {
     pub name: String,
     /// All possible values, if the label is a Rust enum.
     pub values: Option<&'static [&'static str]>,
+}
+
+/// How the values of a gauge are combined in the remainder of [`Worst`](crate::Worst).
+///
+/// The default is `Sum` for up-down counters and for names that end in `_bytes`, `Min` for names
+/// that end in `_min` and where [lower values are worse](Series::low_is_worse), and `Max`
+/// otherwise. The `_min` and `_max` of a gauge that is summed are summed too, so that they remain
+/// bounds of the sum. NaN values are ignored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Combine {
+    /// The sum, for sizes.
+    Sum,
+    /// The largest value, for lags and ages.
+    Max,
+    /// The smallest value.
+    Min,
+    /// The remainder has no such gauge. This suits IDs and enumerations.
+    Omit,
 }
 
 /// One declared metric.

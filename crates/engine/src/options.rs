@@ -1,0 +1,41 @@
+//! The settings that a metric is registered with. Declarations, builders and `static` families
+//! collect them, and a registry applies them.
+
+use std::time::Duration;
+use tachometer_model::{Buckets, Precision, Unit};
+
+/// The settings of a metric or family, other than its name.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Options {
+    pub(crate) unit: Unit,
+    pub(crate) precision: Option<Precision>,
+    pub(crate) buckets: Buckets,
+    pub(crate) limit: Option<usize>,
+    pub(crate) expire_after: Option<Duration>,
+    /// The encoding of each label of a typed family.
+    pub(crate) encodings: &'static [Encoding],
+}
+
+impl Options {
+    pub(crate) const DEFAULT: Options = Options {
+        unit: Unit::None,
+        precision: None,
+        buckets: Buckets::Auto,
+        limit: None,
+        expire_after: None,
+        encodings: &[],
+    };
+}
+
+/// How the values of one label are stored in a family's lookup keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Encoding {
+    /// As text.
+    Text,
+    /// As a `u64`.
+    Unsigned,
+    /// As the bits of an `i64`.
+    Signed,
+    /// As an index into this list of names.
+    OneOf(&'static [&'static str]),
+}
