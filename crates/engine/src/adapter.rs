@@ -4,7 +4,8 @@
 //!   updates in the series' storage slot, and lets a [`Sweep`] reclaim the slot once the series is
 //!   [`Idle`].
 //! - [`Summaries`] records summaries.
-//! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice finds the same series.
+//! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
+//!   finds the same series.
 
 pub use crate::aggregate::losses::ADAPTER_REFUSALS;
 pub use crate::record::builder::register_slot;

@@ -75,8 +75,8 @@ pub(crate) struct Conditions {
     clock: Arc<EngineClock>,
     /// How long after its last [event](Condition::occurred) a problem ends.
     quiet: Duration,
-    /// The fork generation of the engine. In a child, a thread that no longer exists may hold the
-    /// lock.
+    /// The value of [`locks::forks`] at creation. A forked child must not use `state`, because a
+    /// thread that no longer exists may hold its lock.
     fork_generation: u64,
     /// For an engine, the conditions of its registry.
     registry: Option<Arc<Conditions>>,
@@ -120,7 +120,8 @@ struct Active {
 type Lines = Vec<(Level, String)>;
 
 impl Entry {
-    /// Starts or continues the problem. Returns `true` if it starts.
+    /// Starts or continues the problem. With `quiet`, it ends by itself after that time. Returns
+    /// `true` if it starts.
     fn raise(&mut self, what: String, now: Moment, quiet: Option<Duration>) -> bool {
         let since = self.active.as_ref().map(|active| active.since);
         if since.is_none() {
@@ -165,6 +166,8 @@ impl Conditions {
         }
     }
 
+    /// Calls `change` under the lock, and then logs the lines that it added. Does nothing in a
+    /// forked child.
     fn change<T: Default>(&self, change: impl FnOnce(&mut State, &mut Lines) -> T) -> T {
         if self.fork_generation != locks::forks() {
             return T::default();

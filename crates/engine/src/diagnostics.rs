@@ -1,7 +1,7 @@
 //! Logs messages and reports degraded monitoring.
 //!
-//! [`log_message`] writes one line to the application's log. An ongoing problem, such as dropped data,
-//! is a [`Condition`]: it is logged when it starts and when it ends, and health lists it as a
+//! [`log_message`] writes one line to the application's log. An ongoing problem, such as dropped
+//! data, is a [`Condition`]: it is logged when it starts and when it ends, and health lists it as a
 //! [`Degradation`] in between.
 
 pub use crate::degraded::{Condition, Degradation, Part, registry_condition};

@@ -35,8 +35,8 @@ pub const MAX_BLOCKED_CALLBACKS: usize = 256;
 /// How long monitoring is reported as degraded after the last loss of data. The actual time is at
 /// least two snapshot intervals.
 pub const DEGRADATION_QUIET: Duration = Duration::from_secs(30);
-/// A degradation that returns within this time is flapping. It then ends only after it has been absent for twice
-/// [`DEGRADATION_QUIET`], a time that doubles with each relapse up to this limit.
+/// A degradation that returns within this time is flapping. It then ends only after it has been
+/// absent for twice [`DEGRADATION_QUIET`], a time that doubles with each relapse up to this limit.
 pub const DEGRADATION_RELAPSE: Duration = Duration::from_secs(10 * 60);
 /// The maximum number of summed series that retain the values of ended series. Beyond this limit,
 /// sums without a live series are dropped.

@@ -1,7 +1,7 @@
 //! Recent extremes of gauges and histograms, exported as ordinary gauges.
 //!
-//! Both come from the extremes that the cut already finds for each histogram, so they need no
-//! protocol of their own, and add no cost to recording other metrics.
+//! Both kinds of peak come from the extremes that the cut already finds for each histogram, so they
+//! need no protocol of their own, and add no cost to recording other metrics.
 
 mod gauge;
 mod histograms;

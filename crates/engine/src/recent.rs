@@ -9,8 +9,8 @@ const STEPS: u128 = 16;
 /// The largest of the values that were recorded recently. A value counts for the length of the
 /// window, and for at most a sixteenth longer.
 ///
-/// The entries have descending values and ascending expiry times, in nanoseconds. There is at most
-/// one entry for each step.
+/// Each entry is a value and its expiry time in nanoseconds. The values descend and the times
+/// ascend. There is at most one entry for each step.
 #[derive(Clone, Debug)]
 pub(crate) struct RecentMax<T>(VecDeque<(T, u128)>);
 

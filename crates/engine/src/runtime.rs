@@ -5,8 +5,8 @@
 //! [`Worker`](tachometer_support::worker::Worker), or on a detached thread from [`spawn_thread`].
 
 pub use crate::aggregate::handle::{EngineExt, EngineHandle};
+pub use crate::aggregate::heartbeat::{EngineStatus, LATE_INTERVALS};
 pub use crate::aggregate::own::{declarations as own_declarations, in_scope, register_own_metrics};
-pub use crate::aggregate::pulse::{EngineStatus, LATE_INTERVALS};
 pub use crate::aggregate::subscribe::Subscriber;
 pub use crate::aggregate::tick::is_tick;
 pub use crate::peaks::configure_peaks;

@@ -1,5 +1,5 @@
 //! Counts floats of any sign and magnitude in buckets of bounded relative width, and finds
-//! quantiles over a sliding window.
+//! quantiles over a sliding window. Summaries record their values in these sketches.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::AtomicU64;
@@ -22,7 +22,7 @@ pub(crate) struct Sketch {
     /// How many bits of the mantissa select a bucket in an octave.
     pub(crate) bits: u32,
     octaves: Level<Level<Box<[AtomicU64]>>>,
-    /// The [`rank`]s of the smallest and the largest value.
+    /// The [`ordered_bits`] of the smallest and the largest value.
     min: AtomicU64,
     max: AtomicU64,
     /// The number of values for which there was no bucket. They are counted, but not part of the
@@ -31,13 +31,13 @@ pub(crate) struct Sketch {
 }
 
 /// Maps a float to an integer, preserving the sort order.
-fn rank(value: f64) -> u64 {
+fn ordered_bits(value: f64) -> u64 {
     if value.is_sign_negative() { !value.to_bits() } else { value.to_bits() | 1 << 63 }
 }
 
-/// The inverse of [`rank`].
-fn value_of(rank: u64) -> f64 {
-    f64::from_bits(if rank >> 63 == 0 { !rank } else { rank ^ 1 << 63 })
+/// The inverse of [`ordered_bits`].
+fn value_of(ordered: u64) -> f64 {
+    f64::from_bits(if ordered >> 63 == 0 { !ordered } else { ordered ^ 1 << 63 })
 }
 
 fn level<T>() -> Level<T> {
@@ -63,19 +63,19 @@ impl Sketch {
     /// Counts the finite `value` `n` times.
     pub(crate) fn record(&self, value: f64, n: u64) {
         // Adding zero turns -0 into 0.
-        let rank = rank(value + 0.0);
-        let octave = (rank >> MANTISSA_BITS) as usize;
+        let ordered = ordered_bits(value + 0.0);
+        let octave = (ordered >> MANTISSA_BITS) as usize;
         let Some(cells) = self.cells(octave) else {
             self.unbucketed.fetch_add(n, SeqCst);
             return;
         };
-        if rank < self.min.load(SeqCst) {
-            self.min.fetch_min(rank, SeqCst);
+        if ordered < self.min.load(SeqCst) {
+            self.min.fetch_min(ordered, SeqCst);
         }
-        if rank > self.max.load(SeqCst) {
-            self.max.fetch_max(rank, SeqCst);
+        if ordered > self.max.load(SeqCst) {
+            self.max.fetch_max(ordered, SeqCst);
         }
-        cells[(rank >> (MANTISSA_BITS - self.bits)) as usize % cells.len()].fetch_add(n, SeqCst);
+        cells[(ordered >> (MANTISSA_BITS - self.bits)) as usize % cells.len()].fetch_add(n, SeqCst);
     }
 
     /// The buckets of `octave`. Returns `None` if they do not exist and the thread must not
@@ -176,8 +176,8 @@ impl Window {
         let shift = MANTISSA_BITS - bits;
         let middle = |bucket: u32| u64::from(bucket) << shift | 1 << (shift - 1);
         // An extreme and its count can reach different slices if they are recorded during a drain.
-        let extreme = |rank: u64, bucket: u32| {
-            if rank >> shift == u64::from(bucket) { rank } else { middle(bucket) }
+        let extreme = |ordered: u64, bucket: u32| {
+            if ordered >> shift == u64::from(bucket) { ordered } else { middle(bucket) }
         };
         let min = extreme(self.slices.iter().map(|slice| slice.min).min()?, buckets.first()?.0);
         let max = extreme(self.slices.iter().map(|slice| slice.max).max()?, buckets.last()?.0);

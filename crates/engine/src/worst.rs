@@ -229,6 +229,7 @@ pub fn check_worst(worst: &Worst) -> Result<(), Error> {
         .map_err(in_setting("combine"))
 }
 
+/// The setting of [`configure_worst`].
 static CONFIGURED: Mutex<Option<Worst>> = Mutex::new(None);
 
 /// Applies `worst` to all engines that this process starts afterwards, in place of their own

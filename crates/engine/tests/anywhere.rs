@@ -98,6 +98,7 @@ fn recording_works_in_the_global_allocator() {
             IS_ENABLED.store(true, Relaxed);
             all
         };
+        // The first four counts come from metrics, and the last is the allocator's own count.
         let before = counts();
         assert!(before.iter().all(|count| (200..=before[4]).contains(count)), "{before:?}");
         let threads: Vec<_> = (0..4).map(|_| std::thread::spawn(|| allocate(1_000))).collect();

@@ -27,6 +27,8 @@ use tachometer::{Counter, Engine, Family, Group, Histogram, Registry, UpDownCoun
 use test_support::own_process;
 use test_support::{causality, conservation, manual_engine, stress_time};
 
+/// Threads pass tokens to each other. No snapshot may show the receipt of a token without its
+/// sending.
 #[test]
 fn tokens() {
     own_process(|| {
@@ -307,7 +309,7 @@ struct Progress {
 const VALUE: u64 = 1 << 50;
 
 #[test]
-fn stopped_by_a_signal_inside_a_record() {
+fn a_thread_suspended_inside_an_update_loses_nothing() {
     own_process(|| {
         install_suspend_handler();
         let registry = Registry::new();

@@ -6,9 +6,9 @@
 //! blocked callback is skipped until it returns. An engine with a manual clock has no threads and
 //! calls them directly.
 
+use super::heartbeat::Heartbeat;
 use super::losses::format_names;
-use super::pulse::Heartbeat;
-use super::tick::{IS_AGGREGATOR, is_tick};
+use super::tick::{IS_TICK, is_tick};
 use crate::Definition;
 use crate::budget::processor::{Work, Working};
 use crate::degraded::{Condition, Conditions, Part};
@@ -26,8 +26,8 @@ use tachometer_support::worker::{Mailbox, Worker};
 /// The timeout is split into this many short waits. A pause of the whole process then uses up only
 /// one wait, instead of causing a timeout.
 const WAITS_PER_TIMEOUT: u32 = 20;
-/// The number of waits once a call has timed out in the current snapshot. It is lower because
-/// callbacks often block on the same lock.
+/// The number of waits before a timeout, once another call has timed out in the current snapshot.
+/// It is lower because callbacks often block on the same lock.
 const WAITS_AFTER_TIMEOUT: u32 = 4;
 /// After this many calls of a snapshot have timed out, the timeout is a single wait.
 const MANY_TIMEOUTS: usize = 16;
@@ -194,6 +194,8 @@ impl Callbacks {
         results
     }
 
+    /// Whether `callback` is still blocked, or too many others are: in total, or of the same
+    /// metric.
     fn should_skip(&self, callback: &Callback) -> bool {
         let blocked = || self.blocked.iter().map(|(blocked, _)| blocked);
         let is_sibling =
@@ -203,6 +205,7 @@ impl Callbacks {
             || blocked().filter(is_sibling).count() >= BLOCKED_PER_METRIC
     }
 
+    /// Raises or clears the condition that names the blocked callbacks.
     fn report(&self) {
         if self.blocked.is_empty() {
             return self.condition.clear();
@@ -250,7 +253,7 @@ impl Helper {
         let heartbeat = heartbeat.clone();
         let run = move |mailbox: &Mailbox<Calls>| {
             HELPER_OF.set(Arc::as_ptr(&heartbeat).addr());
-            serve(mailbox);
+            helper_loop(mailbox);
         };
         let attempt = "start a thread for metric callbacks";
         Worker::spawn("tachometer-call", attempt, Mailbox::default(), run).ok().map(Helper)
@@ -265,12 +268,13 @@ impl Helper {
         let mut state = mailbox.lock();
         state.batch = Some(batch);
         mailbox.wake();
-        let mut stalled = 0;
-        while state.results.values.len() < count && stalled < waits {
+        let mut stalled_waits = 0;
+        while state.results.values.len() < count && stalled_waits < waits {
             let (before, began) = ((state.is_calling, state.results.values.len()), Instant::now());
             state = mailbox.wait_timeout(state, WAIT);
             let is_same_call = before == (true, state.results.values.len());
-            stalled = if is_same_call { stalled + u32::from(began.elapsed() >= WAIT) } else { 0 };
+            stalled_waits =
+                if is_same_call { stalled_waits + u32::from(began.elapsed() >= WAIT) } else { 0 };
             // This wait is bounded, so the engine is alive.
             heartbeat.beat();
         }
@@ -288,7 +292,7 @@ impl Drop for Helper {
 }
 
 /// The main loop of a helper's thread.
-fn serve(mailbox: &Mailbox<Calls>) {
+fn helper_loop(mailbox: &Mailbox<Calls>) {
     let (mut state, mut working) = (mailbox.lock(), None);
     while !mailbox.is_stopping() {
         let done = state.results.values.len();
@@ -299,7 +303,7 @@ fn serve(mailbox: &Mailbox<Calls>) {
             continue;
         };
         let callback = batch.callbacks[batch.from + done].clone();
-        IS_AGGREGATOR.set(batch.is_tick);
+        IS_TICK.set(batch.is_tick);
         state.is_calling = true;
         drop(state);
         working.get_or_insert_with(|| Working::begin(Work::Cuts));

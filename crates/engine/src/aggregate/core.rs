@@ -1,19 +1,19 @@
 //! Takes an engine's snapshots: on a background thread at each interval, and on demand.
 //!
-//! Snapshots are taken one at a time: lock the engine's state, build the snapshot (see
-//! `generation`), and publish it. Refresh requests are coalesced: a request builds a snapshot on
-//! the calling thread, unless another thread's cut began after the request.
+//! Snapshots are taken one at a time: lock the engine's state, build the snapshot (see the
+//! `snapshot` module), and publish it. Refresh requests are coalesced: a request builds a snapshot
+//! on the calling thread, unless another thread's cut began after the request.
 
-use super::alarm::{Sleeper, WakeState};
 use super::callbacks::Callbacks;
-use super::generation::{Generation, Generations};
+use super::heartbeat::{EngineStatus, Heartbeat};
 use super::losses::Losses;
 use super::own::OwnMetrics;
-use super::pulse::{EngineStatus, Heartbeat};
+use super::sleeper::{Sleeper, WakeState};
+use super::snapshot::{BuiltSnapshot, SnapshotBuilder};
 use super::stragglers::Stragglers;
 use super::subscribe::{Subscriber, Subscribers};
-use super::tick::IS_AGGREGATOR;
-use crate::budget::processor::{self, KINDS, Processor, Work, Working};
+use super::tick::IS_TICK;
+use crate::budget::processor::{self, Processor, WORK_KINDS, Work, Working};
 use crate::degraded::Conditions;
 use crate::limits::CLOCK_PATIENCE;
 use crate::logging::{Level, log_message};
@@ -41,14 +41,16 @@ pub(super) struct Core {
     pub(super) registry: Registry,
     pub(super) interval: Duration,
     pub(super) clock: Arc<EngineClock>,
+    /// The self-monitoring metrics, if they are enabled.
     pub(super) own: Option<OwnMetrics>,
     /// The aggregator thread's liveness, or `None` with a manual clock.
     pub(super) heartbeat: Option<Arc<Heartbeat>>,
     pub(super) conditions: Arc<Conditions>,
-    /// The fork generation that the engine belongs to.
+    /// The value of [`locks::forks`] in the process that started the engine.
     pub(super) fork_generation: u64,
     pub(super) publisher: Arc<Publisher<Snapshot>>,
     pub(super) subscribers: Subscribers,
+    /// The setting of [`export_worst`](crate::EngineBuilder::export_worst).
     pub(super) worst: Option<Arc<Worst>>,
     /// The sources of the alerts that `worst` ranks by.
     pub(super) alerts: Mutex<Vec<Weak<dyn ActiveAlerts>>>,
@@ -56,20 +58,20 @@ pub(super) struct Core {
     /// The number of snapshots whose cut has started.
     started_cuts: AtomicU64,
     /// Whether the final snapshot was taken. Set while holding `state`.
-    closed: AtomicBool,
+    is_stopped: AtomicBool,
 }
 
 /// The state that is locked while a snapshot is built.
 #[derive(Debug)]
 struct State {
-    generations: Generations,
+    builder: SnapshotBuilder,
     /// The value of `started_cuts` for the last published snapshot.
     last_published: u64,
     /// The number of wall clock jumps seen, and when one was last logged.
     jumps: u64,
     jump_logged_at: Option<Duration>,
     /// The process's CPU time that has already been added to the self-monitoring metrics.
-    spent: [Duration; KINDS],
+    recorded_cpu_time: [Duration; WORK_KINDS],
     stragglers: Stragglers,
     losses: Losses,
 }
@@ -110,7 +112,8 @@ impl Core {
     /// Claims `registry` for a new engine. With a manual `clock`, the engine has no threads.
     pub(super) fn new(
         registry: Registry,
-        (interval, cut_timeout): (Duration, Duration),
+        interval: Duration,
+        cut_timeout: Duration,
         constant: Labels,
         clock: Option<ManualClock>,
     ) -> Result<Core, Error> {
@@ -120,10 +123,10 @@ impl Core {
         let has_thread = HAS_THREADS && clock.is_none();
         let clock = Arc::new(EngineClock::new(clock));
         let jumps = clock.jumps().0;
-        let spent = Processor::now().work.map(|work| work.1);
+        let recorded_cpu_time = Processor::now().work.map(|work| work.1);
         let heartbeat = has_thread.then(|| Arc::new(Heartbeat::new()));
         let conditions = Arc::new(Conditions::new(clock.clone(), interval, Some(&registry)));
-        let generations = Generations {
+        let builder = SnapshotBuilder {
             callbacks: Callbacks::new(heartbeat.clone(), &conditions),
             registry: registry.clone(),
             constant,
@@ -150,23 +153,23 @@ impl Core {
             worst: None,
             alerts: Mutex::default(),
             state: Mutex::new(State {
-                generations,
+                builder,
                 last_published: 0,
                 jumps,
                 jump_logged_at: None,
-                spent,
+                recorded_cpu_time,
                 stragglers: Stragglers::default(),
                 losses: Losses::new(&conditions),
             }),
             conditions,
             started_cuts: AtomicU64::new(0),
-            closed: AtomicBool::new(false),
+            is_stopped: AtomicBool::new(false),
         })
     }
 
     /// The main loop of the aggregator thread.
     pub(super) fn run(&self, mailbox: &Mailbox<WakeState>) {
-        IS_AGGREGATOR.set(true);
+        IS_TICK.set(true);
         let _guard = self.heartbeat.as_deref().map(Heartbeat::panic_guard);
         clock::calibrate();
         let mut sleeper = Sleeper::new(mailbox.clone());
@@ -200,7 +203,7 @@ impl Core {
         }
         // Set the flag under the lock, so that a concurrent refresh cannot publish after the final
         // snapshot. Relaxed: it is read under the lock wherever that matters.
-        self.closed.store(true, Ordering::Relaxed);
+        self.is_stopped.store(true, Ordering::Relaxed);
         let last = processor::unthrottled(|| self.take_snapshot(state));
         self.release_registry();
         last
@@ -210,17 +213,17 @@ impl Core {
     /// next engine continues.
     fn release_registry(&self) {
         let mut state = self.lock();
-        state.generations.spare = None;
-        state.generations.callbacks.stop();
-        state.generations.peaks.stop();
-        let base = state.generations.base.take();
+        state.builder.spare = None;
+        state.builder.callbacks.stop();
+        state.builder.peaks.stop();
+        let base = state.builder.base.take();
         drop(state);
         self.registry.inner.release_engine(self.fork_generation, base);
     }
 
     pub(super) fn is_stopped(&self) -> bool {
         // Relaxed: see `finish`.
-        self.closed.load(Ordering::Relaxed)
+        self.is_stopped.load(Ordering::Relaxed)
     }
 
     /// Returns whether the engine was inherited through `fork`.
@@ -235,19 +238,19 @@ impl Core {
         on_subscribe: impl FnOnce(Option<&Snapshot>, bool),
     ) {
         let mut state = self.lock();
-        state.generations.tracks_gains = true;
+        state.builder.tracks_gains = true;
         let latest = self.publisher.latest();
         let previous = (latest.generation() > 0).then_some(&*latest);
-        on_subscribe(previous, state.generations.base.is_none());
+        on_subscribe(previous, state.builder.base.is_none());
         self.subscribers.add(subscriber);
     }
 
     pub(super) fn with_peaks(&self, change: impl FnOnce(&mut HistogramPeaks)) {
-        change(&mut self.lock().generations.peaks);
+        change(&mut self.lock().builder.peaks);
     }
 
     pub(super) fn constant_labels(&self) -> Labels {
-        self.lock().generations.constant.clone()
+        self.lock().builder.constant.clone()
     }
 
     pub(super) fn status(&self) -> EngineStatus {
@@ -293,12 +296,12 @@ impl Core {
         // `refresh`.
         let number = self.started_cuts.fetch_add(1, Ordering::Relaxed) + 1;
         let last = self.publisher.latest();
-        let Generation { snapshot, cut, panics } = state.generations.next(&*self.clock, &last);
+        let BuiltSnapshot { snapshot, cut, panics } = state.builder.next(&*self.clock, &last);
         self.publisher.publish(snapshot.clone());
         state.losses.check(&snapshot, &last, self.interval, panics);
         let panics = panics + self.subscribers.notify(&snapshot);
         drop(last);
-        state.generations.release_old_counts();
+        state.builder.release_old_counts();
         state.last_published = number;
         if cut.lost_barrier {
             let message = "the system no longer allows membarrier(): every update now uses a memory fence, \
@@ -320,7 +323,7 @@ impl Core {
             state.stragglers.export(&snapshot, cut.waited, own);
             own.record_panics(panics);
             own.record_clock(jumps, state.jumps);
-            own.record_usage(&mut state.spent);
+            own.record_usage(&mut state.recorded_cpu_time);
         }
         state.log_clock_jump(jumps, snapshot.elapsed());
         snapshot

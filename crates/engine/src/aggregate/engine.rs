@@ -1,9 +1,9 @@
 //! The engine and its builder. [`core`](super::core) takes the snapshots.
 
-use super::alarm::WakeState;
 use super::callbacks::is_helper_of;
 use super::core::Core;
 use super::own::OwnMetrics;
+use super::sleeper::WakeState;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
 use crate::logging::{flush_queue, settle};
 use crate::peaks::{HistogramPeaks, Peaks, check_peaks, with_configured};
@@ -246,7 +246,7 @@ impl EngineBuilder {
         check_peaks(&peaks)?;
         let manual = self.clock.is_some();
         let mut core =
-            Core::new(self.registry, (self.interval, self.cut_timeout), constant, self.clock)?;
+            Core::new(self.registry, self.interval, self.cut_timeout, constant, self.clock)?;
         core.worst = worst.map(Arc::new);
         core.with_peaks(|current| *current = HistogramPeaks::new(peaks, &core.registry));
         if self.own_metrics.unwrap_or(!manual) {

@@ -6,8 +6,8 @@ use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::snapshot::columns::SpareRows;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
-/// Returns the sum and the number of values in one histogram's `cells`. Missing trailing cells
-/// count as zero.
+/// Returns the sum and the number of values in one histogram's `cells`. The first cell is the sum,
+/// and the others are buckets. Missing trailing cells count as zero.
 fn totals(cells: &[u64]) -> (f64, u64) {
     let (sum, buckets) = cells.split_first().unwrap_or((&0, &[]));
     (f64::from_bits(*sum), buckets.iter().fold(0, |count, more| count.wrapping_add(*more)))

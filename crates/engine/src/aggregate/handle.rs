@@ -2,7 +2,7 @@
 //! and sources.
 
 use super::core::Core;
-use super::pulse::EngineStatus;
+use super::heartbeat::EngineStatus;
 use super::subscribe::Subscriber;
 use crate::degraded::{Condition, Conditions, Degradation, Part};
 use crate::limits::DEFAULT_INTERVAL;
@@ -16,8 +16,9 @@ use tachometer_kernel::publish::Publisher;
 use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
 
-/// A weak handle to an engine. After the engine is dropped, [`current_status`](EngineHandle::current_status) returns
-/// [`EngineStatus::Stopped`] and its final snapshot remains available.
+/// A weak handle to an engine. After the engine is dropped,
+/// [`current_status`](EngineHandle::current_status) returns [`EngineStatus::Stopped`] and its final
+/// snapshot remains available.
 #[derive(Clone, Debug)]
 pub struct EngineHandle {
     core: Weak<Core>,
@@ -26,7 +27,7 @@ pub struct EngineHandle {
     conditions: Arc<Conditions>,
     interval: Duration,
     is_manual: bool,
-    /// The fork generation that the engine belongs to.
+    /// The value of [`locks::forks`] in the process that started the engine.
     fork_generation: u64,
 }
 

@@ -1,7 +1,8 @@
 //! Brings the histograms of a snapshot up to date.
 //!
-//! The columns start as those of the last complete snapshot. Most histograms have not changed since
-//! then, and are reused without reading their memory.
+//! A snapshot stores each histogram as a *row* of its columns. The columns start as those of the
+//! last complete snapshot. Most histograms have not changed since then, and are reused without
+//! reading their memory.
 
 use super::sources::{Column, Source, Sources};
 use super::{explicit, paired};

@@ -22,6 +22,7 @@ pub const ADAPTER_REFUSALS: &str = "tachometer_facade_refused_total";
 const SMALL_SNAPSHOT: usize = 10_000;
 const SEARCH_PERIOD: Duration = Duration::from_secs(10);
 
+/// One condition for each way in which an engine can lose data or fall behind.
 #[derive(Debug)]
 pub(super) struct Losses {
     stragglers: Condition,
@@ -29,7 +30,7 @@ pub(super) struct Losses {
     throttled: Condition,
     panics: Condition,
     adapters: Condition,
-    records: (StatisticWatch, Condition),
+    lost_observations: (StatisticWatch, Condition),
     exemplars: (StatisticWatch, Condition),
     families: FullFamilies,
 }
@@ -58,7 +59,7 @@ impl Losses {
             throttled: condition("monitoring is within its CPU budget again"),
             panics: condition("metric callbacks no longer panic"),
             adapters: condition("adapters record all updates again"),
-            records: (
+            lost_observations: (
                 StatisticWatch::new(Statistic::LostRecords),
                 condition("histogram observations are no longer lost"),
             ),
@@ -106,10 +107,10 @@ impl Losses {
                         message and tachometer_callback_panics_total";
             self.panics.occurred(Level::Error, description);
         }
-        if self.records.0.has_increased() {
+        if self.lost_observations.0.has_increased() {
             let description = "histogram observations are lost because the system has no memory for \
                         their buckets; see tachometer_lost_records_total";
-            self.records.1.occurred(Level::Error, description);
+            self.lost_observations.1.occurred(Level::Error, description);
         }
         if self.exemplars.0.has_increased() {
             let description = "exemplars are dropped because a thread has no storage for them; see \
@@ -148,8 +149,9 @@ fn adapter_refusal(snapshot: &Snapshot, last: &Snapshot) -> Option<String> {
 #[derive(Debug)]
 struct FullFamilies {
     overflows: StatisticWatch,
-    /// How many searches are due.
+    /// The number of further snapshots to search for overflow series.
     pending_searches: u8,
+    /// When the last search ran, on the engine's monotonic clock.
     last_search: Option<Duration>,
     /// The sum over the overflow series of each family at the last search.
     counts: BTreeMap<String, u64>,

@@ -1,18 +1,21 @@
-//! Turns shards into snapshots: the consistent cut, the merge, and the thread that runs them at
-//! each interval.
+//! The aggregator, which turns the updates of all threads into snapshots.
+//!
+//! A snapshot begins with a *cut*, in which the kernel's `Cutter` drains the buffers of all threads
+//! into consistent process-wide totals. `snapshot` then copies one registry's totals, and `core`
+//! schedules and publishes the snapshots. A *tick* is a periodic snapshot.
 
-mod alarm;
 mod callbacks;
 pub(crate) mod core;
 pub(crate) mod engine;
 pub(crate) mod explicit;
-mod generation;
 pub(crate) mod handle;
+pub(crate) mod heartbeat;
 mod histograms;
 pub(crate) mod losses;
 pub(crate) mod own;
 mod paired;
-pub(crate) mod pulse;
+mod sleeper;
+mod snapshot;
 mod sources;
 mod stragglers;
 pub(crate) mod subscribe;

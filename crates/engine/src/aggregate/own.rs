@@ -4,7 +4,7 @@
 //! snapshot is built appear in the next snapshot.
 
 use crate::budget::memory::{Kept, Memory};
-use crate::budget::processor::{KINDS, Processor, Work};
+use crate::budget::processor::{Processor, WORK_KINDS, Work};
 use crate::declaration::{Bundle, Label};
 use crate::degraded::{Degradation, Part};
 use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
@@ -132,7 +132,7 @@ impl<const INDEX: usize> BundleField for Statistic<INDEX> {
 }
 
 /// Calls `register` if an engine records its own metrics in `registry`, so that a component can add
-/// its own.
+/// its self-monitoring metrics.
 ///
 /// # Errors
 /// Returns the error of `register`.
@@ -188,7 +188,7 @@ impl OwnMetrics {
 
     /// Records the CPU time and memory of all engines in the process. `counted` is the CPU time
     /// that was recorded before.
-    pub(crate) fn record_usage(&self, counted: &mut [Duration; KINDS]) {
+    pub(crate) fn record_usage(&self, counted: &mut [Duration; WORK_KINDS]) {
         for (counted, (work, spent, _)) in counted.iter_mut().zip(Processor::now().work) {
             let increase = spent.saturating_sub(std::mem::replace(counted, spent));
             self.spent.at(work).add(increase.as_nanos() as u64);
@@ -215,7 +215,7 @@ impl OwnMetrics {
 /// registers the bundle.
 pub fn in_scope(mut bundle: Bundle, labels: &[&str]) -> Bundle {
     for series in bundle.series.iter_mut() {
-        series.scoped(labels);
+        series.add_scope_labels(labels);
     }
     bundle
 }

@@ -26,6 +26,7 @@ pub(super) enum Column {
     Histogram(u32),
 }
 
+/// The source of each value of one layout.
 #[derive(Debug, Default)]
 pub(super) struct Sources {
     pub(super) layout: Arc<Layout>,
@@ -52,8 +53,8 @@ impl Sources {
         }
         let last = std::mem::replace(&mut self.layout, layout.clone());
         let changes = layout.changes.as_ref().filter(|changes| changes.since == last.id);
-        // Discard `reassigned` if it is longer than the layout, which forces a full read. It grows
-        // that long only during a run of incomplete snapshots.
+        // Discard `reassigned` if it is longer than the layout. All values are then read again. It
+        // grows that long only during a run of incomplete snapshots.
         let reassigned = self.reassigned.take().filter(|reassigned| reassigned.len() <= last.len());
         self.reassigned = reassigned.zip(changes).map(|(mut all, changes)| {
             all.extend(changes.removed.iter().map(|position| column(&last, *position)));
@@ -114,7 +115,8 @@ impl Sources {
     fn add(&mut self, family: usize, kind: Kind, series: &SeriesLayout) {
         let source = || Source { family: family as u32, source: series.source.storage().clone() };
         match *series.source.storage() {
-            // A standalone series can be included twice, under different names.
+            // A standalone series can be included twice, under different names. Only the first is
+            // read in bulk.
             ValueSource::Cells(slot)
                 if self.scalar_by_slot.get(slot).is_none_or(|index| *index == NONE) =>
             {

@@ -3,11 +3,13 @@
 use std::cell::Cell;
 
 thread_local! {
-    pub(super) static IS_AGGREGATOR: Cell<bool> = const { Cell::new(false) };
+    /// Set on the aggregator thread, and on a helper thread while it runs callbacks for that
+    /// thread.
+    pub(super) static IS_TICK: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Returns `true` if this thread is taking a periodic snapshot, as opposed to one that was
 /// requested.
 pub fn is_tick() -> bool {
-    IS_AGGREGATOR.get()
+    IS_TICK.get()
 }

@@ -16,7 +16,8 @@ pub struct Allowance {
 impl Allowance {
     /// Requests `wanted` bytes and returns how many may be used, which is at most `max`.
     pub fn ask(&mut self, wanted: usize, max: usize) -> usize {
-        // Under a budget, claims are granted in proportion to their size.
+        // Under a budget, a claim is granted only a fraction of its size, so double the claim until
+        // the grant is enough.
         while self.limit() < wanted && self.claimed < max {
             self.claimed = (2 * self.claimed.max(UNCLAIMED)).min(max);
             self.claim = None;

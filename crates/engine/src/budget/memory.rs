@@ -40,6 +40,7 @@ struct Share {
     used: AtomicUsize,
 }
 
+/// The memory budget, and the claims and caches that share it.
 pub(super) struct Ledger {
     total: Option<usize>,
     shares: Vec<Arc<Share>>,
@@ -50,8 +51,8 @@ pub(super) struct Ledger {
 pub(super) static LEDGER: ForkLock<Ledger> =
     ForkLock::new(Ledger { total: None, shares: Vec::new(), caches: Vec::new() });
 
-/// The number of steps that requests hold, combined with their [`process_tag`]. All atomics in this
-/// file use `Relaxed`, because they publish no other data.
+/// The memory that requests hold, in units of [`STEP`], combined with their [`process_tag`]. All
+/// atomics in this file use `Relaxed`, because they publish no other data.
 static REQUESTS: AtomicU64 = AtomicU64::new(0);
 /// The part of [`REQUESTS`] that is held by queries rather than by scrapes.
 static QUERIES: AtomicU64 = AtomicU64::new(0);
@@ -75,6 +76,7 @@ fn reserved_steps(word: u64, process: u64) -> u64 {
     Some(word ^ process).filter(|steps| steps >> TAG_SHIFT == 0).unwrap_or(0)
 }
 
+/// Sets the memory budget, in bytes.
 pub(super) fn set(total: Option<usize>) {
     let mut ledger = ledger();
     ledger.total = total;

@@ -16,7 +16,8 @@ use tachometer_kernel::sync::held::Held;
 /// The budget's locks. No thread holds more than one at a time.
 static ACCOUNTS: [&dyn AcrossForks; 2] = [&memory::LEDGER, &processor::PLANNER];
 
-/// Locks an account. `fork` waits for these locks, so a child never inherits one locked.
+/// Takes one of the [`ACCOUNTS`] locks. `fork` waits for these locks, so a child never inherits one
+/// locked.
 fn lock_account<T>(account: &'static ForkLock<T>) -> Held<'static, T> {
     locks::join(&ACCOUNTS);
     account.lock()

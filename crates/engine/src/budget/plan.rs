@@ -19,7 +19,8 @@ impl Task {
         self.cost * self.rate.min(1.0 / step.as_secs_f64())
     }
 
-    /// Returns the interval between runs that keeps the task within the CPU fraction `available`.
+    /// Returns the interval between runs that keeps the task within the CPU fraction `available`,
+    /// or zero if it needs no throttling.
     fn step(&self, available: f64) -> Duration {
         if self.cost * self.rate <= available {
             return Duration::ZERO;

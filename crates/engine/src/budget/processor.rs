@@ -20,7 +20,7 @@ crate::labels! {
     pub enum Work("work") {
         /// Making snapshots.
         Cuts = "cuts",
-        /// Appending them to histories.
+        /// Appending snapshots to histories.
         History = "history",
         /// Evaluating rules.
         Rules = "rules",
@@ -34,23 +34,24 @@ crate::labels! {
 }
 
 /// The number of kinds of work.
-pub(crate) const KINDS: usize = Work::ALL.len();
+pub(crate) const WORK_KINDS: usize = Work::ALL.len();
 
-/// The interval between plans, and the time constant in seconds of the moving averages.
+/// The interval between plans.
 const PERIOD: Duration = Duration::from_secs(1);
+/// The time constant of the moving averages.
 const AVERAGING_SECONDS: f64 = 5.0;
 /// The size of the queries' token bucket, in seconds of refill.
 const BURST_SECONDS: f64 = 10.0;
 
-/// CPU time, runs started and runs requested. Accesses are `Relaxed` because the counters are
-/// independent.
-static SPENT: [AtomicU64; KINDS] = [const { AtomicU64::new(0) }; KINDS];
-static RUNS_STARTED: [AtomicU64; KINDS] = [const { AtomicU64::new(0) }; KINDS];
-static RUNS_REQUESTED: [AtomicU64; KINDS] = [const { AtomicU64::new(0) }; KINDS];
+/// For each kind of work: the CPU time in nanoseconds, the runs started and the runs requested.
+/// Accesses are `Relaxed` because the counters are independent.
+static SPENT_NS: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KINDS];
+static RUNS_STARTED: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KINDS];
+static RUNS_REQUESTED: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KINDS];
 pub(super) static PLANNER: ForkLock<Planner> = ForkLock::new(Planner::new());
 /// Whether a budget is set, so that queries can skip the lock otherwise. Relaxed: a thread that
 /// misses a change sees it soon afterwards.
-static IS_BOUNDED: AtomicBool = AtomicBool::new(false);
+static HAS_BUDGET: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     /// This thread's current work, and its CPU time when that work was last charged.
@@ -64,8 +65,8 @@ fn switch_to(next: Option<Work>) -> Option<Work> {
     let now = thread_time();
     let (work, since) = CURRENT.replace(next.map(|next| (next, now)))?;
     let spent = now.saturating_sub(since);
-    SPENT[work as usize].fetch_add(spent.as_nanos() as u64, Ordering::Relaxed);
-    if work == Work::Queries && IS_BOUNDED.load(Ordering::Relaxed) {
+    SPENT_NS[work as usize].fetch_add(spent.as_nanos() as u64, Ordering::Relaxed);
+    if work == Work::Queries && HAS_BUDGET.load(Ordering::Relaxed) {
         planner().tokens -= spent.as_secs_f64();
     }
     Some(work)
@@ -94,7 +95,7 @@ impl Drop for Working {
 /// CPU budget, or `None` if it can continue.
 pub fn query_wait() -> Option<Duration> {
     let is_query = CURRENT.get().is_some_and(|(work, _)| work == Work::Queries);
-    if !is_query || !IS_BOUNDED.load(Ordering::Relaxed) {
+    if !is_query || !HAS_BUDGET.load(Ordering::Relaxed) {
         return None;
     }
     switch_to(Some(Work::Queries));
@@ -151,6 +152,7 @@ pub(crate) fn unthrottled<T>(take_snapshot: impl FnOnce() -> T) -> T {
     result
 }
 
+/// Keeps the moving averages of all costs, and the current [`Plan`].
 pub(super) struct Planner {
     budget: Option<f64>,
     plan: Plan,
@@ -160,11 +162,12 @@ pub(super) struct Planner {
     /// Whether a query has waited since the last plan.
     waited: bool,
     last_plan: Option<Instant>,
-    last_counters: [[u64; KINDS]; 3],
+    /// [`SPENT_NS`], [`RUNS_STARTED`] and [`RUNS_REQUESTED`] at the last plan.
+    last_counters: [[u64; WORK_KINDS]; 3],
     /// Moving averages of the CPU fraction, the seconds per run, and the runs requested per second.
-    load: [f64; KINDS],
-    cost: [f64; KINDS],
-    rate: [f64; KINDS],
+    load: [f64; WORK_KINDS],
+    cost: [f64; WORK_KINDS],
+    rate: [f64; WORK_KINDS],
     /// Whether anything was throttled at the last plan.
     is_throttling: bool,
 }
@@ -173,10 +176,11 @@ fn planner() -> Held<'static, Planner> {
     lock_account(&PLANNER)
 }
 
+/// Sets the CPU budget, as a fraction of one CPU, and fills the token bucket.
 pub(super) fn set(budget: Option<f64>) {
     let mut planner = planner();
     planner.budget = budget;
-    IS_BOUNDED.store(budget.is_some(), Ordering::Relaxed);
+    HAS_BUDGET.store(budget.is_some(), Ordering::Relaxed);
     planner.replan();
     planner.tokens = planner.plan.queries * BURST_SECONDS;
 }
@@ -188,7 +192,7 @@ pub(crate) fn update_plan() {
 
 /// Describes what is throttled to stay within the budget, if anything is.
 pub(crate) fn throttling() -> Option<String> {
-    if !IS_BOUNDED.load(Ordering::Relaxed) {
+    if !HAS_BUDGET.load(Ordering::Relaxed) {
         return None;
     }
     let (budget, Plan { rules, rows, .. }) = {
@@ -219,10 +223,10 @@ impl Planner {
             last_refill: None,
             waited: false,
             last_plan: None,
-            last_counters: [[0; KINDS]; 3],
-            load: [0.0; KINDS],
-            cost: [0.0; KINDS],
-            rate: [0.0; KINDS],
+            last_counters: [[0; WORK_KINDS]; 3],
+            load: [0.0; WORK_KINDS],
+            cost: [0.0; WORK_KINDS],
+            rate: [0.0; WORK_KINDS],
             is_throttling: false,
         }
     }
@@ -244,12 +248,12 @@ impl Planner {
             return;
         }
         self.last_plan = Some(now);
-        let counted = [&SPENT, &RUNS_STARTED, &RUNS_REQUESTED]
+        let counted = [&SPENT_NS, &RUNS_STARTED, &RUNS_REQUESTED]
             .map(|counters| from_fn(|work| counters[work].load(Ordering::Relaxed)));
         let before = std::mem::replace(&mut self.last_counters, counted);
         let Some(seconds) = since.map(|since| since.as_secs_f64()) else { return };
         let weight = 1.0 - (-seconds / AVERAGING_SECONDS).exp();
-        for work in 0..KINDS {
+        for work in 0..WORK_KINDS {
             let [spent, started, requested] =
                 from_fn(|counter| (counted[counter][work] - before[counter][work]) as f64);
             self.load[work] += (spent * 1e-9 / seconds - self.load[work]) * weight;
@@ -283,7 +287,7 @@ pub struct Processor {
     /// The CPU budget, as a fraction of one CPU.
     pub budget: Option<f64>,
     /// Each kind of work, with its total CPU time and its current load as a fraction of one CPU.
-    pub work: [(Work, Duration, f64); KINDS],
+    pub work: [(Work, Duration, f64); WORK_KINDS],
     /// The minimum time between rule evaluations, or zero if they are not throttled.
     pub rules_step: Duration,
     /// The minimum time between history rows, or zero if they are not throttled.
@@ -296,7 +300,8 @@ impl Processor {
     /// Returns the current values.
     pub fn now() -> Processor {
         let planner = planner();
-        let spent = |work: Work| Duration::from_nanos(SPENT[work as usize].load(Ordering::Relaxed));
+        let spent =
+            |work: Work| Duration::from_nanos(SPENT_NS[work as usize].load(Ordering::Relaxed));
         Processor {
             budget: planner.budget,
             work: from_fn(|index| (Work::ALL[index], spent(Work::ALL[index]), planner.load[index])),

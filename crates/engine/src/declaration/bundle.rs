@@ -36,7 +36,7 @@ impl Bundle {
             "" => stem.to_owned(),
             title => title.to_owned(),
         };
-        Bundle { name, title, help: series::text(help), prefix: prefix.to_owned(), series }
+        Bundle { name, title, help: series::single_line(help), prefix: prefix.to_owned(), series }
     }
 
     /// Returns the name of the bundle's struct, such as `RaftMetrics`.

@@ -201,8 +201,8 @@ pub(super) fn defaults(name: &str, metric_kind: Kind, recorded_unit: Unit) -> De
         }
         Kind::Histogram | Kind::FloatHistogram => {
             let quantiles = QUANTILES.map(|(quantile, legend)| {
-                // The first operand matches in-process and native histograms, and the second
-                // matches classic ones scraped as text.
+                // The left side of `or` matches in-process and native histograms, and the right
+                // side matches classic histograms that were scraped as text.
                 let text = format!(
                     "histogram_quantile({quantile}, sum(rate({name}[{WINDOW}]))) \
                      or histogram_quantile({quantile}, sum by (le) (rate({name}_bucket[{WINDOW}])))"

@@ -6,6 +6,8 @@ use super::scan::{is_of_name, quoted};
 /// Suffixes that the text format adds to a histogram's name.
 const SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
 
+/// Replaces the prefix `from` with `to`. `names` are the names of the series to rename, without a
+/// prefix.
 #[derive(Debug)]
 pub(super) struct Rename<'a> {
     from: &'a str,

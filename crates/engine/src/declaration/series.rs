@@ -75,7 +75,7 @@ struct Declared {
 }
 
 /// Converts a doc comment to one line of text with normalized whitespace.
-pub(super) fn text(help: &str) -> String {
+pub(super) fn single_line(help: &str) -> String {
     help.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -86,7 +86,7 @@ impl Series {
             name,
             full_name: String::new(),
             section: String::new(),
-            help: text(comment),
+            help: single_line(comment),
             kind: Kind::Gauge,
             constant: Vec::new(),
             labels: Vec::new(),
@@ -141,12 +141,14 @@ impl Series {
         self
     }
 
-    pub(crate) fn scoped(&mut self, labels: &[&str]) {
+    /// Puts `labels` before the labels of the series.
+    pub(crate) fn add_scope_labels(&mut self, labels: &[&str]) {
         let labels = labels.iter().map(|&name| Label { name: name.to_owned(), values: None });
         self.0.labels.splice(..0, labels);
     }
 
-    /// Applies the bundle's prefix. A series without a section inherits that of the previous one.
+    /// Applies the bundle's prefix. `section` is the section of the previous series. This series
+    /// inherits it, or replaces it with its own.
     pub(super) fn apply_prefix(&mut self, prefix: &str, rename: &Rename<'_>, section: &mut String) {
         let declared = &mut *self.0;
         if declared.section.is_empty() {

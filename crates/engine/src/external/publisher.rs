@@ -86,6 +86,7 @@ impl Publisher {
     }
 }
 
+/// Whether `refusal` is for a duplicate of a process metric, which is not worth reporting.
 fn is_expected(refusal: &Refusal) -> bool {
     refusal.cause != Cause::Invalid && is_process_metric(&refusal.name)
 }

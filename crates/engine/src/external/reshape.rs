@@ -39,6 +39,7 @@ pub(super) fn reshape(
     ))
 }
 
+/// Converts a histogram with explicit bounds to the HDR buckets of `target`.
 fn to_hdr(
     histogram: &HistogramSnapshot,
     target: &Definition,

@@ -1,5 +1,5 @@
 //! Keeps track of which external series exist, and where their values are stored in the table's
-//! [`Page`].
+//! [`Page`]: the block of values that snapshots read, which each update replaces as a whole.
 
 use super::update::{SeriesKey, Update};
 use crate::registry::external::{Cause, ExternalHandle, Refusal};

@@ -161,15 +161,15 @@ impl<'a> Update<'a> {
             let buckets = explicit.bounds().iter().copied().zip(counts);
             return self.set_parts(key, buckets, explicit.sum(), explicit.count(), &describe);
         }
-        let is_counted_here = self.table.origin == Origin::Collected;
+        let is_counted_from_zero = self.table.origin == Origin::Collected;
         if let ExternalValue::Histogram(histogram) = value
             && let Some((target, histogram)) = self.reshaped(key, histogram)
         {
             let describe = || ((*target).clone(), describe().1);
             let value = ExternalValue::Histogram(&histogram);
-            return self.set_series(key, target.kind, value, &describe, is_counted_here);
+            return self.set_series(key, target.kind, value, &describe, is_counted_from_zero);
         }
-        self.set_series(key, kind, value, &describe, is_counted_here);
+        self.set_series(key, kind, value, &describe, is_counted_from_zero);
     }
 
     /// Converts `histogram` if it belongs to a metric with a different bucket layout. Returns the
@@ -224,13 +224,15 @@ impl<'a> Update<'a> {
         set("_count", None, Kind::FloatCounter, count as f64);
     }
 
+    /// Continues the series `key` with `value`, or replaces it with a new series.
+    /// `is_counted_from_zero` is whether all of a new series' value counts as an increase.
     fn set_series(
         &mut self,
         key: SeriesKey<'_>,
         kind: Kind,
         value: ExternalValue<'_>,
         describe: Describe<'_>,
-        is_counted_here: bool,
+        is_counted_from_zero: bool,
     ) {
         key.write(&mut self.key);
         let Table { series, interrupted, update_number, .. } = &mut *self.table;
@@ -258,7 +260,7 @@ impl<'a> Update<'a> {
 
         let accumulates = total.is_some() || is_histogram(kind);
         let mut external = ExternalSeries::new(self.table.page.clone(), place, value.role());
-        external.starts_at_zero = is_counted_here && accumulates && last.is_none();
+        external.starts_at_zero = is_counted_from_zero && accumulates && last.is_none();
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
         let histogram = is_histogram(kind).then(|| key.name.to_owned());
@@ -418,6 +420,8 @@ fn has_grown(current: &HistogramSnapshot, previous: &HistogramSnapshot) -> bool 
         }
 }
 
+/// Whether each bucket has kept its values. The counts are cumulative, so their increases must not
+/// be negative and must not fall from one bound to the next.
 fn no_bucket_decreased(current: &ExplicitBuckets, previous: &ExplicitBuckets) -> bool {
     let pairs = current.cumulative().iter().copied().zip(previous.cumulative().iter().copied());
     let gains = pairs.chain([(current.count(), previous.count())]);

@@ -45,6 +45,7 @@ struct Inner {
     // Declared first, so that no sweep can begin after the histogram has released its slot.
     tracker: Arc<Tracker>,
     values: Histogram,
+    /// The private registry that owns `values`. No engine reads it.
     _registry: Registry,
 }
 

@@ -40,8 +40,8 @@ struct Tracked {
     max: RecentMax<f64>,
     /// The histogram in the last snapshot.
     last: Option<Arc<HistogramSnapshot>>,
-    /// The indices of the histogram and of its gauge. The gauge is added and removed after the
-    /// histogram.
+    /// The indices of the histogram and of its gauge in a snapshot's columns. The gauge is added
+    /// and removed one snapshot after the histogram.
     histogram: Option<usize>,
     gauge: Option<usize>,
     is_published: bool,

@@ -322,8 +322,8 @@ impl MetricBuilder<'_> {
         Ok(TypedFamily::from_members(self.members(M::KIND, L::ENCODINGS.len())?))
     }
 
-    /// Registers a family with `width` keys. This function is not generic, so it is compiled only
-    /// once.
+    /// Registers a family that must have `width` labels. This function is not generic, so it is
+    /// compiled only once.
     pub(crate) fn members(mut self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
         if self.keys.len() != width {
             return Err(Error::InvalidSetting {

@@ -141,6 +141,7 @@ pub fn field<F: BundleField + 'static>(metric: MetricBuilder<'_>) -> Result<Box<
 pub struct Field {
     /// The name without the prefix.
     pub name: &'static str,
+    /// The field's doc comment, which becomes the help text.
     pub comment: &'static str,
     /// Applies the settings of the declaration.
     pub configure: for<'a> fn(MetricBuilder<'a>) -> MetricBuilder<'a>,

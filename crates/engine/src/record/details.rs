@@ -1,7 +1,7 @@
 //! A handle's data other than its route, packed into 20 bytes.
 //!
-//! An update reads only the route. Smaller handles put more routes in each cache line, so
-//! everything else is kept as small as possible.
+//! An update reads only the route, which is the handle's slot and flags. Smaller handles put more
+//! routes in each cache line, so everything else is kept as small as possible.
 
 use super::ignored::{IgnoredSetters, Setter};
 use crate::limits::{MAX_HELP_BYTES, MAX_NAME_BYTES};
@@ -28,10 +28,12 @@ const HELP_LEN: Field = Field { shift: 10, width: 13 };
 const UNIT: Field = Field { shift: 23, width: 3 };
 /// Significant figures, or zero for the registry's default.
 const FIGURES: Field = Field { shift: 26, width: 2 };
+/// One bit for each [`Setter`] that had no effect.
 const IGNORED: Field = Field { shift: 28, width: 3 };
 const IS_HELD: Field = Field { shift: 31, width: 1 };
 
-// Truncated text must still be long enough for the registry to reject it.
+// Truncated text must still be long enough for the registry to reject it. Truncating at a character
+// boundary can remove up to three more bytes.
 const _: () = assert!(NAME_LEN.max() as usize > MAX_NAME_BYTES + 4);
 const _: () = assert!(HELP_LEN.max() as usize > MAX_HELP_BYTES + 4);
 
@@ -92,8 +94,8 @@ impl Details {
         self.set(FIGURES, precision.figures() as u32);
     }
 
-    /// Records that `setter`, which must be one of the first three, had no effect. This overwrites
-    /// the help text.
+    /// Records that `setter`, which must be `Unit`, `Precision` or `Buckets`, had no effect. This
+    /// overwrites the help text.
     #[track_caller]
     pub(super) const fn ignore(&mut self, setter: Setter) {
         assert!((setter as u32) < IGNORED.width);

@@ -88,8 +88,8 @@ fn change_slowly(slot: u32, change: GaugeChange) {
     record::apply(Update::Gauge { slot, change });
 }
 
-/// Returns the bits of a gauge or a state set. The sink is shared by unrelated handles, so it reads
-/// as zero.
+/// Returns the bits of a gauge or a state set. Unrelated handles that have no slot of their own
+/// share [`SINK`], so it reads as zero.
 pub(crate) fn bits(slot: u32) -> u64 {
     if slot as usize == SINK { 0 } else { record::gauge(slot) }
 }

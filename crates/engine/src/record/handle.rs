@@ -1,4 +1,8 @@
 //! The part common to all handles: a slot that is bound at registration or on first use.
+//!
+//! A handle records through its *route*: the slot, with flags that decide whether an update may
+//! take the fast path. A route is *unbound* until the handle is registered. It is *diverted* to the
+//! slow path while a warning about an [ignored setter](super::ignored) is pending.
 
 use super::details::Details;
 use super::ignored::Setter;
@@ -189,7 +193,8 @@ impl HandleSlot {
         Self::new(route, self.details.held().map_or(Details::declared("", ""), Details::holding))
     }
 
-    /// The slot for a clone of the handle, which the caller has resolved.
+    /// Returns the slot for a clone of the handle. The caller must have [resolved](Self::resolve)
+    /// the handle.
     pub(crate) fn duplicate(&self) -> HandleSlot {
         Self::new(self.route(), self.details.clone())
     }

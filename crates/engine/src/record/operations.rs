@@ -141,11 +141,13 @@ impl fmt::Debug for Operations {
     }
 }
 
-/// Returns a hash of the calling thread's identity.
+/// Returns a hash of the calling thread's identity, so that threads start their search for a free
+/// entry at different places in the table.
 #[inline]
 fn preferred_slot() -> usize {
     thread_local!(static ANCHOR: u8 = const { 0 });
     let address = ANCHOR.with(|anchor| std::ptr::from_ref(anchor).addr()) as u64;
+    // Fibonacci hashing, in which the high bits are the best mixed.
     (address.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40) as usize
 }
 

@@ -50,8 +50,8 @@ impl UpDownCounterRef<'_> {
     }
 }
 
-/// Returns the current total of a slot. The sink is shared by unrelated handles, so it reads as
-/// zero.
+/// Returns the current total of a slot. Unrelated handles that have no slot of their own share
+/// [`SINK`], so it reads as zero.
 pub(crate) fn latest(slot: u32) -> u64 {
     let slot = slot as usize;
     if slot == SINK { 0 } else { cut::latest(slot..slot + 1, Banks::All) }

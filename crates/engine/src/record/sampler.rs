@@ -59,8 +59,8 @@ impl Sampler {
         if self.remaining == 0 { Some(self.next_gap()) } else { None }
     }
 
-    #[cold]
     /// Draws the gap to the next selected event, and returns the weight of the current event.
+    #[cold]
     fn next_gap(&mut self) -> NonZeroU32 {
         self.remaining = 1 + (self.next_random() >> 32) as u32 % (2 * self.one_in.get() - 1);
         self.one_in

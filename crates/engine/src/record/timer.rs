@@ -166,9 +166,9 @@ impl Drop for SampledTimer<'_> {
 
 /// Returns this call's weight, or zero if it is not sampled.
 ///
-/// The low 32 bits of the sampling word count down to the next sample. The high bits hold the
-/// weight with which that gap was drawn, so that call sites with different N stay unbiased on one
-/// histogram.
+/// Each thread has a *sampling word* for each histogram. Its low 32 bits count down to the next
+/// sample. The high bits hold the weight with which that gap was drawn, so that call sites with
+/// different N stay unbiased on one histogram.
 #[inline(always)]
 fn draw(slot: u32, one_in: u32) -> u32 {
     let Some(word) = sampling_word(slot) else { return 1 };
@@ -181,6 +181,7 @@ fn draw(slot: u32, one_in: u32) -> u32 {
     next_gap(slot, one_in, countdown)
 }
 
+/// The slow path of [`draw`]: draws the gap to the next sample, and returns this call's weight.
 #[cold]
 #[inline(never)]
 fn next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {

@@ -69,7 +69,7 @@ impl UpDownCounterRef<'_> {
     /// Adds `n`, which may be negative.
     #[inline(always)]
     pub fn add(self, n: i64) {
-        // Two's complement: the sum over shards and banks wraps to the right value.
+        // Two's complement: the sum over all threads wraps to the right value.
         add(self.slot, n as u64);
     }
 }

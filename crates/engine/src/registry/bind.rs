@@ -1,4 +1,5 @@
-//! Binds a metric to its series and their slots, by finding or creating them.
+//! Binds a metric to its series and their slots, by finding or creating them. A series' *own*
+//! labels are those that it has in addition to the labels of its scope.
 
 use super::held::{Allocation, Flag, class_of};
 use super::labels::check_and_sort;
@@ -15,8 +16,8 @@ use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::layout::{Labels, ValueSource};
 
 impl Registry {
-    /// Registers one series per element of `combinations`, in neighbouring slots, or finds them if
-    /// they are already registered.
+    /// Registers one series for each set of own labels in `combinations`, in neighbouring slots, or
+    /// finds them if they are already registered.
     pub(crate) fn bind(
         &self,
         definition: &Definition,
@@ -45,23 +46,23 @@ impl Registry {
         }
         check_distinct(definition, &own)?;
         let mut slots = locks::setup();
-        let mut state = self.inner.lock();
-        let labels: Vec<_> = own.iter().map(|own| state.labels.intern_pairs(own)).collect();
-        state.evict_conflicting(definition);
+        let mut tables = self.inner.lock();
+        let labels: Vec<_> = own.iter().map(|own| tables.labels.intern_pairs(own)).collect();
+        tables.evict_conflicting(definition);
         for own in &labels {
-            state.evict(&definition.name, SeriesLabels::new(&self.scope, own));
+            tables.evict(&definition.name, SeriesLabels::new(&self.scope, own));
         }
-        state.check(definition)?;
-        if let Some(existing) = state.find(definition, &self.scope, &labels)? {
+        tables.check(definition)?;
+        if let Some(existing) = tables.find(definition, &self.scope, &labels)? {
             return Ok(existing);
         }
         let allocation = Allocation::new(&mut slots, definition, labels.len())?;
         // Create the family only now, so that a failed allocation does not claim the name.
-        let registered = state.checked_family(definition).definition.clone();
-        let contents = self.contents(&mut state.scopes);
+        let registered = tables.checked_family(definition).definition.clone();
+        let contents = self.contents(&mut tables.scopes);
         let held = HeldSlot::owning(registered, allocation, &contents.scope, &labels);
         contents.add(held.registration());
-        state.insert(held.registration());
+        tables.insert(held.registration());
         Ok(held)
     }
 
@@ -125,26 +126,27 @@ impl Registry {
         definition.check()?;
         let own = self.own_labels(own.iter().map(borrowed), definition)?;
         let _setup = locks::setup();
-        let mut state = self.inner.lock();
-        let own = state.labels.intern_pairs(&own);
+        let mut tables = self.inner.lock();
+        let own = tables.labels.intern_pairs(&own);
         let labels = SeriesLabels::new(&self.scope, &own);
-        state.evict_conflicting(definition);
-        state.evict(&definition.name, labels);
-        let family = state.family(definition)?;
+        tables.evict_conflicting(definition);
+        tables.evict(&definition.name, labels);
+        let family = tables.family(definition)?;
         if let Some(series) = family.live(labels) {
             return on_existing(&series.source(), &labels.to_labels());
         }
         let registered = family.definition.clone();
-        let contents = self.contents(&mut state.scopes);
+        let contents = self.contents(&mut tables.scopes);
         let registration =
             Registration::without_slot(registered, source, Some(contents.scope.clone()), own);
         contents.add(&registration);
-        state.insert(&registration);
+        tables.insert(&registration);
         Ok(())
     }
 
-    /// Binds a `static` handle, which cannot report an error. A refused handle gets its own slots,
-    /// whose update count is exported under another name, with the reason.
+    /// Binds a `static` handle, which cannot report an error. A refused handle still gets slots.
+    /// Their update count is exported in [`REJECTED_RECORDS`], and [`Registry::rejected`] lists the
+    /// reason.
     #[cold]
     pub(crate) fn bind_static(
         &self,
@@ -152,75 +154,76 @@ impl Registry {
         combinations: &[Vec<(String, String)>],
     ) -> Route {
         match self.bind(definition, combinations) {
-            Ok(bound) => {
-                if !self.pin(&bound) {
+            Ok(held) => {
+                if !self.pin(&held) {
                     return self.bind_static(definition, combinations);
                 }
                 // A `static` cannot store a `HeldSlot`, so leak one. Otherwise a family or an
                 // adapter that shares the series could find it idle and remove it.
-                std::mem::ManuallyDrop::new(bound).route()
+                std::mem::ManuallyDrop::new(held).route()
             }
             Err(error) => self.reject(definition, combinations.len().max(1), error).route(),
         }
     }
 
-    /// Keeps the series of `bound` from being unregistered. Returns `false` if they were
+    /// Keeps the series of `held` from being unregistered. Returns `false` if they were
     /// unregistered in the meantime.
-    fn pin(&self, bound: &HeldSlot) -> bool {
+    fn pin(&self, held: &HeldSlot) -> bool {
         let _setup = locks::setup();
         let _tables = self.inner.lock();
-        for registration in bound.owners() {
+        for registration in held.owners() {
             registration.set(Flag::Pinned);
         }
-        bound.owners().all(|registration| !registration.is(Flag::Ended))
+        held.owners().all(|registration| !registration.is(Flag::Ended))
     }
 
     /// Logs the refusal, and returns slots for the `len` series of a refused `static` handle.
     #[cold]
     pub(crate) fn reject(&self, definition: &Definition, len: usize, error: Error) -> HeldSlot {
         let refused = format!("the metric {:?} is refused: {error}", definition.name);
-        let (bound, is_new) = self.bind_refused(definition, len, error);
+        let (held, is_new) = self.bind_refused(definition, len, error);
         if is_new {
             log_message(
                 Level::Error,
                 format_args!("{refused} (its updates are counted in {REJECTED_RECORDS})"),
             );
         }
-        bound
+        held
     }
 
     /// Returns the slots of a refused handle, and whether this is its first refusal.
     fn bind_refused(&self, definition: &Definition, len: usize, error: Error) -> (HeldSlot, bool) {
         let mut slots = locks::setup();
-        let mut state = self.inner.lock();
+        let mut tables = self.inner.lock();
         let class = class_of(definition);
         let is_same = |entry: &&Rejected| {
             (&entry.name, entry.kind) == (&definition.name, definition.kind)
                 && entry.bound.range().is_some_and(|range| range.class == class && range.len == len)
         };
-        if let Some(existing) = state.rejected.iter().find(is_same) {
+        if let Some(existing) = tables.rejected.iter().find(is_same) {
             return (existing.bound.clone(), false);
         }
-        let has_capacity = state.rejected.len() < MAX_REJECTED;
+        let has_capacity = tables.rejected.len() < MAX_REJECTED;
         let range = has_capacity.then(|| slots.allot(class, len).ok()).flatten();
         // Only the number of updates is exported. A fixed unit avoids a second slot for durations.
-        let counted = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
-        let bound = match range {
-            Some(range) => HeldSlot::unlabelled(counted, range),
-            None => HeldSlot::sink(counted),
+        let count_only = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
+        let held = match range {
+            Some(range) => HeldSlot::unlabelled(count_only, range),
+            None => HeldSlot::sink(count_only),
         };
-        // Handles that share a sink are exported together, under the name of the first.
+        // Handles without slots of their own share one slot, the sink. They are exported together,
+        // under the name of the first.
         let shares_sink = |entry: &Rejected| {
             entry.bound.range().is_none()
                 && (entry.kind == Kind::Histogram) == (class != Class::Scalar)
         };
-        let is_new = range.is_some() || !state.rejected.iter().any(shares_sink);
+        let is_new = range.is_some() || !tables.rejected.iter().any(shares_sink);
         if is_new {
             let (name, kind) = (definition.name.clone(), definition.kind);
-            state.rejected.push(Rejected { name, error, bound: bound.clone(), kind });
-            state.edits.stop();
+            tables.rejected.push(Rejected { name, error, bound: held.clone(), kind });
+            tables.edits.stop();
         }
-        (bound, is_new)
+        (held, is_new)
     }
 }
 

@@ -23,8 +23,9 @@ pub(crate) enum Ending {
 }
 
 impl Registry {
-    /// Registers a series in the slots that `lend` returns, which begin at `slot`. `definition`
-    /// must be valid. Returns `false` if the series is invalid or conflicts with another.
+    /// Registers a standalone series whose slots begin at `slot`. `lend` is called to borrow them,
+    /// unless the series is already registered. `definition` must be valid. Returns `false` if the
+    /// series is invalid or conflicts with another.
     ///
     /// An existing family keeps its help text.
     pub(crate) fn add_borrowed<'a>(
@@ -55,7 +56,7 @@ impl Registry {
             let same = live.registration.borrowed().filter(|_| live.source().slot() == Some(slot));
             // Relaxed: the count is accessed only under the registry's lock.
             return same
-                .map(|slots| slots.further_inclusions.fetch_add(1, Ordering::Relaxed))
+                .map(|slots| slots.extra_inclusions.fetch_add(1, Ordering::Relaxed))
                 .is_some();
         }
         let borrowed = lend(&mut slots);
@@ -77,6 +78,8 @@ impl Registry {
                 && family.definition.kind == Kind::Counter
                 && family.all().all(|series| series.registration.borrowed().is_some())
         };
+        // Check before taking the cutter's lock, which waits for a snapshot in progress. The check
+        // is repeated under that lock.
         let setup = locks::setup();
         if !self.inner.lock().families.get(name).is_some_and(can_widen) {
             return false;
@@ -97,7 +100,8 @@ impl Registry {
         true
     }
 
-    /// Ends the series that borrows `slot` and has `labels`, if there is one.
+    /// Removes one inclusion of the series that borrows `slot` and has `labels`, if there is such a
+    /// series. The series ends with its last inclusion.
     pub(crate) fn end_borrowed<'a>(
         &self,
         definition: &Definition,
@@ -116,9 +120,9 @@ impl Registry {
                 return;
             };
             let registration = series.registration.clone();
-            let further = registration.borrowed().map(|slots| &slots.further_inclusions);
-            if let Some(further) = further.filter(|count| count.load(Ordering::Relaxed) > 0) {
-                further.fetch_sub(1, Ordering::Relaxed);
+            let extra = registration.borrowed().map(|slots| &slots.extra_inclusions);
+            if let Some(extra) = extra.filter(|count| count.load(Ordering::Relaxed) > 0) {
+                extra.fetch_sub(1, Ordering::Relaxed);
                 return;
             }
             match ending {

@@ -30,7 +30,8 @@ impl Registry {
     /// Registers `collect` to be called before each snapshot, until this scope is unregistered. It
     /// runs on the same thread as gauge callbacks. Use it to read a source of many series once,
     /// such as a file in `/proc` or a library's statistics, and to record the values through
-    /// handles. That snapshot includes its updates and any series that it registers.
+    /// handles. The snapshot includes the callback's updates, and any series that the callback
+    /// registers.
     ///
     /// A snapshot waits for the callback, up to
     /// [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT), so it should take only microseconds.
@@ -112,7 +113,7 @@ pub fn add_named_collector(
 pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) {
     let setup = locks::setup();
     let mut tables = registry.inner.lock();
-    if tables.running.is_none() {
+    if tables.engine_fork_generation.is_none() {
         return tables.deferred.push(Deferred(Box::new(start)));
     }
     drop((tables, setup));

@@ -18,18 +18,18 @@ impl Registry {
     pub fn configure(&self, settings: RegistrySettings) -> Result<(), Error> {
         settings.check()?;
         let _setup = locks::setup();
-        let mut state = self.inner.lock();
-        if state.settings.configured == settings {
+        let mut tables = self.inner.lock();
+        if tables.settings.configured == settings {
             return Ok(());
         }
-        if let Some(name) = &state.settings.finalized_by {
+        if let Some(name) = &tables.settings.finalized_by {
             let reason = format!(
                 "{name} is already registered; configure the registry before registering any \
                  metric in it and before starting its engine"
             );
             return Err(Error::InvalidSetting { setting: "registry settings", reason });
         }
-        state.settings.configured = settings;
+        tables.settings.configured = settings;
         Ok(())
     }
 
@@ -46,9 +46,9 @@ impl Registry {
         }
         let finalize = || {
             let _setup = locks::setup();
-            let mut state = self.inner.lock();
-            state.settings.finalize(name);
-            Box::new(state.settings.configured.clone())
+            let mut tables = self.inner.lock();
+            tables.settings.finalize(name);
+            Box::new(tables.settings.configured.clone())
         };
         self.inner.final_settings.get_or_init(finalize).precision_for(name, explicit)
     }

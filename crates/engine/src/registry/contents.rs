@@ -19,8 +19,8 @@ type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 #[derive(Debug)]
 pub(super) struct Contents {
     pub(super) scope: Arc<Scope>,
-    /// Members of families are not listed. The scope without labels lists nothing, because it
-    /// cannot be unregistered.
+    /// The registrations other than members of families. The scope without labels lists nothing,
+    /// because it cannot be unregistered.
     pub(super) registrations: SortedList<Weak<Registration>>,
     pub(super) families: Vec<Arc<Members>>,
     /// Keys in the registry's list of collectors.
@@ -49,10 +49,12 @@ impl Keyed for Weak<Registration> {
 /// The scopes of a registry that have any contents.
 #[derive(Debug, Default)]
 pub(super) struct Scopes {
-    /// The hash comes first, so that a search compares strings only at its last step.
+    /// Keyed by the hash of a scope's labels, and by the labels. The hash comes first, so that a
+    /// search compares strings only at its last step.
     pub(super) by_labels: BTreeMap<(u64, Labels), Contents>,
-    /// An index with one entry for each label of each scope, keyed by the label's hash.
-    by_label: BTreeSet<(u64, Labels)>,
+    /// An index with one entry for each label of each scope: the hash of that label, and all labels
+    /// of the scope.
+    label_index: BTreeSet<(u64, Labels)>,
 }
 
 fn hash_of(value: impl Hash) -> u64 {
@@ -66,13 +68,13 @@ fn key_of(labels: &Labels) -> (u64, Labels) {
 impl Scopes {
     /// Returns the contents of the scope with `labels`. If there is no such scope, adds the one
     /// that `create` returns.
-    pub(super) fn enter(
+    pub(super) fn get_or_insert(
         &mut self,
         labels: &Labels,
         create: impl FnOnce() -> Arc<Scope>,
     ) -> &mut Contents {
         self.by_labels.entry(key_of(labels)).or_insert_with(|| {
-            self.by_label.extend(labels.iter().map(|label| (hash_of(label), labels.clone())));
+            self.label_index.extend(labels.iter().map(|label| (hash_of(label), labels.clone())));
             let (registrations, families, collectors, attached) = Default::default();
             Contents { scope: create(), registrations, families, collectors, attached }
         })
@@ -102,7 +104,7 @@ impl Scopes {
     }
 
     /// Removes an expired series from its scope. The scope is kept even if it becomes empty.
-    pub(super) fn forget(&mut self, registration: &Arc<Registration>) {
+    pub(super) fn remove_expired(&mut self, registration: &Arc<Registration>) {
         if let Some(contents) = registration
             .scope
             .as_ref()
@@ -114,7 +116,7 @@ impl Scopes {
 
     fn remove(&mut self, labels: &Labels) -> Option<Contents> {
         for label in labels.iter() {
-            self.by_label.remove(&(hash_of(label), labels.clone()));
+            self.label_index.remove(&(hash_of(label), labels.clone()));
         }
         self.by_labels.remove(&key_of(labels))
     }
@@ -123,7 +125,7 @@ impl Scopes {
     pub(super) fn remove_within(&mut self, labels: &Labels) -> Vec<Contents> {
         let scopes_with = |label: &(String, String)| {
             let hash = hash_of(label);
-            let from = self.by_label.range((hash, Labels::default())..);
+            let from = self.label_index.range((hash, Labels::default())..);
             from.take_while(move |entry| entry.0 == hash).map(|entry| &entry.1)
         };
         // Advancing all lists together finds the shortest without reading the long ones.

@@ -16,21 +16,21 @@ impl Inner {
         loop {
             let tables = self.lock();
             let chunk = after(&tables.paired, last.as_deref()).take(CHUNK);
-            let (mut waiting, mut end) = (Vec::new(), None);
+            let (mut without_durations, mut resume_after) = (Vec::new(), None);
             for (index, (name, paired_definition)) in chunk.enumerate() {
                 if paired_definition.is_none() {
-                    waiting.push(tables.families[name].definition.clone());
+                    without_durations.push(tables.families[name].definition.clone());
                 }
-                end = (index + 1 == CHUNK).then(|| name.clone());
+                resume_after = (index + 1 == CHUNK).then(|| name.clone());
             }
             drop(tables);
-            for definition in waiting.iter() {
+            for definition in without_durations.iter() {
                 self.find_first_duration(definition, &has_values);
             }
-            if end.is_none() {
+            if resume_after.is_none() {
                 return;
             }
-            last = end;
+            last = resume_after;
         }
     }
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use tachometer_model::Definition;
 use tachometer_model::layout::{Labels, ValueSource};
 
-/// The log holds this many edits, plus half the number of series in its layout. With more edits,
-/// the next layout is built from scratch, which then costs about the same. The capacity keeps the
-/// log from growing without limit if no snapshots are taken.
+/// The log holds at most this many edits, plus half the number of series in its layout. With more
+/// edits, the next layout is built from scratch, which then costs about the same. The capacity
+/// keeps the log from growing without limit if no snapshots are taken.
 const MIN_CAPACITY: usize = 1 << 10;
 
 /// The addition or removal of one series.

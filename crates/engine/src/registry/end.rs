@@ -2,7 +2,8 @@
 //!
 //! Unregistering a *live* series marks and queues its [`Registration`]. The series has then
 //! *ended*: snapshots still include it, but a new registration does not find it. It is *removed*
-//! once a settled cut that began after its end has been published.
+//! once a snapshot has its final value. That requires a *settled* cut that began after the end: a
+//! cut that includes every update which had already looked up its slot.
 //!
 //! Handles keep the registration, and with it the slots, so they cannot reach a series that is
 //! registered later. The slots are reused once the series is removed and the last handle is
@@ -136,7 +137,7 @@ impl Inner {
         let setup = locks::setup();
         let mut tables = self.lock();
         let result = end(&mut tables, &mut removed);
-        let has_engine = tables.running == Some(locks::forks());
+        let has_engine = tables.engine_fork_generation == Some(locks::forks());
         if !has_engine {
             removed.registrations = tables.remove_ended(usize::MAX).registrations;
         }
@@ -154,18 +155,18 @@ impl Inner {
         self.lock().ended.len()
     }
 
-    /// A registration can end while an older series with the same labels is still exported in its
-    /// place. This adds its final value to that series. Only the oldest `due` ended registrations
-    /// are considered.
+    /// Adds the final value of each ended registration to the older series with the same labels, if
+    /// that series is still exported in its place. Only the oldest `ended_count` ended
+    /// registrations are considered.
     ///
     /// A counter or histogram can be registered and unregistered many times between two snapshots.
     /// One snapshot then shows the sum.
-    pub(crate) fn merge_ended(&self, due: usize, cutter: &mut Cutter) {
-        for start in (0..due).step_by(CHUNK) {
+    pub(crate) fn merge_ended(&self, ended_count: usize, cutter: &mut Cutter) {
+        for start in (0..ended_count).step_by(CHUNK) {
             let mut merges = Vec::new();
             let mut quantiles = Vec::new();
             let mut tables = self.lock();
-            for registration in tables.ended.range(start..due.min(start + CHUNK)) {
+            for registration in tables.ended.range(start..ended_count.min(start + CHUNK)) {
                 let family = tables.families.get(&registration.definition.name);
                 let Some(family) = family.filter(|family| !family.waiting.is_empty()) else {
                     continue;
@@ -232,14 +233,14 @@ impl Inner {
         }
     }
 
-    /// Removes the first `due` registrations that have ended, whose final values are in a snapshot.
-    /// The caller holds the cutter's lock.
-    pub(crate) fn remove_ended(&self, due: usize) -> Removed {
+    /// Removes the first `ended_count` registrations that have ended, whose final values are in a
+    /// snapshot. The caller holds the cutter's lock.
+    pub(crate) fn remove_ended(&self, ended_count: usize) -> Removed {
         let mut removed = Removed::default();
-        for start in (0..due).step_by(CHUNK) {
-            removed
-                .registrations
-                .append(&mut self.lock().remove_ended(CHUNK.min(due - start)).registrations);
+        for start in (0..ended_count).step_by(CHUNK) {
+            removed.registrations.append(
+                &mut self.lock().remove_ended(CHUNK.min(ended_count - start)).registrations,
+            );
         }
         removed
     }

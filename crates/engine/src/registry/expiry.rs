@@ -26,8 +26,9 @@ impl Inner {
             |_, sweeper| sweeper.upgrade(),
             |sweeper| sweeper.sweep(generation),
         );
-        // Continue only while each pass frees a fair share of the label sets that it checks. The
-        // work is then proportional to the number of label sets that are freed.
+        // Free unused label sets. Continue only while each pass frees more than an eighth of the
+        // label sets that it checks. The work is then proportional to the number of label sets that
+        // are freed.
         while self.lock().labels.prune() {}
     }
 
@@ -60,33 +61,33 @@ pub fn add_sweeper(registry: &Registry, sweeper: Weak<dyn Sweep>) {
     registry.inner.lock().sweepers.push(sweeper);
 }
 
-/// Removes the series of `bound` immediately, unless it is shared with another handle or another
-/// spelling of its name. Returns `true` if the series is no longer registered. Its slot is freed
-/// when the last [`HeldSlot`] is dropped.
+/// Removes the series of `held` immediately, unless it is shared with another handle, such as one
+/// that an adapter holds under a name that it converts to the same metric name. Returns `true` if
+/// the series is no longer registered. Its slot is freed when the last [`HeldSlot`] is dropped.
 pub fn unbind(
     registry: &Registry,
     name: &str,
     kind: Kind,
     own: Vec<(String, String)>,
-    bound: &HeldSlot,
+    held: &HeldSlot,
 ) -> bool {
     let all = [&registry.scope[..], &own[..]].concat();
     let Ok(labels) = checked_labels(all, kind) else { return false };
     let _setup = locks::setup();
-    let mut state = registry.inner.lock();
-    let family = state.families.get(name);
-    if bound.registration().is(Flag::Ended) {
+    let mut tables = registry.inner.lock();
+    let family = tables.families.get(name);
+    if held.registration().is(Flag::Ended) {
         return true;
     }
     let Some(series) = family.and_then(|family| family.series.get((&labels).into())) else {
         return false;
     };
     // No new holder can be added while the lock is held.
-    if !Arc::ptr_eq(&series.registration, bound.registration()) || bound.has_other_holders() {
+    if !Arc::ptr_eq(&series.registration, held.registration()) || held.has_other_holders() {
         return false;
     }
-    state.remove(bound.registration(), (&labels).into());
-    state.scopes.forget(bound.registration());
-    state.remove_family_if_unused(name);
+    tables.remove(held.registration(), (&labels).into());
+    tables.scopes.remove_expired(held.registration());
+    tables.remove_family_if_unused(name);
     true
 }

@@ -1,8 +1,9 @@
 //! The registry's side of [external series](crate::external), whose values are set and not
 //! recorded.
 //!
-//! A page holds the values of many series and is replaced in one piece, so a snapshot has all
-//! values of one update or none. Each series keeps its place on the page for as long as it lives.
+//! Their values are stored in a [`Page`](tachometer_model::page::Page). A page holds the values of
+//! many series and is replaced in one piece, so a snapshot has all values of one update or none.
+//! Each series keeps its place on the page for as long as it lives.
 //!
 //! The application's metrics take precedence. An external series is evicted if the application
 //! registers the same series, or the same name with a different definition. Its table detects this
@@ -124,7 +125,8 @@ impl Registry {
         self.inner.lock().final_quantiles.insert(handle.registration.id(), values);
     }
 
-    /// [Ends](super::end) the given series. Their page must hold their final values, and must not be updated again.
+    /// [Ends](super::end) the given series. Their page must hold their final values, and must not
+    /// be updated again.
     pub(crate) fn end_external(&self, all: &[ExternalHandle]) {
         self.inner.unregister(|tables, _| {
             for handle in all {
@@ -208,8 +210,8 @@ impl Tables {
                 is_float_histogram(histogram)
                     && part.name.strip_suffix("_bucket") == Some(&histogram.name)
             };
-            // A `_bucket` series evicts the histogram that claims its name. The table of that
-            // histogram then also publishes its buckets as separate series.
+            // A `_bucket` series evicts the histogram that claims its name. That histogram's table
+            // then publishes it as `_bucket`, `_sum` and `_count` series too.
             if other.is_external && (!other.has_live_series() || is_part_of(&definition, &current))
             {
                 self.evict_family(&current.name);
@@ -306,7 +308,8 @@ impl Tables {
 
     /// Removes the series that has `labels`, if it is external or standalone.
     pub(super) fn evict(&mut self, name: &str, labels: SeriesLabels<'_>) {
-        // The series that takes its place may be external too.
+        // Loop, because a waiting series takes the place of the removed one and may be external
+        // too.
         while self.had_external
             && let Some(series) =
                 self.families.get(name).and_then(|family| family.series.get(labels))

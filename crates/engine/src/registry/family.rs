@@ -10,6 +10,7 @@ use std::sync::Arc;
 use tachometer_model::Definition;
 use tachometer_model::layout::Labels;
 
+/// One metric: its definition and all of its series, whether or not it has labels.
 #[derive(Debug)]
 pub(crate) struct Family {
     pub(crate) definition: Arc<Definition>,

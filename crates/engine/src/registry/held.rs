@@ -1,4 +1,8 @@
 //! Ownership of slots, shared between a registry's series and their handles.
+//!
+//! A [`Registration`] owns the slots of the series that were registered together, and each handle
+//! keeps it alive through a [`HeldSlot`]. The *detail* of a float histogram is a further slot that
+//! holds its HDR buckets. The *sink* is a slot that all handles without a slot of their own share.
 
 use super::scope::Scope;
 use super::series_labels::SeriesLabels;
@@ -29,12 +33,13 @@ pub(super) fn class_of(definition: &Definition) -> Class {
 /// The number of neighbouring slots that one series of a metric takes.
 pub(super) fn width_of(definition: &Definition) -> usize {
     match definition.kind {
+        // The sum, a bucket for each bound, and the `+Inf` bucket.
         Kind::FloatHistogram => definition.bounds().len() + 2,
         _ => DurationScale::of(definition).width(),
     }
 }
 
-/// Whether the first slot of a series of `kind` is a float cell.
+/// Whether the first slot of a series of `kind` holds the bits of an `f64`.
 pub(super) fn is_float(kind: Kind) -> bool {
     matches!(kind, Kind::FloatCounter | Kind::FloatHistogram)
 }
@@ -98,7 +103,7 @@ pub(crate) struct Registration {
     /// The definition that the slots were allocated for. It determines how they are written.
     pub(super) definition: Arc<Definition>,
     /// The scope that it was registered through; `None` for external, standalone and rejected
-    /// series, and for views of other registrations.
+    /// series, and for a registration that only holds [others](Other::Owners).
     pub(super) scope: Option<Arc<Scope>>,
     /// A set of [`Flag`]s. Relaxed: they are set and read under the registry's lock.
     flags: AtomicU8,
@@ -111,6 +116,7 @@ pub(crate) struct Registration {
 enum Content {
     /// One series with these labels, whose slots it owns.
     Series(u32, Labels),
+    /// Any other case. It is boxed to keep the common case small.
     Other(u32, Box<Other>),
 }
 
@@ -434,6 +440,7 @@ impl HeldSlot {
     /// A result of `false` remains valid while the caller holds the registry's lock and does not
     /// clone this value.
     pub(crate) fn has_other_holders(&self) -> bool {
+        // Two references are expected: this value, and the series in the registry.
         let is_shared = |owner: &HeldSlot| Arc::strong_count(&owner.registration) > 2;
         match self.registration.other() {
             Some(Other::Owners(owners)) => {

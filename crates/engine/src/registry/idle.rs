@@ -13,7 +13,8 @@ pub struct Generation<'a> {
     /// Whether the cut includes every update that was made through a lease that was revoked before
     /// the cut.
     pub settled: bool,
-    /// Returns the count in a slot, given its index and metric type.
+    /// Takes a slot and its metric type. Returns the value of a scalar, or the number of values of
+    /// a histogram.
     pub value: &'a dyn Fn(usize, Kind) -> u64,
     /// Returns the extremes of the histogram in a slot since the last call. The slot must not be in
     /// any snapshot, because this call resets the extremes and the snapshot would miss them.
@@ -40,8 +41,8 @@ impl fmt::Debug for Generation<'_> {
 
 /// Expires idle series.
 ///
-/// This is called after each cut, while the cut's lock is held. It must not wait for any lock that
-/// is held during a registration, because a registration may be waiting for the cut.
+/// This is called after each cut, while the cutter's lock is held. It must not wait for any lock
+/// that is held during a registration, because a registration may be waiting for the cut.
 pub trait Sweep: Send + Sync + fmt::Debug {
     /// Takes each series that can expire through one [step](Idle::step).
     fn sweep(&self, generation: &Generation<'_>);

@@ -14,9 +14,9 @@ const MIN_SETS: usize = 14;
 
 /// Distinct label sets.
 ///
-/// Snapshots keep a set after its series is removed, so unused sets are found incrementally: as new
-/// ones arrive, and after each snapshot. The sets are spread over small hash tables, so that no
-/// large one is rebuilt under the registry's lock.
+/// Snapshots can still refer to a set after its series is removed, so unused sets are found
+/// incrementally: when new sets arrive, and after each snapshot. The sets are spread over small
+/// hash tables, so that no large one is rebuilt under the registry's lock.
 #[derive(Debug, Default)]
 pub(super) struct Interner {
     /// In ascending order of their hashes.

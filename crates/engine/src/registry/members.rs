@@ -50,14 +50,20 @@ pub(crate) struct Members {
     table: Table<Member>,
     definition: Arc<Definition>,
     config: Arc<Config>,
-    /// Its constant labels: those of `home_scope`, and any others that it was registered with.
+    /// The constant labels: those of `home_scope`, and any others that it was registered with.
     scope: Labels,
     pub(crate) scale: DurationScale,
     /// The scope that the family was registered through.
     home_scope: Arc<Scope>,
-    /// [`SOME`] if a member may be due for removal even though the family has no expiry, and [`NONE`] if none is. Any other value means that all such members are held, so a sweep is needed only
-    /// once [`Scope::releases`] differs from it.
+    /// Whether any member was forgotten or is owned by its handles, and so needs sweeps even if the
+    /// family has no expiry.
+    ///
+    /// - [`NO_REMOVALS`]: there is no such member.
+    /// - [`MUST_SWEEP`]: such a member may be due for removal.
+    /// - Any other value: all such members had handles when [`Scope::releases`] had this value, so
+    ///   no sweep is needed until that count changes.
     pending_removals: AtomicU64,
+    /// The members that the application has removed, for running timers.
     removals: Removals,
     /// Whether no member can join. The overflow series is then exported. Stored with `Release`
     /// after the last member was inserted.
@@ -87,6 +93,7 @@ pub(crate) struct Members {
 /// The labels and the limits of a family. The scopes of a metric usually share them.
 #[derive(Debug, PartialEq)]
 struct Config {
+    /// The names of the labels.
     keys: Box<[String]>,
     /// The encoding of each label in `keys`, or empty if all labels are strings.
     encodings: &'static [Encoding],
@@ -99,6 +106,7 @@ struct Config {
 pub(crate) struct Member {
     hash: u64,
     key: Arc<[Field]>,
+    /// Gives updates the slot, until the series expires.
     pub(crate) lease: Lease,
     /// The owner of its slots. The reference is weak, because a series can expire only if it has no
     /// holders.
@@ -158,7 +166,7 @@ struct MemberList {
 #[derive(Debug)]
 struct MemberState {
     member: Arc<Member>,
-    bound: HeldSlot,
+    held: HeldSlot,
     idle: Idle,
     /// Whether a handle to the series was ever created.
     had_handle: bool,
@@ -173,9 +181,10 @@ struct MemberState {
     joined_after_overflow: bool,
 }
 
-/// The special values of [`Members::pending_removals`].
-const NONE: u64 = u64::MAX;
-const SOME: u64 = 0;
+/// A value of [`Members::pending_removals`]: no member waits for removal.
+const NO_REMOVALS: u64 = u64::MAX;
+/// A value of [`Members::pending_removals`]: the next sweep must look at every member.
+const MUST_SWEEP: u64 = 0;
 
 impl Members {
     pub(crate) fn name(&self) -> &str {
@@ -279,7 +288,7 @@ impl Members {
     fn request_full_sweep(&self, entries: &mut MemberList) {
         entries.sweep_requests += 1;
         // Relaxed: if a sweep misses this store, the next sweep sees it.
-        self.pending_removals.store(SOME, Ordering::Relaxed);
+        self.pending_removals.store(MUST_SWEEP, Ordering::Relaxed);
         self.home_scope.request_sweep();
     }
 }
@@ -303,7 +312,7 @@ impl MemberState {
     /// Cancels any pending removal, because the series was looked up.
     fn cancel_removal(&mut self) {
         self.idle.keep();
-        self.member.lease.renew(self.bound.slot() as u32);
+        self.member.lease.renew(self.held.slot() as u32);
         self.forgotten = false;
     }
 }

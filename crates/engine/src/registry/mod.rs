@@ -1,9 +1,10 @@
-//! Registries, which map the names and labels of series to their slots.
+//! Registries, which map the names and labels of series to their slots. A *slot* is the position of
+//! a series in each thread's storage, its *shard*.
 //!
-//! A registry is a namespace. All registries of a process share its shards, slots and cuts; tests
-//! and tenants can create separate registries, and most programs use [`Registry::global`], where
-//! `static` handles register on first use. [`Registry::scope`] gives a view whose series all carry
-//! further constant labels.
+//! A registry is a namespace. All registries of a process share its shards, slots and consistent
+//! cuts. Tests and tenants can create separate registries, and most programs use
+//! [`Registry::global`], where `static` handles register on first use. [`Registry::scope`] gives a
+//! view whose series all carry further constant labels.
 //!
 //! The modules form three layers, and none imports from a later layer:
 //!
@@ -76,6 +77,7 @@ use tachometer_model::labels::Labels;
 #[derive(Clone)]
 pub struct Registry {
     pub(crate) inner: Arc<Inner>,
+    /// The labels that this view adds to every series.
     scope: Labels,
 }
 
@@ -165,7 +167,7 @@ impl Registry {
 
     /// Returns the registrations of this view's scope, which is added to `scopes` if necessary.
     fn contents<'a>(&self, scopes: &'a mut Scopes) -> &'a mut Contents {
-        scopes.enter(&self.scope, || self.new_scope())
+        scopes.get_or_insert(&self.scope, || self.new_scope())
     }
 
     fn new_scope(&self) -> Arc<Scope> {
@@ -214,7 +216,7 @@ pub fn registry_age(registry: &Registry) -> std::time::Duration {
 pub fn registry_id(registry: &Registry) -> u64 {
     use std::hash::{BuildHasher as _, RandomState};
     let _setup = locks::setup();
-    *registry.inner.lock().run.get_or_insert_with(|| {
+    *registry.inner.lock().random_id.get_or_insert_with(|| {
         // WebAssembly has no process IDs.
         let process = if cfg!(target_family = "wasm") { 0 } else { std::process::id() };
         RandomState::new().hash_one((process, unix_now()))
@@ -231,9 +233,9 @@ pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
     }
     let bundle = Arc::new(bundle.clone());
     let _setup = locks::setup();
-    let mut state = registry.inner.lock();
-    if !state.has_bundle(bundle.name(), bundle.prefix()) {
-        state.bundles.push(bundle);
+    let mut tables = registry.inner.lock();
+    if !tables.has_bundle(bundle.name(), bundle.prefix()) {
+        tables.bundles.push(bundle);
     }
 }
 
@@ -242,8 +244,8 @@ pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
 pub fn registered_names(registry: &Registry) -> Vec<String> {
     let next = |last: Option<&Arc<Definition>>| {
         let _setup = locks::setup();
-        let state = registry.inner.lock();
-        let mut rest = scan::after(&state.families, last.map(|last| last.name.as_str()));
+        let tables = registry.inner.lock();
+        let mut rest = scan::after(&tables.families, last.map(|last| last.name.as_str()));
         rest.next().map(|(_, family)| family.definition.clone())
     };
     let all: Vec<_> = std::iter::successors(next(None), |last| next(Some(last))).collect();

@@ -50,9 +50,14 @@ fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predeces
 }
 
 impl Inner {
-    /// Applies the resumption rules after a cut. `due` is the number of registrations that ended
-    /// before the cut, and `last` is the previous snapshot.
-    pub(crate) fn settle_borrowed(&self, due: usize, cutter: &Cutter, last: &Columns) {
+    /// Applies the resumption rules after a cut. `ended_count` is the number of registrations that
+    /// ended before the cut, and `last` is the previous snapshot.
+    pub(crate) fn apply_resumption_rules(
+        &self,
+        ended_count: usize,
+        cutter: &Cutter,
+        last: &Columns,
+    ) {
         let mut tables = self.lock();
         if !tables.had_external {
             return;
@@ -73,9 +78,9 @@ impl Inner {
                 self.compare_counters(family, cutter, last);
             }
         }
-        for start in (0..due).step_by(CHUNK) {
+        for start in (0..ended_count).step_by(CHUNK) {
             let mut tables = self.lock();
-            for index in start..due.min(start + CHUNK) {
+            for index in start..ended_count.min(start + CHUNK) {
                 let ended = tables.ended[index].clone();
                 tables.supersede(&ended, cutter);
             }
@@ -123,13 +128,13 @@ impl Inner {
         }
     }
 
-    /// Saves the final value, from `columns`, of each of the first `due` ended series that can be
-    /// registered again. The caller holds the cutter's lock.
-    pub(crate) fn keep_final_values(&self, due: usize, columns: &Columns) {
+    /// Saves the final value, from `columns`, of each of the first `ended_count` ended series that
+    /// can be registered again. The caller holds the cutter's lock.
+    pub(crate) fn keep_final_values(&self, ended_count: usize, columns: &Columns) {
         let (mut resumable, mut names) = (BTreeMap::new(), BTreeSet::new());
-        for start in (0..due).step_by(CHUNK) {
+        for start in (0..ended_count).step_by(CHUNK) {
             let tables = self.lock();
-            let ended = tables.ended.range(start..due.min(start + CHUNK));
+            let ended = tables.ended.range(start..ended_count.min(start + CHUNK));
             for registration in ended.filter(|registration| registration.is_resumable()) {
                 names.insert(registration.definition.name.clone());
                 resumable.insert(registration.id(), registration.clone());
@@ -206,7 +211,7 @@ impl Tables {
             .nth(1);
         let Some(new) = next.and_then(|series| series.registration.borrowed()) else { return };
         if Arc::ptr_eq(old.series(), new.series())
-            || ended.is(Flag::Cleared) && new.series().refills(old.series(), cutter)
+            || ended.is(Flag::Cleared) && new.series().continues(old.series(), cutter)
         {
             // The layout carries over the creation time.
             let series =

@@ -60,6 +60,7 @@ impl Resumption {
         }
     }
 
+    /// Keeps the `last` state of an unregistered series, for [`Resumption::resume`].
     pub(super) fn remember(
         &mut self,
         registration: &Registration,

@@ -13,7 +13,8 @@ pub(super) struct Scope {
     /// own them.
     pub(super) owner: Weak<dyn Any + Send + Sync>,
     pub(super) labels: Labels,
-    /// Incremented whenever a handle of the scope is dropped. Never zero.
+    /// Incremented whenever a handle of the scope is dropped. It starts at one, because zero has a
+    /// special meaning in `Members::pending_removals`.
     releases: AtomicU64,
     /// Whether its families must be swept after the next cut.
     is_due: AtomicBool,
@@ -41,6 +42,7 @@ impl Scope {
         self.request_sweep();
     }
 
+    /// Returns a count that changes whenever a handle of the scope is dropped.
     pub(super) fn releases(&self) -> u64 {
         self.releases.load(Ordering::Acquire)
     }
@@ -51,6 +53,7 @@ impl Scope {
         self.is_due.swap(true, Ordering::Release);
     }
 
+    /// Returns whether a sweep was requested, and clears the request.
     pub(super) fn take_request(&self) -> bool {
         self.is_due.load(Ordering::Relaxed) && self.is_due.swap(false, Ordering::Acquire)
     }

@@ -6,6 +6,7 @@ use super::sorted_list::Keyed;
 use std::sync::Arc;
 use tachometer_model::layout::ValueSource;
 
+/// One series of a [`Family`](super::family::Family).
 #[derive(Debug)]
 pub(super) struct Series {
     /// Keeps the slots until the series is removed; handles hold it too.

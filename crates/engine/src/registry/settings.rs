@@ -30,6 +30,7 @@ pub struct RegistrySettings {
     precision: Precision,
     /// The precision for each name pattern, in the order in which the patterns were given.
     by_name: Vec<(String, Precision)>,
+    /// The exported bounds for each name pattern.
     pub(super) buckets: Vec<(String, Buckets)>,
     pub(super) family_limit: usize,
 }
@@ -161,11 +162,13 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    /// Returns the default series limit for the family `name`, and makes the settings final.
     pub(crate) fn family_limit(&mut self, name: &str) -> usize {
         self.finalize(name);
         self.configured.family_limit
     }
 
+    /// Makes the settings final, because the metric `name` depends on them.
     pub(super) fn finalize(&mut self, name: &str) {
         self.finalized_by.get_or_insert_with(|| name.to_owned());
     }

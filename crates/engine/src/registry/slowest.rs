@@ -17,6 +17,7 @@ const RECORDS: usize = 64;
 
 /// An operation as a table holds it: the slot of its histogram, its ID, its start, and its stages.
 type Record = [u64; HEADER + MAX_STAGES];
+/// The number of words before the stages in a [`Record`].
 const HEADER: usize = 3;
 
 /// The slowest operations of all series of one metric.
@@ -49,7 +50,7 @@ impl Slowest {
     }
 }
 
-/// The tables of a registry.
+/// The tables of the slowest operations in a registry, one for each metric.
 #[derive(Debug, Default)]
 pub(crate) struct SlowestTables(Vec<Arc<Slowest>>);
 
@@ -96,8 +97,8 @@ impl SlowestTables {
 pub(crate) struct DrainedOperations(Vec<(Arc<StagedMetric>, Vec<Record>)>, Option<Stamp>);
 
 impl DrainedOperations {
-    /// Empties `tables`. Called before the cut, so that the snapshot's histograms include each of
-    /// the operations.
+    /// Empties `tables`. Called before the cut, so that the snapshot's histograms include all of
+    /// these operations.
     pub(crate) fn from_tables(tables: &[Arc<Slowest>]) -> DrainedOperations {
         let drain = |slowest: &Arc<Slowest>| {
             let mut records = Vec::new();

@@ -31,10 +31,11 @@ use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource};
 use tachometer_model::{Definition, Error, Kind};
 
+/// The state that all clones and scopes of a registry share.
 #[derive(Debug, Default)]
 pub(crate) struct Inner {
-    state: Mutex<Tables>,
-    /// Held while waiting for `state`, so that a thread which reads in chunks cannot overtake a
+    tables: Mutex<Tables>,
+    /// Held while waiting for `tables`, so that a thread which reads in chunks cannot overtake a
     /// waiting one.
     turnstile: Mutex<()>,
     pub(super) created: CreationTime,
@@ -60,8 +61,9 @@ impl Default for CreationTime {
 /// waits for.
 #[derive(Debug, Default)]
 pub(crate) struct Tables {
+    /// The metrics, by name.
     pub(crate) families: BTreeMap<String, Family>,
-    /// Maps each exported name to the family that claims it.
+    /// Maps each name that a family's samples use, such as `size_bucket`, to the family's name.
     pub(super) claims: BTreeMap<String, String>,
     /// The histograms whose series have a [pair of slots](tachometer_model::durations). The value
     /// is the definition that snapshots use once the histogram has recorded a duration.
@@ -74,7 +76,9 @@ pub(crate) struct Tables {
     pub(super) overflowed: List<Weak<Members>>,
     /// The changes since the latest layout.
     pub(super) edits: EditLog,
+    /// The label sets that series share.
     pub(super) labels: Interner,
+    /// The lookup keys that members of different families share.
     pub(super) member_keys: RecentKeys,
     /// Whether the registry has ever had an external or a standalone series.
     pub(super) had_external: bool,
@@ -85,7 +89,8 @@ pub(crate) struct Tables {
     pub(super) final_quantiles: BTreeMap<u64, crate::sketch::FinalQuantile>,
     /// See [`request_scrape_times`](super::external::request_scrape_times).
     pub(super) has_history: bool,
-    /// The number of layouts that were started, modulo 256.
+    /// The number of layout builds that were started, modulo 256. This is unrelated to the kernel's
+    /// epochs.
     pub(super) epoch: u8,
     pub(crate) rejected: Vec<Rejected>,
     pub(crate) settings: Settings,
@@ -97,8 +102,9 @@ pub(crate) struct Tables {
     pub(super) deferred: Vec<Deferred>,
     /// The sweepers that expire an adapter's idle series after each cut.
     pub(super) sweepers: List<Weak<dyn Sweep>>,
-    /// The fork generation in which an engine runs on this registry.
-    pub(crate) running: Option<u64>,
+    /// `Some` while an engine runs on this registry. The value is [`locks::forks`] in the process
+    /// that started the engine, so a forked child can tell that the engine is not its own.
+    pub(crate) engine_fork_generation: Option<u64>,
     /// The last complete snapshot of the engine that ran before, with its fork generation. The next
     /// engine takes the creation times of the series from it.
     pub(super) last_snapshot: Option<(u64, Arc<dyn Any + Send + Sync>)>,
@@ -106,7 +112,7 @@ pub(crate) struct Tables {
     pub(super) bundles: Vec<Arc<crate::declaration::Bundle>>,
     /// A random ID that distinguishes this registry's counts from those of another registry or
     /// process.
-    pub(super) run: Option<u64>,
+    pub(super) random_id: Option<u64>,
 }
 
 impl Scope {
@@ -126,7 +132,7 @@ impl HeldSlot {
 impl Inner {
     pub(crate) fn lock(&self) -> Held<'_, Tables> {
         let _turnstile = lock(&self.turnstile);
-        lock(&self.state)
+        lock(&self.tables)
     }
 
     /// Returns the table of the slowest operations of the histogram `name`, and creates it if
@@ -136,37 +142,38 @@ impl Inner {
         self.lock().slowest.get_or_create(name, stages)
     }
 
-    /// Marks the registry as served by an engine of fork generation `generation`. Returns the
-    /// previous engine's last snapshot.
+    /// Marks the registry as served by an engine. `fork_generation` is [`locks::forks`] in the
+    /// calling process. Returns the previous engine's last snapshot.
     pub(crate) fn claim_engine<T: Any + Send + Sync>(
         &self,
-        generation: u64,
+        fork_generation: u64,
     ) -> Result<Option<Arc<T>>, Error> {
         let _setup = locks::setup();
-        let mut state = self.lock();
-        if state.running == Some(generation) {
+        let mut tables = self.lock();
+        if tables.engine_fork_generation == Some(fork_generation) {
             return Err(Error::AlreadyRunning);
         }
-        state.running = Some(generation);
+        tables.engine_fork_generation = Some(fork_generation);
         let last_snapshot =
-            state.last_snapshot.take().filter(|last_snapshot| last_snapshot.0 == generation);
+            tables.last_snapshot.take().filter(|last_snapshot| last_snapshot.0 == fork_generation);
         Ok(last_snapshot.and_then(|last_snapshot| last_snapshot.1.downcast().ok()))
     }
 
     /// Marks the engine as stopped, and keeps its last complete snapshot for the next engine.
     pub(crate) fn release_engine<T: Any + Send + Sync>(
         &self,
-        generation: u64,
+        fork_generation: u64,
         last_snapshot: Option<Arc<T>>,
     ) {
         let _setup = locks::setup();
-        let mut state = self.lock();
-        state.running = None;
-        state.last_snapshot = last_snapshot.map(|last_snapshot| (generation, last_snapshot as _));
-        state.edits.stop();
-        let removed = state.remove_ended(usize::MAX);
+        let mut tables = self.lock();
+        tables.engine_fork_generation = None;
+        tables.last_snapshot =
+            last_snapshot.map(|last_snapshot| (fork_generation, last_snapshot as _));
+        tables.edits.stop();
+        let removed = tables.remove_ended(usize::MAX);
         // A callback's destructor may use the registry.
-        drop((state, _setup));
+        drop((tables, _setup));
         drop(removed);
     }
 }
@@ -278,9 +285,9 @@ impl Tables {
                     self.edits.push(|| Edit::add(&family.definition, paired_definition, &series));
                     family.series.insert(series);
                 }
-                // The final value of the ended series must be published first.
-                // The sum of a summary is an external gauge, which must wait like the summary's
-                // count.
+                // The final value of the ended series must be published first. External gauges wait
+                // too, because the `_sum` of a summary is one and must stay in step with its
+                // `_count`.
                 Some(ended) if is_cumulative(definition.kind) || ended.is_external() => {
                     family.waiting.entry(labels.to_labels()).or_default().push(series);
                 }

@@ -21,7 +21,7 @@ pub(crate) struct BorrowedSlots {
     is_widened: AtomicBool,
     /// The number of inclusions beyond the first. The series is registered once, and ends with the
     /// last inclusion.
-    pub(crate) further_inclusions: AtomicU32,
+    pub(crate) extra_inclusions: AtomicU32,
     /// Allocated on first use, because most series never need it.
     lineage: OnceBox<Mutex<Lineage>>,
 }
@@ -36,8 +36,8 @@ struct Lineage {
 
 impl BorrowedSlots {
     pub(super) fn new(series: Arc<Series>, view: Weak<View>) -> BorrowedSlots {
-        let (is_deferred, is_widened, further_inclusions, lineage) = Default::default();
-        BorrowedSlots { series, view, is_deferred, is_widened, further_inclusions, lineage }
+        let (is_deferred, is_widened, extra_inclusions, lineage) = Default::default();
+        BorrowedSlots { series, view, is_deferred, is_widened, extra_inclusions, lineage }
     }
 
     pub(crate) fn series(&self) -> &Arc<Series> {

@@ -3,7 +3,8 @@
 //! A program can have hundreds of thousands of series, most of which are rarely updated. If each
 //! took memory in the shard of every thread that touches it, memory would grow as series times
 //! threads. Only the process's first [`DENSE_SLOTS`] slots therefore start out in shards. Later
-//! series are *sparse*: they are updated in the shared banks until they become hot.
+//! series are *sparse*: they are updated in the storage that all threads share, until they are
+//! updated often enough to move to the shards.
 
 use super::metric::{Common, Type};
 use super::totals::next_creation_number;
@@ -33,12 +34,12 @@ use tachometer_kernel::{locks, retire};
 const DENSE_SLOTS: usize = 1 << 14;
 /// A sparse series moves to the shards permanently after this many updates between two cuts.
 const HOT_UPDATES: u32 = 512;
-/// The flag that marks the route of a sparse series. It is above every gate, so no fast path
-/// accepts the route.
+/// The flag that marks the route of a sparse series. It makes the route exceed every valid slot, so
+/// the bounds check of each fast path rejects it.
 pub(super) const SPARSE: u32 = 2 * MAX_SCALARS as u32;
-/// The slot number of a series without slots. It is also above every gate.
+/// The slot number of a series without slots. The fast paths reject it too.
 pub(super) const NO_SLOT: u32 = MAX_SCALARS as u32;
-/// The precision of the detail of histograms.
+/// The precision of a histogram's *detail*: the HDR buckets that it has in addition to its bounds.
 pub(super) const DETAIL_PRECISION: Precision = Precision::Two;
 
 /// One series of a [`Metric`](super::Metric). Callers must use only the methods that apply to its
@@ -49,8 +50,9 @@ pub struct Series {
     route: AtomicU32,
     /// The first slot, or [`NO_SLOT`].
     pub(super) slot: u32,
-    /// For a sparse series: the low 16 bits of an epoch in the upper half, and the number of
-    /// updates in that epoch in the lower half. The count is approximate under contention.
+    /// For a sparse series: the low 16 bits of an epoch (a period between two cuts) in the upper
+    /// half, and the number of updates in that epoch in the lower half. The count is approximate
+    /// under contention.
     heat: AtomicU32,
     /// The slot of a histogram's detail, allocated when the series is first included in a registry.
     /// It is stored with release ordering once the slot is open.
@@ -114,7 +116,7 @@ impl Series {
         let mut slots = locks::setup();
         let fits = words <= usize::from(u16::MAX);
         let range = fits.then(|| slots.allot_sums(words, value_type.has_float_cell())).flatten();
-        // A gauge is one shared word in any case.
+        // A gauge is one word that all threads share, so it never needs to be sparse.
         let dense = range.filter(|range| range.slot < DENSE_SLOTS || value_type.is_gauge());
         if let Some(range) = range {
             if value_type.is_gauge() {
@@ -270,7 +272,7 @@ impl Series {
 
     /// Whether this series belongs to the same map as `old`, and each of its counts in the last cut
     /// is at least that of `old`.
-    pub(crate) fn refills(&self, old: &Series, cutter: &Cutter) -> bool {
+    pub(crate) fn continues(&self, old: &Series, cutter: &Cutter) -> bool {
         let pairs = self.slots().zip(old.slots());
         let mut pairs = pairs.map(|(new, old)| (cutter.scalar(new), cutter.scalar(old)));
         Arc::ptr_eq(&self.common, &old.common)

@@ -19,7 +19,7 @@ use tachometer_kernel::record::{
     Access, GaugeChange, Update, apply_shared, try_add, try_add_float, try_change_gauge,
 };
 
-/// One in this many updates of a sparse series is counted, on average.
+/// To detect that a sparse series is updated often, one in this many of its updates is sampled.
 const SAMPLE_EVERY: u32 = 16;
 
 /// A shared reference to a series. Callers must use only the methods that apply to its type.

@@ -42,6 +42,7 @@ pub struct Description {
 pub struct Inclusion {
     metric: Metric,
     view: Arc<View>,
+    /// Publishes the refused series before each snapshot.
     fallback: Collector,
 }
 
@@ -105,7 +106,7 @@ impl Drop for Inclusion {
     }
 }
 
-/// The metric's record of one inclusion.
+/// One inclusion of a metric in a registry, as the metric sees it.
 #[derive(Debug)]
 pub(super) struct View {
     pub(super) registry: WeakRegistry,
@@ -114,7 +115,8 @@ pub(super) struct View {
     definition: Definition,
     is_valid: bool,
     description: Description,
-    /// Locked only under [`locks::setup`] or [`locks::cutter`], which `fork` waits for.
+    /// The series that the registry refused or evicted. Locked only under [`locks::setup`] or
+    /// [`locks::cutter`], which `fork` waits for.
     refused: Mutex<Vec<Weak<Series>>>,
     has_refused: AtomicBool,
 }

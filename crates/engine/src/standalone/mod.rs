@@ -5,8 +5,8 @@
 //! [included](Inclusion) in a registry, each of its series is also an ordinary series there, which
 //! snapshots read from the cut. Without an engine, [`Totals`] reads them from a cut too.
 //!
-//! Locks are taken in this order: a metric's list of views, the cutter, the slots, a registry. No
-//! application code runs under any of them, or during a lookup.
+//! Locks are taken in this order: a metric's list of inclusions (`views`), the cutter, the slots, a
+//! registry. No application code runs under any of them, or during a lookup.
 
 mod borrowed;
 mod cells;

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Up to this many counters are read one by one instead of through a cut, which would interrupt
 /// other threads.
-const MAX_LIVE_COUNTERS: usize = 256;
+const MAX_DIRECT_READS: usize = 256;
 
 /// The number of series created so far. Relaxed: a series is counted before its first update, and
 /// therefore before any cut that contains one.
@@ -33,7 +33,7 @@ pub struct Totals {
     /// are in the copy.
     created_series: u64,
     /// Whether each series is read directly instead of from the copy.
-    is_live: bool,
+    reads_directly: bool,
 }
 
 impl Totals {
@@ -50,10 +50,10 @@ impl Totals {
     pub fn of(series: &[Arc<Series>]) -> Totals {
         let needs_cut = series.first().is_some_and(|first| match first.value_type() {
             Type::Histogram(_) => true,
-            other => !other.is_gauge() && series.len() > MAX_LIVE_COUNTERS,
+            other => !other.is_gauge() && series.len() > MAX_DIRECT_READS,
         });
         if !needs_cut {
-            return Totals { first: 0, words: Vec::new(), created_series: 0, is_live: true };
+            return Totals { first: 0, words: Vec::new(), created_series: 0, reads_directly: true };
         }
         let slots = || series.iter().map(|series| series.slots()).filter(|range| !range.is_empty());
         let (first, end) =
@@ -68,12 +68,12 @@ impl Totals {
             created_series: CREATED_SERIES.load(Ordering::Relaxed),
             // An incomplete cut lacks the float additions of a stuck thread, and is not consistent
             // in any case.
-            is_live: !cut.is_complete(),
+            reads_directly: !cut.is_complete(),
         })
     }
 
     fn word(&self, series: &Series, slot: usize) -> u64 {
-        if self.is_live {
+        if self.reads_directly {
             return if series.value_type().is_gauge() {
                 series.bits()
             } else {

@@ -44,8 +44,8 @@ pub struct Summaries {
 }
 
 /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
-// This is separate from the family because a sweep must not be the family's last owner: dropping
-// the family waits for the snapshot.
+// This is separate from `Summaries`, because a sweep must not be the last owner of that value:
+// dropping it waits for the snapshot.
 #[derive(Debug)]
 struct SnapshotTime(AtomicU64);
 
@@ -234,8 +234,8 @@ impl Summaries {
     /// Brings the value of `series` up to date, and returns whether it has changed.
     fn update(&self, series: &mut Series, now: Option<Duration>) -> bool {
         let recorded = &*series.recorded;
-        // Until the time is known, the series stays dirty, so that its values are dated by the next
-        // snapshot.
+        // Until the time is known, the series stays dirty, so that its values get the time of the
+        // next snapshot.
         let is_dirty = recorded.is_dirty.swap(now.is_none(), SeqCst);
         let window = self.settings.window;
         let has_changed = is_dirty | now.is_some_and(|now| series.window.expire(now, window));
@@ -286,7 +286,7 @@ impl Summaries {
     }
 }
 
-/// This runs when the scope is unregistered.
+/// Publishes the final values and ends the series. This runs when the scope is unregistered.
 impl Drop for Summaries {
     fn drop(&mut self) {
         // No other thread can reach the lock any more, so `fork` need not wait for it.

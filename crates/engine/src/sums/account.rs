@@ -1,4 +1,5 @@
-//! Divides the increases of one sum between the selected groups and the remainder.
+//! Divides the increases of one sum between the selected groups and the remainder, which stands for
+//! all other groups.
 //!
 //! The exported series must never decrease, and must add up to the sum. Their increases must also
 //! add up to the sum's increase, even though a receiver sees no increase before the first sample of
@@ -6,10 +7,10 @@
 //!
 //! - Between two exports, each selected group gains its own increase, and the remainder gains the
 //!   rest. Values never move between series that continue.
-//! - A group's series is zero for the handover time before it gains anything, and keeps its final
-//!   value for that time before it is removed. Both states are exported at least once. The series
-//!   then stays absent for another handover time, so that no receiver sees it go from its final
-//!   value to zero.
+//! - A group's series is zero for the [handover](crate::Worst::handover) time before it gains
+//!   anything, and keeps its final value for that time before it is removed. Both states are
+//!   exported at least once. The series then stays absent for another handover time, so that no
+//!   receiver sees it go from its final value to zero.
 //! - The final value then moves to the *departed* series, which is replaced by one with a new label.
 //!   That series has the value from its first sample on, so no receiver counts it as an increase.
 
@@ -32,7 +33,9 @@ pub(super) struct Reading {
 /// One exported series of a group that is selected, or was selected until recently.
 #[derive(Debug)]
 pub(super) struct Share {
+    /// The exported value: what the group has recorded while it was selected.
     pub(super) counted: Amount,
+    /// When the group was selected.
     pub(super) entered: Moment,
     /// The reading at the last export, if the group was selected and the series existed.
     pub(super) last: Option<Reading>,
@@ -42,7 +45,7 @@ pub(super) struct Share {
 
 /// The final values of the shares that have been removed.
 #[derive(Debug)]
-pub(super) struct RemovedShares {
+pub(super) struct Departed {
     pub(super) amount: Amount,
     /// The Unix time of the last change.
     pub(super) changed: Duration,
@@ -63,7 +66,7 @@ pub(super) struct Account {
     pub(super) shares: BTreeMap<Labels, Share>,
     /// The removal time of each share that was removed within the last handover period.
     removed: BTreeMap<Labels, Duration>,
-    pub(super) departed: RemovedShares,
+    pub(super) departed: Departed,
 }
 
 impl Account {
@@ -76,7 +79,7 @@ impl Account {
             remainder: zero.clone(),
             shares: BTreeMap::new(),
             removed: BTreeMap::new(),
-            departed: RemovedShares { amount: zero, changed: created, stamp: 0 },
+            departed: Departed { amount: zero, changed: created, stamp: 0 },
         }
     }
 

@@ -20,7 +20,7 @@ pub(super) struct Plan {
     /// The ID of the layout that this was made for.
     pub(super) source: u64,
     layout: Arc<Layout>,
-    /// The index of each scalar's sum.
+    /// For each recorded scalar, the index of its sum.
     pub(super) scalars: Vec<usize>,
     /// For each summed histogram, the indices of its parts.
     histograms: Vec<Vec<usize>>,

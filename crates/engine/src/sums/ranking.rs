@@ -2,8 +2,8 @@
 //!
 //! A selected group is compared by the worst rank that it had within the hold time, and any other
 //! group by its current rank. A group replaces a selected one only if it is clearly worse (see
-//! `MARGIN`). Within the hold time, each replacement therefore has a clearly worse rank than the
-//! last.
+//! `MARGIN`). Within the hold time, each newly selected group therefore ranks clearly worse than
+//! the group that it replaces.
 //!
 //! The exception is a group with a firing alert, which is compared with the current alerts of the
 //! selected groups. Otherwise resolved alerts would hide the one group that has not recovered.
@@ -65,6 +65,7 @@ pub(super) struct Ranking {
     groups: (u64, HashSet<String>),
     selected: BTreeMap<String, RecentMax<Rank>>,
     scores: Scores,
+    /// Raised while the configured ranking metric has no series with the label.
     unranked: Condition,
     /// Whether the warning about an incomplete or misspelt setting has been logged.
     has_warned: bool,

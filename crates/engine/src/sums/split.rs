@@ -31,8 +31,9 @@ pub(super) struct Split {
     ranking: Ranking,
     /// Keyed by the name of the metric and the labels of its sum.
     accounts: HashMap<(String, Labels), Account>,
-    /// The last layout, reused because encoders cache it. `layout_key` identifies it by the ID of
-    /// the summed layout and the series that replace its sums.
+    /// The last layout. It is reused if possible, because encoders cache their work for each
+    /// layout. `layout_key` identifies it by the ID of the summed layout and the series that
+    /// replace its sums.
     layout: Arc<Layout>,
     layout_key: (u64, Vec<(Identity, usize)>),
 }

@@ -1,5 +1,5 @@
 //! The clock that timers use: the CPU's time-stamp counter (the generic timer on ARM) if it is
-//! invariant and the kernel trusts it, and the system's monotonic clock otherwise.
+//! invariant and the operating system trusts it, and the system's monotonic clock otherwise.
 //!
 //! Taking a timestamp is one instruction, and converting a span is one multiplication by the
 //! counter's rate, in nanoseconds per tick as 32.32 fixed point. The first histogram registration
@@ -101,7 +101,7 @@ pub(crate) fn ns_between(start: u64, end: u64) -> u64 {
 
 #[inline(always)]
 fn to_ns(ticks: u64) -> u64 {
-    // Relaxed: as above.
+    // Relaxed: the rate publishes no other data.
     ((ticks as u128 * RATE.load(Ordering::Relaxed) as u128) >> 32) as u64
 }
 
@@ -137,7 +137,7 @@ pub(crate) fn calibrate() {
     }
     // If the counter did not advance, use a placeholder that the next measurement corrects.
     let rate = rate(first, reading()).unwrap_or(SYSTEM_CLOCK_RATE + 1);
-    // Relaxed: as above.
+    // Relaxed: the rate publishes no other data.
     let _ = RATE.compare_exchange(0, rate, Ordering::Relaxed, Ordering::Relaxed);
 }
 
@@ -148,9 +148,10 @@ pub(crate) fn refine() {
     if !counter_is_usable() {
         return;
     }
-    // Relaxed: the count publishes no other data. The kernel may find the counter unstable at any
-    // time. Timers that are running during the switch then measure zero.
-    if CALLS.fetch_add(1, Ordering::Relaxed).is_multiple_of(64) && !kernel_trusts_counter() {
+    // Relaxed: the count publishes no other data. The operating system may find the counter
+    // unstable at any time, so every 64th call asks it again. Timers that are running during the
+    // switch then measure zero.
+    if CALLS.fetch_add(1, Ordering::Relaxed).is_multiple_of(64) && !os_trusts_counter() {
         return use_system_clock();
     }
     // Skip this round if another engine's thread holds the lock, or held it when this process was
@@ -169,7 +170,7 @@ pub(crate) fn refine() {
 /// Switches to the system clock for the rest of the process's life.
 pub(super) fn use_system_clock() {
     // Relaxed: neither value publishes other data.
-    IS_USABLE.store(1, Ordering::Relaxed);
+    IS_USABLE.store(UNUSABLE, Ordering::Relaxed);
     RATE.store(SYSTEM_CLOCK_RATE, Ordering::Relaxed);
 }
 
@@ -222,6 +223,7 @@ impl Calibration {
 fn rate(from: Reading, to: Reading) -> Option<u64> {
     let (ticks, span) =
         (to.tick.wrapping_sub(from.tick), to.instant.saturating_duration_since(from.instant));
+    // A huge difference means that the subtraction wrapped, because the counter went backwards.
     let is_forward = ticks > 0 && ticks < 1 << 62;
     let rate = is_forward.then(|| ((span.as_nanos() << 32) / u128::from(ticks)) as u64)?;
     // Avoid the sentinel values, zero and `SYSTEM_CLOCK_RATE`.
@@ -271,21 +273,24 @@ fn counter() -> u64 {
     system_ns()
 }
 
-/// The cached result of [`counter_is_usable`]: 0 for unknown, 1 for no and 2 for yes.
-static IS_USABLE: AtomicU64 = AtomicU64::new(0);
+/// The cached result of [`counter_is_usable`].
+static IS_USABLE: AtomicU64 = AtomicU64::new(UNKNOWN);
+const UNKNOWN: u64 = 0;
+const UNUSABLE: u64 = 1;
+const USABLE: u64 = 2;
 
-/// Whether the CPU has a usable counter, and the kernel trusts it.
+/// Whether the CPU has a usable counter, and the operating system trusts it.
 fn counter_is_usable() -> bool {
     // Relaxed: this is only a cache, because CPUID is slow under a hypervisor.
     match IS_USABLE.load(Ordering::Relaxed) {
-        0 => {
+        UNKNOWN => {
             // madsim simulates only the system clock, and calibration against it would never end.
             let is_allowed = !cfg!(any(madsim, miri, tachometer_portable));
-            let is_usable = is_allowed && counter_is_invariant() && kernel_trusts_counter();
-            IS_USABLE.store(1 + is_usable as u64, Ordering::Relaxed);
+            let is_usable = is_allowed && counter_is_invariant() && os_trusts_counter();
+            IS_USABLE.store(if is_usable { USABLE } else { UNUSABLE }, Ordering::Relaxed);
             is_usable
         }
-        cached => cached == 2,
+        cached => cached == USABLE,
     }
 }
 
@@ -304,11 +309,11 @@ fn counter_is_invariant() -> bool {
     cfg!(all(target_arch = "aarch64", any(target_os = "linux", target_os = "macos")))
 }
 
-/// Returns whether this thread may read the counter (`PR_SET_TSC`) and the kernel still lists it as
-/// a clock source, which it stops doing if the counter is unstable. This must not allocate, because
+/// Returns whether this thread may read the counter (`PR_SET_TSC`) and Linux still lists it as a
+/// clock source, which it stops doing if the counter is unstable. This must not allocate, because
 /// the application's allocator may use timers.
 #[cfg(target_os = "linux")]
-fn kernel_trusts_counter() -> bool {
+fn os_trusts_counter() -> bool {
     use std::io::Read as _;
     const NAMES: &str = "/sys/devices/system/clocksource/clocksource0/available_clocksource";
     let mut may_read = libc::PR_TSC_ENABLE;
@@ -321,7 +326,7 @@ fn kernel_trusts_counter() -> bool {
 }
 
 #[cfg(not(target_os = "linux"))]
-fn kernel_trusts_counter() -> bool {
+fn os_trusts_counter() -> bool {
     true
 }
 

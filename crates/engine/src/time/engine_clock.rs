@@ -1,9 +1,9 @@
-//! The aggregator's time source: the system clock, or a manual clock in tests. The `steady` module
+//! An engine's time source: the system clock, or a manual clock in tests. The `steady` module
 //! filters out wall clock jumps for both.
 
 pub use tachometer_model::Moment;
 
-use super::steady::{Reading, Steady};
+use super::steady::{Reading, SteadyClock};
 use once_cell::race::OnceBox;
 use std::fmt;
 use std::sync::Arc;
@@ -24,10 +24,10 @@ pub trait Clock: Send + Sync + fmt::Debug {
 }
 
 /// Returns the process-wide clock that all engines on system time share.
-fn steady() -> &'static Steady {
+fn steady() -> &'static SteadyClock {
     // `OnceBox` never blocks, so a forked child cannot hang on it.
-    static TIME: OnceBox<Steady> = OnceBox::new();
-    TIME.get_or_init(|| Box::new(Steady::new(read_system())))
+    static TIME: OnceBox<SteadyClock> = OnceBox::new();
+    TIME.get_or_init(|| Box::new(SteadyClock::new(read_system())))
 }
 
 fn read_system() -> Reading {
@@ -131,7 +131,7 @@ impl Clock for ManualClock {
 #[derive(Debug)]
 pub(crate) enum EngineClock {
     System(SystemClock),
-    Manual(ManualClock, Steady),
+    Manual(ManualClock, SteadyClock),
 }
 
 impl EngineClock {
@@ -139,7 +139,7 @@ impl EngineClock {
         match manual {
             None => EngineClock::System(SystemClock::new()),
             Some(clock) => {
-                let time = Steady::new(clock.read());
+                let time = SteadyClock::new(clock.read());
                 EngineClock::Manual(clock, time)
             }
         }

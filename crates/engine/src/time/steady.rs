@@ -21,7 +21,8 @@ const SLEW_NS: u64 = CLOCK_SLEW.as_nanos() as u64;
 /// While the engine's clock is ahead of the wall clock, it runs slow by one part in this many.
 /// Rates are too high by the same fraction.
 const SLEW_DIVISOR: u64 = 1_000;
-/// September 2001. A clock that shows an earlier time is assumed never to have been set.
+/// September 2001, in nanoseconds since the Unix epoch. A clock that shows an earlier time is
+/// assumed never to have been set.
 const MIN_PLAUSIBLE_TIME: u64 = 1_000_000_000_000_000_000;
 
 /// A simultaneous reading of both clocks, in nanoseconds.
@@ -35,7 +36,7 @@ pub(super) struct Reading {
 
 /// A wall clock that ignores short-lived jumps. Reading it also advances it.
 #[derive(Debug)]
-pub(crate) struct Steady {
+pub(crate) struct SteadyClock {
     /// The engine's time minus the uptime.
     uptime_offset: AtomicU64,
     /// The wall clock minus the engine's time.
@@ -47,16 +48,17 @@ pub(crate) struct Steady {
 #[derive(Debug)]
 struct State {
     reading: Reading,
+    /// The engine's time at `reading`, in nanoseconds since the Unix epoch.
     time: u64,
     /// The wall clock's last offset, and the uptime since which that offset has been stable.
     wall_offset: i64,
     since: u64,
 }
 
-impl Steady {
-    pub(super) fn new(reading: Reading) -> Steady {
+impl SteadyClock {
+    pub(super) fn new(reading: Reading) -> SteadyClock {
         let Reading { wall, uptime } = reading;
-        Steady {
+        SteadyClock {
             uptime_offset: AtomicU64::new(wall.wrapping_sub(uptime)),
             wall_offset: AtomicI64::new(0),
             jumps: AtomicU64::new(0),
@@ -88,7 +90,8 @@ impl State {
     /// Advances the time to a new reading. Returns whether the wall clock jumped.
     fn advance(&mut self, now: Reading) -> bool {
         let uptime = now.uptime.saturating_sub(self.reading.uptime);
-        // After a long gap, the process may have migrated to a machine with a longer uptime.
+        // After a long gap, the process may have migrated to a machine with a longer uptime, so the
+        // time advances by no more than the wall clock did.
         let elapsed = match now.wall.checked_sub(self.reading.wall) {
             Some(wall_elapsed) if uptime > PATIENCE_NS => uptime.min(wall_elapsed),
             _ => uptime,

@@ -1,5 +1,5 @@
 //! Updating an existing series on a prepared thread takes no lock, does not allocate and makes no
-//! system call.
+//! system call. Each test checks this in the situation that its name describes.
 
 use crate::support::allocator::with_allocation_hook;
 use crate::support::sandbox::Recorder;

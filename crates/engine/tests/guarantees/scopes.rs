@@ -66,7 +66,8 @@ fn snapshots_share_the_series_of_the_groups_that_have_not_changed() {
             .map(|series_entry| std::ptr::from_ref(series_entry).addr())
             .collect()
     };
-    // The new series fall into four runs, one for each error, and a chunk has at most 128 series.
+    // A layout stores its series in chunks of at most 128, and copies only the chunks that change.
+    // The new series are inserted at four positions, one for each kind of error.
     let copied = addresses(&before).difference(&addresses(&after)).count();
     assert!((1..=4 * 128).contains(&copied), "{copied} of {}", addresses(&before).len());
 }

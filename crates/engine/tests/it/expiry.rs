@@ -1,6 +1,6 @@
 //! Series expiry. Idle series are removed and restart from zero, while series that are updated or
 //! have a handle remain. A reused slot shows nothing of its previous series, and no update is lost,
-//! even from threads that have cached the old slots.
+//! even from threads that recorded in the old slots.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -94,13 +94,13 @@ fn an_idle_series_expires_and_restarts_from_zero() {
 }
 
 #[test]
-fn an_update_during_retirement_keeps_the_series() {
+fn an_update_during_expiry_keeps_the_series() {
     let fixture = Fixture::new();
     let family: Family<Counter, 1> = fixture.family("count_total", 10);
     family.at(["a"]).inc();
     fixture.snapshot_after(SECOND);
     for expected in 2..12 {
-        // This snapshot starts retiring the series, which is updated before the next one checks it.
+        // This snapshot starts expiring the series, which is updated before the next one checks it.
         fixture.snapshot_after(IDLE);
         family.at(["a"]).inc();
         let now = fixture.snapshot_after(SECOND);
@@ -286,13 +286,13 @@ fn a_family_limited_to_100_series_counts_10_000_label_sets_exactly() {
 }
 
 #[test]
-fn a_cached_slot_is_not_written_after_it_is_reused() {
+fn a_thread_does_not_write_to_its_old_slot_after_it_is_reused() {
     let fixture = Fixture::new();
     let family: Family<Counter, 1> = fixture.family("count_total", 8);
     let (requests, request_receiver) = std::sync::mpsc::sync_channel::<(String, u64)>(0);
     let (done, acknowledged) = std::sync::mpsc::sync_channel(0);
     let thread_family = family.clone();
-    // A thread that has cached every key, and records on request.
+    // A long-lived thread that records on request.
     let thread = std::thread::spawn(move || {
         while let Ok((key, n)) = request_receiver.recv() {
             thread_family.at([&key]).add(n);
@@ -308,7 +308,7 @@ fn a_cached_slot_is_not_written_after_it_is_reused() {
             record(&format!("{round}-{at}"), 10);
         }
         fixture.expire_idle();
-        // All slots are reused, but the thread still has the old series cached.
+        // Other series reuse the slots in which the thread has recorded.
         for at in 0..7 {
             family.at([&format!("next-{round}-{at}")]).add(1);
         }

@@ -252,7 +252,7 @@ fn a_removed_float_series_survives_unregistration_just_before_its_last_snapshot(
     engine.refresh();
     spent.at(&["x"]).add(0.5);
     spent.remove(&["x"]);
-    // This runs after the collector of the family.
+    // This runs at the start of the next snapshot, before its cut.
     registry.before_snapshots(move || scope.unregister());
     assert_exports(&engine, &[r#"spent_total{group="a",shop="x"} 0.75"#]);
     assert!(engine.refresh().is_empty());

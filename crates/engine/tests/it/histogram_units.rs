@@ -46,7 +46,7 @@ fn every_pair_of_units_combines_correctly_or_is_refused() {
     let compatible = [(None, Seconds), (None, Bytes), (None, Ratio), (Billionths, Nanoseconds)];
     // A series makes these unit changes when it records its first duration, so `since` converts
     // between them.
-    let refined = [(Nanoseconds, Seconds), (Nanoseconds, None), (Billionths, None)];
+    let convertible = [(Nanoseconds, Seconds), (Nanoseconds, None), (Billionths, None)];
     for (left, right) in units.iter().flat_map(|&left| units.map(|right| (left, right))) {
         let later = histogram(left, &[left.divisor(), 2 * left.divisor()]);
         let earlier = histogram(right, &[right.divisor()]);
@@ -62,7 +62,7 @@ fn every_pair_of_units_combines_correctly_or_is_refused() {
             let error = result.unwrap_err();
             assert!(matches!(error, Error::UnitMismatch { .. }), "{error}");
             assert!(error.to_string().contains(&format!("{left:?} and {right:?}")), "{error}");
-            let expected = if refined.contains(&(left, right)) { Ok(2.0) } else { Err(error) };
+            let expected = if convertible.contains(&(left, right)) { Ok(2.0) } else { Err(error) };
             assert_eq!((merged, since.map(|since| since.sum_exported())), (later, expected));
         }
     }

@@ -414,7 +414,7 @@ fn sampler(n: u32) -> Sampler {
 }
 
 #[test]
-fn one_in_n_is_drawn_with_weight_n() {
+fn a_sampler_selects_one_in_n_events_with_weight_n() {
     const EVENTS: usize = 1 << 20;
     let mut eighth = sampler(8);
     let drawn = (0..EVENTS).filter_map(|_| eighth.draw()).inspect(|w| assert_eq!(w.get(), 8));

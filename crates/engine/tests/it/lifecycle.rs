@@ -211,8 +211,7 @@ fn idle_threads_are_in_every_snapshot() {
                 done.send(()).unwrap();
             }
         });
-        // The engine trusts a histogram's "unchanged" flag for a limited number of snapshots, so
-        // take more than that.
+        // Take enough snapshots to cover many idle periods of each thread and histogram.
         for generation in 0..2_200 {
             let phase = generation % 90;
             if phase < 2 || phase == 40 {

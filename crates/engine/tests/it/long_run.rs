@@ -21,7 +21,7 @@ labels! {
 
 const IDLE: Duration = Duration::from_secs(60);
 
-/// Each thread caches family lookups, and the entries of dropped families must not accumulate.
+/// A thread that has looked up series in many dropped families must retain no memory for them.
 #[test]
 #[cfg(target_os = "linux")]
 fn dropped_families_leak_nothing_in_a_long_lived_thread() {
@@ -48,9 +48,9 @@ fn dropped_families_leak_nothing_in_a_long_lived_thread() {
     });
 }
 
-/// A thread's cached lookups must not apply to a later family that reuses the same ID.
+/// A later family with the same name and labels must not see the series of an earlier one.
 #[test]
-fn a_family_that_reuses_an_id_has_its_own_series() {
+fn families_with_the_same_name_in_different_registries_are_independent() {
     let family = |registry: &Registry| -> Family<Histogram, 1> {
         registry.metric("size", "Size.").family(["peer"]).unwrap()
     };

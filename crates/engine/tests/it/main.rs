@@ -5,6 +5,7 @@ mod bad_input;
 mod barrier;
 mod callbacks;
 mod clock;
+mod conveniences;
 mod cursor;
 mod declare;
 mod degraded;
@@ -12,11 +13,9 @@ mod durations;
 mod empty_labels;
 mod exemplars;
 mod expiry;
+mod external;
 mod floats;
 mod fork;
-// The portable back end reserves no address space.
-mod conveniences;
-mod external;
 mod full_arena;
 mod handles;
 mod hdr_log;
@@ -35,6 +34,7 @@ mod peaks;
 mod refused;
 mod registry_settings;
 mod removal;
+// The portable back end reserves no address space.
 #[cfg(not(tachometer_portable))]
 mod reserved_memory;
 mod safety;

@@ -1,5 +1,5 @@
-//! With more series than a cut reads unconditionally, all values stay exact, whichever threads
-//! record, cut and read.
+//! A cut always reads the lowest slots, and reads higher slots only if they have changed. With
+//! enough series to use both ranges, all values stay exact, whichever threads record, cut and read.
 
 use std::sync::mpsc;
 use std::time::Duration;
@@ -124,7 +124,7 @@ fn updates_missed_by_an_incomplete_cut_are_in_the_next() {
 }
 
 #[test]
-fn late_series_expire_and_restart_from_zero() {
+fn series_in_high_slots_expire_and_restart_from_zero() {
     own_process(|| {
         let registry = Registry::new();
         let first: Vec<Gauge> = (0..SERIES)

@@ -9,7 +9,7 @@ use test_support::{manual_engine, page_of};
 /// Enough snapshots for a series to be detected, retired and removed.
 const SNAPSHOTS_TO_REMOVE: usize = 4;
 
-fn settle(engine: &Engine) {
+fn finish_removals(engine: &Engine) {
     for _ in 0..SNAPSHOTS_TO_REMOVE {
         drop(engine.refresh());
     }
@@ -31,7 +31,7 @@ fn a_raft_peers_series_live_with_its_handles() {
     second.lag_entries.set(12.0);
     second.requests(Rpc::Vote).failed(RpcError::Timeout);
     third.append_entries_sent.add(9);
-    settle(&engine);
+    finish_removals(&engine);
     let series_per_peer = lines(&engine, "n2").len();
     assert_eq!(
         series_per_peer,
@@ -43,13 +43,13 @@ fn a_raft_peers_series_live_with_its_handles() {
     // A clone also keeps the series alive.
     let copy = second.clone();
     drop(second);
-    settle(&engine);
+    finish_removals(&engine);
     assert_eq!(lines(&engine, "n2").len(), series_per_peer);
     copy.append_entries_sent.add(1);
     drop(copy);
     let sent = "raft_append_entries_sent_total{group=\"orders/0\",peer=\"n2\"} 8";
     assert!(lines(&engine, "n2").contains(&sent.to_owned()), "the final update is exported");
-    settle(&engine);
+    finish_removals(&engine);
     assert_eq!(lines(&engine, "n2"), [""; 0]);
     assert_eq!(lines(&engine, "n3").len(), series_per_peer, "the other peer is unaffected");
 
@@ -63,7 +63,7 @@ fn a_raft_peers_series_live_with_its_handles() {
             &"raft_append_entries_sent_total{group=\"orders/0\",peer=\"n2\"} 1".to_owned()
         )
     );
-    settle(&engine);
+    finish_removals(&engine);
     assert_eq!(lines(&engine, "n2").len(), series_per_peer);
 }
 
@@ -76,7 +76,7 @@ fn a_member_that_returns_immediately_keeps_its_values() {
     engine.refresh();
     let recreated = sent.member(["n2"]);
     recreated.inc();
-    settle(&engine);
+    finish_removals(&engine);
     assert_eq!(lines(&engine, "n2"), ["sent_total{peer=\"n2\"} 6"]);
 }
 
@@ -91,18 +91,18 @@ fn series_recorded_by_label_are_removed_by_label() {
     }
     let kept = raft.follower_matched_index.handle(["n2"]);
     kept.set(40.0);
-    settle(&engine);
+    finish_removals(&engine);
     assert_eq!((lines(&engine, "n1").len(), lines(&engine, "n2").len()), (2, 3));
     raft.forget_peer("n2");
-    settle(&engine);
+    finish_removals(&engine);
     assert_eq!(lines(&engine, "n1").len(), 2);
     assert_eq!(lines(&engine, "n2"), ["raft_follower_matched_index{follower=\"n2\"} 40"], "held");
     drop(kept);
-    settle(&engine);
+    finish_removals(&engine);
     assert_eq!(lines(&engine, "n2"), [""; 0]);
     // A late update recreates the series, which then stays.
     raft.rpc_requests.at(["vote", "n2", "ok"]).inc();
-    settle(&engine);
+    finish_removals(&engine);
     let recreated = "raft_rpc_requests_total{rpc=\"vote\",peer=\"n2\",result=\"ok\"} 1";
     assert_eq!(lines(&engine, "n2").len(), 1, "{recreated}");
 }
@@ -117,11 +117,11 @@ fn hotstuff_peer_and_validator_series_live_with_their_handles() {
     peer.latency.record(1_000_000);
     validator.votes(VotePhase::Generic).inc();
     hotstuff.network.messages_sent.at(["gossip", "p2"]).inc();
-    settle(&engine);
+    finish_removals(&engine);
     assert!(lines(&engine, "p2").len() > 20 && lines(&engine, "v2").len() == 11);
     drop((peer, validator));
     hotstuff.forget_peer("p2");
-    settle(&engine);
+    finish_removals(&engine);
     assert_eq!((lines(&engine, "p2").len(), lines(&engine, "v2").len()), (0, 0));
 }
 

@@ -17,7 +17,7 @@ fn start(registry: &Registry, histograms: &str) -> (Engine, ManualClock) {
     (engine.label("node", "1").peaks(peaks).start().unwrap(), clock)
 }
 
-fn queue(snapshot: &Snapshot) -> [f64; 3] {
+fn queue_min_value_max(snapshot: &Snapshot) -> [f64; 3] {
     ["queue_min", "queue", "queue_max"].map(|name| snapshot.gauge(name).unwrap())
 }
 
@@ -55,7 +55,7 @@ fn extremes_cover_the_whole_window_regardless_of_snapshot_frequency() {
         let largest = window().flat_map(|interval| interval.1.iter().copied()).max().unwrap_or(0);
         for _ in 0..=random.below(3) {
             let now = engine.refresh();
-            assert_eq!(queue(&now), expected, "second {second}");
+            assert_eq!(queue_min_value_max(&now), expected, "second {second}");
             assert_eq!(now.gauge("size_max"), Ok(largest as f64), "second {second}");
         }
     }
@@ -111,18 +111,18 @@ fn no_peak_is_lost_while_threads_update_and_snapshots_are_taken() {
                 gauge.add(height);
                 gauge.add(-height);
                 if height % 100.0 == 0.0 {
-                    assert_eq!(queue(&engine.refresh())[2].floor(), height);
+                    assert_eq!(queue_min_value_max(&engine.refresh())[2].floor(), height);
                 }
             }
         });
         let mut is_ordered = true;
         while !spikes.is_finished() {
-            is_ordered &= queue(&engine.refresh()).is_sorted();
+            is_ordered &= queue_min_value_max(&engine.refresh()).is_sorted();
         }
         is_done.store(true, Ordering::Relaxed);
         assert!(is_ordered);
     });
-    assert_eq!(queue(&engine.refresh())[..2], [0.0, 0.0]);
+    assert_eq!(queue_min_value_max(&engine.refresh())[..2], [0.0, 0.0]);
 }
 
 #[test]

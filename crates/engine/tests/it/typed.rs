@@ -75,7 +75,7 @@ fn series_are_removed_by_value_by_text_and_by_expiry() {
     let engine = manual_engine_with_clock(&registry, &clock);
     let metric = registry.metric("sent_total", "Messages.").expire_after(Duration::from_secs(60));
     let sent: TypedFamily<Counter, (i32, Kind)> = metric.typed_family(["peer", "kind"]).unwrap();
-    let settle = || {
+    let lines_after_removals = || {
         (0..5).for_each(|_| drop(engine.refresh()));
         lines(&engine)
     };
@@ -87,9 +87,9 @@ fn series_are_removed_by_value_by_text_and_by_expiry() {
     for (label, value) in [("peer", "-1"), ("kind", "append"), ("peer", "+1"), ("kind", "0")] {
         sent.forget(label, value);
     }
-    assert_eq!(settle(), [r#"sent_total{kind="vote",peer="1"} 1"#]);
+    assert_eq!(lines_after_removals(), [r#"sent_total{kind="vote",peer="1"} 1"#]);
     clock.advance(Duration::from_secs(61));
-    assert_eq!(settle(), [""; 0]);
+    assert_eq!(lines_after_removals(), [""; 0]);
 }
 
 #[test]

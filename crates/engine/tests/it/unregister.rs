@@ -40,6 +40,7 @@ fn a_group_shows_its_final_values_once_and_is_then_gone() {
         unregister(&group(&registry, "b"), &raft);
 
         let (last, b) = (engine.refresh(), &[("group", "b")]);
+        // A peer has 26 series, and the node state adds one.
         assert_eq!(series_of(&last, "b"), others + 26 + 1);
         assert_eq!(last.gauge_with("raft_commit_index", b).unwrap(), 10.0);
         assert_eq!(last.gauge_with("raft_node_state", b).unwrap(), 1.0);

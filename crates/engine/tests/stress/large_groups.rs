@@ -23,7 +23,7 @@ fn check_groups_are_atomic(
 }
 
 #[test]
-fn batches() {
+fn groups_with_large_batches_are_atomic() {
     own_process(|| {
         for len in [1_000, 10_000] {
             let registry = Registry::new();
@@ -44,7 +44,7 @@ fn batches() {
 }
 
 #[test]
-fn separate_updates_of_every_kind() {
+fn groups_with_many_updates_of_every_kind_are_atomic() {
     const COUNTERS: u64 = 1_000;
     own_process(|| {
         let registry = Registry::new();

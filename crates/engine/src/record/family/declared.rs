@@ -76,6 +76,7 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         false
     }
 
+    /// Registers a `static` family now, and returns the reason if the registry refuses it.
     pub(super) fn register(&self) -> Result<(), Error> {
         // A family that came from a registry or from `clone` has no name of its own.
         if !self.name.is_empty() || self.registered().is_none() {
@@ -144,7 +145,7 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         M::handle(match (Busy::begin(), self.registered()) {
             (Some(_busy), _) => {
                 let held = get_slot(self.members());
-                self.members().settle();
+                self.members().export_pending_overflow();
                 held.map_or_else(|| HandleSlot::discarding(M::KIND), HandleSlot::bound)
             }
             (None, Some(members)) if !members.has_ended() => {

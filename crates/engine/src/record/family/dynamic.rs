@@ -173,7 +173,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn member(&self, values: [&str; N]) -> M {
-        self.declared.handle_from(|members| members.own(&values.map(Packed::text)))
+        self.declared.handle_from(|members| members.owning_handle(&values.map(Packed::text)))
     }
 
     /// Removes all series whose label `label` has the value `value`, for example after a peer has

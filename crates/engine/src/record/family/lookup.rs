@@ -93,7 +93,7 @@ fn apply_slowly(
     drop(access);
     let Some(held) = members.resolve(values) else { return };
     Access::enter().apply(update(held.slot() as u32));
-    members.settle();
+    members.export_pending_overflow();
 }
 
 impl<const N: usize> Lookup<'_, Counter, N> {

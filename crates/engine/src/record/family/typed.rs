@@ -127,7 +127,9 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
     /// Returns a handle whose series is removed after its last handle is dropped; see
     /// [`Family::member`](crate::Family::member).
     pub fn member(&self, values: L::Values<'_>) -> M {
-        L::with_packed(values, |values| self.declared.handle_from(|members| members.own(values)))
+        L::with_packed(values, |values| {
+            self.declared.handle_from(|members| members.owning_handle(values))
+        })
     }
 
     /// Removes all series whose label `label` is exported as `value`; see

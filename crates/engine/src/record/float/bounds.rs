@@ -1,4 +1,4 @@
-//! Finds the bucket of a value.
+//! Finds the bucket of a value in a float histogram.
 
 use crate::{Definition, Kind};
 use std::collections::BTreeMap;

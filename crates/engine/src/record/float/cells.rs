@@ -1,8 +1,8 @@
 //! The cells of a float histogram, and how a value is added to them.
 //!
-//! A series occupies consecutive scalars: a float cell for the sum, and a counter for each bucket.
-//! Its *detail* is an HDR histogram that gets the same values in the same update, so a complete cut
-//! has each value in both or in neither.
+//! A *cell* is one word of a series' storage. A series has consecutive cells: an `f64` for the sum,
+//! and a counter for each bucket. Its *detail* is an HDR histogram that gets the same values in the
+//! same update, so a complete cut has each value in both or in neither.
 
 use super::bounds::Bounds;
 use crate::registry::held::NO_DETAIL;
@@ -59,7 +59,8 @@ impl BucketCells {
         }
         let exact = value * self.scale;
         let rounded = (exact + 0.5) as i64;
-        // For values of at least 256, rounding to a whole number is always accurate enough.
+        // The allowed error is 1/512. For values of at least 256, rounding to a whole number never
+        // exceeds it.
         let is_accurate = exact >= 256.0 || (rounded as f64 - exact).abs() <= exact / 512.0;
         let fits = is_accurate && exact < i64::MAX as f64;
         fits.then_some(rounded as u64)

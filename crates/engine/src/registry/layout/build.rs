@@ -1,9 +1,10 @@
 //! Builds a layout while other threads keep registering series.
 //!
-//! Usually a layout is [derived](super::update) from the one before. Each build from scratch starts
-//! a new epoch and leaves out the series that are registered in it. One registration inserts all
-//! its series under one hold of the lock, so a layout has all of an enum family or state set, or
-//! none of it. Updates of external tables and expiry cannot overlap a build, because they hold
+//! Usually a layout is [derived](super::update) from the one before. Each build from scratch
+//! increments the registry's epoch, and leaves out the series that carry the new epoch, because
+//! they were registered after the build began. One registration inserts all its series without
+//! releasing the lock, so a layout has all of an enum family or state set, or none of it. Updates
+//! of external tables and expiry cannot overlap a build, because they hold
 //! [`locks::cutter`](tachometer_kernel::locks::cutter) too.
 
 use super::Constants;
@@ -156,8 +157,9 @@ fn with_all_labels(mut all: Vec<ScopedSeries>, constants: &mut Constants<'_>) ->
     if !(constants.can_collide(parts) && has_duplicates()) {
         return series;
     }
-    // The constant labels make two series equal, so one of them must go without. `Constants::add`
-    // chooses by the order of its input, so first sort the series by their other labels.
+    // The constant labels make two series equal, so one of them must not get those labels.
+    // `Constants::add` chooses by the order of its input, so first sort the series by their other
+    // labels.
     let mut series = sorted_with(&mut |scope, own| SeriesLabels { scope, own }.to_labels());
     let labels = constants.add(series.iter().map(|entry| &entry.labels));
     for (entry, labels) in series.iter_mut().zip(labels) {

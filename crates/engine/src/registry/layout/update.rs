@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A layout is built from scratch, which closes the gaps in the columns, if it has more unused
-/// indices than this plus a quarter of its series.
-const MIN_UNUSED: usize = 1 << 10;
+/// The number of unused column indices that a layout may have, in addition to a quarter of its
+/// series. With more, it is built from scratch, which closes the gaps.
+const UNUSED_ALLOWANCE: usize = 1 << 10;
 
 /// The net edits of one family, and that family in the earlier layout if it existed.
 #[derive(Default)]
@@ -72,7 +72,7 @@ pub(super) fn apply_edits(
     by_name.values().try_for_each(|family| updater.add(family))?;
     let Updater { layout, changes, .. } = updater;
     let unused: usize = layout.unused.iter().map(Vec::len).sum();
-    let is_dense = unused <= MIN_UNUSED + layout.len() / 4;
+    let is_dense = unused <= UNUSED_ALLOWANCE + layout.len() / 4;
     is_dense.then_some(Layout { changes: Some(changes), ..layout })
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A set of hashes that may have false positives.
+/// A Bloom filter with one bit for each hash. It can have false positives, but no false negatives.
 #[derive(Debug)]
 pub(super) struct Filter([AtomicU64; Filter::WORDS]);
 

@@ -1,9 +1,10 @@
 //! Finds a family member and holds its slots. This takes no lock if the member exists.
 //!
 //! The lookup marks the member as used inside an update, so the sweep after the next cut keeps it.
-//! From then on, sweeps see the holder. An update through a handle that is dropped again in between
-//! is therefore in a cut before the series can expire.
+//! From then on, sweeps see the holder. Even if the handle is dropped before any sweep sees it, a
+//! cut therefore includes its updates before the series can expire.
 
+use super::join::Purpose;
 use super::key::Packed;
 use super::{Member, Members, hash_of};
 use crate::registry::HeldSlot;
@@ -59,7 +60,7 @@ impl Members {
         // deadlock.
         let Some(_busy) = Busy::begin() else { return self.overflow().clone() };
         let held = self.handle(values);
-        self.settle();
+        self.export_pending_overflow();
         // The overflow series of a family that has ended is not exported.
         held.unwrap_or_else(|| self.overflow.clone())
     }
@@ -82,7 +83,8 @@ impl Members {
         }
         // Relaxed: if the family has capacity after all, the later update creates the series.
         let has_capacity = !self.is_full.load(Ordering::Relaxed) && self.may_join(values);
-        has_capacity && Busy::begin().is_some_and(|_busy| self.join(values, None).is_some())
+        has_capacity
+            && Busy::begin().is_some_and(|_busy| self.join(values, Purpose::Update).is_some())
     }
 
     /// Whether the later update may create its series. It must not if the application has removed

@@ -14,6 +14,17 @@ use tachometer_kernel::locks;
 use tachometer_model::Definition;
 use tachometer_model::layout::Labels;
 
+/// What the caller of [`Members::join`] does with the member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// It makes one update.
+    Update,
+    /// It creates a handle.
+    Handle,
+    /// It creates a handle, and the member is removed once all its handles are dropped.
+    OwningHandle,
+}
+
 /// Creates a series of a family whose `constant` labels include those of `home_scope`.
 pub(super) fn new_series(
     definition: Arc<Definition>,
@@ -34,22 +45,22 @@ impl Members {
     /// Returns the slot of `values` for one update, creating the series if the family has capacity.
     /// Returns `None` if the family has ended.
     pub(crate) fn resolve(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.join_or_overflow(values, None)
+        self.join_or_overflow(values, Purpose::Update)
     }
 
     /// Returns a slot that keeps the series of `values` from expiring, or that of the overflow
     /// series if the family is full.
     pub(crate) fn handle(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.join_or_overflow(values, Some(false))
+        self.join_or_overflow(values, Purpose::Handle)
     }
 
     /// Like [`Members::handle`], but the series is removed when the last such slot is dropped.
-    pub(crate) fn own(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
-        self.join_or_overflow(values, Some(true))
+    pub(crate) fn owning_handle(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
+        self.join_or_overflow(values, Purpose::OwningHandle)
     }
 
-    fn join_or_overflow(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
-        let joined = self.may_join(values).then(|| self.join(values, handle)).flatten();
+    fn join_or_overflow(&self, values: &[Packed<'_>], purpose: Purpose) -> Option<HeldSlot> {
+        let joined = self.may_join(values).then(|| self.join(values, purpose)).flatten();
         if joined.is_some() || self.has_ended() {
             return joined;
         }
@@ -59,13 +70,12 @@ impl Members {
     }
 
     /// Returns the member for `values`. Creates it if the family has capacity, and cancels its
-    /// removal if one is pending. `handle` is `Some` if the caller creates a handle, and
-    /// `Some(true)` if that handle owns the member.
-    pub(super) fn join(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
-        let (had_handle, owned) = (handle.is_some(), handle == Some(true));
+    /// removal if one is pending.
+    pub(super) fn join(&self, values: &[Packed<'_>], purpose: Purpose) -> Option<HeldSlot> {
+        let (had_handle, owned) = (purpose != Purpose::Update, purpose == Purpose::OwningHandle);
         let registry = self.home_scope.registry()?;
         let mut slots = locks::setup();
-        let mut state = registry.lock();
+        let mut tables = registry.lock();
         if self.has_ended() {
             return None;
         }
@@ -85,24 +95,25 @@ impl Members {
             }
             entry.had_handle |= had_handle;
             entry.owned |= owned;
-            return Some(entry.bound.clone());
+            return Some(entry.held.clone());
         }
         let texts = values.iter().enumerate().map(|(nth, value)| self.encoding(nth).format(*value));
-        let own = state.labels.intern_pairs(&self.own_labels(&Vec::from_iter(texts)));
+        let own = tables.labels.intern_pairs(&self.own_labels(&Vec::from_iter(texts)));
         let labels = SeriesLabels::new(&self.scope, &own);
-        state.evict(&self.definition.name, labels);
-        let registered = state.families[&self.definition.name].live(labels);
+        tables.evict(&self.definition.name, labels);
+        let registered = tables.families[&self.definition.name].live(labels);
         let is_adopted = registered.is_some();
-        let bound = match registered {
+        let held = match registered {
             _ if entries.all.len() >= self.config.limit => None,
-            // A series that cannot be adopted does not make the family full.
+            // Adopt the series that was registered outside the family. If it has no slot, as for a
+            // callback gauge, return early without marking the family as full.
             Some(series) => Some(series.hold()?),
             None => Allocation::new(&mut slots, &self.definition, 1).ok().map(|allocation| {
                 new_series(self.definition.clone(), allocation, &self.home_scope, &self.scope, own)
             }),
         };
-        let Some(bound) = bound else {
-            self.export_overflow_in(&mut state);
+        let Some(held) = held else {
+            self.export_overflow_in(&mut tables);
             self.is_full.store(true, Ordering::Release);
             self.lacks_slots.store(entries.all.len() < self.config.limit, Ordering::Release);
             self.home_scope.request_sweep();
@@ -110,18 +121,18 @@ impl Members {
         };
         // The family may have been full only for lack of slots, which have since been freed.
         self.is_full.store(false, Ordering::Relaxed);
-        let (registration, _) = bound.series();
+        let (registration, _) = held.series();
         registration.set(Flag::Member);
         if is_adopted {
             registration.set(Flag::Adopted);
         } else {
-            state.insert(registration);
+            tables.insert(registration);
         }
         let member = Arc::new(Member {
             hash,
-            key: state.member_keys.share(hash, values),
-            lease: Lease::new(bound.slot() as u32),
-            registration: Arc::downgrade(bound.registration()),
+            key: tables.member_keys.share(hash, values),
+            lease: Lease::new(held.slot() as u32),
+            registration: Arc::downgrade(held.registration()),
             position: Position::default(),
             is_touched: AtomicBool::new(!had_handle),
         });
@@ -129,13 +140,14 @@ impl Members {
         self.table.insert(member.clone());
         let len = entries.all.len();
         if len == entries.all.capacity() {
-            // Less than doubling, because each scope has its own list.
+            // Grow by half instead of doubling: each scope has its own list, so spare capacity adds
+            // up.
             entries.all.reserve_exact((len / 2).max(2));
         }
         let (idle, forgotten) = (Idle::default(), false);
         entries.all.push(MemberState {
             member,
-            bound: bound.clone(),
+            held: held.clone(),
             idle,
             had_handle,
             owned,
@@ -143,6 +155,6 @@ impl Members {
             is_adopted,
             joined_after_overflow: self.is_overflow_exported.load(Ordering::Relaxed),
         });
-        Some(bound)
+        Some(held)
     }
 }

@@ -182,7 +182,8 @@ pub(super) fn has_value(key: &[Field], nth: usize, value: Packed<'_>) -> bool {
     parts_of(key).nth(nth).is_some_and(|(part, _)| is_key(part, &[value]))
 }
 
-/// [`RecentKeys`] is cleared when it reaches this many keys.
+/// [`RecentKeys`] is cleared when it reaches this many keys, which is the capacity of a hash table
+/// with 512 entries.
 const MAX_RECENT_KEYS: usize = 448;
 /// The maximum number of fields in a key that [`RecentKeys`] caches.
 const MAX_RECENT_FIELDS: usize = 12;

@@ -13,16 +13,16 @@ use tachometer_kernel::locks;
 
 impl Members {
     /// Returns the overflow series without exporting it, for an update that must not wait for a
-    /// lock. A later call of [`Members::settle`] exports the series.
+    /// lock. A later call of [`Members::export_pending_overflow`] exports the series.
     pub(crate) fn overflow(&self) -> &HeldSlot {
-        // Relaxed: the same thread later calls `settle`.
+        // Relaxed: the same thread later calls `export_pending_overflow`.
         self.is_export_pending.store(true, Ordering::Relaxed);
         &self.overflow
     }
 
     /// Exports the overflow series if [`Members::overflow`] has handed it out.
-    pub(crate) fn settle(&self) {
-        // Relaxed: as above.
+    pub(crate) fn export_pending_overflow(&self) {
+        // Relaxed: the flag is read by the thread that set it.
         if self.is_export_pending.load(Ordering::Relaxed)
             && self.is_export_pending.swap(false, Ordering::Relaxed)
         {
@@ -73,7 +73,7 @@ impl Members {
             .iter()
             .filter(|entry| entry.joined_after_overflow && filter.contains(entry.member.hash))
         {
-            let slot = entry.bound.slot();
+            let slot = entry.held.slot();
             let deficit = level(cutter, slot).saturating_neg().min(level(cutter, overflow));
             if deficit > 0 {
                 cutter.transfer(overflow, slot, deficit as u64);

@@ -1,7 +1,7 @@
 //! Registers a family with dynamic labels, or finds the existing one.
 
 use super::join::new_series;
-use super::{Config, Members, NONE};
+use super::{Config, Members, NO_REMOVALS};
 use crate::Error;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::logging::{Level, log_message};
@@ -70,6 +70,7 @@ impl Members {
         }
     }
 
+    /// `registry` is the view of `home_scope` that also has the constant labels.
     fn try_register(
         home_scope: &Registry,
         registry: &Registry,
@@ -83,10 +84,10 @@ impl Members {
         registry.own_labels(keys.iter().chain([&"overflow"]).map(|key| (*key, "")), definition)?;
         keys.iter().zip(options.encodings).try_for_each(|(key, encoding)| encoding.check(key))?;
         let mut slots = locks::setup();
-        let mut state = registry.inner.lock();
-        state.evict_conflicting(definition);
-        state.check(definition)?;
-        let family = state.families.get(&definition.name);
+        let mut tables = registry.inner.lock();
+        tables.evict_conflicting(definition);
+        tables.check(definition)?;
+        let family = tables.families.get(&definition.name);
         let found = family.and_then(|family| family.dynamic.get((&registry.scope).into()));
         if let Some(found) = found.map(|entry| &entry.members) {
             let is_same = |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
@@ -99,10 +100,10 @@ impl Members {
             return Err(Error::Conflict { existing, refused });
         }
         let allocation = Allocation::new(&mut slots, definition, 1)?;
-        options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
-        let own = state.labels.intern_pairs(&[("overflow", "true")]);
-        let registered = state.checked_family(definition).definition.clone();
-        let Tables { families, scopes, labels, .. } = &mut *state;
+        options.limit.get_or_insert_with(|| tables.settings.family_limit(&definition.name));
+        let own = tables.labels.intern_pairs(&[("overflow", "true")]);
+        let registered = tables.checked_family(definition).definition.clone();
+        let Tables { families, scopes, labels, .. } = &mut *tables;
         let family = families.get_mut(&definition.name).expect("made above");
         let contents = home_scope.contents(scopes);
         let home_scope = contents.scope.clone();
@@ -154,10 +155,11 @@ impl Members {
             Ok(_) => return Self::register_static(definition, keys, options),
             Err(error) => error,
         };
-        // The family was rejected. Its updates go to one sink, which is exported with the reason.
-        let bound = registry.reject(definition, 1, error);
+        // The family was rejected. All its updates go to one slot, whose count is exported as
+        // rejected.
+        let held = registry.reject(definition, 1, error);
         let config = Arc::new(Config::new(keys, options));
-        let mut members = Members::new(registry.new_scope(), registry.scope.clone(), config, bound);
+        let mut members = Members::new(registry.new_scope(), registry.scope.clone(), config, held);
         members.refused = true;
         Arc::new(members)
     }
@@ -181,7 +183,7 @@ impl Members {
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
             is_overflow_exported: AtomicBool::new(false),
-            pending_removals: AtomicU64::new(NONE),
+            pending_removals: AtomicU64::new(NO_REMOVALS),
             is_export_pending: AtomicBool::new(false),
             warned: AtomicBool::new(false),
             entries: Mutex::default(),

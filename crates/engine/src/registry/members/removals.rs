@@ -29,6 +29,7 @@ impl Removals {
     }
 
     /// Records the removal of the member with `hash`. Call this before removing it from the table.
+    /// Without `keeps_hash` the removal is only counted, and matches every hash.
     pub(super) fn push(&self, hash: u64, keeps_hash: bool) {
         let count = self.count();
         if keeps_hash {

@@ -93,7 +93,8 @@ impl Members {
 
     /// Records an explicit removal. Call this before removing the member from the table.
     pub(super) fn count_removal(&self, hash: u64) {
-        // Only histograms have timers, and without expiry every missing series was removed.
+        // The hash lets a timer tell a removed series from an expired one. Only histograms have
+        // timers, and without expiry a missing series can only have been removed.
         let keeps_hash =
             self.definition.kind == Kind::Histogram && self.config.expire_after.is_some();
         self.removals.push(hash, keeps_hash);
@@ -121,7 +122,7 @@ impl Members {
 impl MemberState {
     /// Ends the series of an entry that has left its family.
     fn end(&self, tables: &mut Tables, removed: &mut Removed) {
-        match self.bound.series() {
+        match self.held.series() {
             (registration, _) if registration.is(Flag::Adopted) => {
                 tables.end(registration, removed)
             }

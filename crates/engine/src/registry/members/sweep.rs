@@ -1,14 +1,14 @@
 //! Removes the idle members of a family, in the steps of [`expiry`](crate::registry::expiry).
 //!
 //! A member is removed when no handle holds it and it has been idle for the family's expiry time.
-//! That time does not apply to a member that belongs to its handles ([`Members::own`]) or was
-//! forgotten ([`Members::forget`]).
+//! That time does not apply to a member that belongs to its handles ([`Members::owning_handle`]) or
+//! was forgotten ([`Members::forget`]).
 //!
 //! A gauge's value stays valid however long ago it was set. A gauge is therefore idle only after it
 //! has had handles and they were dropped; a gauge that never had a handle stays until it is
 //! forgotten.
 
-use super::{Member, MemberList, MemberState, Members, NONE, SOME};
+use super::{MUST_SWEEP, Member, MemberList, MemberState, Members, NO_REMOVALS};
 use crate::registry::held::is_float;
 use crate::registry::idle::{Generation, Step};
 use crate::registry::scan::CHUNK;
@@ -22,7 +22,7 @@ impl Members {
     pub(in crate::registry) fn sweep(&self, generation: &Generation<'_>) {
         self.sweep_members(generation);
         if self.config.expire_after.is_some()
-            || self.pending_removals.load(Ordering::Relaxed) == SOME
+            || self.pending_removals.load(Ordering::Relaxed) == MUST_SWEEP
         {
             self.home_scope.request_sweep();
         }
@@ -39,12 +39,15 @@ impl Members {
         // Relaxed: a store that this load misses is handled after the next snapshot.
         let (pending_removals, releases) =
             (self.pending_removals.load(Ordering::Relaxed), self.home_scope.releases());
-        if self.config.expire_after.is_none() && [NONE, releases].contains(&pending_removals) {
+        if self.config.expire_after.is_none() && [NO_REMOVALS, releases].contains(&pending_removals)
+        {
             return;
         }
         let Some(registry) = self.home_scope.registry() else { return };
         // Earlier sweeps skipped the members, so a higher count does not mean recent use.
-        let was_skipped = self.config.expire_after.is_none() && pending_removals != SOME;
+        let was_skipped = self.config.expire_after.is_none() && pending_removals != MUST_SWEEP;
+        // `all_held` stays `true` if every member that waits for removal has a handle whose drop
+        // will request a sweep.
         let (mut end, mut sweep_requests, mut all_held) = (usize::MAX, None, true);
         while end > 0 {
             let mut entries = self.lock();
@@ -59,21 +62,24 @@ impl Members {
                 if entry.is_adopted && self.definition.kind == Kind::Gauge {
                     continue;
                 }
-                let is_held = entry.bound.has_other_holders();
+                let is_held = entry.held.has_other_holders();
                 // The handles of an adopted series notify its own scope when they are dropped, and
                 // float handles notify no scope.
                 let will_notify = !entry.is_adopted && !is_float(self.definition.kind);
                 all_held &= is_held && will_notify || !(entry.owned || entry.forgotten);
-                match self.step(entry, generation, (is_held, was_skipped)) {
+                match self.step(entry, generation, is_held, was_skipped) {
                     Step::Keep => {}
                     Step::Revoke => entry.member.lease.revoke(),
                     Step::Renew => entry.cancel_removal(),
                     Step::Unregister => due.push(entry.member.clone()),
                 }
             }
-            if end == 0 && pending_removals != NONE && entries.sweep_requests == sweep_requests {
+            if end == 0
+                && pending_removals != NO_REMOVALS
+                && entries.sweep_requests == sweep_requests
+            {
                 self.pending_removals
-                    .store(if all_held { releases } else { SOME }, Ordering::Relaxed);
+                    .store(if all_held { releases } else { MUST_SWEEP }, Ordering::Relaxed);
             }
             drop(entries);
             if !due.is_empty() {
@@ -83,13 +89,16 @@ impl Members {
         }
     }
 
+    /// Advances the expiry of one member. `is_held` is whether it has a handle, and `was_skipped`
+    /// whether earlier sweeps have left its count out of date.
     fn step(
         &self,
         entry: &mut MemberState,
         generation: &Generation<'_>,
-        (is_held, was_skipped): (bool, bool),
+        is_held: bool,
+        was_skipped: bool,
     ) -> Step {
-        let (kind, value) = (self.definition.kind, generation.count_of(&entry.bound));
+        let (kind, value) = (self.definition.kind, generation.count_of(&entry.held));
         let take_touch = || entry.member.is_touched.swap(false, Ordering::Relaxed);
         let is_updated = match kind {
             Kind::Gauge => take_touch(),
@@ -114,16 +123,17 @@ impl Members {
 
     /// Removes the members that are `due`, unless they were looked up or removed since they were
     /// found idle.
-    fn remove_idle(&self, state: &mut Tables, entries: &mut MemberList, due: &[Arc<Member>]) {
+    fn remove_idle(&self, tables: &mut Tables, entries: &mut MemberList, due: &[Arc<Member>]) {
         for member in due {
             let position = member.position.get();
             let entry = entries.all.get_mut(position);
             let Some(entry) = entry.filter(|entry| Arc::ptr_eq(&entry.member, member)) else {
                 continue;
             };
-            let (_, labels) = entry.bound.series();
-            let is_waiting = !state.families[&self.definition.name].waiting_with(labels).is_empty();
-            if is_waiting || entry.bound.has_other_holders() || !member.lease.end() {
+            let (_, labels) = entry.held.series();
+            let is_waiting =
+                !tables.families[&self.definition.name].waiting_with(labels).is_empty();
+            if is_waiting || entry.held.has_other_holders() || !member.lease.end() {
                 entry.cancel_removal();
                 continue;
             }
@@ -133,9 +143,9 @@ impl Members {
             }
             // The slots are retired once both the entry and the series have been dropped.
             let entry = entries.take(position, &self.table);
-            let (registration, labels) = entry.bound.series();
-            state.remove(registration, labels);
-            state.scopes.forget(registration);
+            let (registration, labels) = entry.held.series();
+            tables.remove(registration, labels);
+            tables.scopes.remove_expired(registration);
         }
     }
 }

@@ -18,11 +18,11 @@ use test_support::{own_process, stress_time};
 
 const MIN_SNAPSHOTS: u64 = 15;
 const MIN_EXPIRED: usize = 10;
-/// The number of client labels, shared by all lanes. Only a few are in use at a time, so each
+/// The number of client labels, shared by all threads. Only a few are in use at a time, so each
 /// expires and is recreated.
 const CLIENTS: u64 = 64;
 
-/// A set of series that short-lived threads update, one thread at a time.
+/// A set of series that a sequence of short-lived threads updates, one thread at a time.
 struct Lane {
     started: Counter,
     finished: Counter,
@@ -110,7 +110,7 @@ struct CheckerState {
     expired: usize,
 }
 
-/// A failed check poisons the lock, which fails the test.
+/// Checks each published snapshot. A failed check poisons the lock, which fails the test.
 struct Checker {
     state: Mutex<CheckerState>,
     generation: AtomicU64,

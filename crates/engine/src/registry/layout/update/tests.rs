@@ -129,14 +129,15 @@ fn columns_shrink_once_many_indices_are_unused() {
     let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO));
     let engine = engine.start().unwrap();
     let counter = |id: usize| registry.metric("a_total", "Counted.").label("id", id.to_string());
-    let mut all: Vec<_> = (0..3 * MIN_UNUSED).map(|id| counter(id).counter().unwrap()).collect();
+    let mut all: Vec<_> =
+        (0..3 * UNUSED_ALLOWANCE).map(|id| counter(id).counter().unwrap()).collect();
     all.iter().for_each(Counter::inc);
     engine.refresh();
     for (kept, columns) in [(2, 3), (1, 1)] {
-        all.drain(kept * MIN_UNUSED..).for_each(|counter| counter.unregister());
+        all.drain(kept * UNUSED_ALLOWANCE..).for_each(|counter| counter.unregister());
         engine.refresh();
         let now = engine.refresh();
-        assert_eq!(now.columns().scalars.len(), columns * MIN_UNUSED);
+        assert_eq!(now.columns().scalars.len(), columns * UNUSED_ALLOWANCE);
         assert_eq!((now.len(), now.counter("a_total").unwrap()), (all.len(), all.len() as u64));
     }
 }

@@ -1,5 +1,5 @@
 //! The aggregator thread's work between snapshots: it sleeps, and polls the threads' journals if
-//! they could fill up.
+//! they could fill up. A *journal* is a thread's ring buffer of histogram values.
 
 use crate::budget::processor::{Work, Working};
 use std::sync::Arc;
@@ -30,10 +30,13 @@ pub(super) struct Sleeper {
     /// [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when the previous
     /// sleep began.
     journals_read: f64,
-    /// The number of discarded pools at that time.
+    /// [`Cutter::discarded_pools`](tachometer_kernel::cut::Cutter::discarded_pools) at that time. A
+    /// *pool* holds the dense buckets of one thread.
     discarded_pools: u64,
     /// Whether journals were read during the previous sleep because they were busy.
     was_busy: bool,
+    /// Sets [`WakeState::must_poll`] when the kernel calls it. The kernel holds only a weak
+    /// reference.
     _watcher: Arc<dyn Fn() + Send + Sync>,
 }
 
@@ -65,7 +68,8 @@ impl Sleeper {
     /// Returns whether journals are busy enough to be read during the next sleep.
     ///
     /// A full journal makes its thread switch to dense buckets, which are faster for a few busy
-    /// histograms. Reading therefore begins only after a cut has discarded such buckets.
+    /// histograms. Polling would prevent that switch, so it begins only after a cut has discarded
+    /// such buckets.
     fn check_journals(&mut self) -> bool {
         let cutter = locks::cutter();
         let read_before = std::mem::replace(&mut self.journals_read, cutter.journals_read());
@@ -77,10 +81,11 @@ impl Sleeper {
 
     /// Sleeps until `due`, or for ever if that is `None`. Returns `true` if the engine is stopping.
     pub(super) fn sleep_until(&mut self, due: Option<Instant>) -> bool {
-        const LONG: Duration = Duration::from_secs(86_400);
+        const WITHOUT_DEADLINE: Duration = Duration::from_secs(86_400);
         let is_busy = self.check_journals();
         loop {
-            let remaining = due.map_or(LONG, |due| due.saturating_duration_since(Instant::now()));
+            let remaining =
+                due.map_or(WITHOUT_DEADLINE, |due| due.saturating_duration_since(Instant::now()));
             let state = self.mailbox.lock();
             if self.mailbox.is_stopping() || remaining.is_zero() {
                 return self.mailbox.is_stopping();

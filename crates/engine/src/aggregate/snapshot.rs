@@ -29,13 +29,15 @@ use tachometer_model::snapshot::straggler::stragglers_of;
 
 /// Builds the successive snapshots of a registry.
 #[derive(Debug)]
-pub(super) struct Generations {
+pub(super) struct SnapshotBuilder {
     pub(super) registry: Registry,
     pub(super) callbacks: Callbacks,
+    /// The engine's constant labels.
     pub(super) constant: Labels,
     pub(super) cut_timeout: Duration,
     /// When the engine was started.
     pub(super) started: Moment,
+    /// The layout of the latest snapshot.
     pub(super) layout: Option<Arc<Layout>>,
     pub(super) sources: Sources,
     /// The last complete snapshot, which may be from the registry's previous engine.
@@ -47,21 +49,22 @@ pub(super) struct Generations {
     pub(super) is_spare_current: bool,
     /// Whether snapshots include the increase of each histogram. Set once there is a subscriber.
     pub(super) tracks_gains: bool,
+    /// What encoders have read from earlier snapshots, which is precomputed for later ones.
     pub(super) demand: Arc<Demand>,
     pub(super) peaks: HistogramPeaks,
 }
 
 /// A snapshot, with statistics on how it was built.
-pub struct Generation {
+pub(super) struct BuiltSnapshot {
     pub(super) snapshot: Arc<Snapshot>,
     pub(super) cut: Cut,
     /// The number of application callbacks that panicked.
     pub(super) panics: u64,
 }
 
-impl Generations {
+impl SnapshotBuilder {
     /// Builds the snapshot that follows `last`.
-    pub(super) fn next(&mut self, clock: &dyn Clock, last: &Snapshot) -> Generation {
+    pub(super) fn next(&mut self, clock: &dyn Clock, last: &Snapshot) -> BuiltSnapshot {
         let collector_panics = self.callbacks.collect(self.registry.inner.collectors());
         let spare = self.spare.take().and_then(Arc::into_inner);
         let is_current = std::mem::take(&mut self.is_spare_current) && spare.is_some();
@@ -79,7 +82,7 @@ impl Generations {
         // The series that ended before the cut have their final values, unless a thread is stuck in
         // an update.
         let ended = if cut.is_settled() { ended } else { 0 };
-        registry.settle_borrowed(ended, &cutter, last.columns());
+        registry.apply_resumption_rules(ended, &cutter, last.columns());
         registry.merge_ended(ended, &mut cutter);
         if cut.is_complete() {
             registry.balance_overflows(&mut cutter);
@@ -132,7 +135,7 @@ impl Generations {
             self.spare = self.base.replace(snapshot.clone());
             self.sources.reassigned = Some(Vec::new());
         }
-        Generation { snapshot, cut, panics: panics + collector_panics }
+        BuiltSnapshot { snapshot, cut, panics: panics + collector_panics }
     }
 
     /// Brings the histograms of the spare snapshot up to date, if it has no readers, so that it
@@ -222,11 +225,13 @@ impl Generations {
         results.panics
     }
 
+    /// Returns the name and update count of each rejected `static` handle, and separately the
+    /// reasons.
     fn rejected(&self, cutter: &Cutter) -> (Vec<(String, u64)>, Vec<Error>) {
-        let state = self.registry.inner.lock();
+        let tables = self.registry.inner.lock();
         let describe =
             |r: &Rejected| ((r.name.clone(), rejected_updates(cutter, r)), r.error.clone());
-        state.rejected.iter().map(describe).unzip()
+        tables.rejected.iter().map(describe).unzip()
     }
 }
 
@@ -238,8 +243,8 @@ fn count(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
     }
 }
 
-/// Returns the number of updates made through a rejected handle, across all of its series. Metrics
-/// that can decrease do not track this.
+/// Returns the number of updates made through a rejected handle, across all of its series. This is
+/// zero for metrics that can decrease, whose value says nothing about the number of updates.
 fn rejected_updates(cutter: &Cutter, rejected: &Rejected) -> u64 {
     let Rejected { bound, kind, .. } = rejected;
     match bound.range() {
