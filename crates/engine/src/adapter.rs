@@ -4,13 +4,13 @@
 //!   updates in the series' storage slot, and lets a [`Sweep`] reclaim the slot once the series is
 //!   [`Idle`].
 //! - [`Summaries`] records summaries.
-//! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice finds the same series.
+//! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
+//!   finds the same series.
 
 pub use crate::aggregate::losses::ADAPTER_REFUSALS;
 pub use crate::record::builder::register_slot;
 pub use crate::record::family::lookup::record_duration_with_exemplar;
 pub use crate::record::lease::{Lease, LeasedBuckets};
-pub use crate::record::manual_time::{TimerInstant, wall_time};
 pub use crate::registry::attached::attached;
 pub use crate::registry::collectors::{add_named_collector, add_weak_collector, when_running};
 pub use crate::registry::configure::{configured_buckets, configured_family_limit};
@@ -19,3 +19,4 @@ pub use crate::registry::idle::{Generation, Idle, Step, Sweep};
 pub use crate::registry::{HeldSlot, declare_bundle, overridden_scope};
 pub use crate::summary::family::Summaries;
 pub use crate::summary::has_expired;
+pub use crate::time::manual_time::{TimerInstant, wall_time};

@@ -2,12 +2,12 @@
 //! and sources.
 
 use super::core::Core;
-use super::pulse::EngineStatus;
+use super::heartbeat::EngineStatus;
 use super::subscribe::Subscriber;
-use super::time::{Clock, EngineClock, Moment};
 use crate::degraded::{Condition, Conditions, Degradation, Part};
 use crate::limits::DEFAULT_INTERVAL;
-use crate::sums::{ActiveAlerts, Worst};
+use crate::time::engine_clock::{Clock, EngineClock, Moment};
+use crate::worst::{ActiveAlerts, Worst};
 use crate::{Engine, Registry, Snapshot};
 use std::sync::{Arc, PoisonError, Weak};
 use std::time::Duration;
@@ -16,8 +16,9 @@ use tachometer_kernel::publish::Publisher;
 use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
 
-/// A weak handle to an engine. After the engine is dropped, [`current_status`](EngineHandle::current_status) returns
-/// [`EngineStatus::Stopped`] and its final snapshot remains available.
+/// A weak handle to an engine. After the engine is dropped,
+/// [`current_status`](EngineHandle::current_status) returns [`EngineStatus::Stopped`] and its final
+/// snapshot remains available.
 #[derive(Clone, Debug)]
 pub struct EngineHandle {
     core: Weak<Core>,
@@ -26,7 +27,7 @@ pub struct EngineHandle {
     conditions: Arc<Conditions>,
     interval: Duration,
     is_manual: bool,
-    /// The fork generation that the engine belongs to.
+    /// The value of [`locks::forks`] in the process that started the engine.
     fork_generation: u64,
 }
 

@@ -1,9 +1,9 @@
 //! Keeps track of which external series exist, and where their values are stored in the table's
-//! [`Page`].
+//! [`Page`]: the block of values that snapshots read, which each update replaces as a whole.
 
 use super::update::{SeriesKey, Update};
 use crate::registry::external::{Cause, ExternalHandle, Refusal};
-use crate::summary::FinalQuantile;
+use crate::sketch::FinalQuantile;
 use crate::{Definition, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
 use std::sync::Arc;

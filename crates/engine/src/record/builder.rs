@@ -7,8 +7,9 @@ use super::family::typed::TypedFamily;
 use super::family::typed_labels::TypedLabels;
 use super::handle::HandleSlot;
 use super::state_set::{StateSet, states};
+use crate::options::Options;
 use crate::registry::HeldSlot;
-use crate::registry::members::{Members, Options};
+use crate::registry::members::Members;
 use crate::registry::{Buckets, Definition, Kind, Precision, Registry, Unit};
 use crate::{Counter, Error, Gauge, Histogram, UpDownCounter};
 use std::sync::Arc;
@@ -321,8 +322,8 @@ impl MetricBuilder<'_> {
         Ok(TypedFamily::from_members(self.members(M::KIND, L::ENCODINGS.len())?))
     }
 
-    /// Registers a family with `width` keys. This function is not generic, so it is compiled only
-    /// once.
+    /// Registers a family that must have `width` labels. This function is not generic, so it is
+    /// compiled only once.
     pub(crate) fn members(mut self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
         if self.keys.len() != width {
             return Err(Error::InvalidSetting {

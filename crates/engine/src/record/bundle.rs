@@ -7,8 +7,8 @@ use super::builder::MetricBuilder;
 use super::family::enums::{EnumLabels, LabelEnum};
 use super::family::{Metric, dynamic::Family, enums::EnumFamily};
 use super::state_set::StateSet;
-use crate::adapter::declare_bundle;
-use crate::declare::{Bundle, Label};
+use crate::declaration::{Bundle, Label};
+use crate::registry::declare_bundle;
 use crate::{
     Counter, Error, Gauge, Histogram, Kind, Registry, TypedFamily, TypedLabels, UpDownCounter,
 };
@@ -141,6 +141,7 @@ pub fn field<F: BundleField + 'static>(metric: MetricBuilder<'_>) -> Result<Box<
 pub struct Field {
     /// The name without the prefix.
     pub name: &'static str,
+    /// The field's doc comment, which becomes the help text.
     pub comment: &'static str,
     /// Applies the settings of the declaration.
     pub configure: for<'a> fn(MetricBuilder<'a>) -> MetricBuilder<'a>,

@@ -1,18 +1,17 @@
 //! The handles that an application records through.
 //!
-//! A handle has a slot: the index of its series in every thread's shard. A `static` handle gets its
-//! slot from the global registry on first use, and a handle from a [`Registry`](crate::Registry)
-//! gets its slot when it is created. An update tries the kernel's inlined fast path, and otherwise
-//! makes one cold call. Recording returns no errors and does not panic.
+//! A handle has a slot: the index of its series in every thread's private storage, or *shard*. A
+//! `static` handle gets its slot from the global registry on first use, and a handle from a
+//! [`Registry`](crate::Registry) gets its slot when it is created. An update tries the kernel's
+//! inlined fast path, and otherwise makes one cold call. Recording returns no errors and does not
+//! panic.
 //!
 //! The kernel bounds-checks every slot, so a wrong slot cannot corrupt memory. This module keeps
-//! slots valid: a slot is not retired while its handle, or a reference that borrows the handle,
-//! exists.
+//! slots valid: a slot is not released for reuse while its handle, or a reference that borrows the
+//! handle, exists.
 
 pub(crate) mod builder;
 pub(crate) mod bundle;
-#[allow(unsafe_code)]
-pub(crate) mod clock;
 pub(crate) mod counter;
 #[allow(unsafe_code)]
 mod details;
@@ -26,7 +25,6 @@ pub(crate) mod histogram;
 pub(crate) mod ignored;
 pub(crate) mod label_values;
 pub(crate) mod lease;
-pub(crate) mod manual_time;
 pub(crate) mod operations;
 pub(crate) mod owned_timer;
 pub(crate) mod prepare;

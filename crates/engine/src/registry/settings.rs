@@ -30,6 +30,7 @@ pub struct RegistrySettings {
     precision: Precision,
     /// The precision for each name pattern, in the order in which the patterns were given.
     by_name: Vec<(String, Precision)>,
+    /// The exported bounds for each name pattern.
     pub(super) buckets: Vec<(String, Buckets)>,
     pub(super) family_limit: usize,
 }
@@ -137,6 +138,22 @@ pub fn check_pattern(pattern: &str) -> Result<(), Error> {
     Err(Error::InvalidSetting { setting: "precision_of", reason })
 }
 
+/// Whether `name` matches `pattern`, which is a name or a prefix followed by `*`.
+pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
+    match pattern.strip_suffix('*') {
+        Some(prefix) => name.starts_with(prefix),
+        None => name == pattern,
+    }
+}
+
+/// Attributes the error of a name or a pattern to `setting`.
+pub(crate) fn in_setting(setting: &'static str) -> impl Fn(Error) -> Error {
+    move |error| match error {
+        Error::InvalidSetting { reason, .. } => Error::InvalidSetting { setting, reason },
+        other => Error::InvalidSetting { setting, reason: other.to_string() },
+    }
+}
+
 /// The settings of a registry, and the metric that has made them final.
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
@@ -145,11 +162,13 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    /// Returns the default series limit for the family `name`, and makes the settings final.
     pub(crate) fn family_limit(&mut self, name: &str) -> usize {
         self.finalize(name);
         self.configured.family_limit
     }
 
+    /// Makes the settings final, because the metric `name` depends on them.
     pub(super) fn finalize(&mut self, name: &str) {
         self.finalized_by.get_or_insert_with(|| name.to_owned());
     }

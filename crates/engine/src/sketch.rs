@@ -1,13 +1,13 @@
 //! Counts floats of any sign and magnitude in buckets of bounded relative width, and finds
-//! quantiles over a sliding window.
+//! quantiles over a sliding window. Summaries record their values in these sketches.
 
-use crate::Precision;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_kernel::sync::held::Busy;
+use tachometer_model::Precision;
 
 /// The sign and the exponent of a float select an octave (a power-of-two range of buckets) in a
 /// two-level table. Each level has this many entries.
@@ -18,11 +18,11 @@ type Level<T> = Box<[OnceLock<T>]>;
 
 /// The values that were recorded since the last [drain](Sketch::drain).
 #[derive(Debug)]
-pub(super) struct Sketch {
+pub(crate) struct Sketch {
     /// How many bits of the mantissa select a bucket in an octave.
-    pub(super) bits: u32,
+    pub(crate) bits: u32,
     octaves: Level<Level<Box<[AtomicU64]>>>,
-    /// The [`rank`]s of the smallest and the largest value.
+    /// The [`ordered_bits`] of the smallest and the largest value.
     min: AtomicU64,
     max: AtomicU64,
     /// The number of values for which there was no bucket. They are counted, but not part of the
@@ -31,13 +31,13 @@ pub(super) struct Sketch {
 }
 
 /// Maps a float to an integer, preserving the sort order.
-fn rank(value: f64) -> u64 {
+fn ordered_bits(value: f64) -> u64 {
     if value.is_sign_negative() { !value.to_bits() } else { value.to_bits() | 1 << 63 }
 }
 
-/// The inverse of [`rank`].
-fn value_of(rank: u64) -> f64 {
-    f64::from_bits(if rank >> 63 == 0 { !rank } else { rank ^ 1 << 63 })
+/// The inverse of [`ordered_bits`].
+fn value_of(ordered: u64) -> f64 {
+    f64::from_bits(if ordered >> 63 == 0 { !ordered } else { ordered ^ 1 << 63 })
 }
 
 fn level<T>() -> Level<T> {
@@ -49,7 +49,7 @@ fn initialized<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)> {
 }
 
 impl Sketch {
-    pub(super) fn new(precision: Precision) -> Sketch {
+    pub(crate) fn new(precision: Precision) -> Sketch {
         let bits = tachometer_model::definition::shape_of(precision).half_bits();
         Sketch {
             bits,
@@ -61,21 +61,21 @@ impl Sketch {
     }
 
     /// Counts the finite `value` `n` times.
-    pub(super) fn record(&self, value: f64, n: u64) {
+    pub(crate) fn record(&self, value: f64, n: u64) {
         // Adding zero turns -0 into 0.
-        let rank = rank(value + 0.0);
-        let octave = (rank >> MANTISSA_BITS) as usize;
+        let ordered = ordered_bits(value + 0.0);
+        let octave = (ordered >> MANTISSA_BITS) as usize;
         let Some(cells) = self.cells(octave) else {
             self.unbucketed.fetch_add(n, SeqCst);
             return;
         };
-        if rank < self.min.load(SeqCst) {
-            self.min.fetch_min(rank, SeqCst);
+        if ordered < self.min.load(SeqCst) {
+            self.min.fetch_min(ordered, SeqCst);
         }
-        if rank > self.max.load(SeqCst) {
-            self.max.fetch_max(rank, SeqCst);
+        if ordered > self.max.load(SeqCst) {
+            self.max.fetch_max(ordered, SeqCst);
         }
-        cells[(rank >> (MANTISSA_BITS - self.bits)) as usize % cells.len()].fetch_add(n, SeqCst);
+        cells[(ordered >> (MANTISSA_BITS - self.bits)) as usize % cells.len()].fetch_add(n, SeqCst);
     }
 
     /// The buckets of `octave`. Returns `None` if they do not exist and the thread must not
@@ -128,13 +128,13 @@ impl Slice {
 
 /// The recent values of a series, in slices that expire as a whole.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Window {
+pub(crate) struct Window {
     slices: VecDeque<Slice>,
 }
 
 impl Window {
     /// Moves the values of `sketch` into the slice for the time `now`, and returns their number.
-    pub(super) fn take(
+    pub(crate) fn take(
         &mut self,
         sketch: &Sketch,
         now: Option<Duration>,
@@ -149,7 +149,7 @@ impl Window {
     }
 
     /// Drops the slices that began `length` or more before `now`. Returns whether there were any.
-    pub(super) fn expire(&mut self, now: Duration, length: Duration) -> bool {
+    pub(crate) fn expire(&mut self, now: Duration, length: Duration) -> bool {
         let before = self.slices.len();
         for slice in &mut self.slices {
             slice.started_at = slice.started_at.or(Some(now));
@@ -160,7 +160,7 @@ impl Window {
 
     /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are
     /// the exact extremes. `bits` is the sketch's [`Sketch::bits`].
-    pub(super) fn quantiles(&self, bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
+    pub(crate) fn quantiles(&self, bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
         let mut buckets: Vec<(u32, u64)> = self
             .slices
             .iter()
@@ -176,8 +176,8 @@ impl Window {
         let shift = MANTISSA_BITS - bits;
         let middle = |bucket: u32| u64::from(bucket) << shift | 1 << (shift - 1);
         // An extreme and its count can reach different slices if they are recorded during a drain.
-        let extreme = |rank: u64, bucket: u32| {
-            if rank >> shift == u64::from(bucket) { rank } else { middle(bucket) }
+        let extreme = |ordered: u64, bucket: u32| {
+            if ordered >> shift == u64::from(bucket) { ordered } else { middle(bucket) }
         };
         let min = extreme(self.slices.iter().map(|slice| slice.min).min()?, buckets.first()?.0);
         let max = extreme(self.slices.iter().map(|slice| slice.max).max()?, buckets.last()?.0);
@@ -199,9 +199,9 @@ impl Window {
 /// One quantile of a summary that has ended, with the values that it was computed from.
 #[derive(Debug)]
 pub(crate) struct FinalQuantile {
-    pub(super) window: Arc<Window>,
-    pub(super) bits: u32,
-    pub(super) quantile: f64,
+    pub(crate) window: Arc<Window>,
+    pub(crate) bits: u32,
+    pub(crate) quantile: f64,
 }
 
 impl FinalQuantile {

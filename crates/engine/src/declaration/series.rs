@@ -3,10 +3,10 @@
 use super::alert::Alert;
 use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, defaults};
 use super::prefix::Rename;
-use crate::registry::members::Options;
-use crate::{Buckets, Combine, Kind, Precision, Unit};
+use crate::options::Options;
 use std::time::Duration;
 use tachometer_model::definition::is_histogram;
+use tachometer_model::{Buckets, Kind, Precision, Unit};
 
 /// A label of a declared series.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +15,25 @@ pub struct Label {
     pub name: String,
     /// All possible values, if the label is a Rust enum.
     pub values: Option<&'static [&'static str]>,
+}
+
+/// How the values of a gauge are combined in the remainder of [`Worst`](crate::Worst).
+///
+/// The default is `Sum` for up-down counters and for names that end in `_bytes`, `Min` for names
+/// that end in `_min` and where [lower values are worse](Series::low_is_worse), and `Max`
+/// otherwise. The `_min` and `_max` of a gauge that is summed are summed too, so that they remain
+/// bounds of the sum. NaN values are ignored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Combine {
+    /// The sum, for sizes.
+    Sum,
+    /// The largest value, for lags and ages.
+    Max,
+    /// The smallest value.
+    Min,
+    /// The remainder has no such gauge. This suits IDs and enumerations.
+    Omit,
 }
 
 /// One declared metric.
@@ -56,7 +75,7 @@ struct Declared {
 }
 
 /// Converts a doc comment to one line of text with normalized whitespace.
-pub(super) fn text(help: &str) -> String {
+pub(super) fn single_line(help: &str) -> String {
     help.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -67,7 +86,7 @@ impl Series {
             name,
             full_name: String::new(),
             section: String::new(),
-            help: text(comment),
+            help: single_line(comment),
             kind: Kind::Gauge,
             constant: Vec::new(),
             labels: Vec::new(),
@@ -122,12 +141,14 @@ impl Series {
         self
     }
 
-    pub(crate) fn scoped(&mut self, labels: &[&str]) {
+    /// Puts `labels` before the labels of the series.
+    pub(crate) fn add_scope_labels(&mut self, labels: &[&str]) {
         let labels = labels.iter().map(|&name| Label { name: name.to_owned(), values: None });
         self.0.labels.splice(..0, labels);
     }
 
-    /// Applies the bundle's prefix. A series without a section inherits that of the previous one.
+    /// Applies the bundle's prefix. `section` is the section of the previous series. This series
+    /// inherits it, or replaces it with its own.
     pub(super) fn apply_prefix(&mut self, prefix: &str, rename: &Rename<'_>, section: &mut String) {
         let declared = &mut *self.0;
         if declared.section.is_empty() {
