@@ -223,5 +223,13 @@ struct Bundles;
 struct Recording;
 
 #[cfg(doctest)]
+#[doc = include_str!("../docs/labels.md")]
+struct Labels;
+
+#[cfg(doctest)]
+#[doc = include_str!("../docs/timing.md")]
+struct Timing;
+
+#[cfg(doctest)]
 #[doc = include_str!("../docs/simulation.md")]
 struct Simulation;
