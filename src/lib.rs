@@ -4,6 +4,10 @@
 //! atomic read-modify-write or an allocation. A background thread merges the shards into immutable
 //! [`Snapshot`]s, and exporters, queries and your own code read only those.
 //!
+//! In a service, enable the `start` feature and call `tachometer::start("127.0.0.1:9464")`. It
+//! starts that thread, and serves `/metrics`, queries, alerts and a dashboard. The example below
+//! needs no feature, so it starts an [`Engine`] and reads a snapshot itself:
+//!
 //! ```
 //! use tachometer::{Counter, Engine, Histogram, Unit};
 //!
@@ -22,13 +26,13 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! In a service, enable the `start` feature and call `tachometer::start("127.0.0.1:9464")` instead
-//! of starting the engine yourself. It also serves `/metrics`, queries, alerts and a dashboard.
-//!
 //! # Recording
 //!
 //! Declare a [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`] as a `static`, which
-//! registers itself in [`Registry::global`] on first use, or create one from a [`Registry`].
+//! registers itself in [`Registry::global`] on first use. If each instance of a component needs
+//! its own series, call [`Registry::metric`] on a [scope](Registry::scope) instead, and
+//! [unregister](Registry::unregister) the scope when the component goes away.
+//!
 //! Handles can be cloned and sent to other threads. A [`Timer`] measures a duration, [`group`] puts
 //! several updates into the same snapshot, [`EnumFamily`], [`Family`] and [`TypedFamily`] provide
 //! labelled series, and [`bundle!`] declares a struct of handles. [`catalogue`] contains ready-made
@@ -54,10 +58,10 @@
 //! different thread, the snapshot does not contain the later one without the earlier one. It also
 //! contains all updates of a [`group`] or none.
 //!
-//! The guarantee does not cover summaries, callback gauges, custom collectors or included
-//! registries. It has further exceptions, such as messages that are sent inside a group, and a
-//! thread that blocks inside a group makes snapshots incomplete. `docs/concepts.md` in the
-//! repository states the guarantee and all of its exceptions.
+//! The guarantee does not cover summaries, peak gauges, or values that come from callbacks, other
+//! libraries' registries or other processes. It has further exceptions, such as messages that are
+//! sent inside a group. A thread that blocks inside a group makes snapshots incomplete.
+//! `docs/concepts.md` in the repository states the guarantee and all of its exceptions.
 //!
 //! # Cost
 //!
@@ -93,6 +97,9 @@
 //! If a sandbox forbids `membarrier` later, the process switches to fences and logs a warning.
 //! Snapshots stay consistent. [`barrier_mode`] reports the change, but `tachometer_info` keeps the
 //! mode that was in use when the engine started.
+//!
+//! wasm32 and 32-bit targets use a portable back end. It gives the same consistency guarantee, but
+//! it is slower, and an update can allocate even on a prepared thread.
 //!
 //! # Reading the source
 //!
@@ -212,6 +219,10 @@ struct Readme;
 #[cfg(all(doctest, feature = "start", feature = "testing"))]
 #[doc = include_str!("../docs/tutorial.md")]
 struct Tutorial;
+
+#[cfg(all(doctest, feature = "start"))]
+#[doc = include_str!("../docs/starting.md")]
+struct Starting;
 
 /// The example of the guide to bundles.
 #[cfg(all(doctest, feature = "start", feature = "generate"))]
