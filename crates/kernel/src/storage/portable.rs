@@ -3,6 +3,8 @@
 //! A reservation is a table of pages, which are allocated on the heap when they are opened and are
 //! never freed. This back end has no asymmetric barrier, so gates never open and every update takes
 //! the general path.
+//!
+//! The methods are documented in the native back end, `cells.rs`.
 
 #![forbid(unsafe_code)]
 
@@ -13,15 +15,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 const PAGE_BYTES: usize = 64 << 10;
 
-type Page = OnceLock<Box<[AtomicU64]>>;
+/// The words of one page of memory, which are allocated when the page is opened.
+type LazyPage = OnceLock<Box<[AtomicU64]>>;
 
+/// The header of the bank that [`Cells::closed`] returns.
 static CLOSED: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
 
 /// A position in an arena, whose words are addressed by byte offsets from it.
 #[derive(Clone, Copy)]
 pub(crate) struct Cells {
     /// Empty for the closed bank.
-    pages: &'static [Page],
+    pages: &'static [LazyPage],
     start: usize,
 }
 
@@ -39,8 +43,8 @@ impl std::fmt::Debug for Cells {
     }
 }
 
-/// Returns `None` if there is no memory, or if the allocator has re-entered this function by
-/// recording a metric, which could otherwise recurse without end.
+/// Allocates `len` default values. Returns `None` if there is no memory, or if the allocator has
+/// re-entered this function by recording a metric, which could otherwise recurse without end.
 fn allocate<T: Default>(len: usize) -> Option<Box<[T]>> {
     thread_local!(static IS_ALLOCATING: Cell<bool> = const { Cell::new(false) });
     if IS_ALLOCATING.replace(true) {
@@ -54,7 +58,7 @@ fn allocate<T: Default>(len: usize) -> Option<Box<[T]>> {
     Some(items.into())
 }
 
-/// The position within its word of the 32-bit count at `offset`.
+/// The bit position, within its word, of the 32-bit count at `offset`.
 fn narrow_shift(offset: usize) -> usize {
     offset % 8 * 8
 }
@@ -75,7 +79,7 @@ impl Cells {
         })
     }
 
-    fn pages_in(self, range: Range<usize>) -> &'static [Page] {
+    fn pages_in(self, range: Range<usize>) -> &'static [LazyPage] {
         if range.is_empty() {
             return &[];
         }
