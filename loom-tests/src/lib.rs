@@ -1,6 +1,9 @@
 //! Runs loom models of the kernel, and mutation tests, in which a model must fail because one step
 //! of the protocol is weakened.
 //!
+//! The crate documentation of `tachometer-kernel` defines the terms (cut, shard, bank, guest,
+//! group) and the numbered claims that the models check.
+//!
 //! The models are in `tests`, and `docs/verification.md` describes them. Run them with
 //! `RUSTFLAGS="--cfg tachometer_loom" cargo test -p loom-tests --profile bench --target-dir
 //! target/loom`.

@@ -8,7 +8,7 @@ use tachometer_kernel::record::{self, GaugeChange, Group, Update};
 use tachometer_kernel::slots::{Class, Range, Slots};
 use tachometer_kernel::sync::barrier::Mode;
 
-/// The bytes of a histogram's head and of one block of buckets.
+/// The pool size, in bytes, that holds a histogram's head (88) and one block of buckets (16).
 pub const ONE_BLOCK: usize = 88 + 16;
 
 /// The settings for models of counters and gauges.
@@ -34,7 +34,7 @@ pub enum Kind {
     Histogram,
 }
 
-/// A series of any kind, used as a count.
+/// A series of any kind. Models only increment it, so its value is a number of increments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Series {
     pub kind: Kind,

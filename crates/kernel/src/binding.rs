@@ -12,8 +12,8 @@ use crate::limits::MAX_SCALARS;
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicU32, Ordering};
 
-/// The bits below this hold the slot. A route with any flag set is greater than every gate, so it
-/// fails the fast paths.
+/// The bits below this hold the slot. A fast path accepts only values below its *gate*, which is a
+/// number of slots, so a route with any flag set fails every fast path.
 const SLOT_END: u32 = 1 << 22;
 /// The slot is a sink, which all refused metrics share. A handle that normally uses several
 /// adjacent slots must then use only this one.
@@ -22,6 +22,7 @@ const SINK: u32 = SLOT_END;
 const DIVERTED: u32 = 1 << 23;
 /// No sink has the last slot, so this is not the route of any registered handle.
 const UNBOUND: u32 = SINK | (SLOT_END - 1);
+/// The tag is the most significant byte of a route.
 const TAG_SHIFT: u32 = 24;
 const _: () = assert!(MAX_SCALARS <= SLOT_END as usize);
 

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8};
 
 /// The initial accessible size of a shard's pools. The cut grows a pool when it is exhausted.
 const POOL_BYTES: usize = 256 << 10;
+/// The amount that is added to [`POOL_BYTES`] for each histogram of the process.
 const POOL_BYTES_PER_HISTOGRAM: usize = 512;
 /// The size of the head and blocks of a histogram whose values span five orders of magnitude, at
 /// the default precision.
@@ -22,6 +23,7 @@ const BUSY_HISTOGRAM_BYTES: usize = 10 << 10;
 /// explicitly. It is limited because a later `mlockall` makes all open memory resident.
 const SHARED_POOL_BYTES: usize = 16 << 20;
 
+/// The recording state of the process: its epoch, its shards and its shared storage.
 #[derive(Debug)]
 pub(crate) struct Domain {
     pub(crate) epoch: CachePadded<EpochCell>,
@@ -167,6 +169,7 @@ impl Domain {
     }
 }
 
+/// Opens the slots of `extent` in a shard, and as much of its pools as the histograms should need.
 fn open_shard(shard: &Shard, extent: Extent) {
     shard.arena.open_slots(extent);
     if extent.histograms > 0 {

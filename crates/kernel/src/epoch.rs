@@ -7,6 +7,7 @@ use crate::sync::{AtomicU64, Ordering};
 const CLOSING: u64 = 1;
 /// The cut has flipped, and either has not read the gauges yet or may flip again.
 const CUTTING: u64 = 2;
+/// The bits above the two flags count the flips.
 const NUMBER_SHIFT: u32 = 2;
 
 /// A value of the epoch word.
@@ -35,10 +36,12 @@ impl Epoch {
         Epoch(self.0 & !CLOSING)
     }
 
+    /// Returns the next epoch, with the cut still in progress.
     pub(crate) fn flipped(self) -> Epoch {
         Epoch(self.number() << NUMBER_SHIFT | CUTTING)
     }
 
+    /// Returns the same epoch as it is after the cut, with both flags cleared.
     pub(crate) fn finished(self) -> Epoch {
         Epoch(self.0 & !(CUTTING | CLOSING))
     }

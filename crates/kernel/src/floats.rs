@@ -13,7 +13,7 @@ pub(crate) fn is_float(slot: usize) -> bool {
     FLOATS.contains(slot)
 }
 
-/// Changes the type of an unused slot.
+/// Makes an unused slot a float cell, or an integer cell if `float` is `false`.
 pub(crate) fn set(slot: usize, float: bool) {
     FLOATS.set(slot, float);
 }

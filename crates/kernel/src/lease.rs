@@ -20,7 +20,8 @@ use crate::record::Inside;
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{AtomicU32, Ordering};
 
-/// Like [`ENDED`], this flag makes the word greater than every gate.
+/// Like [`ENDED`], this flag makes the word greater than any slot, so that it fails every fast
+/// path.
 const REVOKED: u32 = 1 << 24;
 const ENDED: u32 = 1 << 25;
 

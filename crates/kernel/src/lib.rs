@@ -6,6 +6,17 @@
 //! [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics are loom's, and `loom-tests`
 //! explores this code.
 //!
+//! # Terms
+//!
+//! - A *cut* adds what all threads have recorded to the totals of the process. The result is a
+//!   consistent cut in the sense of distributed systems. The *aggregator* is the thread that cuts.
+//! - A *scalar* is a counter or a gauge. A *slot* is the index of a scalar or of a histogram.
+//! - A *group* is a set of updates that are in a cut together or not at all. A group is *torn* if
+//!   it wrote both before and after the end of an epoch, and *staged* if its updates are held back
+//!   until it closes.
+//! - A *guest* is a thread that cannot use a buffer of its own, and writes a shared one.
+//! - Memory is *open* once it has been made writable, and a slot is open once its memory is.
+//!
 //! # The protocol
 //!
 //! Time is divided into *epochs*. Each thread has a *shard* with two *banks*. A bank holds the
@@ -14,9 +25,9 @@
 //!
 //! - **Fast update:** set the state · light barrier · check the gate · write · clear the state
 //!   (release).
-//! - **Slow update:** load the epoch · take a bank for it · set the state · open the gates, unless
-//!   the cut is closing them · fence · check that the epoch is unchanged, or close the gates and
-//!   start again · write · clear the state (release).
+//! - **Slow update** (the *general path*): load the epoch · take a bank for it · set the state ·
+//!   open the gates, unless the cut is closing them · fence · check that the epoch is unchanged, or
+//!   close the gates and start again · write · clear the state (release).
 //! - **Cut:** announce closing · fence · close the gates of all banks in use · heavy barrier ·
 //!   *flip* to the next epoch (release) · fence · wait until the state of each old bank has been
 //!   seen clear (acquire) · drain the bank · free it (release).
@@ -27,10 +38,10 @@
 //! with the flip alone, and needs no barrier.
 //!
 //! *Claim 1: at the flip, no gate of an old bank lets a new update pass.* A thread that opens a
-//! gate then checks the epoch, with a fence between. The cut announces and then closes, with a
-//! fence between. So either the cut closes the gate afterwards, or the thread sees the announcement
-//! and closes the gate itself. In an epoch that was announced as closing throughout, no gate has
-//! opened.
+//! gate then checks the epoch, with a fence between. The cut announces closing and then closes the
+//! gates, also with a fence between. So either the cut closes the gate afterwards, or the thread
+//! sees the announcement and closes the gate itself. In an epoch that was announced as closing
+//! throughout, no gate has opened.
 //!
 //! *Claim 2: after the wait, nothing writes an old bank, and the cut sees all earlier writes.* A
 //! fast update sets the state before it loads the gate, and the cut closes the gate before it loads

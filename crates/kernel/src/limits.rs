@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// The maximum address space that is reserved for one thread. It is neither writable nor resident
-/// until it is needed.
+/// The maximum address space that is reserved for one thread. The memory is neither writable nor
+/// resident until it is needed.
 ///
 /// Each thread after the first 64 reserves at most 32 MiB, and each thread after the first 1,024
 /// reserves 8.4 MiB.

@@ -23,6 +23,7 @@ use std::time::Duration;
 static EXTERNAL: ForkLock<()> = ForkLock::new(());
 static CUTTER: ForkLock<Cutter> = ForkLock::new(Cutter::new(0));
 static SETUP: ForkLock<Slots> = ForkLock::new(Slots::new());
+/// The locks that were registered with [`join`].
 static OUTER_LOCKS: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
 
 // Relaxed: changed only in a child that has one thread, or under the cutter's lock.
@@ -31,8 +32,8 @@ static FORKS: AtomicU64 = AtomicU64::new(0);
 static CUTTER_FORKS: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The number of prepare handlers that have run on the forking thread. The handlers can be
-    /// installed more than once.
+    /// The number of prepare handlers that have run on the forking thread. It can exceed one,
+    /// because the handlers can be installed more than once.
     static PREPARE_DEPTH: Cell<usize> = const { Cell::new(0) };
 }
 

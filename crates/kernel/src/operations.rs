@@ -69,8 +69,8 @@ impl Table {
         self.slots.len()
     }
 
-    /// Opens an operation. It tries the slot `preferred` first, which lets a thread stay in one
-    /// cache line.
+    /// Opens an operation. `start` is its start time. The slot `preferred` is tried first, which
+    /// lets a thread stay in one cache line.
     #[inline]
     pub fn begin(&self, start: u64, preferred: usize) -> Ticket {
         let (start, slot) = (start.max(FREE + 1), preferred & (self.slots.len() - 1));
@@ -81,6 +81,7 @@ impl Table {
     /// thread's operations do not form a cluster that every search must scan.
     #[inline(never)]
     fn search(&self, start: u64) -> Ticket {
+        // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio.
         let (first, slots) = (start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40, self.slots.len());
         let mut order = (0..slots).map(|step| (first as usize + step) & (slots - 1));
         Ticket(order.find(|slot| self.claim(*slot, start)).unwrap_or_else(|| {

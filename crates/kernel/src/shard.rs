@@ -42,9 +42,9 @@ pub(crate) struct Shard {
     pub(crate) staging: Staging,
 }
 
-// SAFETY: `staging` is used by the owner, and by the cut only while the state of the large log's
-// loan allows it. Both ownership and the loan pass with release and acquire. The rest is immutable
-// or atomic.
+// SAFETY: the owner uses `staging`. The cut touches only its large log, and only while
+// `Staging::loan` allows that. The shard and the large log each pass between threads with release
+// and acquire. The rest is immutable or atomic.
 unsafe impl Sync for Shard {}
 
 impl Shard {
@@ -60,6 +60,7 @@ impl Shard {
         self.owner() != NO_OWNER
     }
 
+    /// Makes `thread` the owner. Returns `false` if the shard already has one.
     pub(crate) fn claim(&self, thread: u32) -> bool {
         let acquire = order(Site::HandOver, Ordering::Acquire);
         !self.is_owned()

@@ -52,6 +52,7 @@ const UNSAVED: u64 = 0x7FF8_7461_6368_6F6D;
 /// The number of version counters. Several lines of scalars can share one.
 const VERSIONS: usize = 4_096;
 
+/// Returns the word that stores a saved gauge, which is never zero. See [`UNSAVED`].
 fn encode(bits: u64) -> u64 {
     UNSAVED ^ if bits == UNSAVED { UNSAVED + 1 } else { bits }
 }
@@ -157,6 +158,7 @@ impl Shared {
         self.arena.column(Shared::TOTALS + 1).word(8 * (slot / LINE % VERSIONS))
     }
 
+    /// The word that holds the value that a gauge had when `epoch` began, or zero if none is saved.
     fn saved(&self, epoch: u64, slot: usize) -> &AtomicU64 {
         self.arena.column(1 + parity(epoch)).word(8 * slot)
     }
@@ -187,8 +189,8 @@ impl Shared {
     ) -> bool {
         let before = cell.load();
         // An ungrouped update of an earlier epoch does not save. Saving would hide the update from
-        // the cut that waits for it, and a guest that a cut has given up on would write a bank that
-        // the next cut drains.
+        // the cut that waits for it. Saving also marks the shared bank of the current epoch, so a
+        // guest that a cut has given up on would write that bank while the next cut drains it.
         if before.is_cutting() && (before.number() == epoch || is_grouped) {
             self.save(before.number(), slot);
         }

@@ -24,7 +24,7 @@ const LARGE_SHARDS: usize = 64;
 /// [`MEDIUM_SHARDS`].
 const SMALL_BYTES: usize = 8 << 20;
 /// The number of shards that are opened on demand. Each takes about twenty of the process's limited
-/// number of memory mappings. Later shards are opened whole.
+/// number of memory mappings. Later shards are opened all at once, and take only one mapping each.
 pub(crate) const MEDIUM_SHARDS: usize = 1_024;
 
 // Relaxed: settings are made before other threads use them, and each shard keeps its own plan.

@@ -16,8 +16,9 @@ use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
 
-/// The slot, in each class, of `static` handles that could not get a slot of their own. Their
-/// updates are counted together.
+/// The slot that is shared by all `static` handles that could not get a slot of their own. Their
+/// updates are counted together. There is one such slot among the scalars and one among the
+/// histograms.
 pub const SINK: usize = 0;
 /// The slot of a histogram whose values are discarded.
 pub const NOWHERE: usize = 1;
@@ -71,6 +72,7 @@ pub struct Slots {
     free: BTreeMap<(Class, usize), Vec<usize>>,
     /// The class and length that free ranges were last split for, if no range has been freed since.
     last_partition: Option<(Class, usize)>,
+    /// The callbacks that were passed to [`Slots::watch_histograms`].
     watchers: Vec<Weak<dyn Fn() + Send + Sync>>,
 }
 
@@ -127,7 +129,8 @@ impl Slots {
 
     /// Allocates `len` neighbouring counters for a caller that has a fallback if the allocation
     /// fails. The last quarter of the slots is reserved for other callers. With `has_float`, the
-    /// first is a *float cell*: it holds the bits of an `f64`, and takes float additions only.
+    /// first counter is a *float cell*: it holds the bits of an `f64`, and takes float additions
+    /// only.
     ///
     /// The calling thread is not [prepared](Slots::prepare_for).
     pub fn allot_sums(&mut self, len: usize, has_float: bool) -> Option<Range> {

@@ -1,8 +1,9 @@
 //! The slowest operations of an interval, in a table that any thread can write without a lock.
 //!
 //! The table has a pool of *records*, which hold the descriptions of operations, and a few *ranks*.
-//! A rank is one word: zero, or a duration and the index of a record. The *floor* is a duration
-//! that every rank has reached, so a faster operation is rejected with one load and one comparison.
+//! A rank holds one of the slowest operations in one word: zero, or a duration and the index of a
+//! record. The *floor* is a lower bound on the durations in all ranks, so a faster operation is
+//! rejected with one load and one comparison.
 //!
 //! - **Offer:** compare with the floor · claim a free record (acquire) · write it · swap it into
 //!   the lowest rank if that is lower (release and acquire) · free the record that is left over

@@ -26,8 +26,9 @@ const SMALL_WORDS: usize = SMALL_INDEX + if MODEL { 4 } else { 3_520 };
 const LARGE_INDEX: usize = MAX_STAGED_UPDATES / 2;
 const LARGE_WORDS: usize = LARGE_INDEX + LONGEST_ENTRY * MAX_STAGED_UPDATES;
 
-// The states of the loan. A value from 1 to `KEPT_CUTS` means that the large log is empty, and is
-// reclaimed after that many more cuts.
+// The states of `Staging::loan`. The large log is `ABSENT`, `WANTED` by the owner, or `IN_USE`. A
+// value from 1 to `KEPT_CUTS` means that the large log is empty, and is reclaimed after that many
+// more cuts.
 const ABSENT: u64 = 0;
 pub(crate) const KEPT_CUTS: u64 = if MODEL { 2 } else { 16 };
 const WANTED: u64 = u64::MAX - 1;
@@ -41,6 +42,7 @@ pub(crate) struct Staging {
     /// The large log and its reservation. The owner may access it while the loan is [`IN_USE`], and
     /// the cut while it is [`ABSENT`] or [`WANTED`].
     large: Cell<Option<(Cells, Log)>>,
+    /// The state of the large log.
     loan: AtomicU64,
     /// The log that holds the updates.
     current: Cell<Log>,

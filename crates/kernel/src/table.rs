@@ -1,7 +1,7 @@
 //! A hash table that a recording thread can read without a lock, an allocation or a store. It finds
 //! the series of a family by their labels.
 //!
-//! It uses open addressing and is at most a quarter full, because each further probe costs a
+//! The table uses open addressing and is at most a quarter full, because each further probe costs a
 //! mispredicted branch and a cache line.
 //!
 //! Writers take a mutex, and publish each new entry or array with a release store after

@@ -6,7 +6,8 @@ use loom_tests::Kind::{self, Counter, Gauge, Histogram, SetGauge};
 use loom_tests::Start::{self, Cold, Guest, Idle, Warm};
 use loom_tests::{Message, Process, SCALARS, Thread, assert_reachable, finish};
 
-/// One thread commits something and signals the commit, and another thread then applies it.
+/// A leader counts a commit and sends a message. A follower that receives the message counts the
+/// entry as applied. No cut may have more applied than committed.
 fn commit_and_apply(kinds: [Kind; 2], starts: [Start; 2]) {
     let (mut process, [committed, applied]) = Process::new(SCALARS, kinds);
     let [leader, follower] = starts.map(|start| Thread::new(&mut process, start));

@@ -27,10 +27,12 @@ fn group_is_atomic<const N: usize>(
     process.assert_totals(&series.map(|one| (one, 1)));
 }
 
+/// Increments each series in one group.
 fn plain<const N: usize>(series: [Series; N]) {
     group(|group| series.into_iter().for_each(|one| one.increment_in(group)));
 }
 
+/// Like `plain`, and checks that some execution stages the group.
 fn staged(series: [Series; 2]) {
     group(|group| {
         series.into_iter().for_each(|one| one.increment_in(group));

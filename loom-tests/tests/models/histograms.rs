@@ -75,7 +75,8 @@ fn enlarged_journal() {
     finish(thread);
     process.cut();
     assert_eq!(assert_prefix(&process, series, &VALUES), VALUES.len(), "lost");
-    // Three words before the overflow, and four that only an enlarged journal can hold.
+    // The unit is one initial journal, which is four words. Seven words are read: three before the
+    // overflow, and four that only an enlarged journal can hold.
     assert_reachable("the journal is enlarged", process.cutter.journals_read() == 7.0 / 4.0);
 }
 
@@ -160,6 +161,7 @@ fn exemplars(cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
     assert_eq!(latest(&mut process), Some(5));
 }
 
+/// Values of weight one, which take one journal word each.
 const SHORT: &[Weighted] = &[(1, 1), (4, 1), (5, 1), (6, 1), (7, 1)];
 
 models! {

@@ -177,7 +177,8 @@ pub(crate) struct Block<'a> {
     pub(crate) extremes: Extremes,
 }
 
-/// Calls `each` for each block of a bank. Returns the number of blocks and of values.
+/// Calls `each` for each block of a bank. Returns the number of blocks and the number of values in
+/// them.
 pub(crate) fn read(
     pool: Pool<'_>,
     read_mode: ReadMode,
@@ -200,7 +201,8 @@ pub(crate) fn read(
             }
             blocks += 1;
             let (shift, mut used) = (layout.shift(), indices(position, layout.shift()));
-            // The extremes of a bank that is being written can lag behind its counts.
+            // Skip the buckets outside the extremes, but only when draining: the extremes of a bank
+            // that is being written can lag behind its counts.
             if is_draining {
                 used = used.start.max(min >> shift)..(used.end - 1).min(max >> shift) + 1;
             }

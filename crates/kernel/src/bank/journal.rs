@@ -162,8 +162,8 @@ pub(crate) fn reset(pool: Pool<'_>, bytes: usize) {
     rewind(pool.bank);
 }
 
-/// Returns how far beyond [`JOURNAL`] the ring has been read since it was rewound or last wrapped
-/// around.
+/// Returns the position of the tail. Once all entries have been read, this is how far beyond
+/// [`JOURNAL`] the ring has been written since it was rewound or last wrapped around.
 pub(crate) fn written(bank: Cells) -> usize {
     bank.load(JOURNAL_TAIL) as usize
 }

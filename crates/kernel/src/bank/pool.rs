@@ -1,4 +1,5 @@
-//! A bank's pool, and the *heads* in it through which a histogram finds its buckets and exemplars.
+//! A bank's *pool*, which is a bump allocator for histogram storage. Each histogram in the pool has
+//! a *head*, which leads to its buckets and exemplars.
 //!
 //! Parts of the pool refer to each other by *links*, which are offsets from [`EMPTY`]. Allocation
 //! is lock-free, because several threads use the pool of a shared bank. A part is initialized
@@ -41,7 +42,7 @@ pub(super) fn publish(word: &AtomicU64, link: u64) -> u64 {
     word.compare_exchange(0, link, success, Ordering::Acquire).err().unwrap_or(link)
 }
 
-/// One bank of an arena.
+/// The pool of one bank, and the arena that determines its position and size.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pool<'a> {
     pub(crate) arena: &'a Arena,

@@ -55,7 +55,8 @@ pub(crate) fn set_mark(bank: Cells, slot: usize) {
     }
 }
 
-/// Calls `line` with the first slot of each marked line among the first `scalars` slots.
+/// Calls `line` with the first slot of each marked line among the first `scalars` slots. Draining
+/// also clears the marks.
 #[inline]
 pub(crate) fn for_each_marked(
     bank: Cells,

@@ -21,10 +21,10 @@ use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The maximum number of flips to find a gap between groups. It also limits the flips that end with
-/// a torn bank.
+/// The maximum number of flips that a cut makes to find a moment at which no group is open. The
+/// same limit applies separately to the flips that tear a group.
 const MAX_ROUNDS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
-/// The number of flips that may end with a torn bank even after the timeout has passed.
+/// A cut does not give up before this many flips have torn a group, even if its timeout has passed.
 const MIN_TORN_ROUNDS: u32 = 16;
 /// A pool is kept for the next epoch only if its blocks had more than this many values on average.
 const HOT_BLOCK_VALUES: u64 = 64;
@@ -55,6 +55,7 @@ pub struct Cut {
     pub waited: Duration,
     /// Whether the cut found that `membarrier` is no longer available.
     pub lost_barrier: bool,
+    /// See [`Cut::is_settled`].
     is_settled: bool,
 }
 
@@ -80,8 +81,8 @@ pub struct Cutter {
     histograms: Histograms,
     waiter: Waiter,
     trimmer: Trimmer,
-    /// For each parity, `Some` if that shared bank could not be drained. The flag is set if a guest
-    /// was the cause.
+    /// For each of the two shared banks, `Some` if it could not be drained. The value is `true` if
+    /// a stuck guest was the cause.
     undrained: [Option<bool>; 2],
     retired: Retired,
     /// The total number of bytes read from journals.
@@ -150,7 +151,8 @@ impl Cutter {
             let round = self.round(rounds, timeout, &mut cut);
             if !round.torn.is_empty() {
                 torn_rounds += 1;
-                // The group may have been too large to be staged.
+                // The torn group may have been too large to be staged, so provide the large logs
+                // that threads have requested.
                 for shard in domain().shards.iter() {
                     shard.staging.lend();
                 }
@@ -224,7 +226,7 @@ impl Cutter {
     }
 
     /// Reads the banks of a round. Scalars are read first, because gauge updates and groups take
-    /// the slow path until then.
+    /// the slow path until the gauges have been read.
     fn read(&mut self, round: &Round, is_last: bool) {
         let is_stuck = round.stuck.len() > 0;
         let shared = domain().shared();
@@ -304,6 +306,7 @@ impl Cutter {
         bank.shard.free_bank(bank.index);
     }
 
+    /// Reads the new entries of a bank's journal. Returns their size in bytes.
     fn read_journal(&mut self, bank: StampedBank) -> usize {
         let bytes = self.histograms.read_journal(bank.cells());
         self.journal_bytes += bytes as u64;
@@ -332,6 +335,7 @@ impl Cutter {
         }
     }
 
+    /// Resets the totals of the retired slots, and moves the slots to `recycled`.
     fn recycle(&mut self) {
         let Some(shared) = domain().shared() else { return };
         for range in self.retired.slots.drain(..) {

@@ -22,6 +22,7 @@ pub struct Exemplar {
     pub unix_time: Duration,
 }
 
+/// The exemplars of one histogram.
 #[derive(Debug, Default)]
 pub(super) struct Exemplars {
     /// The exemplars that are not published yet: at most one for each power-of-two range, in
@@ -31,8 +32,8 @@ pub(super) struct Exemplars {
 }
 
 impl Exemplars {
-    /// Adds an exemplar. Of several with the same magnitude the largest is kept, so the order of
-    /// the shards does not matter.
+    /// Adds an exemplar. Of several in the same power-of-two range, the largest is kept, so the
+    /// order of the shards does not matter.
     pub(super) fn add(&mut self, traced: Traced) {
         match self
             .pending

@@ -115,6 +115,8 @@ impl Histograms {
     #[inline(never)]
     fn flush_bin(&mut self, index: usize) {
         let (mut sorted, bin) = (std::mem::take(&mut self.scratch), &mut self.bins[index]);
+        // Count the values of each histogram, and turn the counts into start positions in `sorted`.
+        // After the values are placed, `next` holds the end positions.
         let mut next = [0; BIN];
         bin.iter().for_each(|&word| next[word as usize % BIN] += 1);
         next.iter_mut().fold(0, |start, next| start + std::mem::replace(next, start));
@@ -124,6 +126,7 @@ impl Histograms {
             sorted[*at] = word / BIN as u64;
             *at += 1;
         }
+        // Prefetch the histograms that receive values, so that their cache misses overlap.
         let changing = (index * BIN..).zip(next).scan(0, |start, (slot, end)| {
             Some(self.all.get(slot).filter(|_| std::mem::replace(start, end) < end))
         });
@@ -143,9 +146,9 @@ impl Histograms {
     }
 
     /// Reads the buckets of a pool. Draining also takes its exemplars. Returns the number of blocks
-    /// and of values.
+    /// and the number of values in them.
     ///
-    /// A cut may peek only after its last call of [`Histograms::flush`].
+    /// A cut may use [`ReadMode::Peek`] only after its last call of [`Histograms::flush`].
     pub(super) fn read_pool(&mut self, pool: Pool<'_>, read_mode: ReadMode) -> (u64, u64) {
         let mut scratch = std::mem::take(&mut self.scratch);
         let read = buckets::read(pool, read_mode, &mut scratch, |block| {

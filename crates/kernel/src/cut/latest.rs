@@ -94,7 +94,7 @@ fn sum_words(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
     }
 }
 
-/// The cells of `slots`, which are open, in each bank that can hold updates.
+/// Returns the deltas of `slots` in each bank that can hold updates. The slots must be open.
 fn deltas(shared: &Shared, slots: Range<usize>, banks: Banks) -> impl Iterator<Item = u64> {
     let own = (banks == Banks::All).then(|| StampedBank::up_to(domain().epoch.load().number()));
     let own = own.into_iter().flatten().map(|bank| (bank.cells(), bank.shard.arena.scalars()));

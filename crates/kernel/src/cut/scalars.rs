@@ -1,4 +1,6 @@
 //! The totals of all counters and the values of all gauges.
+//!
+//! Banks are read by *line*: a group of [`LINE`] adjacent scalars that share one dirty mark.
 
 use super::changes::Changes;
 use super::latest::move_line;
@@ -54,6 +56,8 @@ impl Scalars {
         }
     }
 
+    /// Starts a new list of changes, and subtracts the deltas that the last cut added
+    /// provisionally.
     pub(super) fn begin_cut(&mut self) {
         self.changes.begin_cut();
         for (slot, delta) in std::mem::take(&mut self.provisional) {
@@ -62,8 +66,8 @@ impl Scalars {
         }
     }
 
-    /// Adds the deltas of a bank that has `open` scalars. Calls `marked` with the first slot of
-    /// each line that changed.
+    /// Adds the deltas of a bank whose first `open` scalars are accessible. Calls `marked` with the
+    /// first slot of each line that changed.
     pub(super) fn read(
         &mut self,
         bank: Cells,
@@ -95,7 +99,8 @@ impl Scalars {
                 shared.total(slot).store(self.values[slot], Ordering::Relaxed);
             }
         });
-        // This must follow the move, because it allocates, and the allocator may read a counter.
+        // Recording the changes allocates, and the allocator may read a counter, which waits for
+        // the move to end. So this must follow the move.
         for (slot, _) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
             self.changes.push(slot);
         }

@@ -1,3 +1,5 @@
+//! Tests of the tracking of changed scalars and of the choice of exemplars.
+
 use super::changes::Changes;
 use super::exemplars::{Exemplar, Exemplars};
 use crate::bank::exemplars::Traced;

@@ -29,6 +29,7 @@ struct BankUsage {
 
 #[derive(Debug)]
 pub(super) struct Trimmer {
+    /// The banks that may have memory to release, by [`StampedBank::key`].
     banks: BTreeMap<(usize, usize), BankUsage>,
     /// Whether each shared pool has been used since it was last trimmed.
     shared: [bool; 2],
@@ -61,8 +62,8 @@ impl Trimmer {
     }
 
     /// Releases the memory of free banks that have been idle. If the thread has exited, all of it
-    /// is released. Otherwise only the histogram storage is released, unless the thread was
-    /// prepared.
+    /// is released. Otherwise only the histogram storage is released, and nothing is released for a
+    /// thread that was prepared with `Slots::prepare_thread`.
     pub(super) fn trim(&mut self, cut: u64) {
         self.banks.retain(|_, usage| {
             let StampedBank { shard, index } = usage.bank;

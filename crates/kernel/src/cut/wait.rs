@@ -23,7 +23,7 @@ const LONGEST_SLEEP: Duration = Duration::from_millis(1);
 /// scheduling overhead alone.
 const MIN_CPU_TIME: Duration = Duration::from_millis(10);
 
-/// A bank that holds updates.
+/// A bank that is stamped with an epoch, and so may hold updates.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StampedBank {
     pub(super) shard: &'static Shard,
@@ -45,6 +45,7 @@ impl StampedBank {
         self.shard.arena.banks[self.index]
     }
 
+    /// Identifies the bank by the index of its shard and its own index in the shard.
     pub(super) fn key(self) -> (usize, usize) {
         (self.shard.index, self.index)
     }
@@ -55,6 +56,7 @@ impl StampedBank {
 pub(super) struct Stuck {
     /// Each bank that its thread has not left, and the bank's state.
     pub(super) banks: Vec<(StampedBank, u64)>,
+    /// `Some` if any guest remains, and [`SectionKind::Group`] if one of them has a group open.
     pub(super) guests: Option<SectionKind>,
 }
 
@@ -84,6 +86,9 @@ struct WaitTimer {
 }
 
 impl WaitTimer {
+    /// Whether the thread counts as stuck. After `timeout`, a blocked thread is stuck at once, and
+    /// a runnable one once it has used `timeout` of CPU time. Any thread is stuck
+    /// [`MAX_PREEMPTION`] after the timeout.
     fn has_expired(&mut self, timeout: Duration, activity: impl FnOnce() -> Activity) -> bool {
         let Some(overdue) = self.since.elapsed().checked_sub(timeout) else { return false };
         timeout.is_zero()

@@ -124,6 +124,7 @@ fn for_each_change<A: Cell, B: Cell>(
 /// Packs eight bytes that are 0 or 1 into eight bits, the first one lowest.
 #[inline]
 fn pack(bytes: [u8; 8]) -> u64 {
+    // The multiplication moves the low bit of byte `i` to bit `56 + i`.
     u64::from_le_bytes(bytes).wrapping_mul(0x0102_0408_1020_4080) >> 56
 }
 

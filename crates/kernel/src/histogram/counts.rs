@@ -12,9 +12,9 @@ use std::ops::Range;
 
 /// The buckets of a histogram, with its exact count, sum and extremes.
 ///
-/// Only octaves that have values take memory. All buckets have the same width, from 8 to 64 bits,
-/// which grows when a count needs it. There is no spare capacity, and only a new octave or a new
-/// width allocates. Equality ignores the width.
+/// Only the octaves (power-of-two ranges) that have values take memory. All counts are stored with
+/// the same integer width, from 8 to 64 bits, which grows when a count needs it. There is no spare
+/// capacity, and only a new octave or a new width allocates. Equality ignores the width.
 ///
 /// The counts of all buckets add up to [`Counts::count`] without overflow. When the total reaches
 /// `u64::MAX`, which requires an unrealistically large weight, each bucket is limited to an equal
@@ -104,7 +104,7 @@ impl Counts {
         self.entries.capacity() * size_of::<Entry>() + self.cells.heap()
     }
 
-    /// Returns the size in bytes that [`Counts::heap`] would report if every bucket were 64 bits
+    /// Returns the size in bytes that [`Counts::heap`] would report if every count were 64 bits
     /// wide.
     pub fn heap_bytes_at_full_width(&self) -> usize {
         self.entries.capacity() * size_of::<Entry>() + self.cells.len() * size_of::<u64>()

@@ -21,7 +21,8 @@ impl Shape {
     /// The shape for 1 to 3 significant figures.
     #[inline]
     pub const fn new(figures: u8) -> Self {
-        // Half of the smallest power of two that is at least 2 * 10^figures: 16, 128, 1024.
+        // `2^half_bits` is half of the smallest power of two that is at least 2 * 10^figures: 16,
+        // 128 or 1024.
         let half_bits = match figures {
             1 => 4,
             2 => 7,

@@ -18,10 +18,10 @@ const NO_LINEAGE: u64 = 0;
 /// A [`Counts`] with cheap clones.
 ///
 /// Most histograms of a large program receive only a few values between two snapshots, and copying
-/// their buckets each time would dominate the aggregator's work. A handle therefore consists of
-/// shared buckets plus a prefix of a shared, append-only *log* of values. Appending does not affect
-/// other handles, because their prefixes stay the same. When the log is full, it is merged into the
-/// buckets.
+/// their buckets each time would dominate the aggregator's work. Each clone, called a *handle*,
+/// therefore consists of shared buckets plus a prefix of a shared, append-only *log* of values.
+/// Appending does not affect other handles, because their prefixes stay the same. When the log is
+/// full, it is merged into the buckets.
 ///
 /// The methods of this type read the log directly. Dereferencing builds the merged buckets and
 /// caches them in this handle.
@@ -128,8 +128,8 @@ impl SharedCounts {
         })
     }
 
-    /// Returns the values recorded since `earlier`, or `None` unless `earlier` is a prefix of `self`
-    /// and the log has all of those values.
+    /// Returns the values recorded since `earlier`, or `None` unless `earlier` is a prefix of
+    /// `self` and the log has all of those values.
     #[inline]
     pub fn logged_since(&self, earlier: &Self) -> Option<impl Iterator<Item = u64> + Clone> {
         let Inner { lineage, counts, .. } = &*self.inner;
@@ -363,7 +363,7 @@ mod tests {
     #[test]
     fn new_values_stay_in_the_log_and_logs_fill_at_different_times() {
         let mut all = vec![SharedCounts::from(Counts::new(Shape::COMMON)); 600];
-        let mut most_copies = 0;
+        let mut max_copies = 0;
         for round in 0..20 {
             let mut copies = 0;
             for (index, counts) in (0..).zip(&mut all) {
@@ -375,9 +375,9 @@ mod tests {
                     copies += usize::from(!Arc::ptr_eq(&counts.inner, &earlier.inner));
                 }
             }
-            most_copies = most_copies.max(copies);
+            max_copies = max_copies.max(copies);
         }
-        assert!((100..150).contains(&most_copies), "{most_copies}");
+        assert!((100..150).contains(&max_copies), "{max_copies}");
     }
 
     #[test]

@@ -45,6 +45,7 @@ fn cpu_time(get: GetTimes, handle: HANDLE) -> Duration {
     unsafe { get(handle, &mut start, &mut end, &mut system, &mut user) };
     let ticks =
         |time: FILETIME| u64::from(time.dwHighDateTime) << 32 | u64::from(time.dwLowDateTime);
+    // A `FILETIME` counts in units of 100 ns.
     Duration::from_nanos((ticks(system) + ticks(user)) * 100)
 }
 

@@ -118,6 +118,7 @@ pub(crate) fn activity(thread: u32) -> Activity {
     };
     // The state follows the thread's name, which is in parentheses and can contain any byte.
     match stat.rsplit(|&byte| byte == b')').next() {
+        // `R` is running or runnable. `D` is an uninterruptible wait, such as for a page.
         Some([b' ', b'R' | b'D', ..]) => Activity::Runnable(cpu_time),
         _ => Activity::Blocked,
     }

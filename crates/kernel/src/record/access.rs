@@ -100,8 +100,8 @@ impl Access {
             if domain().epoch.load().is_cutting() && active.shard.staging.push(update) {
                 return;
             }
-            // The log is full, or the cut has ended. The group writes its bank directly from now
-            // on.
+            // The staging log is full, or the cut has ended. The group writes its bank directly
+            // from now on.
             self.target.write_staged(active, false);
             self.exit.set(Exit::State(GROUPED));
         }
@@ -142,6 +142,7 @@ pub fn gauge(slot: u32) -> u64 {
 /// capacity, and otherwise the shared bank.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Target {
+    /// The thread's own bank, or `None` for a guest.
     pub(super) active: Option<ActiveBank>,
     pub(super) epoch: u64,
 }
@@ -153,7 +154,7 @@ impl Target {
         from.shard.staging.drain(|update| self.write(update, is_commit));
     }
 
-    /// Reports to the cut that a group was open across its flip.
+    /// Reports to the cut that a group was open across its flip. `overlap` is `TORN` or `DEFERRED`.
     pub(super) fn report(self, overlap: u64) {
         let shared = || domain().shared().map(|shared| shared.pool(self.epoch).bank);
         if let Some(bank) = self.active.map(|active| active.bank).or_else(shared) {
@@ -162,7 +163,8 @@ impl Target {
     }
 
     pub(super) fn write(self, update: Update, is_commit: bool) {
-        // Without the shared storage nothing is registered, so the slot is a sink.
+        // The first registration creates the shared storage. Without it, the slot cannot belong to
+        // a series, so the update is dropped.
         let Some(shared) = domain().shared() else { return };
         match update {
             Update::Add { slot, n } => match self.bank_for_scalar(slot) {
@@ -208,7 +210,8 @@ impl Target {
         }
     }
 
-    /// Tries an existing block, the journal, a new block and the shared bank, in this order.
+    /// Records a value in the first place that accepts it: an existing block of buckets, the
+    /// journal, a new block, or the shared bank.
     fn record(self, shared: &Shared, slot: u32, value: u64, n: u64) {
         let index = slot as usize;
         if index >= shared.arena.histograms() {

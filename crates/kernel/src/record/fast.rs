@@ -32,7 +32,7 @@ fn enter_with<const GATE: usize>(slot: impl FnOnce() -> u32) -> Option<(Cells, u
     let state = bank.load(STATE);
     bank.store(STATE, UPDATING);
     barrier::light();
-    // Every state but zero is above every gate.
+    // Every nonzero state is greater than every gate, so comparing `slot + state` checks both.
     let slot = u64::from(slot());
     if bank.gate_admits::<GATE>(slot + state) {
         // Return `slot`, not `slot + state`. They are equal here, but the sum would make the
@@ -74,7 +74,7 @@ pub fn try_add_float(slot: u32, value: f64) -> bool {
 /// update.
 #[inline(always)]
 pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
-    // The gate is above the counter, and so it is above the float cell too.
+    // Only the counter is checked against the gate, because it has the higher of the two slots.
     let counter = slot.saturating_add(offset.into());
     let Some((bank, counter)) = enter::<SCALAR_GATE>(counter) else { return false };
     scalars::add(bank, counter, 1);

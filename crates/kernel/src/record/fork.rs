@@ -25,6 +25,7 @@ pub fn keep_across_forks(slot: usize) {
     INHERITED.set(slot, true);
 }
 
+/// Stores `gauges` in `GAUGES_AT_FORK`, and returns its previous contents.
 fn replace_gauges(gauges: Vec<(usize, u64)>) -> Vec<(usize, u64)> {
     ManuallyDrop::into_inner(GAUGES_AT_FORK.replace(ManuallyDrop::new(gauges)))
 }

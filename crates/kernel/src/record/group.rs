@@ -173,6 +173,7 @@ extern "C" fn close_slow() {
     });
 }
 
+/// Ends the thread's outermost group. A staged group writes its updates now, to the current epoch.
 fn close_outermost(local: &Local, active: ActiveBank) {
     let (state, target) =
         (active.bank.load(STATE), Target { active: Some(active), epoch: active.epoch() });

@@ -21,6 +21,7 @@ const RETRY_AFTER: u32 = 1024;
 /// The exit token of a thread without a shard. Other tokens are a shard's index plus one.
 const NO_SHARD: usize = 0;
 
+/// Whether the thread has a shard.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Ownership {
     /// The thread has no shard, and tries to get one after this many updates.
@@ -28,6 +29,7 @@ pub(super) enum Ownership {
     Owns(&'static Shard),
     /// The thread is exiting with a group open, and releases its shard when the group closes.
     Orphaned(&'static Shard),
+    /// The thread is exiting, and makes any further updates as a guest.
     Ended,
 }
 
@@ -154,9 +156,9 @@ impl Local {
 
     /// Restores the ownership of the shard that `token` names, and the bank of an open group.
     ///
-    /// macOS frees the thread-locals of an exiting thread before it runs the destructors of later
-    /// keys. Those destructors, including the exit hook, then find a `Local` that has never
-    /// recorded.
+    /// macOS frees the thread-locals of an exiting thread before it runs the destructors of pthread
+    /// keys that were created later. Those destructors, including the exit hook, then find a
+    /// `Local` in its initial state.
     #[cold]
     fn recover(&self, token: usize) -> Option<&'static Shard> {
         let index = token.checked_sub(1)?;
@@ -210,6 +212,8 @@ impl Local {
     }
 }
 
+/// Enables the fast paths, unless the process uses fences or the cut is closing the gates. The
+/// gauge gate stays closed until the cut has finished.
 fn open_gates(shard: &Shard, bank: Cells, epoch: Epoch) {
     if mode() == Mode::Fence || epoch.is_closing() {
         return;

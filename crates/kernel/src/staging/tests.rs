@@ -1,3 +1,5 @@
+//! Tests of the logs that hold the updates of a staged group.
+
 use super::*;
 use crate::update::Traced;
 

@@ -71,6 +71,7 @@ impl Plan {
         ALIGNMENT + index * self.bank_end(self.pool).next_multiple_of(ALIGNMENT)
     }
 
+    /// The offset of a column. The columns follow the second bank.
     const fn column(self, index: usize) -> usize {
         let words = match self.columns.scalars {
             0 => self.capacity.histograms,
@@ -183,6 +184,8 @@ impl Arena {
             && self.open_pool(self.plan.pool)
     }
 
+    /// Raises `size` to `to`, after `open` has succeeded for both banks. `open` receives the bank
+    /// and the old size.
     fn grow(&self, size: &AtomicUsize, to: usize, open: impl Fn(Cells, usize) -> bool) -> bool {
         let from = size.load(Ordering::Acquire);
         if from >= to {

@@ -21,6 +21,7 @@ unsafe impl Send for Cells {}
 // SAFETY: as above.
 unsafe impl Sync for Cells {}
 
+/// The header of the bank that [`Cells::closed`] returns.
 static CLOSED: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
 
 /// Returns `value`, and hints to the compiler that the calling branch is unlikely.
@@ -218,7 +219,7 @@ impl Cells {
         let _ = offset;
     }
 
-    /// Sets one byte. Marks are read as words.
+    /// Sets the one-byte dirty mark at `offset`. The cut reads marks a word at a time.
     #[inline(always)]
     pub(crate) fn set_mark(self, offset: usize) {
         // SAFETY: the type's invariant, for any alignment.

@@ -20,9 +20,9 @@ const MODEL: bool = cfg!(tachometer_loom);
 pub(crate) const STATE: usize = 0;
 /// Counters below this slot may use the fast path. Zero closes a gate.
 pub(crate) const SCALAR_GATE: usize = 8;
-/// The same for gauges. Groups use the fast path while this gate is open.
+/// Gauges below this slot may use the fast path. Groups use the fast path while this gate is open.
 pub(crate) const GAUGE_GATE: usize = 16;
-/// The same for histograms.
+/// Histograms below this slot may use the fast path.
 pub(crate) const HISTOGRAM_GATE: usize = 24;
 /// Where the thread writes its next journal entry, relative to [`JOURNAL`].
 pub(crate) const JOURNAL_HEAD: usize = 32;
@@ -44,7 +44,8 @@ pub(crate) const OVERLAP: usize = 88;
 /// The start and the length of the journal if it lies in the pool, or else zero.
 pub(crate) const JOURNAL_RING: usize = 96;
 
-// States are above every route and gate, so that one comparison checks both the slot and the state.
+// The nonzero states are greater than every route and gate, so that one comparison checks both the
+// slot and the state.
 
 /// The thread is in the middle of an update.
 pub(crate) const UPDATING: u64 = 1 << 30;

@@ -1,5 +1,7 @@
 //! [`Cells`] under loom, whose atomics cannot be laid over bytes. Each word is an object, and every
 //! access is bounds-checked.
+//!
+//! The methods are documented in the native back end, `cells.rs`.
 
 use super::layout::HISTOGRAM_GATE;
 use crate::sync::AtomicU64;

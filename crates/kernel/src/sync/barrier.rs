@@ -47,7 +47,9 @@ impl Mode {
 const UNKNOWN: u8 = 0;
 /// The process is registered for `membarrier`, but can still choose fences.
 const AVAILABLE: u8 = 1;
+/// The process uses [`Mode::Membarrier`].
 const MEMBARRIER: u8 = 2;
+/// The process uses [`Mode::Fence`].
 const FENCE: u8 = 3;
 
 // Relaxed throughout: a change after the first decision is published by the cut's next store to the

@@ -9,6 +9,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 thread_local! {
+    /// The number of `Busy` guards that the thread holds.
     static DEPTH: Cell<usize> = const { Cell::new(0) };
 }
 

@@ -9,6 +9,7 @@ use crate::storage::layout::{DEFERRED, GROUPED, OVERLAP, STAGED, STATE, TORN};
 /// More updates than a thread can stage before a cut has lent it the large log.
 const MANY: u64 = 4_000;
 
+/// The state of the calling thread's current bank. The state of its other bank is zero.
 fn state() -> u64 {
     own_shard().arena.banks.iter().map(|bank| bank.load(STATE)).sum()
 }
@@ -41,7 +42,7 @@ fn a_direct_group_uses_the_fast_paths() {
 }
 
 #[test]
-fn a_group_after_a_registration_gets_wider_gates() {
+fn the_second_group_after_a_registration_uses_the_fast_path_for_the_new_slots() {
     in_new_process(|| {
         add(scalar(), 1);
         let slot = allot(Class::Scalar, 1_000) + 999;

@@ -61,7 +61,7 @@ fn a_stuck_guest_is_in_the_next_complete_cut() {
 }
 
 #[test]
-fn a_cut_gives_up_on_blocked_threads_and_names_the_first() {
+fn a_cut_gives_up_on_blocked_threads_and_names_up_to_max_stragglers() {
     in_new_process(|| {
         scalar();
         let workers: Vec<_> = (0..=MAX_STRAGGLERS).map(|_| Worker::new()).collect();

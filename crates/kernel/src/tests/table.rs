@@ -1,3 +1,5 @@
+//! Tests of the hash table whose lookups take no lock.
+
 use super::*;
 use crate::table::{Hashed, Table};
 use std::sync::Arc;

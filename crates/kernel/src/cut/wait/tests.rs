@@ -1,3 +1,5 @@
+//! Tests of when a cut gives up on a thread.
+
 use super::*;
 use crate::shard::Shards;
 use crate::sync::AtomicPtr;
@@ -52,7 +54,7 @@ fn a_stuck_thread_is_remembered_until_it_leaves() {
 }
 
 #[test]
-fn guests_are_forgotten_by_parity() {
+fn a_wait_clears_only_the_guest_timer_of_its_epoch() {
     for epoch in 1..5 {
         let mut waiter = Waiter::new();
         waiter.guests = [0; 2].map(|_| Some(timer_after(Duration::ZERO)));

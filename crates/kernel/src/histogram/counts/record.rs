@@ -86,6 +86,7 @@ impl Counts {
             min_sum = min_sum.saturating_add(u128::from(low) * u128::from(n));
             (highest, count) = (index, count.saturating_add(n));
         }
+        // Each value exceeds the lower bound of its bucket by at most the bucket's width minus one.
         let slack = count.saturating_mul((1 << octave) - 1);
         self.add(octave, counts(), recover_sum(sum, min_sum, slack));
         self.extremes.widen(match settled {

@@ -1,3 +1,5 @@
+//! Tests of `Counts`, mostly against a plain list of values.
+
 use super::*;
 use std::collections::BTreeMap;
 
