@@ -54,7 +54,8 @@ impl Buckets {
     pub fn computed(bounds: &[f64]) -> Buckets {
         static LISTS: Mutex<BTreeMap<Vec<u64>, &'static [f64]>> = Mutex::new(BTreeMap::new());
         let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
-        // `fork` holds this lock, so a child never inherits `LISTS` locked.
+        // `fork` waits for the setup lock. Taking it first ensures that a child never inherits
+        // `LISTS` locked.
         let _setup = tachometer_kernel::locks::setup();
         let mut lists = LISTS.lock();
         Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))

@@ -90,8 +90,9 @@ pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
     }
 }
 
-/// A float histogram's HDR buckets count billionths, unless one of its bounds exceeds this value.
-/// Then they count whole units.
+/// A float histogram's HDR buckets store values in billionths of its unit. If one of its bounds
+/// exceeds this value, they store whole units instead, because billionths would soon overflow 64
+/// bits.
 const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 
 /// Returns the unit of a float histogram's HDR buckets. `name` only chooses between nanoseconds and
@@ -269,14 +270,14 @@ impl Buckets {
 /// The precision of a histogram in significant decimal figures, as in HdrHistogram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Precision {
-    /// Buckets are at most 6.25 % wide. A thread's buffer needs 192 bytes for each power-of-two
-    /// range in use.
+    /// A bucket's width is at most 6.25 % of its values. A thread's buffer needs 192 bytes for each
+    /// power-of-two range in use.
     One,
-    /// Buckets are at most 0.8 % wide. A thread's buffer needs about 1 KiB for each power-of-two
-    /// range in use. This is the default.
+    /// A bucket's width is at most 0.8 % of its values. A thread's buffer needs about 1 KiB for
+    /// each power-of-two range in use. This is the default.
     Two,
-    /// Buckets are at most 0.1 % wide. A thread's buffer needs about 8 KiB for each power-of-two
-    /// range in use.
+    /// A bucket's width is at most 0.1 % of its values. A thread's buffer needs about 8 KiB for
+    /// each power-of-two range in use.
     Three,
 }
 

@@ -1,9 +1,9 @@
 //! How a histogram stores durations.
 //!
-//! Cells hold integers, so a histogram of whole seconds can store `record(3)`, but not 250 ms. If a
-//! histogram's unit is a whole unit of time, each series therefore has a *pair* of adjacent slots:
-//! the first for integers, and the second for durations, in billionths of the unit. The two kinds
-//! of update are independent.
+//! A histogram records integers, so a histogram of whole seconds can store `record(3)`, but not 250
+//! ms. If a histogram's unit is a whole unit of time, each series therefore has a *pair* of
+//! adjacent slots: the first for integers, and the second for durations, in billionths of the unit.
+//! Each update writes only one of the two.
 //!
 //! Snapshots contain only the first slot, in the declared unit, until a cut finds a duration in any
 //! series of the metric. From then on they contain the sum of both slots in billionths, for as long
@@ -94,7 +94,7 @@ impl DurationScale {
     #[inline(always)]
     pub fn value(self, duration: Duration) -> u64 {
         match self.0 & Self::UNIT_MASK {
-            // Billionths of a second.
+            // The unit is seconds, so its billionths are nanoseconds.
             0 => u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX),
             _ => self.convert(duration),
         }
@@ -109,6 +109,7 @@ impl DurationScale {
         Duration::new((nanos / NANOS_PER_SECOND) as u64, (nanos % NANOS_PER_SECOND) as u32)
     }
 
+    /// Converts `duration` to billionths of a unit other than seconds.
     #[cold]
     #[inline(never)]
     fn convert(self, duration: Duration) -> u64 {

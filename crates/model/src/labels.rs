@@ -1,7 +1,8 @@
 //! Label sets that share their parts.
 //!
-//! The series of a bundle have the same labels in every scope, apart from those of the scope and
-//! the engine. To avoid copies, a set is either a list or the union of two shared sets.
+//! A series' labels come from up to three places: its declaration, its scope and the engine's
+//! constant labels. Many series share each of these parts. To avoid copies, a set is either a list
+//! or the union of two shared sets.
 
 use once_cell::race::OnceBox;
 use std::cmp::Ordering;

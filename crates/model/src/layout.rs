@@ -35,7 +35,7 @@ pub enum ValueSource {
     Pair(usize),
     /// A float histogram.
     Buckets {
-        /// The histogram's first slot.
+        /// The first of the scalar slots that hold the histogram's sum and bucket counts.
         slot: usize,
         /// The slot of the HDR histogram that refines its buckets.
         detail: u32,
@@ -124,7 +124,8 @@ impl ValueSource {
         }
     }
 
-    /// Where the value is stored. This is never [`ValueSource::Resumed`].
+    /// Returns the source that holds the value: the inner source of a [`ValueSource::Resumed`], and
+    /// otherwise `self`.
     pub fn storage(&self) -> &ValueSource {
         if let ValueSource::Resumed(resumed) = self { &resumed.0 } else { self }
     }

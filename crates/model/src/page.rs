@@ -1,4 +1,6 @@
 //! Storage for external series, whose values come from another library or process.
+//!
+//! The values of one source, such as one scrape target, are stored together in a [`Page`].
 
 use crate::HistogramSnapshot;
 use once_cell::race::OnceBox;

@@ -92,7 +92,7 @@ pub struct WriteStatus {
     condition: Condition,
 }
 
-/// Every tracker in the process, for [`write_errors`].
+/// Every `WriteStatus` in the process, for [`write_errors`].
 static TRACKERS: Mutex<Vec<Weak<WriteStatus>>> = Mutex::new(Vec::new());
 
 impl WriteStatus {

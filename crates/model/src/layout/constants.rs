@@ -11,7 +11,7 @@ pub struct Constants<'a> {
     /// The results, keyed by the address of the input set. The address is not reused, because the
     /// result keeps the input alive.
     extended: HashMap<usize, Labels, RandomState>,
-    /// The same for [`Constants::extend_in`], keyed by the addresses of both input sets.
+    /// The results of [`Constants::extend_in`], keyed by the addresses of both input sets.
     joined: HashMap<[usize; 2], Labels, RandomState>,
     /// Whether [`Constants::add`] has omitted the constant labels from a series.
     pub has_collisions: bool,
@@ -74,7 +74,8 @@ impl<'a> Constants<'a> {
         all
     }
 
-    /// See [`with_constants`].
+    /// Adds the constant labels to each series of a family, except where that would create a
+    /// duplicate. See [`with_constants`].
     pub fn add<'l>(
         &mut self,
         series_labels: impl Iterator<Item = &'l Labels> + Clone,

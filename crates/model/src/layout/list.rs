@@ -80,7 +80,8 @@ impl<T: Item> Item for Chunk<T> {
             let end = start + chunk.len as usize;
             let has_changed = edits.removed.peek().is_some_and(|at| **at < end)
                 || edits.added.peek().is_some_and(|(at, _)| *at <= end);
-            // A short remainder is merged into the next chunk.
+            // If only a few copied items are pending, this chunk is copied too, so that they do not
+            // form a tiny chunk of their own.
             if has_changed || (1..=MAX_CHUNK_LEN / 4).contains(&copied.len()) {
                 T::edit(&chunk.items, start, edits, &mut copied);
             } else {

@@ -2,7 +2,7 @@
 //!
 //! The logger may record metrics, take a snapshot, block or panic. The caller may be inside an
 //! update or hold a lock, including the logger's. Each message is therefore logged on a new thread.
-//! Messages are rare: each cause is logged only once. Where threads cannot be started, they are
+//! Messages are rare: each cause is logged only once. On platforms without threads, messages are
 //! queued until the application refreshes or stops an engine.
 
 use super::{Level, write_to_stderr};

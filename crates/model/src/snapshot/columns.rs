@@ -21,8 +21,8 @@ pub struct Columns {
     /// The scalar values. Depending on the metric type, each is an unsigned count, a two's
     /// complement integer or the bits of a float.
     pub scalars: Vec<u64>,
-    /// The number of the cut that the scalars come from. A snapshot that reuses these columns
-    /// applies the changes since that cut.
+    /// The number of the cut that the scalars come from, or zero if they have not been filled in. A
+    /// snapshot that reuses these columns applies the changes since that cut.
     pub turn: u64,
     /// The distribution of each histogram.
     pub histograms: Vec<Arc<HistogramSnapshot>>,
@@ -34,7 +34,8 @@ pub struct Columns {
     pub extremes: Vec<Extremes>,
     /// The latest exemplars that are known, by histogram.
     pub exemplars: Vec<Option<Arc<[Exemplar]>>>,
-    /// Each histogram's gain since the previous snapshot. Empty unless the engine has subscribers.
+    /// The increase of each histogram's buckets since the previous snapshot. Empty unless the
+    /// engine has subscribers.
     pub gains: Gains,
     /// Allocations to reuse while the snapshot is built. Empty in a published snapshot.
     pub spare_rows: SpareRows,
@@ -99,7 +100,7 @@ impl SpareRows {
     }
 }
 
-/// One histogram's entries in all columns.
+/// A *row*: one histogram's entries in all columns.
 #[derive(Clone, Debug)]
 pub struct HistogramRow {
     /// All values since the series started.

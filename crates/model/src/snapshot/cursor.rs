@@ -213,7 +213,8 @@ impl Cursor {
 }
 
 impl State {
-    /// Returns the baseline of the scalar at index `at` in the later layout of `matching`.
+    /// Returns the value that a scalar's increase counts from: its value in this state, or the last
+    /// value of the series that it resumes. `at` is its index in the later layout of `matching`.
     #[inline]
     fn scalar(&self, matching: &Matching, at: usize) -> Option<u64> {
         match matching.earlier_scalar(at) {

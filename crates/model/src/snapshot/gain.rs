@@ -9,7 +9,8 @@ use tachometer_kernel::histogram::{LOG_VALUES, Shape};
 /// The observations that were added to a histogram's HDR buckets between two points in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Gain {
-    /// The ordinal and the increase of each bucket whose count rose, in ascending order of ordinal.
+    /// The ordinal and the increase of each bucket whose count rose, in ascending order. An
+    /// *ordinal* is a bucket's index among all buckets of the histogram.
     pub buckets: Vec<(u32, u64)>,
     /// The sum of the added values. It wraps modulo 2¹²⁸, because the sum can decrease after an
     /// incomplete cut.
@@ -102,7 +103,8 @@ fn append_values(shape: Shape, values: impl Iterator<Item = u64>, buckets: &mut 
         ordinals[len] = (shape.first_ordinal(octave) + index) as u32;
         len += 1;
     }
-    // Placing each ordinal by its rank takes no unpredictable branch, unlike a sort.
+    // Each ordinal is placed at its rank, which is the number of smaller ordinals. Unlike a sort,
+    // this takes no unpredictable branch.
     let (ordinals, start) = (&ordinals[..len], buckets.len());
     buckets.resize(start + len, (0, 0));
     for &ordinal in ordinals {
@@ -110,7 +112,7 @@ fn append_values(shape: Shape, values: impl Iterator<Item = u64>, buckets: &mut 
         let bucket = &mut buckets[start + rank as usize];
         *bucket = (ordinal, bucket.1 + 1);
     }
-    // Equal ordinals have the same rank, which leaves gaps.
+    // Equal ordinals have the same rank, which leaves empty entries. Remove them.
     let mut end = start;
     for at in start..start + len {
         buckets[end] = buckets[at];

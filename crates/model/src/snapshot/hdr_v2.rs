@@ -17,6 +17,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};
 
+/// The magic numbers that begin the uncompressed and the compressed form.
 const COOKIE: u32 = 0x1C84_9313;
 const COMPRESSED_COOKIE: u32 = 0x1C84_9314;
 const HEADER_LEN: usize = 40;
@@ -45,6 +46,7 @@ impl HdrV2 {
         let compressed = &mut self.compressed;
         compressed.clear();
         compressed.extend_from_slice(&COMPRESSED_COOKIE.to_be_bytes());
+        // A placeholder for the compressed length.
         compressed.extend_from_slice(&[0; 4]);
         // Enough even for incompressible data. Using the payload's capacity makes reallocation
         // rare.
@@ -84,12 +86,14 @@ fn write_payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     // A placeholder for the length, and the index offset, which is always zero.
     out.extend_from_slice(&[0; 8]);
     out.extend_from_slice(&u32::from(histogram.precision().figures()).to_be_bytes());
+    // The lowest discernible value.
     out.extend_from_slice(&1u64.to_be_bytes());
     // The highest trackable value. Some readers use signed integers, so exceed `i64::MAX` only if
     // necessary.
     let highest = histogram.max().unwrap_or(0).max(i64::MAX as u64);
     let highest = if highest > i64::MAX as u64 { u64::MAX } else { highest };
     out.extend_from_slice(&highest.to_be_bytes());
+    // The ratio for converting integers to doubles.
     out.extend_from_slice(&1f64.to_be_bytes());
     let mut next = 0;
     for (ordinal, count) in histogram.cells().ordinals() {

@@ -176,8 +176,7 @@ impl HistogramSnapshot {
         Some(self.counts.bound_at_rank(rank)?.max(self.min()?).min(self.max()?))
     }
 
-    /// Returns a quantile as a duration, for a histogram of nanoseconds or of
-    /// durations.
+    /// Returns a quantile as a duration, for a histogram of nanoseconds or of durations.
     pub fn quantile_duration(&self, q: f64) -> Option<Duration> {
         self.quantile(q).map(|value| self.scale.duration(value))
     }

@@ -50,6 +50,7 @@ pub struct Snapshot {
     pub(crate) moment: Moment,
     /// The number of shards that were read while a thread was inside an update.
     pub(crate) moving: usize,
+    /// See [`Snapshot::deferred_groups`].
     pub(crate) deferred: usize,
     pub(crate) stragglers: Vec<Straggler>,
     pub(crate) slowest: Vec<SlowOperation>,
@@ -249,6 +250,8 @@ impl Snapshot {
         })
     }
 
+    /// Adds up the matching series for which `value` returns `Some`. `kind` is used only in the
+    /// error message.
     fn total<T>(
         &self,
         name: &str,

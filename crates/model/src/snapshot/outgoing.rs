@@ -25,6 +25,7 @@ use std::sync::Arc;
 /// the same labels are summed. For gauges, the last value is kept.
 #[derive(Clone, Debug, Default)]
 pub struct RemovedSeries {
+    /// The series that accumulate: counters, histograms and the sums of summaries.
     series: BTreeMap<(String, Labels), FinalValue>,
     gauges: BTreeMap<(String, Labels), FinalValue>,
     /// The number of series that were omitted, for example because the limit was reached.
@@ -83,8 +84,9 @@ impl StoredValue {
 }
 
 impl FinalValue {
-    /// A histogram's unit can change when it first records a `Duration`. If that happened after
-    /// this series was removed, converts the series to the new unit of `definition`.
+    /// Converts a histogram to the unit of `definition`, or returns `None` if no conversion
+    /// applies. A histogram's unit can change when it first records a `Duration`, which may have
+    /// happened after this series was removed.
     fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<FinalValue> {
         let StoredValue::Histogram(row) = &self.value else { return None };
         let is_same =
@@ -211,7 +213,7 @@ struct FamilyDraft {
     definition: Arc<Definition>,
     bounds: Box<[u64]>,
     series: Vec<SeriesLayout>,
-    /// Removed series that have no live successor.
+    /// Removed series whose labels no live series has taken.
     ended: Vec<SeriesLayout>,
 }
 
@@ -349,7 +351,8 @@ impl FinalValue {
             return false;
         }
         let live = series.binary_search_by(|member| member.labels.cmp(&self.series.labels));
-        // The quantiles of a successor are deferred together with its sum and count.
+        // If a new summary has taken the labels, its quantiles are deferred together with its sum
+        // and count.
         let displaces = self.accumulates || is_summary(definition) && !is_final;
         if live.is_ok() && !displaces {
             return false;

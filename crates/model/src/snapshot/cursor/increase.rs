@@ -15,7 +15,9 @@ pub struct HistogramIncrease {
     cumulative: Vec<u64>,
     /// The number of values in `cells`.
     detail_count: u64,
+    /// The index of each power-of-two range (octave), and the position of its buckets in `cells`.
     octaves: Vec<(usize, Range<usize>)>,
+    /// The increase of each HDR bucket.
     cells: Vec<u64>,
 }
 

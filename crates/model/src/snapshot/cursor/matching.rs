@@ -30,7 +30,8 @@ pub struct Ended {
 /// Where the values of one column were in the earlier layout.
 #[derive(Debug)]
 struct Column<T> {
-    /// Indexed by position in the later column. It is not filled in if both layouts are the same.
+    /// For each index of the later column, the index in the earlier one, or `None` if the series is
+    /// new. It is not filled in if both layouts are the same.
     earlier: Vec<Option<u32>>,
     /// For each new series that resumes an interrupted one, the last value of the interrupted
     /// series.

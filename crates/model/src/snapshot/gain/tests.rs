@@ -1,3 +1,5 @@
+//! Tests of computing and storing the increase of histogram buckets.
+
 use super::*;
 use crate::{Precision, Unit};
 use proptest::collection::vec;

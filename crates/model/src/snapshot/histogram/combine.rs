@@ -11,7 +11,8 @@ impl HistogramSnapshot {
     ///
     /// The units must be equal, or have the same [divisor](Unit::divisor) while one of them is
     /// dimensionless. For example, [`Unit::None`] is compatible with [`Unit::Bytes`], but not with
-    /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and adopts the unit of `other`, so it can serve as an accumulator.
+    /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and
+    /// adopts the unit of `other`, so it can serve as an accumulator.
     ///
     /// If all values are in HDR buckets, the result keeps its [explicit
     /// buckets](HistogramSnapshot::explicit) only if both histograms have the same bounds. If some

@@ -1,4 +1,6 @@
 //! Splits a histogram into its parts and reassembles it, for lossless formats.
+//!
+//! An *octave* is a power-of-two range of values, which is divided into buckets of equal width.
 
 use super::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;
@@ -132,7 +134,7 @@ fn distribute_sum(counts: &Counts, total: u128) -> Vec<u128> {
     sums
 }
 
-/// Smallest and largest value of a bucket.
+/// Returns the smallest and the largest value of a bucket.
 #[inline]
 pub fn ends(precision: Precision, ordinal: usize) -> (u64, u64) {
     let (octave, index) = locate(precision, ordinal);

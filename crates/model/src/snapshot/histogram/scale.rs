@@ -25,7 +25,8 @@ impl HistogramSnapshot {
                 octave.cells.non_empty().map(|(index, n)| (shape.bounds(octave.index, index), n))
             };
             let minimum_sum: u128 = buckets().map(|((low, _), count)| total(low, count)).sum();
-            // The part of the octave's sum that is above the lower ends of its buckets.
+            // The amount by which the sum of this power-of-two range exceeds `minimum_sum`. It is
+            // distributed over the buckets, so that the total stays exact.
             let mut rest = octave.sum.saturating_sub(minimum_sum);
             for ((low, high), count) in buckets() {
                 let excess = rest.min(total(high - low, count));
