@@ -19,7 +19,7 @@ pub(crate) const ALLOCATION: usize = 16;
 /// The overhead of a reference-counted allocation, in bytes.
 pub(crate) const SHARED: usize = ALLOCATION + 16;
 
-/// How a run of rows relates to the preceding row.
+/// How the first value of a [`Run`] relates to the series' value in the preceding row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Origin {
     /// The run continues from the previous row.
@@ -151,11 +151,12 @@ impl Base {
         histogram.map_or(Base::None, Base::Live)
     }
 
-    /// Compresses the cumulative counts of a histogram.
+    /// Compresses `all`, the cumulative counts of a histogram.
     pub(crate) fn pack(all: &Gain) -> Base {
         Base::Packed(plain::whole(all).into())
     }
 
+    /// Returns the cumulative value as one gain from zero, or `None` for [`Base::None`].
     pub(crate) fn gain(&self) -> Option<Gain> {
         match self {
             Base::None => None,

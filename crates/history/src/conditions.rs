@@ -10,11 +10,16 @@ use tachometer_support::limits::{
 };
 use tachometer_support::sync::Mutex;
 
+/// The ways in which a history can lose data.
 #[derive(Debug)]
 pub(crate) struct Conditions {
+    /// Some series do not fit in memory.
     refused: Condition,
+    /// The memory limit shortens the retention.
     memory: Condition,
+    /// The disk limit shortens the retention.
     disk: Condition,
+    /// New rows are not being written to disk.
     unwritten: Condition,
     last: Mutex<LastReport>,
 }
@@ -31,7 +36,7 @@ struct LastReport {
 #[derive(Debug, Default)]
 struct Displacement {
     count: u64,
-    /// When the count last increased.
+    /// The time at which the count last increased, in milliseconds.
     last_increase: Option<i64>,
 }
 

@@ -1,9 +1,9 @@
 //! Stores a float histogram in the columns of an HDR histogram.
 //!
 //! A [`Gain`] identifies each bucket by its index, or *ordinal*. The explicit buckets, including
-//! `+Inf`, have the first ordinals, and the HDR buckets of the detail follow. The sum is the change
-//! in the *bits* of the `f64`, so all gains up to a row add up to exactly the sum in that row. The
-//! sum of a range of rows is the difference of two such floats; see
+//! `+Inf`, have the first ordinals, and the HDR buckets, called the *detail*, follow. The sum of a
+//! gain is the change in the *bits* of the `f64`, so all gains up to a row add up to exactly the
+//! sum in that row. The sum of a range of rows is the difference of two such floats; see
 //! [`SeriesData::float_sum`](crate::reading::SeriesData::float_sum).
 
 use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, bucket_count_of};

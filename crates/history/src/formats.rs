@@ -14,6 +14,7 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 /// Non-empty buckets as ascending `(ordinal, count)` pairs, and the sum.
 pub type Part = (Vec<(u32, u64)>, u128);
 
+/// Maps any byte to a precision. Despite its name, `figures` is zero-based: 0 is one figure.
 fn precision(figures: u8) -> Precision {
     [Precision::One, Precision::Two, Precision::Three][usize::from(figures) % 3]
 }

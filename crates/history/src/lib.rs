@@ -4,6 +4,16 @@
 //! items: `rules` is for `tachometer-rules`, [`check`] for `tachometer-config`, and
 //! [`own_declarations`] for the reference of metrics. [`formats`] is for tests and fuzz targets.
 //!
+//! # Terms
+//!
+//! - A *tier* stores all series at one resolution, its *step*, and retains them for its *span*.
+//! - A *row* is one stored snapshot. A *block* is up to 240 consecutive rows of a tier.
+//! - A *column* holds the values of one series in one block.
+//! - A *gain* is the increase of a histogram's buckets and sum between two rows. It identifies each
+//!   bucket by its *ordinal*, which is its index among all buckets.
+//! - A *generation* is the sequence number of a snapshot.
+//! - *Packing* is compression.
+//!
 //! # Data flow
 //!
 //! ```text
@@ -86,8 +96,9 @@ struct SharedStore {
     /// Whether the engine has a manual clock, and can therefore take snapshots faster than they are
     /// written.
     is_manual: bool,
-    /// The history's share of the memory budget. `pace` limits how often it stores a snapshot.
+    /// The history's share of the memory budget.
     claim: Claim,
+    /// Limits how often the history stores a snapshot.
     pace: Pace,
 }
 

@@ -15,8 +15,9 @@ pub(crate) const HISTORY_PACKING_GENERATIONS: (u64, u64) = (200, 3_000);
 /// The maximum number of rows of scalars that are buffered before they are appended to their
 /// columns.
 pub(crate) const HISTORY_STAGED_ROWS: usize = 32;
-/// The minimum and maximum number of snapshots over which the histograms of a coarser tier's row
-/// are compared. Within these bounds, the work ends one snapshot before the next row.
+/// The minimum and maximum number of snapshots over which the work is spread of comparing the
+/// histograms of a coarser tier's row with their previous values. Within these bounds, the work
+/// ends one snapshot before the next row.
 pub(crate) const HISTORY_HELD_GENERATIONS: (usize, usize) = (8, 16);
 /// The number of rows of the finest tier over which the histogram values at the start of a block
 /// are compressed. Until then, each keeps a whole snapshot alive.

@@ -99,6 +99,7 @@ impl StoreOwner {
         let capacity = store.max_bytes / BACKLOG_DIVISOR;
         let is_full = |backlog: &Backlog| {
             let latest = backlog.engine.latest();
+            // An estimate: a word for each scalar, and 1 KiB for each histogram.
             let snapshot_bytes =
                 8 * latest.columns().scalars.len() + 1_024 * latest.columns().histograms.len();
             backlog.generations() > (capacity / snapshot_bytes.max(1)).max(2)
@@ -143,7 +144,8 @@ impl StoreOwner {
             let mut store = self.lock();
             let backlog = store.backlog.as_mut();
             let items = backlog.map_or(Vec::new(), |backlog| std::mem::take(&mut backlog.items));
-            // Block the application for at most one snapshot and its recording rule output.
+            // Keep the store locked, and finish, only if at most one snapshot and its recording
+            // rule output remain. That bounds how long the application is blocked.
             let last = (items.len() <= 2).then_some(store);
             for item in items {
                 match item {

@@ -39,6 +39,8 @@ pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
     watched.push((engine, Arc::downgrade(history)));
 }
 
+/// Takes a snapshot of each watched engine on another thread, and waits briefly until it is
+/// written.
 fn write() {
     static LAST: Mutex<Option<Instant>> = Mutex::new(None);
     let Some(watched) = WATCHED.try_lock().map(|watched| watched.clone()) else { return };

@@ -42,8 +42,9 @@ use tachometer_query::{
 };
 use windows::WindowCache;
 
-/// Once the histograms of one series exceed this size, the rest are measured and discarded. A
-/// second pass builds them again if all of them fit within the request's memory limit.
+/// The most bytes of one series' histograms that are kept before their total size is known. Further
+/// histograms are only measured. If the total fits within the request's memory limit, a second pass
+/// builds them again.
 const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
 
 /// A series of a history, as a query reads it. It holds the columns for the queried time range.
@@ -255,16 +256,19 @@ impl Source for History {
     }
 }
 
-/// The parts of a histogram that a selector matches, and the latest float histogram of that name.
+/// The derived series of a histogram (such as `x_bucket`) that a selector matches, and the latest
+/// float histogram of that name.
 type Parts = (classic::PartSelector, Option<Arc<Definition>>);
 
 impl History {
-    /// Returns `None` if no parts of a histogram belong in the selection.
+    /// Returns the *parts* of a histogram (`x_bucket`, `x_sum` or `x_count`) that `matchers`
+    /// select, or `None` if there are none. `is_otherwise_empty` is set if no stored series
+    /// matched.
     ///
     /// A stored series named like a part, such as `x_bucket`, hides that part of the HDR histogram
     /// `x`, because both may hold the same values with different bounds. It does not hide the parts
-    /// of a float histogram, because format 1 may have stored that histogram's older samples as
-    /// such series.
+    /// of a float histogram, because version 1 of the log format may have stored that histogram's
+    /// older samples as such series.
     fn parts(
         &self,
         store: &Store,

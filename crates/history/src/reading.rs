@@ -129,7 +129,8 @@ impl SeriesData {
         self.rows.parts.iter().zip(self.columns.iter().map(Option::as_ref))
     }
 
-    /// See [`stretches()`].
+    /// Returns the stretches in the rows later than `after`, up to and including `to`. See
+    /// [`stretches()`].
     pub(crate) fn stretches(&self, after: i64, to: i64) -> Vec<Stretch<&Chunk>> {
         let mut found = Vec::new();
         let parts =

@@ -55,8 +55,10 @@ pub(crate) const SHORTEST_RETENTION: i64 = 60_000;
 /// The ID of a series that was refused.
 pub(crate) const REFUSED: u32 = u32::MAX;
 
+/// Running totals of what the store has appended and dropped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
+    /// The number of snapshots appended, which is also the generation of the last one.
     pub(crate) generations: u64,
     /// Rows of coarser tiers added before the end of their step, because of a reset or the memory
     /// limit.
@@ -84,7 +86,9 @@ pub(crate) enum StartTime {
 #[derive(Debug, Default)]
 pub(crate) struct Store {
     pub(crate) tiers: Vec<Tier>,
+    /// The series, by ID.
     pub(crate) series: Vec<Option<Series>>,
+    /// The IDs that can be reused.
     pub(crate) free: Vec<u32>,
     pub(crate) by_key: Index,
     /// The layout of the last snapshot. Its ID is 0 before the first.

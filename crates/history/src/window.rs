@@ -31,7 +31,7 @@ pub struct WindowSeries<'a>(&'a SeriesData);
 /// `last`.
 fn continues(earlier: Kind, last: Kind) -> bool {
     match (earlier, last) {
-        // Format 1 stored these kinds as gauges.
+        // Version 1 of the log format stored these kinds as gauges.
         (Kind::Gauge, Kind::Summary | Kind::FloatCounter) => true,
         _ if is_counter(last) => is_counter(earlier),
         _ if is_histogram(last) => is_histogram(earlier),
@@ -48,8 +48,8 @@ impl Window {
     ) -> Window {
         series.retain(|data| continues(data.key.definition.kind, definition.kind));
         let all = || series.iter().map(|data| &*data.key.definition);
-        // A histogram is in whole units until its first duration, and in format 1 a counter was in
-        // whole units until its first fraction.
+        // A histogram is in whole units until its first duration, and in version 1 of the log
+        // format a counter was in whole units until its first fraction.
         let finer = all().find(|other| other.unit.divisor() > definition.unit.divisor());
         if let Some(finer) =
             finer.filter(|_| definition.kind == Kind::Counter || is_histogram(definition.kind))
@@ -216,9 +216,10 @@ impl Window {
         })
     }
 
-    /// In format 1, a counter's first fraction moved it from `whole` to a series of billionths.
-    /// Returns the counter's increase in that row, in the exported unit. Neither series contains
-    /// that increase.
+    /// Returns a counter's increase in the row in which its unit changed, in the exported unit.
+    ///
+    /// In version 1 of the log format, a counter's first fractional value moved it from the series
+    /// `whole` to a series of billionths. Neither series contains the increase in that row.
     fn increase_across_unit_change(&self, whole: &SeriesData, after: i64) -> f64 {
         let divisor = |data: &SeriesData| {
             (data.key.definition.kind == Kind::Counter).then(|| data.key.definition.unit.divisor())

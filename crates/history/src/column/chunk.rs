@@ -1,5 +1,5 @@
-//! Columns of closed blocks. Their values are immutable; they are compressed a few at a time and
-//! shared with readers.
+//! Columns of closed blocks. Their values are immutable and are shared with readers. Each snapshot
+//! compresses a few of the columns.
 
 use crate::column::{ALLOCATION, Base, Origin, Run, Runs, SHARED};
 use crate::packing::dense::{self, Dense};
@@ -19,6 +19,7 @@ const DENSE_WORK: usize = 10;
 /// The work of compacting a scalar column that keeps the [`Pieces`] encoding.
 const COMPACTION_WORK: usize = 128;
 
+/// The values of a [`Chunk`], in one of several encodings.
 #[derive(Clone, Debug)]
 pub(crate) enum Body {
     /// The same scalar in every row.
@@ -85,7 +86,9 @@ impl DensePacking {
 /// The column of one closed block, or of consecutive blocks in which the series did not change.
 #[derive(Clone, Debug)]
 pub(crate) struct Chunk {
+    /// The number of the first block.
     pub(crate) first: u32,
+    /// The number of the last block, inclusive.
     pub(crate) last: u32,
     /// The runs in the first block. In later blocks the series is present in every row.
     runs: Runs,
@@ -267,8 +270,9 @@ impl Chunk {
         }
     }
 
-    /// Calls `each` for every row of `block` in which the histogram has a gain. `rows` is the range
-    /// of rows to visit, and whether several of them may be merged into one call.
+    /// Calls `each` for every row of `block` in which the histogram has a gain. `rows` holds the
+    /// range of rows to visit, and a flag that allows the gains of several rows to be merged into
+    /// one call.
     pub(crate) fn gained(
         &self,
         block: u32,

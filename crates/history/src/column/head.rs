@@ -180,6 +180,8 @@ impl Head {
     }
 
     /// Sets a histogram's increase in `row`, which must come after all rows that have one.
+    /// `stagger` differs between series and varies the buffer's growth, so that they do not all
+    /// reallocate in the same row.
     #[inline]
     fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
         if let OpenBody::Gains { rows, .. } = &mut self.body

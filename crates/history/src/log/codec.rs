@@ -3,6 +3,7 @@
 
 use crate::packing::plain::{ShortGain, varint};
 
+/// Writes a varint: seven bits per byte, lowest first.
 pub(super) fn put(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
@@ -22,6 +23,7 @@ pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
 }
 
 /// Writes the XOR of a float with the previous one, without its leading and trailing zero bytes.
+/// The first byte holds the numbers of those bytes, in four bits each.
 pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, last: u64) {
     let differing = bits ^ last;
     let lead = (differing.leading_zeros() / 8).min(7) as usize;

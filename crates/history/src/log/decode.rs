@@ -29,7 +29,8 @@ struct SeriesState {
 }
 
 impl SeriesState {
-    /// Validates a histogram's gain at the end of `payload`, and returns its position there.
+    /// Validates and skips a histogram's gain, and returns its position in `payload`. `input` must
+    /// be the unread rest of `payload`.
     #[inline]
     fn gain(
         &mut self,
@@ -55,6 +56,7 @@ impl SeriesState {
     }
 }
 
+/// The full value of a series that was added or reset.
 #[derive(Clone, Debug)]
 pub(super) enum Content {
     Scalar(u64),
@@ -67,8 +69,9 @@ pub(super) enum Content {
 pub(super) struct Added {
     pub(super) number: usize,
     pub(super) origin: Origin,
-    /// The series' start time. `is_start_unknown` is set unless it is known to have started from zero.
+    /// The time of the series' first row, in milliseconds.
     pub(super) start_time: i64,
+    /// Set unless the series is known to have started from zero.
     pub(super) is_start_unknown: bool,
     pub(super) content: Content,
 }
@@ -219,6 +222,7 @@ impl Decoder {
         Ok(())
     }
 
+    /// Reads a series number, which is stored as its distance from `last`, and updates `last`.
     #[inline(always)]
     fn number(&self, input: &mut Input<'_>, last: &mut i64) -> Result<usize, &'static str> {
         let number = input.signed()?.checked_add(*last + 1);

@@ -42,6 +42,7 @@ pub(super) mod flags {
     pub(crate) const ALL: u8 = 31;
 }
 
+/// The index of a kind in this list is its code in the file, so the order must not change.
 pub(super) const KINDS: [Kind; 9] = [
     Kind::Counter,
     Kind::UpDownCounter,
@@ -53,6 +54,7 @@ pub(super) const KINDS: [Kind; 9] = [
     Kind::FloatHistogram,
     Kind::Summary,
 ];
+/// Like [`KINDS`], for units.
 pub(super) const UNITS: [Unit; 6] =
     [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio, Unit::Billionths];
 
@@ -79,8 +81,9 @@ struct SeriesInLog {
     is_present: bool,
     /// Its last scalar value.
     last: u64,
-    /// The time of its first row. `is_start_unknown` is set unless it is known to have started from zero.
+    /// The time of its first row, in milliseconds.
     start_time: i64,
+    /// Set unless the series is known to have started from zero.
     is_start_unknown: bool,
 }
 
@@ -126,6 +129,7 @@ pub(crate) struct Encoder {
     segment: u32,
     /// The number of series named in this segment.
     numbers: u32,
+    /// The times of the segment's first row, of the previous row and of the current row.
     first_time: i64,
     last_time: i64,
     time: i64,
@@ -181,10 +185,10 @@ impl Encoder {
         }
     }
 
-    /// Adds a series to the row. Writes its change, or its whole value if it has restarted or the
-    /// store has dropped its previous value, in which case `before` is `None`. A series that the
-    /// segment already [has](Encoder::has) carries over to later rows, and needs this call only
-    /// when it changes.
+    /// Adds a series to the row. Usually only its change is written. Its whole value is written if
+    /// `before`, the origin of the row, shows a restart. It is also written if `before` is `None`,
+    /// which means that the store has dropped the previous value. A series that the segment already
+    /// [has](Encoder::has) carries over to later rows, and needs this call only when it changes.
     ///
     /// `key` is called only if the segment has no number for the series yet.
     pub(crate) fn add_series<'k>(

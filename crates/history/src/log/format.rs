@@ -22,6 +22,7 @@ use tachometer_support::limits::MAX_HISTORY_RECORD_BYTES;
 /// version 1, and version 3 adds the slowest operations, so one decoder reads them all.
 pub(super) const VERSION: u32 = 3;
 const MAGIC: [u8; 8] = *b"tachhist";
+/// The size in bytes of the fields that all versions share.
 const PRELUDE: usize = 16;
 /// The size of a header, in bytes.
 pub(super) const HEADER: usize = PRELUDE + 33 + 4;
@@ -33,6 +34,7 @@ pub(super) struct Header {
     pub(super) span: i64,
     pub(super) finest: bool,
     pub(super) number: u64,
+    /// The random ID of the registry that wrote the segment.
     pub(super) run: u64,
 }
 

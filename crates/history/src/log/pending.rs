@@ -115,7 +115,7 @@ impl Pending {
         // The bin's memory is freed, because its series may never change again.
         let bin = std::mem::take(&mut self.bins[id as usize / BIN_SERIES]);
         self.bytes -= bin.allocated_bytes();
-        // The gains are read in another order than they were written.
+        // The gains are not read in the order in which they were written, so prefetch them all.
         for part in bin.gains.chunks(AHEAD_BYTES) {
             prefetch::slice(part);
         }

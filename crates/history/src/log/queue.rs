@@ -20,6 +20,7 @@ pub(super) struct Job {
     pub(super) record: Vec<u8>,
 }
 
+/// The statistics of a log.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Counts {
     /// The total size and the number of segments.
@@ -32,6 +33,7 @@ pub(crate) struct Counts {
     /// The number of rows dropped because of an I/O error or the size limit.
     pub(crate) dropped_failed: u64,
     pub(crate) expired_segments: u64,
+    /// The number of segments deleted before they expired, because of the size limit.
     pub(crate) displaced_segments: u64,
     pub(crate) errors: u64,
     /// The reason why a tier's last write, or the last sync, failed.
@@ -47,6 +49,7 @@ struct TierStatus {
     failed: bool,
     /// The reason why the last write failed, if it did.
     reason: Option<String>,
+    /// The end of the backoff after a failed write.
     retry: Option<Instant>,
 }
 

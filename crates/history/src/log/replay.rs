@@ -59,7 +59,7 @@ pub(super) struct Replay<'a> {
     states: Vec<Vec<SeriesState>>,
     /// The time of each tier's last row.
     last: Vec<Option<i64>>,
-    /// For each tier, the number of rows of the finest tier that it covers.
+    /// For each tier, the number of rows of the finest tier that are not later than its last row.
     stored_generation: Vec<u64>,
     /// The tier that is being read.
     tier: usize,
@@ -193,6 +193,7 @@ impl<'a> Replay<'a> {
         self.push(row, id, origin, before);
     }
 
+    /// Sets the value of a scalar from `row` on.
     #[inline(always)]
     fn scalar(&mut self, row: RowPosition, id: u32, origin: Origin, value: u64) {
         let Some(current) = self.store.values.get_mut(id as usize) else { return };
@@ -302,6 +303,8 @@ impl<'a> Replay<'a> {
         store.appended(self.tier, size_change);
     }
 
+    /// Records the time of a completed row. If a block is full or memory is short, flushes all
+    /// pending changes and enforces the memory limit.
     fn finish_row(&mut self, time: i64) {
         let (store, tier) = (&mut *self.store, self.tier);
         self.rows += 1;

@@ -55,7 +55,7 @@ impl Resolver {
             None => self.find_or_admit(store, definition, labels)?,
         };
         let Some(series) = store.series.get_mut(id as usize) else { return Ok(id) };
-        // Segments of format 1 do not have the flag.
+        // The flag is never cleared here, because segments of format 1 do not have it.
         if named.is_summary_sum
             && let Some(series) = series
         {
@@ -81,7 +81,7 @@ impl Resolver {
         if known.is_none()
             && let Some(Some(series)) = store.series.get_mut(id as usize)
         {
-            // This keeps it in the store until all rows are read.
+            // Marking the series as live keeps it in the store until all rows are read.
             series.live = true;
             if self.definitions.insert(Arc::as_ptr(definition)) {
                 store.definition_bytes += series.key.definition_bytes();

@@ -16,7 +16,8 @@ use tachometer_engine::SlowOperation;
 use tachometer_engine::columns::{SlowOperationParts, StagedMetric};
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES, MAX_STAGES};
 
-/// Converts the time of a row. Like the engine's clocks, it wraps at 64 bits.
+/// Converts the time of a row from milliseconds to nanoseconds. Like the engine's clocks, the
+/// result wraps at 64 bits.
 fn nanos(time: i64) -> u64 {
     (time as u64).wrapping_mul(1_000_000)
 }

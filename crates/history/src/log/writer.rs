@@ -1,5 +1,5 @@
-//! The log's thread: writes each row with one system call, syncs every few seconds, and deletes old
-//! segments.
+//! The writer, which runs on the log's thread. It writes each row with one system call, syncs every
+//! few seconds, and deletes old segments.
 
 use super::format::{self, HEADER, Header};
 use super::queue::{Job, Queue};
@@ -11,8 +11,10 @@ use std::time::Instant;
 use tachometer_records::{Checksum, LockedFile, LogFile, seal};
 use tachometer_support::limits::{HISTORY_LOG_SYNC, HISTORY_SPAN_SEGMENTS};
 
-/// The maximum number of buffers kept for reuse, and the maximum size of each.
-const SPARE: (usize, usize) = (4, 4 << 20);
+/// The maximum number of buffers that are kept for reuse.
+const MAX_SPARE_BUFFERS: usize = 4;
+/// The maximum capacity of a buffer that is kept for reuse.
+const MAX_SPARE_BYTES: usize = 4 << 20;
 
 #[derive(Clone, Debug)]
 pub(super) struct Segment {
@@ -73,7 +75,7 @@ impl Writer {
                 state = queue.lock();
                 self.report(&mut state.counts);
                 state.busy = false;
-                if state.spare.len() < SPARE.0 && buffer.capacity() <= SPARE.1 {
+                if state.spare.len() < MAX_SPARE_BUFFERS && buffer.capacity() <= MAX_SPARE_BYTES {
                     state.spare.push(buffer);
                 }
                 queue.progress.notify_all();

@@ -2,7 +2,7 @@
 //!
 //! A reader returns zeros past the end of its input, so no input can make it panic.
 
-/// The quotient from which a Rice code is replaced by an escape and the full 64-bit value.
+/// The smallest quotient for which a Rice code is replaced by an escape and the full 64-bit value.
 const UNARY_LIMIT: u64 = 24;
 
 /// Writes bits, lowest first.
@@ -68,8 +68,8 @@ impl BitWriter {
 /// Reads what a [`BitWriter`] wrote. It buffers a word, so that one load serves several codes.
 #[derive(Clone, Debug)]
 pub(crate) struct BitReader<'a> {
-    /// The next bits, lowest first, of which `valid_bits` are valid. Higher bits are zero or match the
-    /// start of `rest`.
+    /// The next bits, lowest first, of which `valid_bits` are valid. Higher bits are zero or match
+    /// the start of `rest`.
     word: u64,
     /// Always less than 64.
     valid_bits: u32,
@@ -85,7 +85,8 @@ impl<'a> BitReader<'a> {
         BitReader { word: 0, valid_bits: 0, rest: bytes }
     }
 
-    /// Refills the buffer to at least [`MIN_FILLED_BITS`] bits, with zeros past the end of the input.
+    /// Refills the buffer to at least [`MIN_FILLED_BITS`] bits, with zeros past the end of the
+    /// input.
     #[inline]
     fn fill(&mut self) {
         let Some(eight) = self.rest.first_chunk::<8>() else { return self.fill_from_tail() };

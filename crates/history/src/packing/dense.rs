@@ -2,9 +2,9 @@
 //!
 //! The histogram's value before the block and the preceding rows predict each bucket's share of the
 //! next values. A block is divided into segments of rows. The totals of all segments come first:
-//! the number of values, a flag for each non-empty stretch of sixteen buckets, and the counts. The
-//! rows follow, with each [`Segment`] coded independently, so that a window decodes only the
-//! segments at its edges.
+//! the number of values, a flag for each non-empty *stretch* (a group of sixteen adjacent buckets),
+//! and the counts. The rows follow, with each [`Segment`] coded independently, so that a window
+//! decodes only the segments at its edges.
 //!
 //! The same code encodes and decodes; see [`Coder`]. It uses only integer arithmetic, so the result
 //! is the same on every machine.
@@ -52,6 +52,8 @@ impl Stretches {
         self.0[index] * STRETCH as u32
     }
 
+    /// Codes the range of the stretches, and then one flag for each stretch in it. A flag is
+    /// predicted from the previous flag, and from whether `before` has the stretch.
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, before: &Stretches) {
         let limit = ordinal_limit(precision).div_ceil(STRETCH) as u64;
         let first = self.0.first().copied().map_or(0, u64::from);
@@ -109,11 +111,13 @@ impl Stretches {
 /// values lie near the middle of their buckets.
 #[derive(Clone, Debug)]
 pub(crate) struct Sums {
+    /// Whether the sum is within the range that the buckets imply.
     regular: Probability,
     /// For a sum outside the range that the buckets imply: whether it needs more than 64 bits, and
     /// the length of its low word.
     is_wide: Probability,
     lengths: [Probability; 6],
+    /// The range is divided into equal *places*. This codes the distance from the middle place.
     places: Numbers,
 }
 
@@ -187,6 +191,7 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
         before = Some(stretch);
         for (cell, ordinal) in cells.iter_mut().zip(stretch * STRETCH as u32..) {
             let [a, b, c] = last;
+            // The weighted mean (3a + 2b + c) / 6, plus 1/8, in units of 2⁻¹⁶.
             let predicted = ((3 * a + 2 * b + c) << 15) / 3 + (1 << 13);
             *cell = counts.code(coder, 0, predicted, (0, MAX_BASE_VALUES), *cell);
             total = total.saturating_add(*cell);
@@ -273,8 +278,8 @@ impl<'a> Dense<'a> {
         Dense { base, precision, reader, pieces: bytes }
     }
 
-    /// Calls `each` with the index and gain of each row in `range`. If `may_merge` is set, a segment
-    /// that lies entirely within the range is reported as one gain at its first row.
+    /// Calls `each` with the index and gain of each row in `range`. If `may_merge` is set, a
+    /// segment that lies entirely within the range is reported as one gain at its first row.
     pub(crate) fn rows(
         mut self,
         range: Range<u32>,

@@ -1,12 +1,16 @@
 //! Compresses the scalars of one series with delta encoding and bit packing.
 //!
 //! 1. Floats with few decimal digits are scaled to integers. Other floats keep their bits.
-//! 2. The integers are delta-encoded with the order (0, 1 or 2) that takes the fewest bits.
-//! 3. A frame stores the minimum, the greatest common divisor of the distances from it, and each
-//!    distance at the width of the largest. Using several short frames instead of one limits the
-//!    effect of outliers.
+//! 2. The integers are delta-encoded zero, one or two times, whichever takes the fewest bits. That
+//!    number is the *order*.
+//! 3. A *frame* of numbers stores their minimum, the greatest common divisor of the distances from
+//!    it, and each distance at the width of the largest. Using several short frames instead of one
+//!    limits the effect of outliers.
 //! 4. If it is smaller, a Rice code of each distance from the median, divided in the same way,
 //!    replaces the frames.
+//!
+//! The output begins with seven bits: three for the scale (the *mode*), two for the order, and two
+//! for the encoding. One initial value for each order follows.
 //!
 //! `docs/decisions/history.md` compares this with `pco`.
 

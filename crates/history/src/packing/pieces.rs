@@ -10,8 +10,8 @@ use std::sync::Arc;
 use tachometer_engine::columns::prefetch;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
-/// The size of a piece's header, which has its number of values and its length.
-const HEAD: usize = 4;
+/// The size of a piece's header, which has its number of values and its length in bytes.
+const HEADER_BYTES: usize = 4;
 
 /// A piece with this many numbers is not extended any more.
 const FULL_PIECE: usize = HISTORY_STAGED_ROWS * 3 / 4;
@@ -58,7 +58,7 @@ impl Pieces {
         }
         let mut buffer = [0; 2 * FULL_PIECE];
         let joined = &mut buffer[..earlier + values.len()];
-        numbers::unpack_frame(&self.packed[offset + HEAD..], &mut joined[..earlier]);
+        numbers::unpack_frame(&self.packed[offset + HEADER_BYTES..], &mut joined[..earlier]);
         joined[earlier..].copy_from_slice(values);
         self.packed.truncate(offset);
         self.count -= self.last.1;
@@ -79,7 +79,7 @@ impl Pieces {
         });
         self.last = (self.packed.len() as u16, values.len() as u16);
         let header = |bytes| (values.len() as u32 | (bytes as u32) << 16).to_le_bytes();
-        numbers::pack_frame::<HEAD>((values, floats), scratch, &mut self.packed, header);
+        numbers::pack_frame::<HEADER_BYTES>((values, floats), scratch, &mut self.packed, header);
         self.count += values.len() as u16;
     }
 
@@ -125,7 +125,7 @@ impl Pieces {
 /// Iterates over the pieces in `packed`, each with its number of values.
 fn pieces(mut packed: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     std::iter::from_fn(move || {
-        let (head, after) = packed.split_first_chunk::<HEAD>()?;
+        let (head, after) = packed.split_first_chunk::<HEADER_BYTES>()?;
         let head = u32::from_le_bytes(*head) as usize;
         let (piece, after) = after.split_at_checked(head >> 16)?;
         packed = after;

@@ -8,9 +8,9 @@
 use std::ops::Range;
 use tachometer_engine::columns::Gain;
 
-/// The number of bits for an inline count. The buckets of a row have few values each, so they get
-/// fewer bits than those of a cumulative histogram.
+/// The number of bits for an inline count in a row, whose buckets have few values each.
 const ROW_COUNT_BITS: u32 = 2;
+/// The number of bits for an inline count in a cumulative histogram.
 const WHOLE_COUNT_BITS: u32 = 11;
 /// The number of bytes that are buffered before they are appended.
 const BUFFER_BYTES: usize = 64;

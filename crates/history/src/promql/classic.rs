@@ -110,9 +110,9 @@ impl PartSelector {
 
 /// Returns the definition that provides the bucket bounds for a histogram's derived series.
 ///
-/// The log stores no bounds for HDR histograms, and format 1 also stored float histograms as HDR
-/// histograms. If such a series is no longer live, it takes the bounds of its `successor`, so that
-/// each bucket continues as one series.
+/// The log stores no bounds for HDR histograms, and version 1 of its format also stored float
+/// histograms as HDR histograms. If such a series is no longer live, it takes the bounds of its
+/// `successor`, so that each bucket continues as one series.
 pub(super) fn with_bounds(
     series: &StoredSeries,
     successor: Option<&Arc<Definition>>,

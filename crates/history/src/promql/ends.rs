@@ -1,4 +1,5 @@
-//! Reads the latest value of float series, and the [`Ends`] of their windows.
+//! Reads the latest value of float series, and the [`Ends`] of their windows: the first and last
+//! samples, which are all that functions such as `rate` need.
 //!
 //! Columns are read in place, under the store's lock. The columns of unchanged series are not read
 //! at all.

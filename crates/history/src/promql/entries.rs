@@ -2,7 +2,8 @@
 //!
 //! Reading thousands of series mostly waits for memory. An [`Entry`] holds enough information to
 //! read the current value of a series from the store's dense tables, without loading the
-//! [`Series`]. If columns must be read, [`Store::prefetch_columns`] overlaps the cache misses of many series.
+//! [`Series`]. If columns must be read, [`Store::prefetch_columns`] overlaps the cache misses of
+//! many series.
 
 use crate::store::Store;
 use crate::store::series::{Series, exported};

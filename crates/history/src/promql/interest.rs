@@ -1,4 +1,7 @@
 //! The series that rules read. The store admits them first and retains them longest.
+//!
+//! The *reach* of a series is the longest lookback, in milliseconds, of the selectors that match
+//! it.
 
 use crate::store::Store;
 use std::collections::HashMap;

@@ -167,8 +167,8 @@ impl Store {
         }
     }
 
-    /// Ends the series that rules no longer record. Called before appending a row at `time`; `previous_row_ms`
-    /// is the time of the previous row.
+    /// Ends the series that rules no longer record. Called before appending a row at `time`;
+    /// `previous_row_ms` is the time of the previous row.
     pub(crate) fn end_stale_recorded(&mut self, previous_row_ms: Option<i64>, time: i64) {
         let lookback = HISTORY_GAP.as_millis() as i64;
         let is_expired = |entry: &Entry| {

@@ -2,7 +2,8 @@
 //!
 //! The store has one row per snapshot, so a scrape appears in any number of rows, some time after
 //! it happened. Each source also has a [`SCRAPE_TIME`] series that changes together with its other
-//! series. Queries see one sample for each distinct scrape time.
+//! series. This module calls that series the source's *clock*. Queries see one sample for each
+//! distinct scrape time.
 
 use super::series_cache::SeriesCache;
 use crate::reading::{Rows, SeriesData};

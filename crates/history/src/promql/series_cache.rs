@@ -22,10 +22,11 @@ const OVERHEAD: usize = 96;
 /// A part of the cache that has its own size limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Part {
-    /// Names that rules select.
+    /// Metric names that rules select.
     Rules,
-    /// Other names.
+    /// Other metric names.
     Others,
+    /// The [`WindowCache`].
     Windows,
 }
 

@@ -199,7 +199,8 @@ impl SeriesData {
                 });
             }
         }
-        // Some empty buckets are kept, because most are soon filled again.
+        // Merge in the new buckets. Empty buckets are removed only once they exceed a quarter of
+        // the list, because most are soon filled again.
         if !new_buckets.is_empty() {
             gained.buckets.reserve_exact(new_buckets.len());
             gained.buckets.append(&mut new_buckets);

@@ -52,8 +52,8 @@ impl SeriesData {
             increase += (exported(first.value()) - exported(last.value())).max(0.0);
         }
         if self.key.definition.kind == Kind::Gauge {
-            // Format 1 stored some counters as gauges, for which a decrease does not start a new
-            // run.
+            // Version 1 of the log format stored some counters as gauges, for which a decrease does
+            // not start a new run.
             let mut before = None;
             self.scalars(|time, value| {
                 let value = value.map(exported);

@@ -142,7 +142,8 @@ impl Store {
             + self.owned_labels.bytes()
     }
 
-    /// The limit of [`Store::fixed_bytes`] for admitting a series.
+    /// The limit of [`Store::fixed_bytes`] for admitting a series. `is_read` is set if rules read
+    /// the series.
     pub(crate) fn series_limit(&self, is_read: bool) -> usize {
         let limit = self.max_bytes / 3 * 2;
         self.admission.ceiling.filter(|_| !is_read).map_or(limit, |ceiling| ceiling.min(limit))
@@ -189,7 +190,8 @@ impl Store {
         (has_changed || has_capacity) && self.admission.refused > 0
     }
 
-    /// Prepares an empty store for `count` series, because growing its index hashes all labels again.
+    /// Prepares an empty store for `count` series, because growing its index hashes all labels
+    /// again.
     pub(crate) fn expect_series(&mut self, count: usize) {
         if self.by_key.len() == 0 {
             let most = self.series_limit(false) / self.constant_cost();
@@ -243,7 +245,7 @@ impl Store {
         id
     }
 
-    /// Tells queries that a series was inserted or removed, or that it started or ended.
+    /// Notifies queries that a series was inserted or removed, or that it started or ended.
     pub(crate) fn log_change(&mut self, id: u32) {
         #[cfg(feature = "promql")]
         self.admission.changes.push(id, self.series.len());
@@ -278,7 +280,7 @@ impl Store {
         }
     }
 
-    /// Notes that a series is no longer live, for [`Store::limit_ended`].
+    /// Counts the memory of a series that is no longer live, for [`Store::limit_ended`].
     pub(crate) fn note_ended(&mut self, id: u32) {
         let bytes = self.get(id).map_or(0, |series| self.max_cost(&series.key));
         self.admission.newly_ended_bytes = self.admission.newly_ended_bytes.saturating_add(bytes);

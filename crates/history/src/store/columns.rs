@@ -186,8 +186,8 @@ impl Columns {
         })
     }
 
-    /// Adds rows to an idle scalar, up to its last change. Each change has the index of a row of the
-    /// open block, in ascending order, and the value from that row on.
+    /// Adds rows to an idle scalar, up to its last change. Each change has the index of a row of
+    /// the open block, in ascending order, and the value from that row on.
     pub(crate) fn push_changes(
         &mut self,
         tier: &Tier,

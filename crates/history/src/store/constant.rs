@@ -22,7 +22,7 @@ pub(super) struct TierRun {
 }
 
 impl TierRun {
-    /// Returns `span`, which must be within this run, as a run of its block.
+    /// Converts `span`, which must be within this run, to a [`Run`] of its block.
     pub(super) fn part(self, span: &Span) -> Run {
         let origin = if span.rows.start == self.start { self.origin } else { Origin::Continues };
         Run { start: span.index, len: span.len(), origin }

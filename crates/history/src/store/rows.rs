@@ -14,8 +14,9 @@ use crate::store::track::Class;
 use crate::store::{BATCH, Store};
 use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
 
-/// A coarser tier [holds](super::staged) its histograms if its rows are at least this many
-/// snapshots apart. If such a tier cannot hold them, compression is skipped for that snapshot.
+/// A coarser tier [holds](super::staged) its histograms, which spreads the work of a row over later
+/// snapshots, if its rows are at least this many snapshots apart. If such a tier has to do all of
+/// the work at once, compression is skipped for that snapshot to compensate.
 pub(super) const MIN_HOLD_INTERVAL: u64 = 8;
 
 // Held histograms must reach their columns before the next row.
@@ -87,7 +88,7 @@ impl Store {
         holds
     }
 
-    /// Starts a row, which has all series that follow the tier.
+    /// Starts a row, which has all series that [follow](super::staged) the tier.
     pub(crate) fn begin_row(&mut self, tier: usize, time: i64) -> RowPosition {
         self.add_held(tier, usize::MAX);
         self.tiers[tier].push(time)

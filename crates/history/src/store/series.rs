@@ -99,6 +99,7 @@ pub(crate) struct Series {
     /// Whether the series has resumed with its cumulative total after an interruption, so that the
     /// increase during the gap is known.
     pub(crate) has_resumed: bool,
+    /// The series that holds this one's scrape times.
     #[cfg(feature = "promql")]
     pub(crate) clock: crate::promql::scrapes::Clock,
     /// Whether the series is in the engine's last layout. A series that rules record is not.

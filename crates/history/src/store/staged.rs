@@ -25,6 +25,7 @@ const SLOTS_PER_LINE: usize = 8;
 /// The slots are renumbered once more than this many, and more than half of all, are free.
 const MAX_FREE_SLOTS: usize = 64;
 
+/// The encoding of [`State::Stopped`].
 const STOPPED: u32 = u32::MAX;
 /// Marks an idle series. The bits of [`IDLE_ROW`] hold the number of the row at which it became
 /// idle.

@@ -10,10 +10,12 @@ use std::ops::Range;
 use std::sync::Arc;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
-/// A block closes early once it takes an eighth of the memory limit, because only closed blocks can
-/// be dropped one at a time. These are the minimum rows and bytes of such a block.
-const SHORTEST_BLOCK: (usize, isize) = (60, 1 << 20);
-const _: () = assert!(SHORTEST_BLOCK.0 > crate::limits::HISTORY_STAGED_ROWS);
+/// The minimum number of rows in a block that closes early. A block closes early once it takes an
+/// eighth of the memory limit, because only closed blocks can be dropped one at a time.
+const MIN_BLOCK_ROWS: usize = 60;
+/// The minimum size of a block that closes early.
+const MIN_BLOCK_BYTES: isize = 1 << 20;
+const _: () = assert!(MIN_BLOCK_ROWS > crate::limits::HISTORY_STAGED_ROWS);
 
 /// A tier: rows of one resolution.
 #[derive(Debug, Default)]
@@ -191,8 +193,8 @@ impl Tier {
 
     /// Returns `true` if the open block should be closed, given the store's memory limit.
     pub(crate) fn is_full(&self, max_bytes: usize) -> bool {
-        let is_large = self.open_bytes >= SHORTEST_BLOCK.1.max((max_bytes / 8) as isize);
-        self.open.len() >= if is_large { SHORTEST_BLOCK.0 } else { HISTORY_BLOCK_ROWS }
+        let is_large = self.open_bytes >= MIN_BLOCK_BYTES.max((max_bytes / 8) as isize);
+        self.open.len() >= if is_large { MIN_BLOCK_ROWS } else { HISTORY_BLOCK_ROWS }
     }
 
     /// Returns the number of rows in `block` if it is closed, and otherwise the maximum for a
@@ -256,14 +258,17 @@ impl Tier {
             + self.slowest.heap()
     }
 
+    /// Returns the number of the step that contains `time`.
     pub(crate) fn step_of(&self, time: i64) -> i64 {
         time.div_euclid(self.step)
     }
 
+    /// The time of the oldest retained row.
     pub(crate) fn oldest(&self) -> Option<i64> {
         self.blocks.front().map(|closed| closed.first).or_else(|| self.open.first().copied())
     }
 
+    /// The time of the newest row.
     pub(crate) fn newest(&self) -> Option<i64> {
         self.open.last().copied().or_else(|| self.blocks.back().map(|closed| closed.last))
     }

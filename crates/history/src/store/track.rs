@@ -1,4 +1,4 @@
-//! The rows of each series in one tier: either a [constant](super::constant) or
+//! The *track* of a series holds its rows in one tier, as either a [constant](super::constant) or
 //! [columns](super::columns).
 //!
 //! A series starts as a constant, and gets columns with its first change. It becomes a constant

@@ -1,4 +1,4 @@
-//! A column that is read in place.
+//! A view of a column, which reads it in place under the store's lock instead of copying it.
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;

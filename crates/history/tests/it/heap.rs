@@ -34,8 +34,8 @@ extern "C" fn malloc_trim(_pad: usize) -> c_int {
     0
 }
 
-/// The kernel rounds the length of `madvise` up to its page size, so advice on a heap block can
-/// zero the next block.
+/// Linux rounds the length of `madvise` up to its page size, so advice on a heap block can zero the
+/// next block.
 #[test]
 fn a_large_query_discards_no_heap_memory() {
     own_process(|| {

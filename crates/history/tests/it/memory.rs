@@ -87,6 +87,7 @@ fn bytes_per_series_after_a_day<T>(
     let history = History::builder().start(&engine).unwrap();
     let random = &mut Random(88_172_645_463_325_252);
     let mut peak_bytes = 0;
+    // A day has 5,760 steps of 15 s, and two blocks have 480.
     for step in 0..5_760 {
         for series in &all {
             update(series, random);

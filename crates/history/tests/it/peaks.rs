@@ -1,4 +1,4 @@
-//! Peaks in the coarse tiers.
+//! A coarse tier keeps a short spike that a peak gauge or a histogram's maximum has recorded.
 
 use std::time::Duration;
 use tachometer::{Engine, History, ManualClock, Peaks, Registry};

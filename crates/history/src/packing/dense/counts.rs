@@ -16,14 +16,15 @@ const LARGE: usize = 36;
 /// Counts below this are coded in unary.
 const UNARY_COUNTS: usize = 14;
 
-/// The class of an expectation, which is in units of 2⁻¹⁶.
+/// Returns the *class* of an expected count, given in units of 2⁻¹⁶. Each power of two is divided
+/// into four classes, and counts of one class share their probabilities.
 pub(crate) const fn class(expected: u64) -> usize {
     let expected = if expected >> MIN_EXPONENT == 0 { 1 << MIN_EXPONENT } else { expected };
     let exponent = 63 - expected.leading_zeros();
     4 * (exponent - MIN_EXPONENT) as usize + (expected >> (exponent - 2) & 3) as usize
 }
 
-/// The middle of a class.
+/// Returns the expected count in the middle of a class.
 const fn middle(class: usize) -> f64 {
     let mut middle = (4.5 + (class % 4) as f64) / 4.0 / 1024.0;
     let mut exponent = 0;

@@ -26,20 +26,24 @@ const MAX_BASE_WEIGHT: u64 = 2;
 pub(super) struct Model {
     precision: Precision,
     stretches: Stretches,
-    /// The observed weight of each bucket, followed by the predicted weights per bucket, per
-    /// stretch and in total.
+    /// The observed weight of each bucket.
     observed: Vec<u64>,
+    /// The predicted weights per bucket, per stretch and in total.
     weights: Vec<u32>,
     stretch_weights: Vec<u32>,
     weight: u64,
     /// The segment's count per bucket, and its non-empty stretches. Cleared between segments.
     cells: Vec<u64>,
     filled: Vec<bool>,
+    /// Codes the number of values in a segment.
     totals: Counts,
     /// The number of values in the previous segment, in units of 2⁻¹⁶.
     mean: u64,
+    /// Codes the count of a bucket.
     counts: Counts,
+    /// The probabilities that a stretch has any values.
     any: [Probability; class(MIN_UNFLAGGED_COUNT) + 1],
+    /// The probabilities that a bucket is the first non-empty one of its stretch.
     firsts: [[Probability; RATIOS]; 4],
     sums: Sums,
 }
@@ -159,6 +163,8 @@ impl Model {
         }
     }
 
+    /// Codes the distribution of a segment's `total` values over the buckets. `left` counts the
+    /// values that are not placed yet, and `rest` is the weight of the stretches that remain.
     fn code_cells(&mut self, coder: &mut impl Coder, total: u64) {
         let (mut left, mut rest) = (total, self.weight);
         let last = self.stretches.0.len().saturating_sub(1);

@@ -36,6 +36,7 @@ pub(crate) struct Packer {
     /// Encodes the segment totals.
     coder: RangeWriter,
     model: Model,
+    /// The probability that a segment has no empty rows.
     all: Probability,
     stretches: Stretches,
     /// The number of rows per segment.
@@ -92,8 +93,8 @@ impl Packer {
     }
 
     /// Compresses segments until about `bytes` of work is done, counting each row's size plus
-    /// [`ROW_WORK`]. `plain_rows` must be the same in every call. Returns the work done, which is 0 only
-    /// if it had already finished.
+    /// [`ROW_WORK`]. `plain_rows` must be the same in every call. Returns the work done, which is 0
+    /// only if it had already finished.
     pub(crate) fn advance(&mut self, plain_rows: &[u8], bytes: usize) -> usize {
         if self.first >= HISTORY_BLOCK_ROWS as u32 {
             return 0;

@@ -38,6 +38,7 @@ impl Probability {
         Probability(probability << 16 | observations)
     }
 
+    /// Returns the probability of a set bit, in units of 2⁻¹⁶.
     fn yes(self) -> u32 {
         (self.0 >> 16).clamp(MIN_PROBABILITY, 0x1_0000 - MIN_PROBABILITY)
     }
@@ -84,8 +85,9 @@ pub(crate) trait Coder {
     }
 }
 
+/// When the range falls below this, it is widened by shifting out whole bytes.
 const TOP: u32 = 1 << 24;
-/// The maximum number of pending bytes.
+/// The maximum number of *pending* bytes: those that are shifted out, but not yet written.
 const MAX_PENDING: u32 = 3;
 
 #[derive(Debug)]

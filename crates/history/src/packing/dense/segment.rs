@@ -18,6 +18,7 @@ use tachometer_engine::columns::Gain;
 pub(crate) struct Segment<'a> {
     precision: Precision,
     stretches: &'a Stretches,
+    /// The number of rows that remain, and their sum.
     rows: u64,
     sum: u128,
     /// The remaining counts per bucket, per stretch and in total.
@@ -27,10 +28,15 @@ pub(crate) struct Segment<'a> {
     /// The row's count per bucket, and its non-empty stretches. Cleared between rows.
     cells: Vec<u64>,
     filled: Vec<bool>,
+    /// Codes the number of empty rows before a row.
     gaps: Numbers,
+    /// Codes the number of values in a row.
     totals: Counts,
+    /// Codes the count of a bucket.
     counts: Counts,
+    /// The probabilities that a stretch has any values.
     any: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHASES],
+    /// The probabilities that a bucket is the first non-empty one of its stretch.
     firsts: [[Probability; RATIOS]; 4],
     sums: Sums,
 }

@@ -61,7 +61,8 @@ fn queries_span_a_change_of_metric_definition() {
             other => panic!("{query}: {other:?}"),
         }
     };
-    // Samples of seconds 1 to 20, and 61 to 80; the first of the second version is a reset.
+    // The first version has samples in seconds 1 to 20, and the upgraded one in seconds 61 to 80.
+    // The sample in second 61 is a reset.
     for (query, second, expected) in [
         ("kind", 80, 20.0),
         ("kind", 30, 20.0),

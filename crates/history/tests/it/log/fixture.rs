@@ -8,6 +8,7 @@ use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Regist
 use test_support::loopback::PATIENCE;
 use test_support::manual_engine_with_clock;
 
+/// The Unix time, in seconds, at which the tests' clocks start.
 pub const START: u64 = 1_700_000_000;
 
 pub fn seconds(seconds: u64) -> Duration {

@@ -9,8 +9,10 @@ use tachometer_engine::naming::canonical_bound;
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;
 
+/// The bucket bounds of the histogram. The seed selects one list.
 const BOUNDS: [&[f64]; 3] = [&[0.01, 0.25, 0.5, 2.0], &[-2.0, -0.5, 0.0, 1.0], &[]];
-/// Steps and spans in seconds. A single tier uses the range coder.
+/// The configurations of tiers, as steps and spans in seconds. A history with a single tier stores
+/// it in the dense encoding.
 const TIERS: [&[(u64, u64)]; 3] =
     [&[(1, 2_000), (5, 4_000)], &[(1, 2_000)], &[(1, 60), (2, 4_000)]];
 

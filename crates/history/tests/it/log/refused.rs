@@ -54,6 +54,7 @@ fn a_later_format_version_is_rejected_and_left_unchanged() {
     flush(&history);
     drop(history);
     let (path, mut bytes) = segments(&dir.log()).remove(0);
+    // Set the header's format version to 4, and update the checksum that covers it.
     bytes[8] = 4;
     let mut crc = flate2::Crc::new();
     crc.update(&bytes[..12]);

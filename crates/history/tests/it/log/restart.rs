@@ -25,6 +25,7 @@ fn counts_before_and_after_a_restart_add_up() {
     let mut after = Run::begin(107);
     let history = builder(&dir.log()).start(&after.engine).unwrap();
     assert!(history.damage().is_empty(), "{:?}", history.damage());
+    // 47 rows of the finest tier, and nine completed steps of the coarse one.
     assert_eq!(history.persistence().unwrap().replayed_rows, 47 + 9);
     assert_eq!((points(&history, "work_total"), points(&history, "level")), stored);
     assert_eq!(history.kept(), Some((seconds(START + 1), seconds(START + 47))));
@@ -92,7 +93,7 @@ fn rows_stay_ordered_if_the_clock_is_set_back_between_runs() {
 }
 
 #[test]
-fn one_registry_is_not_counted_twice() {
+fn a_second_history_of_the_same_registry_does_not_count_updates_twice() {
     let dir = TempDir::new();
     let mut run = Run::begin(0);
     let history = builder(&dir.log()).start(&run.engine).unwrap();
@@ -192,6 +193,7 @@ fn the_log_records_its_own_metrics() {
     flush(&history);
     assert!(persistence.written_rows >= 1 && persistence.failing.is_none(), "{persistence:?}");
     assert_eq!((persistence.dropped_rows, persistence.errors), (0, 0));
+    // A segment's header alone takes 53 bytes.
     assert!(now.gauge("tachometer_history_log_bytes").unwrap() > 53.0);
     assert!(now.gauge("tachometer_history_log_segments").unwrap() >= 1.0);
     let written = now.counter("tachometer_history_log_written_bytes_total").unwrap();

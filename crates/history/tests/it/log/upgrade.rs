@@ -1,4 +1,5 @@
-//! Series that were stored in format 1 continue as the metric kinds that format 2 adds.
+//! Series that were stored in version 1 of the log format continue as the metric kinds that version
+//! 2 adds: float counters, float histograms and summaries.
 
 use crate::log::fixture::{START, TempDir, seconds, segments};
 use std::path::Path;
@@ -6,7 +7,7 @@ use tachometer::query::{Answer, Query, Settings, Source as _};
 use tachometer::{History, ManualClock, Registry, SummarySettings};
 use test_support::manual_engine_with_clock;
 
-/// Seconds 1 to 40 of `tests/released/7362652c/programs/kinds.rs`.
+/// A history directory with seconds 1 to 40 of `tests/released/7362652c/programs/kinds.rs`.
 const RELEASED: &str = "../../tests/released/7362652c/data/kinds/history";
 
 /// Evaluates a query `second` seconds after [`START`], and returns the value of each series.

@@ -38,6 +38,7 @@ enum Event {
     Restart,
 }
 
+/// Generates a phase. `restarts` is the relative weight of [`Event::Restart`].
 fn phase(restarts: u32) -> impl Strategy<Value = Phase> {
     let event = prop_oneof![
         4 => Just(Event::None),
@@ -61,7 +62,9 @@ fn phase(restarts: u32) -> impl Strategy<Value = Phase> {
 #[derive(Debug, Default)]
 struct SnapshotUpdates {
     time: u64,
+    /// The counter increments by key. The empty key stands for the metric without labels.
     counts: HashMap<&'static str, u64>,
+    /// The histogram values by key, with the same convention.
     values: HashMap<&'static str, Vec<u64>>,
     level: f64,
 }
@@ -412,7 +415,8 @@ fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
     result.unwrap();
 }
 
-/// The block in which a series is reset is dropped before coarser tiers have a row.
+/// The block in which a series is reset is dropped before coarser tiers have a row. The numbers are
+/// a fixed input in the form that `windows_match_the_model` generates.
 #[test]
 fn windows_match_the_model_at_the_memory_limit() {
     let phases = vec![
@@ -464,7 +468,8 @@ fn windows_match_the_model_at_the_memory_limit() {
     run(settings(98_304), phases, 16_354_953_994_112_794_588, 98_304, &ranges).unwrap();
 }
 
-/// All rows are dropped just before a coarser tier's step ends.
+/// All rows are dropped just before a coarser tier's step ends. The numbers are a fixed input in
+/// the form that `windows_match_the_model` generates.
 #[test]
 fn windows_match_the_model_after_all_rows_are_dropped() {
     let phases = vec![

@@ -25,7 +25,8 @@ fn a_sliding_window_equals_one_that_is_read_in_full() {
         let now_ms = (start + second) as i64 * 1_000;
         let evaluate = |history: &History| query.instant(history, now_ms, &Settings::default());
         let incremental = evaluate(&sliding).unwrap();
-        // These windows do not overlap, so nothing is reused.
+        // `fresh` is queried only every 21 seconds, so its windows do not overlap and nothing is
+        // reused.
         if second % 21 == 0 {
             assert_eq!(incremental, evaluate(&fresh).unwrap(), "at second {second}");
         }

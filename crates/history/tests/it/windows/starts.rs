@@ -163,7 +163,7 @@ fn a_histogram_with_exact_bounds_counts_from_zero() {
 }
 
 #[test]
-fn a_counter_that_gets_a_fraction_is_not_counted_again() {
+fn a_float_counters_total_is_not_counted_again_after_its_first_fraction() {
     let fixture = Fixture::new();
     let history = fixture.history();
     let work = |part: &str| {
