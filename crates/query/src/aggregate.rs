@@ -89,6 +89,7 @@ pub(crate) enum Annotation {
     None,
     /// A histogram was ignored because the aggregation only takes floats.
     IgnoredHistogram,
+    /// A histogram was added to a sum or mean, with this outcome.
     Merged(Fit),
 }
 
@@ -137,6 +138,7 @@ pub(crate) enum Accumulator {
     Variance {
         count: f64,
         mean: f64,
+        /// The sum of the squared deviations from the mean (Welford's algorithm).
         squares: f64,
     },
     Quantile(Vec<f64>),
@@ -216,6 +218,7 @@ impl Accumulator {
         (0, Annotation::None)
     }
 
+    /// Returns the result, if the group has one. `param` is the parameter of `quantile`.
     pub(crate) fn finish(self, op: AggregateOp, param: Option<f64>) -> Option<Sample> {
         if self.is_mixed() {
             return None;
@@ -258,6 +261,7 @@ fn top_k(
     let (mut output_index, mut counted_series): (HashMap<usize, usize>, _) = (HashMap::new(), 0);
     for members in groups {
         let bytes_before = evaluation.request.bytes();
+        // The lists grow by doubling, so each entry is charged twice its size.
         let mut by_step: Vec<Vec<(f64, usize)>> = evaluation.by_step()?;
         for member in members {
             evaluation.count_work(vector[member].points.len())?;

@@ -121,6 +121,7 @@ impl Query {
         Ok(Query { text: text.to_owned(), root, uses_step_or_range, language, names: names.into() })
     }
 
+    /// Makes `context` and this query's metric names available to sources on this thread.
     pub(crate) fn enter(&self, context: &Context) -> current::Entered {
         Scope { names: Some(self.names.clone()), ..Scope::of(context) }.enter()
     }

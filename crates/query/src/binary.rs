@@ -169,19 +169,21 @@ fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample)
     Err(())
 }
 
+/// Applies the operator to each sample of `vector` and the scalar of the same step.
 fn with_scalar(
     evaluation: &Evaluation<'_>,
     expr: &Binary,
     mut vector: Vec<StepSeries>,
     scalar: &[f64],
-    swapped: bool,
+    is_scalar_left: bool,
 ) -> Result<Vec<StepSeries>> {
     // A comparison keeps the vector's sample, whichever side the vector is on.
     let is_filter = expr.op.is_comparison() && !expr.return_bool;
     let is_trim = matches!(expr.op, Op::TrimAbove | Op::TrimBelow);
     let result = |point: &Point| {
         let scalar = Sample::Float(scalar[point.step as usize]);
-        let (lhs, rhs) = if swapped { (&scalar, &point.value) } else { (&point.value, &scalar) };
+        let (lhs, rhs) =
+            if is_scalar_left { (&scalar, &point.value) } else { (&point.value, &scalar) };
         apply(evaluation, expr, lhs, rhs).unwrap_or(None)
     };
     for StepSeries { labels, points } in &mut vector {
@@ -220,6 +222,7 @@ fn signatures(
 /// Iterates over the points of several series, one step at a time.
 pub(crate) struct StepCursor<'a> {
     vector: &'a [StepSeries],
+    /// For each series, the index of its first point that has not been visited.
     next: Vec<usize>,
 }
 
@@ -293,6 +296,7 @@ fn set_operation(
     Ok(from_lhs)
 }
 
+/// Returns the labels of the result for a matched pair of series.
 fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
     let Matching { labels, side, include, .. } = &expr.matching;
     let mut result = many.clone();
@@ -314,6 +318,8 @@ fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
     result
 }
 
+/// Applies an arithmetic operator or a comparison to the matching series of two vectors. In a
+/// one-to-one match, the left vector is treated as the "many" side.
 fn match_vectors(
     evaluation: &mut Evaluation<'_>,
     expr: &Binary,
@@ -399,6 +405,7 @@ struct Matches<'a> {
     expr: &'a Binary,
     many: &'a [StepSeries],
     one: &'a [StepSeries],
+    /// Maps the indices of a pair in `many` and `one` to the index of its result in `vector`.
     by_pair: HashMap<(Option<usize>, Option<usize>), usize, foldhash::fast::RandomState>,
     vector: Vec<StepSeries>,
     /// For each signature, the last step (plus one) at which it matched.
@@ -451,6 +458,7 @@ impl Matches<'_> {
         evaluation.push(&mut self.vector[output].points, step, value)
     }
 
+    /// Returns the index of a pair's result series, and creates the series if necessary.
     fn output_index(
         &mut self,
         evaluation: &Evaluation<'_>,

@@ -13,7 +13,7 @@ const UNITS: [(&str, u64); 7] = [
     ("s", 1_000),
     ("ms", 1),
 ];
-/// The longest duration in Go, in milliseconds.
+/// The longest duration that Go, and so Prometheus, can represent (292 years), in milliseconds.
 const MAX_MS: u64 = i64::MAX as u64 / 1_000_000;
 
 /// Parses a duration.

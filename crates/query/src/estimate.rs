@@ -28,6 +28,7 @@ const OVERLAP: usize = 2;
 /// What is known about the size of an evaluation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sizing {
+    /// A large result must be estimated before it is built.
     Unknown,
     /// The evaluation is running under a small memory limit.
     Trial,
@@ -35,9 +36,9 @@ pub(crate) enum Sizing {
     Fits,
 }
 
-/// The size of an evaluation: the memory of results and their operands, the number of points in the
-/// largest result, and the length of the response. The memory excludes the samples of the series
-/// being read, which would mask the growth per step.
+/// The size of an evaluation, as `[bytes, points, length]`: the memory of results and their
+/// operands, the number of points in the largest result, and the length of the response. The memory
+/// excludes the samples of the series being read, which would mask the growth per step.
 type Size = [usize; 3];
 
 impl Evaluation<'_> {
@@ -135,7 +136,8 @@ impl Evaluation<'_> {
     }
 
     /// Adds up the sizes of the slices, and fails if the total exceeds a limit. Starts with the
-    /// latest steps, which usually have the most series.
+    /// latest steps, which usually have the most series. Stops early and returns `Sizing::Unknown`
+    /// if the projected total is below half of every limit.
     fn estimate(&self, node: &Node, response: Option<&ResponseLimit>) -> Result<Sizing> {
         let max_points = usize::try_from(self.settings.max_points).unwrap_or(usize::MAX);
         let max_length = response.map_or(usize::MAX, |response| response.max_bytes);
@@ -144,8 +146,8 @@ impl Evaluation<'_> {
         while end > OVERLAP {
             let overlap = self.measure(node, (end, OVERLAP), response, usize::MAX)?;
             let (overlap, peak) = overlap.unwrap_or_default();
-            // Every slice has the fixed cost `peak`, so its steps should use at least that much
-            // memory too.
+            // Every slice has the fixed cost `peak`. To amortize it, the slice's steps should use
+            // at least that much memory too.
             let target = SLICE_BYTES.max(peak);
             let cap = UNESTIMATED_BYTES.max(peak + target);
             let slice = loop {
@@ -177,6 +179,7 @@ impl Evaluation<'_> {
             if slice[0] >= REPRESENTATIVE_BYTES && (0..limits.len()).all(is_far_below) {
                 return Ok(Sizing::Unknown);
             }
+            // Grow the next slice towards the target size, by a factor of at most eight.
             count = count.saturating_mul((target / added[0].max(1)).clamp(1, 8));
         }
         Ok(Sizing::Fits)

@@ -22,6 +22,7 @@ use tachometer_support::limits::MAX_QUERY_SUBSTEPS;
 /// The units of work between two checks of the timeout.
 const WORK_PER_TIMEOUT_CHECK: u64 = 1 << 14;
 
+/// The state of one evaluation of a query.
 pub(crate) struct Evaluation<'a> {
     pub(crate) source: &'a dyn Source,
     pub(crate) settings: &'a Settings,
@@ -49,6 +50,7 @@ pub(crate) struct Evaluation<'a> {
     /// The peak memory and the peak result size, each measured after evaluating a node.
     pub(crate) peak_bytes: usize,
     pub(crate) peak_points: usize,
+    /// The elapsed time of `settings.clock` at which the evaluation times out.
     pub(crate) deadline: Duration,
     /// The units of work done so far; see [`Evaluation::count_work`].
     pub(crate) work: u64,
@@ -145,7 +147,8 @@ impl<'a> Evaluation<'a> {
         Ok(vec![Vec::new(); self.steps.count])
     }
 
-    /// Counts work, and checks the timeout every [`WORK_PER_TIMEOUT_CHECK`] units.
+    /// Counts work, in which a unit is roughly one sample or series processed, and checks the
+    /// timeout every [`WORK_PER_TIMEOUT_CHECK`] units.
     pub(crate) fn count_work(&mut self, units: usize) -> Result<()> {
         let before = self.work;
         self.work += units as u64 + 1;

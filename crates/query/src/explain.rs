@@ -29,6 +29,8 @@ pub(crate) fn empty_result(evaluation: &mut Evaluation<'_>, root: &Node) {
     }
 }
 
+/// Returns why a selector contributes nothing to the result, or `None` if there is no evident
+/// reason. `back_ms` is how far before the evaluation time the selector reads.
 fn explain_selector(
     evaluation: &Evaluation<'_>,
     matchers: &[Matcher],

@@ -56,6 +56,7 @@ impl LabelIndex {
             if bucket == EMPTY {
                 break;
             }
+            // An entry can fill the gap unless its search would start after the gap.
             if index.wrapping_sub(bucket.hash as usize) & mask >= index.wrapping_sub(gap) & mask {
                 (self.buckets[gap], gap) = (bucket, index);
             }

@@ -127,6 +127,7 @@ pub struct Labels {
     /// usually comes first, so dropping it needs no copy.
     skipped: u16,
     metadata: MetadataPosition,
+    /// The total length of the names and values.
     text_bytes: u32,
     hash: u64,
 }
@@ -260,6 +261,7 @@ impl Labels {
         let kept = rest.iter().filter(|label| keep(label.name()));
         let count = kept.clone().count();
         match u16::try_from(self.skipped as usize + first) {
+            // Only leading labels are dropped, so the result can share `pairs`.
             Ok(skipped) if count == rest.len() => {
                 let (hash, bytes) = hash_and_length(dropped);
                 Labels {

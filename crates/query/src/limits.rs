@@ -2,5 +2,5 @@
 
 use std::time::Duration;
 
-/// How often a query that waits for its CPU budget checks the budget and whether it was canceled.
+/// How often a query that is waiting for CPU budget wakes to check for cancellation and retry.
 pub(crate) const BUDGET_POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -156,7 +156,7 @@ fn escape_literal_braces(pattern: &str) -> String {
 }
 
 /// Compiles a pattern and estimates its size in bytes. The `regex` crate does not report the size,
-/// so this tries increasing limits.
+/// so this tries size limits of 1/64, 1/16 and 1/4 of the maximum, and then the maximum.
 fn compile(pattern: &str) -> Result<(Regex, usize), regex::Error> {
     let mut limit = MAX_QUERY_REGEX_BYTES >> 6;
     loop {

@@ -141,14 +141,14 @@ impl Node {
     }
 
     /// Returns `true` if `predicate` holds for any selector. It receives the matchers and how far
-    /// back they read, in milliseconds. `outer` is the distance added by enclosing subqueries.
+    /// back they read, in milliseconds. `outer_ms` is the distance added by enclosing subqueries.
     pub(crate) fn any_selector(
         &self,
-        outer: i64,
+        outer_ms: i64,
         predicate: &mut dyn FnMut(&[Matcher], i64) -> bool,
     ) -> bool {
-        let shifted = |shift: Shift| outer.saturating_add(shift.offset_ms);
-        let mut any = |inner: &Node| inner.any_selector(outer, predicate);
+        let shifted = |shift: Shift| outer_ms.saturating_add(shift.offset_ms);
+        let mut any = |inner: &Node| inner.any_selector(outer_ms, predicate);
         match self {
             Node::Number(_) | Node::Text(_) => false,
             Node::Selector(expr) => {
@@ -268,10 +268,12 @@ pub enum At {
     Time(i64),
 }
 
+/// An instant vector expression that is evaluated at regular steps over a range.
 #[derive(Clone, Debug)]
 pub struct Subquery {
     pub inner: Node,
     pub range_ms: i64,
+    /// `None` selects the default step of the settings.
     pub step_ms: Option<i64>,
     pub shift: Shift,
 }
@@ -340,6 +342,8 @@ pub enum Grouping {
 }
 
 impl Grouping {
+    /// Returns `true` if the clause selects this label. Unlike `keeps`, this treats the metric
+    /// name like any other label.
     pub(crate) fn includes(&self, name: &str) -> bool {
         match self {
             Grouping::Only(names) => names.iter().any(|n| n == name),
@@ -347,8 +351,8 @@ impl Grouping {
         }
     }
 
-    /// Returns `true` if this label is part of the grouping key. The metric name must be listed
-    /// explicitly.
+    /// Returns `true` if this label is part of the grouping key. The metric name is only part of it
+    /// if `by` or `on` lists it.
     pub(crate) fn keeps(&self, name: &str) -> bool {
         self.includes(name) && !(matches!(self, Grouping::Without(_)) && is_metadata(name))
     }
@@ -359,10 +363,12 @@ impl Grouping {
     }
 }
 
+/// An aggregation over the series of `inner`.
 #[derive(Clone, Debug)]
 pub struct Aggregate {
     pub op: AggregateOp,
     pub inner: Node,
+    /// The argument before the vector, such as the `k` of `topk`.
     pub param: Option<Node>,
     pub grouping: Grouping,
     /// The aggregation's byte offset in the query.

@@ -30,6 +30,7 @@ pub struct ResponseLimit {
 pub struct Request {
     settings: Settings,
     max_bytes: Cell<usize>,
+    /// The elapsed time of `settings.clock` at which the request times out.
     deadline: Duration,
     /// Has no strong references once the client has disconnected.
     client: Option<Weak<()>>,
@@ -184,8 +185,8 @@ impl Request {
     }
 
     fn reserve_in(&self, room: &mut Room, bytes: usize) -> Result<()> {
-        // Client requests may fill two quarters of the budget, and the queries of rules and the
-        // application three. The rest is reserved for scrapes.
+        // Requests from clients may fill half of the budget. Queries from rules and from the
+        // application may fill three quarters. The rest is reserved for scrapes.
         let quarters = if self.client.is_some() { 2 } else { 3 };
         room.hold(bytes, quarters).map_err(|limit| QueryError::Unavailable {
             reason: format!(

@@ -45,9 +45,9 @@ impl Evaluation<'_> {
             Some(time) => Steps { start_ms: time, step_ms: 1, count: 1 },
             None => self.steps,
         };
-        let offset = selector.shift.offset_ms;
-        let first = lookups.start_ms.saturating_sub(offset);
-        let last = lookups.end_ms().saturating_sub(offset);
+        let offset_ms = selector.shift.offset_ms;
+        let first = lookups.start_ms.saturating_sub(offset_ms);
+        let last = lookups.end_ms().saturating_sub(offset_ms);
         let from = self.settings.oldest(first, self.settings.lookback_ms());
         let (_, margin) = self.margin(selector.ends);
         if lookups.count == 1
@@ -82,7 +82,7 @@ impl Evaluation<'_> {
             }
             evaluation.count_loaded(bytes_before, &floats, &histograms)?;
             let mut points =
-                evaluation.last_samples(&lookups, offset, &floats, &histograms, timestamps);
+                evaluation.last_samples(&lookups, offset_ms, &floats, &histograms, timestamps);
             if selector.ends == Ends::Smoothed && !timestamps {
                 floats.retain(|(_, value)| !is_stale(*value));
                 points =
@@ -132,10 +132,11 @@ impl Evaluation<'_> {
         Ok(vector)
     }
 
+    /// Returns, for each step, the last sample within the lookback period unless it is stale.
     fn last_samples(
         &self,
         steps: &Steps,
-        offset: i64,
+        offset_ms: i64,
         floats: &[(i64, f64)],
         histograms: &Histograms,
         timestamps: bool,
@@ -143,7 +144,7 @@ impl Evaluation<'_> {
         let mut points = Points::new();
         let (mut float, mut histogram) = (0, 0);
         for (step, time) in steps.times().enumerate() {
-            let to = time.saturating_sub(offset);
+            let to = time.saturating_sub(offset_ms);
             let from = self.settings.oldest(to, self.settings.lookback_ms());
             float += floats[float..].iter().take_while(|(time, _)| *time <= to).count();
             let remaining = histograms[histogram..].iter();

@@ -201,6 +201,7 @@ pub(crate) fn grouped(
     Ok(groups)
 }
 
+/// The value of a series at one step.
 #[derive(Clone, Debug)]
 pub(crate) struct Point {
     pub(crate) step: u32,
@@ -213,6 +214,7 @@ impl Point {
     }
 }
 
+/// The value of a scalar or instant vector expression.
 #[derive(Clone, Debug)]
 pub(crate) enum Value {
     /// One float per step.

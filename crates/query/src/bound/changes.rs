@@ -12,8 +12,9 @@ const MIN_CAPACITY: usize = 256;
 /// the changes that it missed.
 #[derive(Clone, Debug)]
 pub struct ChangeLog {
+    /// Distinguishes this log's positions from those of other logs. It is never zero.
     id: usize,
-    /// The number of changes before `recent`.
+    /// The number of older changes that have been removed from `recent`.
     dropped: u64,
     recent: Vec<u32>,
 }

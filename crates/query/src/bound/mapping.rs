@@ -11,19 +11,21 @@ const UNUSED: u32 = u32::MAX;
 /// The memory that a request is charged for each series that is looked up.
 const BYTES_PER_LOOKUP: usize = 48;
 
-/// Assigns an ID to each series of one or two vectors. Two series get the same ID if their retained
-/// labels are equal. An ID stays the same for as long as any series has it.
+/// Assigns an ID to each series of one or two vectors. Two series get the same ID if they agree in
+/// the labels that the `keep` predicate of [`Mapping::update`] accepts. An ID stays the same for as
+/// long as any series has it.
 #[derive(Default)]
 pub(super) struct Mapping {
     /// For each input, the position in its shape's log at the last update.
     positions: [LogPosition; 2],
     /// For each input, the ID of each of its series.
     ids: [Vec<u32>; 2],
-    /// The retained labels of each ID.
+    /// The kept labels of each ID. An ID is an index in this shape.
     shape: Shape,
     index: LabelIndex,
     /// The number of series that have each ID.
     members: Vec<u32>,
+    /// The memory of the label sets in `shape`.
     label_bytes: usize,
 }
 
@@ -92,7 +94,7 @@ impl Mapping {
         }
     }
 
-    /// Returns the ID of a series of the input `side`.
+    /// Returns the ID of the series at `index` in input `side`, which is 0 or 1.
     #[inline]
     pub(super) fn id(&self, side: usize, index: u32) -> u32 {
         self.ids[side][index as usize]

@@ -5,9 +5,9 @@
 //! result is then a list of floats with indices into a [`Shape`], the table of label sets that the
 //! node can return. Each shape has a [`ChangeLog`], so when series are added or removed, each node
 //! processes only those series.
-//!
-//! A node is passed to the general evaluator if its operation is not supported here, if it has
-//! histograms, or if it would fail. Results, their order and errors are the same either way.
+//! A node is passed to the general evaluator (the one in `eval.rs`, which keeps no state) if its
+//! operation is not supported here, if it has histograms, or if it would fail. Results, their order
+//! and errors are the same either way.
 
 mod changes;
 mod mapping;

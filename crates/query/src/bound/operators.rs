@@ -21,6 +21,7 @@ impl Run<'_> {
     ) -> Outcome {
         let vector = self.operand(state.operand(0), &args[0], Needs::FloatsOnly)?;
         let Some(mut vector) = vector else { return Ok(None) };
+        // Omitted parameters default to 1.
         let mut parameters = [1.0; 2];
         for (parameter, arg) in parameters.iter_mut().zip(&args[1..]) {
             *parameter = self.scalar(arg)?;
@@ -152,6 +153,7 @@ impl Run<'_> {
         Ok(Some(results.vector(lhs.samples)))
     }
 
+    /// Applies an arithmetic operator or a comparison to the matching series of two vectors.
     /// Returns `None` if a match is ambiguous, which the general evaluator then reports.
     fn match_vectors(
         &self,

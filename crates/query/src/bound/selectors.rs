@@ -40,18 +40,18 @@ impl Run<'_> {
         Some((selection, span, settings.oldest(to_ms, *range_ms)))
     }
 
-    /// Builds the result. `read` is the number of samples read, which counts towards the query's
-    /// limit.
+    /// Builds the result from `samples`. `read_count` is the number of samples read from the
+    /// source, which counts towards the query's limit.
     fn finish(
         &mut self,
         state: &mut State,
         found: Option<Found>,
-        (samples, read): (Vec<(u32, f64)>, usize),
+        (samples, read_count): (Vec<(u32, f64)>, usize),
         keeps_name: bool,
     ) -> Outcome {
         let Some(Found { shape, has_data }) = found else { return Ok(None) };
         (self.inputs.on_read)(has_data);
-        self.general.count_samples(read)?;
+        self.general.count_samples(read_count)?;
         let vector = Vector::new(shape, samples);
         if keeps_name {
             return Ok(Some(vector));
@@ -69,14 +69,14 @@ impl Run<'_> {
     ) -> Outcome {
         let Some((selection, to_ms)) = self.selection(state, selector) else { return Ok(None) };
         let from_ms = self.general.settings.oldest(to_ms, self.general.settings.lookback_ms());
-        let (mut samples, mut read) = (Vec::new(), 0);
+        let (mut samples, mut read_count) = (Vec::new(), 0);
         let found = selection.latest(from_ms, to_ms, &mut |index, time_ms, value| {
-            read += 1;
+            read_count += 1;
             if !is_stale(value) {
                 samples.push((index, if timestamps { time_ms as f64 / 1000.0 } else { value }));
             }
         });
-        self.finish(state, found, (samples, read), !timestamps)
+        self.finish(state, found, (samples, read_count), !timestamps)
     }
 
     /// Evaluates a range function that needs only the first and last samples of each window.
@@ -89,14 +89,14 @@ impl Run<'_> {
         let Some(eval_ends) = function.eval_ends else { return Ok(None) };
         let Some((selection, span, oldest_ms)) = self.range(state, matrix) else { return Ok(None) };
         let _entered = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
-        let (mut samples, mut read, mut has_reset_data) = (Vec::new(), 0, true);
+        let (mut samples, mut read_count, mut has_reset_data) = (Vec::new(), 0, true);
         let found = selection.ends(oldest_ms, span.to_ms, &mut |index, ends| {
-            read += ends.samples as usize;
+            read_count += ends.samples as usize;
             has_reset_data &= ends.lost.is_some();
             samples.extend(eval_ends(ends, span).map(|value| (index, value)));
         });
         let found = found.filter(|_| has_reset_data || function.counter_scale(span).is_none());
-        self.finish(state, found, (samples, read), function.keeps_name)
+        self.finish(state, found, (samples, read_count), function.keeps_name)
     }
 
     /// Evaluates `histogram_quantile` of the `rate` or `increase` of native histograms.

@@ -8,8 +8,8 @@ use std::sync::Arc;
 /// A shape with up to this many unused indices is never [sparse](Shape::is_sparse).
 const MAX_IGNORED_GAPS: usize = 64;
 
-/// Distinct label sets, in no particular order. A set keeps its index until it is removed, so that
-/// whatever was computed from it stays valid while other sets come and go.
+/// Distinct label sets, in no particular order. A set keeps its index until it is removed, so
+/// results that refer to the index stay valid while other sets are added and removed.
 ///
 /// Cloning is cheap, but changing a shape copies it while a clone exists. Readers therefore keep
 /// only their position in [`Shape::changes`] between evaluations.

@@ -26,6 +26,7 @@ pub fn explicit_distribution(
 }
 
 impl Distribution {
+    /// Combines two views. The one that the result does not expose is stored in `hidden`.
     fn from_views(explicit: Distribution, detail: Distribution) -> Distribution {
         let (count, sum, is_gauge) = (explicit.count, explicit.sum, explicit.is_gauge);
         let is_complete = count == detail.count && !detail.buckets.is_empty();
@@ -44,12 +45,13 @@ impl Distribution {
         Some(if self.layout == Layout::Free { hidden } else { self })
     }
 
+    /// Returns the view with fine buckets, if there is one.
     fn detail(&self) -> Option<&Distribution> {
         if self.layout == Layout::Free { Some(self) } else { self.hidden.as_deref() }
     }
 
-    /// Returns the explicit bounds at which both distributions can be compared, if at least one has
-    /// two views and neither is exponential.
+    /// Returns the explicit bounds at which both distributions can be compared, if at least one of
+    /// them has two views and neither is exponential.
     pub(super) fn shared_bounds(&self, other: &Distribution) -> Option<Arc<[f64]>> {
         let is_exponential =
             |distribution: &Self| matches!(distribution.layout, Layout::Exponential { .. });

@@ -130,6 +130,7 @@ pub(super) fn bounds_in(bucket: &Bucket, from: &Layout, to: &Layout) -> (f64, f6
             if end <= zero || bucket.has_zero() {
                 return (-zero, zero);
             }
+            // Find the bucket's index in its own schema, and then the coarser bucket's index.
             let index = (end.log2() * 2f64.powi(from)).round() as i64;
             let index = ((index - 1) >> (from - to)) + 1;
             let (near, far) = (bound(to, index - 1), bound(to, index));

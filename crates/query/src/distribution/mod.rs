@@ -172,6 +172,7 @@ impl Distribution {
         let Some(explicit) = histogram.explicit() else {
             return Distribution::new(histogram.count() as f64, histogram.sum_exported(), buckets);
         };
+        // Convert the cumulative counts to a count for each bucket.
         let mut below = 0;
         let cumulative = explicit.cumulative().iter().copied().chain([explicit.count()]);
         let bucket_count = |upto: u64| upto.saturating_sub(std::mem::replace(&mut below, upto));
@@ -198,6 +199,7 @@ impl Distribution {
     /// Estimates the memory that the histogram uses.
     pub fn bytes(&self) -> usize {
         let hidden = self.hidden.as_deref().map_or(0, Distribution::bytes);
+        // The constant approximates the fixed size of a distribution.
         64 + self.buckets.capacity() * size_of::<Bucket>() + hidden
     }
 

@@ -24,11 +24,11 @@ impl Distribution {
         if q.is_nan() || self.count == 0.0 {
             return f64::NAN;
         }
-        // Search from the nearer end to limit rounding error, with two exceptions. NaN observations
-        // are in no bucket and rank highest. HDR buckets have gaps between them, and a median that
-        // falls in a gap must resolve to the lower bucket.
+        // Search from the nearer end to limit rounding error, except in three cases that always
+        // search from below. NaN observations are in no bucket and rank highest. HDR buckets have
+        // gaps between them, and a median that falls in a gap must resolve to the lower bucket. A
+        // float histogram must have the same quantiles as its classic `_bucket` series.
         let is_free = self.layout == Layout::Free;
-        // A float histogram has the same quantiles as its `_bucket` series.
         let is_classic = !is_free && self.hidden.is_some();
         if is_classic && matches!(&self.layout, Layout::Custom(bounds) if bounds.is_empty()) {
             return f64::NAN;
@@ -78,6 +78,7 @@ impl Distribution {
     /// Returns `true` if NaN was observed. Such observations are counted but are in no bucket.
     pub(crate) fn has_nan(&self) -> bool {
         let counts = self.buckets.iter().map(|bucket| bucket.count);
+        // The factor allows for rounding error in scaled counts.
         self.sum.is_nan() && counts.sum::<f64>() < self.count * (1.0 - 1e-9)
     }
 

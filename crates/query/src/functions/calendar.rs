@@ -3,7 +3,7 @@
 use crate::calendar::civil;
 use jiff::civil::DateTime;
 
-/// The functions are defined for 100,000 years on either side of 1970, in seconds.
+/// 100,000 years, in seconds. The functions are defined for this long before and after 1970.
 const MAX_SECONDS: f64 = 100_000.0 * 365.0 * 86_400.0;
 
 /// Extracts a field from the result of [`civil`].

@@ -88,8 +88,9 @@ impl Histograms {
         Ok(Histograms { native: vector, classic })
     }
 
-    /// Maps each histogram to a float. `classic` receives the buckets in ascending order, and their
-    /// total if it is defined.
+    /// Maps each histogram to a float. Both closures receive the step. `classic` also receives the
+    /// buckets in ascending order, and their total if it is defined. `at` is the byte offset in the
+    /// query to which annotations refer.
     fn map_to_floats(
         &self,
         evaluation: &mut Evaluation<'_>,

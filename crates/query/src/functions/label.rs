@@ -10,6 +10,7 @@ use super::super::value::{Point, Points, StepSeries, merge_duplicates};
 use std::cmp::Ordering;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
 
+/// Returns the value of a string literal, or an empty string for any other node.
 pub(super) fn text(node: &Node) -> &str {
     match node.bare() {
         Node::Text(text) => text,

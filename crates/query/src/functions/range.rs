@@ -55,7 +55,11 @@ enum HistogramInput {
     Each,
 }
 
+/// Looks up a range function by name.
 pub(crate) fn named(name: &str) -> Option<RangeFunction> {
+    // Each closure builds one kind of function. `floats` ignores histograms, `all` reads both
+    // sample types, and `unmixed` requires a window to have only one type. `ends`, `counter` and
+    // `value` also take an `eval_ends`, and `value` keeps the metric name.
     let floats = |eval_window| RangeFunction {
         eval_window,
         eval_ends: None,
@@ -206,6 +210,7 @@ impl RangeFunction {
     }
 }
 
+/// Evaluates a call of a range function. `at` is the call's byte offset in the query.
 pub(crate) fn call(
     evaluation: &mut Evaluation<'_>,
     function: RangeFunction,
@@ -443,7 +448,8 @@ impl SlidingWindow {
     }
 }
 
-/// Advances a window. Windows must be visited in ascending time order.
+/// Moves the index range `first..end` forward to the samples in `from..=to`. Windows must be
+/// visited in ascending time order.
 fn advance<T>(samples: &[(i64, T)], (first, end): &mut (usize, usize), from: i64, to: i64) {
     *end += samples[*end..].iter().take_while(|(time, _)| *time <= to).count();
     *first += samples[*first..*end].iter().take_while(|(time, _)| *time < from).count();

@@ -51,8 +51,9 @@ fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64)
             let increase = window.series.increase(window.oldest_ms, window.span.to_ms)?;
             let interval =
                 (increase.last_ms - increase.first_ms) as f64 / (increase.samples - 1) as f64;
-            // The start is extrapolated by little more than one sample interval, so a larger
-            // initial count makes no difference.
+            // The initial count only limits how far the start is extrapolated, which is at most 1.1
+            // sample intervals. Any count above the increase in 1.2 intervals therefore gives the
+            // same result.
             let enough = increase.delta.count() * 1.2 * interval
                 / (increase.last_ms - increase.first_ms) as f64;
             let initial_count = window.series.values_at(increase.first_ms, enough);
@@ -125,10 +126,10 @@ fn change(ends: &Ends, span: Span, is_counter: bool, scale: f64) -> Option<f64> 
 
 /// Returns the factor that extrapolates from the sampled period to the whole window.
 ///
-/// Each end is extended to the window's boundary if that is not much more than one sample interval
-/// away, and otherwise by half an interval. The start is not extended past the time at which a
-/// counter was zero. `to_zero` is the distance from that time to the first sample, as a multiple of
-/// the sampled period.
+/// Each end is extended to the window's boundary if that is less than 1.1 sample intervals away,
+/// and otherwise by half an interval. The start is not extended past the time at which a counter
+/// was zero. `to_zero` is the distance from that time to the first sample, as a multiple of the
+/// sampled period.
 fn extrapolation_factor(
     span: Span,
     first: i64,

@@ -84,6 +84,7 @@ impl<'a> Window<'a> {
     }
 }
 
+/// The time range of a window.
 #[derive(Clone, Copy)]
 pub(crate) struct Span {
     pub(crate) from_ms: i64,

@@ -16,6 +16,7 @@ impl Parser<'_> {
         let seconds = self.duration_expression(0, 0)?;
         match self.checked_ms(start.at, seconds)? {
             ms @ 1.. => Ok(ms),
+            // `step()` and `range()` are placeholders until the query is evaluated.
             _ if self.uses_step_or_range && self.times.is_none() => Ok(1),
             _ => Err(self.invalid(start, &format!("{what} must be at least a millisecond"))),
         }
@@ -32,6 +33,7 @@ impl Parser<'_> {
         self.checked_ms(start.at, sign * seconds)
     }
 
+    /// Converts seconds to milliseconds, or reports an error at the byte offset `at`.
     fn checked_ms(&self, at: usize, seconds: f64) -> Result<i64, QueryError> {
         let ms = (seconds * 1000.0).round();
         // A duration computed from placeholders is checked when the query is parsed again.

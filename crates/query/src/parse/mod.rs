@@ -80,6 +80,7 @@ pub(crate) fn parse(
 struct Parser<'a> {
     text: &'a str,
     tokens: Vec<Token<'a>>,
+    /// The index of the next token.
     next: usize,
     /// The number of regular expressions parsed so far.
     regexes: usize,
@@ -93,6 +94,7 @@ struct Parser<'a> {
 }
 
 impl<'a> Parser<'a> {
+    /// Returns the next token without consuming it.
     fn token(&self) -> Token<'a> {
         self.tokens[self.next]
     }
@@ -337,6 +339,7 @@ impl<'a> Parser<'a> {
         Ok(parsed?.0)
     }
 
+    /// Parses a literal, selector, call, aggregation or expression in parentheses.
     fn primary(&mut self, depth: usize) -> Parsed {
         let start = self.token();
         if let Some(number) = self.number() {

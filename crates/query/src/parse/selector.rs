@@ -39,7 +39,8 @@ impl<'a> Parser<'a> {
         Ok(Selector { matchers, others: alternatives, is_named, shift, ends, at })
     }
 
-    /// Rejects matchers that select every series or that set the metric name twice.
+    /// Rejects matchers that select every series or that set the metric name twice. `name_count` is
+    /// 1 if the first matcher is a name written before the braces, and otherwise 0.
     fn validate_matchers(
         &self,
         start: Token<'_>,
@@ -110,6 +111,7 @@ impl<'a> Parser<'a> {
         Ok(At::Time(sign * ms as i64))
     }
 
+    /// Consumes an optional sign, and returns -1 or 1.
     pub(super) fn sign(&mut self) -> i64 {
         if self.eat("-") {
             return -1;

@@ -6,7 +6,7 @@ use tachometer::query::{Answer, Distribution, Query, Sample, Settings};
 use test_support::promql::memory::Memory;
 use test_support::promql::remote::Connection;
 
-/// The time or time range of a query.
+/// The time or time range of a query, in milliseconds.
 #[derive(Clone, Copy, Debug)]
 pub enum QueryTime {
     At(i64),

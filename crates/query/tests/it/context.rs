@@ -22,8 +22,9 @@ fn value(text: &str, context: &Context) -> Result<f64, QueryError> {
 
 #[test]
 fn the_dialect_applies_to_one_context() {
-    let old = context().language(Language { prometheus_2: true, experimental: false });
-    assert_eq!(value("count_over_time(up[2s])", &old), Ok(3.0));
+    let prometheus_2_context =
+        context().language(Language { prometheus_2: true, experimental: false });
+    assert_eq!(value("count_over_time(up[2s])", &prometheus_2_context), Ok(3.0));
     assert_eq!(value("count_over_time(up[2s])", &context()), Ok(2.0));
     assert!(Query::parse("info(up)").is_err());
 }
@@ -63,7 +64,7 @@ fn annotations_go_only_to_the_context() {
 }
 
 #[test]
-fn a_query_inside_a_source_joins_the_request() {
+fn a_query_inside_a_source_shares_the_outer_context() {
     struct Nested;
 
     impl Source for Nested {

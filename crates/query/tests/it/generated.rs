@@ -1,13 +1,14 @@
 //! Generates random queries from a grammar.
 //!
 //! Discontinuous operations (rounding, comparisons and differences) are only applied to values that
-//! are exact on both sides. Prometheus sums series in a different order, so the last digit of other
-//! values can differ.
+//! are exact in both this evaluator and Prometheus. Prometheus sums series in a different order, so
+//! the last digit of other values can differ.
 
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::Union;
 
+/// Generates an optional `offset` or `@` modifier. Repeating an entry makes it more likely.
 fn time_modifier() -> impl Strategy<Value = String> {
     select(vec![
         "",
@@ -56,7 +57,7 @@ fn range() -> impl Strategy<Value = String> {
     prop_oneof![3 => plain, 1 => subquery]
 }
 
-/// Generates stored values, or counts of them.
+/// Generates vectors whose values have no rounding error: stored values, or counts of them.
 fn exact() -> Union<BoxedStrategy<String>> {
     let functions = [
         "last_over_time",

@@ -21,6 +21,7 @@ fn evaluate(text: &str, settings: &Settings) -> Result<Answer, QueryError> {
     Query::parse(text)?.instant(&memory(), 999_000, settings)
 }
 
+/// Returns the limit of a `TooMany` error, and checks that the message has it and the advice.
 fn limit_of(error: QueryError) -> u64 {
     let text = error.to_string();
     match error {

@@ -1,5 +1,7 @@
 //! PromQL tests, including comparisons with a real Prometheus that holds the same samples.
 
+mod building_blocks;
+mod calculated;
 mod compare;
 mod context;
 mod different;
@@ -7,8 +9,6 @@ mod generated;
 mod limits;
 mod misspelt;
 mod notation;
-mod own;
-mod parts;
 mod questions;
 mod statistics;
 mod written;
@@ -73,7 +73,7 @@ fn written_queries_are_answered_as_by_prometheus() {
     assert!(points > 4_000 && points > all.len() / 2, "{counts:?} of {}", all.len());
 }
 
-/// Every entry in the list of known differences still differs.
+/// Keeps the list of known differences from becoming outdated.
 #[test]
 #[ignore = "needs Prometheus"]
 fn known_differences_are_still_there() {

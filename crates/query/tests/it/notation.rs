@@ -12,6 +12,7 @@ pub enum Command {
     Load {
         interval_ms: i64,
         series: Vec<(Labels, Vec<Option<Sample>>)>,
+        /// Whether classic histograms are also loaded as native ones (`load_with_nhcb`).
         with_native: bool,
     },
     Clear,
@@ -27,6 +28,7 @@ pub enum Times {
 
 pub struct TestCase {
     pub line: usize,
+    /// The query.
     pub text: String,
     pub times: Times,
     pub fails: bool,
@@ -35,7 +37,7 @@ pub struct TestCase {
     pub range: Option<(i64, i64, i64)>,
     /// The annotations that must be present or absent, optionally with their text.
     pub notes: Vec<(Note, Option<String>)>,
-    /// The expected result is a scalar, a string or a list of series.
+    /// The expected scalar. A case expects either this, `text_value` or `series`.
     pub number: Option<f64>,
     pub text_value: Option<String>,
     pub series: Vec<(Labels, Vec<Option<Sample>>)>,
@@ -124,6 +126,7 @@ fn parse_case(line: usize, command: &str, rest: &str) -> TestCase {
 }
 
 impl TestCase {
+    /// Adds the expectation in one of the lines that follow an `eval` command.
     fn expect(&mut self, line: &str) {
         let Some(expected) = line.strip_prefix("expect ") else {
             match line.parse::<f64>() {
@@ -198,6 +201,7 @@ fn parse_values(text: &str) -> Vec<Option<Sample>> {
     values
 }
 
+/// Appends the samples of one term. For example, `2+3x4` is 2 followed by four increments of 3.
 fn expand_term(text: &str, out: &mut Vec<Option<Sample>>) {
     let (value, times) = match text.rsplit_once('x') {
         Some((value, times)) if times.parse::<usize>().is_ok() => (value, times.parse().unwrap()),
@@ -257,6 +261,7 @@ fn parse_histogram(text: &str) -> Distribution {
         list(name).into_iter().enumerate().map(move |(at, count)| (first + at as i32, count))
     };
     let (count, sum) = (number("count"), number("sum"));
+    // Prometheus uses schema -53 for custom bucket bounds.
     let histogram = if number("schema") == -53.0 {
         let counts = std::iter::repeat_n(0.0, number("offset") as usize).chain(list("buckets"));
         Distribution::custom(count, sum, list("custom_values"), counts)

@@ -147,6 +147,7 @@ fn series(answer: Answer) -> Vec<(Labels, Points)> {
     }
 }
 
+/// Evaluates a case, and describes how the result differs from the expected one.
 fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
     let settings = Settings { lookback: LOOKBACK, ..Settings::default() };
     let (answer, notes) = noted(|| evaluate(case, memory, &settings));
@@ -269,7 +270,7 @@ fn run_file(text: &str) -> (usize, Vec<String>) {
 }
 
 #[test]
-fn questions_are_answered_as_by_prometheus_3() {
+fn test_files_give_the_results_of_prometheus_3() {
     own_process(|| {
         Language { experimental: true, ..Language::default() }.apply();
         let own_files = [

@@ -6,7 +6,8 @@ use tachometer::query::statistics::{
 
 #[test]
 fn moving_averages_recover_from_old_values() {
-    // Values that leave the window leave no accumulated error. The sum's resolution is 0.002.
+    // Rounding error must not accumulate as values pass through the window. A window's sum is about
+    // 1e13, where adjacent floats are 0.002 apart.
     let samples: Vec<_> = (0..10_000i64).map(|i| (i * 1_000, 1e12 + (i % 97) as f64)).collect();
     for (index, (_, mean)) in simple_moving_average(&samples, 10_000).into_iter().enumerate() {
         let window = &samples[index.saturating_sub(9)..=index];

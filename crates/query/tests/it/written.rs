@@ -1,5 +1,5 @@
-//! A fixed list of queries over the series of `data`, covering every function, operator,
-//! aggregation, matcher and edge case.
+//! A fixed list of queries over the series of `test_support::promql::data`, covering every
+//! function, operator, aggregation, matcher and edge case.
 
 /// Returns all queries. Most are combinations of lists of functions, selectors and operators.
 pub fn queries() -> Vec<String> {

@@ -133,7 +133,7 @@ fn quantiles_are_interpolated_linearly() {
 }
 
 #[test]
-fn a_snapshot_keeps_every_count() {
+fn converting_a_snapshot_keeps_every_count() {
     let mut hdr = hdrhistogram::Histogram::<u64>::new_with_bounds(1, u64::MAX, 2).unwrap();
     for value in 1..=100_000u64 {
         hdr.record(value * 1_000).unwrap();
@@ -360,7 +360,7 @@ fn quantiles_lie_between_values() {
     assert_eq!(quantile_of_sorted(1.5, &[1.0]), f64::INFINITY);
 }
 
-/// This also holds when each integer has a bucket of its own.
+/// Each value has its own bucket of zero width, so there are gaps between the buckets.
 #[test]
 fn the_median_of_a_hundred_values_is_the_fiftieth() {
     let buckets: Vec<_> =

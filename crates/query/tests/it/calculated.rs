@@ -70,7 +70,7 @@ fn histograms_have_averages_and_fractions() {
     assert!(is_near(number("histogram_avg(rate(h[40s]))"), 5.0 / 3.0));
     assert_eq!(number("histogram_fraction(0, 1, h)"), 1.0 / 3.0);
     assert_eq!(number("histogram_fraction(0, 2.5, h)"), 2.0 / 3.0);
-    // The same for a classic histogram.
+    // Fractions of a classic histogram.
     assert_eq!(number("histogram_fraction(0, 1, c_bucket)"), 0.4);
     assert_eq!(number("histogram_fraction(0.5, 1.5, c_bucket)"), 0.4);
     assert_eq!(number("histogram_fraction(-Inf, Inf, c_bucket)"), 1.0);
