@@ -93,21 +93,22 @@ impl Alert {
 /// State changes, each with the previous state and the updated alert.
 pub(crate) type Changes = Vec<(AlertState, Alert)>;
 
-/// Updates a rule's alerts from the current result of its expression. `max_alerts` limits the
-/// number of active alerts. An alert that is missing from the result ends only if `has_cleared`
+/// Updates a rule's alerts from the current result of its expression. `results` maps the labels of
+/// each alert to its annotations and value. `hold_ms` is the `for` duration. `max_alerts` limits
+/// the number of active alerts. An alert that is missing from the result ends only if `has_cleared`
 /// returns `true` for it. Returns the state changes, and the number of alerts omitted because of
 /// the limit.
 pub(crate) fn advance(
-    active: &mut BTreeMap<Labels, Alert>,
+    alerts: &mut BTreeMap<Labels, Alert>,
     results: BTreeMap<Labels, (Labels, f64)>,
     now_ms: i64,
-    (wait_ms, keep_firing_ms): (i64, i64),
+    (hold_ms, keep_firing_ms): (i64, i64),
     max_alerts: usize,
     has_cleared: impl Fn(&Alert) -> bool,
 ) -> (Changes, usize) {
     let mut changes = Vec::new();
     let retention = RESOLVED_RETENTION.as_millis() as i64;
-    active.retain(|labels, alert| {
+    alerts.retain(|labels, alert| {
         if results.contains_key(labels) || (alert.is_active() && !has_cleared(alert)) {
             return true;
         }
@@ -133,12 +134,12 @@ pub(crate) fn advance(
             }
         }
     });
-    let mut count = active.values().filter(|alert| alert.is_active()).count();
+    let mut count = alerts.values().filter(|alert| alert.is_active()).count();
     let mut omitted = 0;
     for (labels, (annotations, value)) in results {
-        if !active.get(&labels).is_some_and(Alert::is_active) {
+        if !alerts.get(&labels).is_some_and(Alert::is_active) {
             // A resolved alert starts again as a new one.
-            active.remove(&labels);
+            alerts.remove(&labels);
             if count >= max_alerts {
                 omitted += 1;
                 continue;
@@ -155,7 +156,7 @@ pub(crate) fn advance(
             resolved_at_ms: None,
             keep_firing_since_ms: None,
         };
-        let alert = active.entry(labels.clone()).or_insert_with(new_alert);
+        let alert = alerts.entry(labels.clone()).or_insert_with(new_alert);
         alert.annotations = annotations;
         alert.value = value;
         alert.keep_firing_since_ms = None;
@@ -164,13 +165,13 @@ pub(crate) fn advance(
             changes.push((AlertState::Inactive, alert.clone()));
         }
         let elapsed_ms = now_ms.saturating_sub(alert.active_at_ms);
-        if alert.state == AlertState::Pending && elapsed_ms >= wait_ms {
+        if alert.state == AlertState::Pending && elapsed_ms >= hold_ms {
             alert.state = AlertState::Firing;
             alert.fired_at_ms = Some(now_ms);
             changes.push((AlertState::Pending, alert.clone()));
         }
     }
-    prune_resolved(active);
+    prune_resolved(alerts);
     (changes, omitted)
 }
 

@@ -1,5 +1,5 @@
-//! The state that each rule keeps about its series between evaluations, and the limit on its
-//! memory.
+//! Bindings, and the limit on their memory. A rule's bindings cache which series its expression
+//! selects and how they are grouped; see `tachometer_query::bound`.
 
 use std::sync::{Mutex, MutexGuard};
 use tachometer_engine::resources::{Allowance, within_cgroup};

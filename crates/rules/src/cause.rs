@@ -8,13 +8,13 @@
 //! - A node's consensus or network alert about itself is a complaint. It is attributed to the
 //!   group's only faulty node, if there is one, and never to the node that complains.
 //! - If there is an alert about a whole process, with only an `instance` label, the other alerts of
-//!   that process are grouped with it. The alerts of a process that a fleet cannot reach are stale,
-//!   and accuse no node.
+//!   that process are grouped with it. A fleet (`tacho fleet`) scrapes other processes. The alerts
+//!   of a process that it cannot reach are stale, and accuse no node.
 //! - A pending alert can share a cause with a firing alert, but does not affect which node is
 //!   blamed for the firing alert.
 //! - A node that has lost its quorum and accuses several peers is cut off, and is the cause of its
-//!   own alerts. This ignores peers that another node also accuses, and peers that a fleet cannot
-//!   reach.
+//!   own alerts. Peers that another node also accuses, or that a fleet cannot reach, do not count
+//!   towards this.
 //!
 //! These rules apply within each consensus group. The results are then merged across groups, so
 //! that a node has one cause however many groups it belongs to.
@@ -99,6 +99,7 @@ struct Report<'a> {
 }
 
 impl<'a> Report<'a> {
+    /// `by_instance` makes the `instance` label part of a node's identity.
     fn new((labels, state): (&'a Labels, AlertState), by_instance: bool) -> Report<'a> {
         let value = |name: &str| labels.get(name).unwrap_or_default();
         let process = if by_instance { value(PROCESSES[0]) } else { "" };
@@ -205,7 +206,7 @@ fn cut_off<'a>(reports: &[Report<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BT
     without_quorum.map(|report| host_of(report.origin)).filter(is_isolated).collect()
 }
 
-/// The accused nodes, and the nodes at fault in each group.
+/// The accused nodes, and the nodes at fault (the culprits) in each group.
 struct Accusations<'a, 'b> {
     /// The number of accusations in which each node takes part.
     involvement: &'b BTreeMap<Node<'a>, usize>,
@@ -336,6 +337,7 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
             *is_firing_by_process.entry(process).or_default() |= report.is_firing;
         }
     }
+    // Alerts with the same key have the same cause.
     let key = |index: usize| {
         let report = &reports[index];
         let own_process = process_of(report.labels);
@@ -460,7 +462,7 @@ impl<'a> Directory<'a> {
     }
 }
 
-/// The rank of an alert's severity, where 0 is the most severe.
+/// The rank of an alert's severity, where 0 is `page`, 1 is `critical`, and higher is less severe.
 fn severity(labels: &Labels) -> usize {
     let order = ["page", "critical", "warning", "info"];
     let severity = labels.get("severity").unwrap_or_default();

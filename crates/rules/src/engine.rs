@@ -277,18 +277,19 @@ impl Rules {
         removed.report(now_ms, silences, &mut out);
         let clock = settings.query.clock.clone();
         let elapsed = || clock.elapsed();
-        // `missing` holds the output series of rules that are failing, or that depend on a failing
-        // rule.
+        // `failing_outputs` holds the known labels of the series from rules that are failing, or
+        // that depend on a failing rule.
         let rules = groups.iter().flat_map(|state| state.group.rules.iter().zip(&state.rules));
         let failing = rules.filter(|(_, state)| state.status.last_error.is_some());
-        let mut missing: HashSet<Labels> = failing.map(|(rule, _)| rule.known_labels()).collect();
+        let mut failing_outputs: HashSet<Labels> =
+            failing.map(|(rule, _)| rule.known_labels()).collect();
         for group_state in &mut *groups {
             let interval = group_state.interval;
             let slot = Some(now_ms.div_euclid(millis(interval).max(1)));
             if group_state.slot == slot && interval > tick {
                 for rule in &group_state.group.rules {
-                    if reads_any(&rule.query, &missing) {
-                        missing.insert(rule.known_labels());
+                    if reads_any(&rule.query, &failing_outputs) {
+                        failing_outputs.insert(rule.known_labels());
                     }
                 }
                 continue;
@@ -300,11 +301,11 @@ impl Rules {
             for (rule, state) in group_state.group.rules.iter().zip(&mut group_state.rules) {
                 let limit = group_state.group.limit;
                 let overlay = Overlay { recorded, base: source };
-                if !missing.is_empty() {
-                    missing.remove(&rule.known_labels());
+                if !failing_outputs.is_empty() {
+                    failing_outputs.remove(&rule.known_labels());
                 }
-                let reads_missing = reads_any(&rule.query, &missing);
-                let lacks_input = !is_fresh || reads_missing;
+                let reads_failing = reads_any(&rule.query, &failing_outputs);
+                let lacks_input = !is_fresh || reads_failing;
                 let restored_ms = state.restored_ms;
                 let inputs = Inputs::new(&overlay);
                 let source: &dyn Source = if rule.is_alert() { &inputs } else { &overlay };
@@ -315,7 +316,7 @@ impl Rules {
                 };
                 let bound =
                     bind.as_ref().map(|bind| bound::Inputs { source, bind, on_read: &on_read });
-                let bound_bytes = state.binding.lock().bytes();
+                let binding_bytes = state.binding.lock().bytes();
                 let context = Context {
                     source,
                     bound: bound.map(|inputs| (&state.binding, inputs)),
@@ -338,10 +339,10 @@ impl Rules {
                         samples.map(|samples| (samples, Vec::new(), 0))
                     }
                 };
-                budget.update(&state.binding, bound_bytes);
+                budget.update(&state.binding, binding_bytes);
                 state.has_no_data = inputs.are_absent();
-                if reads_missing || result.is_err() {
-                    missing.insert(rule.known_labels());
+                if reads_failing || result.is_err() {
+                    failing_outputs.insert(rule.known_labels());
                 }
                 state.status.duration = elapsed().saturating_sub(started);
                 state.status.evaluations += 1;

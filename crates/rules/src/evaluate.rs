@@ -33,7 +33,7 @@ pub(crate) struct Context<'a> {
     /// The time at which the expression is evaluated and its results are recorded: `now_ms` minus
     /// the group's `query_offset`.
     pub(crate) at_ms: i64,
-    /// The group's limit; 0 for none.
+    /// The group's limit on series or alerts per rule, or 0 for no limit.
     pub(crate) limit: u64,
     /// Whether input data is missing, in which case no alert may resolve.
     pub(crate) lacks_input: bool,
@@ -45,6 +45,7 @@ pub(crate) struct Context<'a> {
 pub(crate) type Samples = Vec<(Labels, Sample)>;
 
 impl Context<'_> {
+    /// Evaluates `query` at `at_ms`, without bindings.
     pub(crate) fn query_at(&self, query: &Query, at_ms: i64) -> Result<Vec<InstantSample>, String> {
         samples_of(query.instant(self.source, at_ms, &self.settings.query))
     }
@@ -94,7 +95,7 @@ impl Context<'_> {
                 return Err(DUPLICATE_LABELS_ERROR.to_owned() + "alert labels");
             }
         }
-        let delays = (millis(rule.wait), millis(rule.keep_firing));
+        let delays = (millis(rule.hold), millis(rule.keep_firing));
         let lookback_ms = millis(self.settings.query.lookback);
         let is_missing =
             |alert: &Alert| alert.is_active() && !current_alerts.contains_key(&alert.labels);
@@ -152,6 +153,7 @@ impl Context<'_> {
         labels.with("alertname", &rule.name)
     }
 
+    /// Expands a label or annotation template for one result of `rule`.
     pub(crate) fn expand(
         &self,
         template: &Template,

@@ -62,7 +62,7 @@ pub struct Rule {
     pub(crate) labels: Vec<(String, Template)>,
     pub(crate) is_alert: bool,
     /// The `for` duration. This and the following fields apply only to alerting rules.
-    pub(crate) wait: Duration,
+    pub(crate) hold: Duration,
     pub(crate) keep_firing: Duration,
     pub(crate) annotations: Vec<(String, Template)>,
     /// If set, the rule reports these stored alerts instead of the result of its expression.
@@ -139,9 +139,9 @@ impl Rule {
     /// Creates a recording rule without labels.
     pub(crate) fn recording(name: String, query: Query) -> Rule {
         let formatted = query.root().to_string();
-        let (is_alert, wait, keep_firing) = Default::default();
+        let (is_alert, hold, keep_firing) = Default::default();
         let (labels, annotations, stored) = Default::default();
-        Rule { name, query, formatted, labels, is_alert, wait, keep_firing, annotations, stored }
+        Rule { name, query, formatted, labels, is_alert, hold, keep_firing, annotations, stored }
     }
 
     /// The labels that all series produced by the rule are known to have.
@@ -171,7 +171,7 @@ impl Rule {
     /// Returns the `for` duration: how long the condition must hold before the alert fires. This is
     /// zero for recording rules.
     pub fn hold(&self) -> Duration {
-        self.wait
+        self.hold
     }
 
     /// Returns the `keep_firing_for` duration: how long the alert keeps firing after its condition

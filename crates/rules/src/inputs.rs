@@ -12,6 +12,8 @@ use tachometer_query::{
 /// Wraps a source to track whether one rule's reads find data.
 pub(crate) struct Inputs<'a> {
     source: &'a dyn Source,
+    // The flags are atomic only because a `Source` must be `Sync`. One thread uses them, so relaxed
+    // ordering is enough.
     has_read: AtomicBool,
     has_found: AtomicBool,
 }
@@ -21,7 +23,7 @@ impl<'a> Inputs<'a> {
         Inputs { source, has_read: AtomicBool::new(false), has_found: AtomicBool::new(false) }
     }
 
-    /// Whether series were selected, and all of them were absent or had ended.
+    /// Whether at least one selector was read, and none of them found a series that has not ended.
     pub(crate) fn are_absent(&self) -> bool {
         self.has_read.load(Ordering::Relaxed) && !self.has_found.load(Ordering::Relaxed)
     }

@@ -31,8 +31,8 @@ pub struct MetricCheck {
 }
 
 impl MetricCheck {
-    /// Whether a check is due. Checks are frequent at first, because most metrics appear at
-    /// startup.
+    /// Whether a check is due. The time between checks doubles up to [`RULE_METRICS_PERIOD`],
+    /// because most metrics appear at startup.
     fn is_check_due(&self, now_ms: i64) -> bool {
         let is_due = |(first, last): (i64, i64)| {
             let elapsed_ms = now_ms.saturating_sub(last);
@@ -43,7 +43,7 @@ impl MetricCheck {
     }
 }
 
-/// The metrics that an expression needs for a result, and for which `exists` returns `false`.
+/// Returns the metrics that an expression needs for a result but for which `exists` is `false`.
 fn missing_metrics<'a>(node: &'a Node, exists: &mut dyn FnMut(&str) -> bool) -> Vec<&'a str> {
     let mut missing_in = |nodes: &[&'a Node]| -> Vec<&'a str> {
         nodes.iter().flat_map(|node| missing_metrics(node, exists)).collect()

@@ -42,9 +42,12 @@ pub(crate) fn file(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
     }
 }
 
+/// Converts YAML nodes to groups and rules, and collects all errors.
 struct Reader<'a> {
     file: &'a str,
+    /// The name of the current group, for errors.
     group: Option<String>,
+    /// The position (from 1) and name of the current rule, for errors.
     rule: Option<(usize, String)>,
     errors: Vec<RuleError>,
     /// Counts the text of rules and of errors.
@@ -94,12 +97,14 @@ impl Reader<'_> {
         names.map(String::len).sum()
     }
 
+    /// Reports an error and counts its text, unless a limit has been exceeded.
     fn fail(&mut self, at: Position, reason: impl AsRef<str>) {
         if self.count_text(at, self.names_bytes() + reason.as_ref().len()).is_some() {
             self.report(at, reason);
         }
     }
 
+    /// Reports an error regardless of the limits.
     fn report(&mut self, at: Position, reason: impl AsRef<str>) {
         self.errors.push(RuleError {
             file: self.file.to_owned(),
@@ -278,12 +283,12 @@ impl Reader<'_> {
             _ => {}
         }
         let is_alert = !alert.is_empty();
-        let (mut wait, mut keep_firing) = (Duration::ZERO, Duration::ZERO);
+        let (mut hold, mut keep_firing) = (Duration::ZERO, Duration::ZERO);
         let (mut labels, mut annotations) = (Vec::new(), Vec::new());
         for (key, value) in pairs {
             match key.text() {
                 "record" | "alert" | "expr" => {}
-                "for" => wait = self.duration(value, "for").unwrap_or_default(),
+                "for" => hold = self.duration(value, "for").unwrap_or_default(),
                 "keep_firing_for" => {
                     keep_firing = self.duration(value, "keep_firing_for").unwrap_or_default();
                 }
@@ -312,7 +317,7 @@ impl Reader<'_> {
                 self.fail(at("record"), reason);
             }
             for (name, is_set) in [
-                ("for", !wait.is_zero()),
+                ("for", !hold.is_zero()),
                 ("keep_firing_for", !keep_firing.is_zero()),
                 ("annotations", !annotations.is_empty()),
             ] {
@@ -340,7 +345,7 @@ impl Reader<'_> {
         let annotations = self.templates(annotations, "annotation", is_alert);
         let rule =
             Rule::recording(name, query.ok().filter(|_| self.errors.len() == errors_before)?);
-        Some(Rule { labels, is_alert, wait, keep_firing, annotations, ..rule })
+        Some(Rule { labels, is_alert, hold, keep_firing, annotations, ..rule })
     }
 
     /// Reads a mapping of labels or annotations.

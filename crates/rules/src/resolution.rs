@@ -9,7 +9,8 @@ use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher, Query, Series, Source, is_stale};
 use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
-/// Whether the query may select one of the series in `all`, whose labels can be incomplete.
+/// Whether the query may select one of the series in `all`. Their labels can be incomplete, so a
+/// label that a series lacks is assumed to match.
 pub(crate) fn reads_any(query: &Query, all: &HashSet<Labels>) -> bool {
     let selects = |matchers: &[Matcher], series: &Labels| {
         matchers.iter().all(|m| series.get(m.name()).is_none_or(|value| m.matches_value(value)))
@@ -18,8 +19,8 @@ pub(crate) fn reads_any(query: &Query, all: &HashSet<Labels>) -> bool {
         && query.any_selector(|matchers, _| all.iter().any(|series| selects(matchers, series)))
 }
 
-/// How long a rule's alerts are held after a restart: until its windows are full, but no longer
-/// than [`RULE_OUTAGE_TOLERANCE`].
+/// How long after a restart a rule's alerts resolve only if their series are present. This lasts
+/// until the rule's windows are full, but no longer than [`RULE_OUTAGE_TOLERANCE`].
 pub(crate) fn restart_hold_ms(query: &Query, lookback_ms: i64) -> i64 {
     let mut longest = 0;
     query.any_selector(|_, back_ms| {
@@ -29,8 +30,8 @@ pub(crate) fn restart_hold_ms(query: &Query, lookback_ms: i64) -> i64 {
     longest.saturating_add(lookback_ms).min(millis(RULE_OUTAGE_TOLERANCE))
 }
 
-/// The series of one selector, reduced to the labels that alerts also have, and grouped by those
-/// labels' names.
+/// The series of one selector, each reduced to the labels that alerts also have. The key lists the
+/// names of the labels that remain.
 type ByLabelNames = HashMap<Vec<String>, HashSet<Labels>>;
 
 /// For each selector of a query, the series that exist now and already existed in the middle of the

@@ -96,12 +96,13 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
     extend(&mut rule.keep_firing, min_range_ms);
     // An event stays in a range for the range's length, so `for` ignores single events only if it
     // outlasts the range.
-    if short_ranges.iter().any(|range_ms| *range_ms < millis(rule.wait)) {
-        extend(&mut rule.wait, min_range_ms);
+    if short_ranges.iter().any(|range_ms| *range_ms < millis(rule.hold)) {
+        extend(&mut rule.hold, min_range_ms);
     }
-    // A single sample of an age already shows how long the condition has held.
+    // An expression that measures an age, such as `time() - x`, needs no second sample: one sample
+    // already shows how long the condition has held.
     if !measures_age {
-        extend(&mut rule.wait, interval_ms + interval_ms / 2);
+        extend(&mut rule.hold, interval_ms + interval_ms / 2);
     }
 }
 

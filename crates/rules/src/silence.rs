@@ -36,7 +36,7 @@ impl Silence {
 pub(crate) struct Silences {
     pub(crate) all: Vec<(u64, Silence)>,
     /// The last ID that was assigned.
-    pub(crate) next: u64,
+    pub(crate) last_id: u64,
 }
 
 impl Silences {
@@ -58,9 +58,9 @@ impl Silences {
                 advice: "remove some silences, or combine them with regular expressions",
             });
         }
-        self.next += 1;
-        self.all.push((self.next, silence));
-        Ok(self.next)
+        self.last_id += 1;
+        self.all.push((self.last_id, silence));
+        Ok(self.last_id)
     }
 
     pub(crate) fn cover(&self, alert: &Alert, now_ms: i64) -> bool {

@@ -18,6 +18,7 @@ pub struct RulesState {
     pub saved_at_ms: i64,
     alerts: Vec<SavedAlert>,
     silences: Vec<SavedSilence>,
+    /// The last silence ID that was assigned.
     next_silence: u64,
 }
 
@@ -114,7 +115,7 @@ impl Rules {
             created_by: silence.created_by.clone(),
             comment: silence.comment.clone(),
         });
-        let next_silence = self.silences.next;
+        let next_silence = self.silences.last_id;
         RulesState { saved_at_ms: now_ms, alerts, silences: silences.collect(), next_silence }
     }
 
@@ -149,7 +150,7 @@ impl Rules {
             state.alerts.entry(alert.labels.clone()).or_insert(alert);
             restored.alerts += 1;
         }
-        self.silences.next = self.silences.next.max(state.next_silence);
+        self.silences.last_id = self.silences.last_id.max(state.next_silence);
         for saved in state.silences {
             let matcher = |(name, op, value): &(String, String, String)| {
                 use MatchOp::{Equal, NotEqual, NotRegex, Regex};
@@ -171,8 +172,8 @@ impl Rules {
                 comment: saved.comment,
             };
             let is_taken = self.silences.all.iter().any(|(number, _)| *number == saved.number);
-            self.silences.next += u64::from(is_taken);
-            let number = if is_taken { self.silences.next } else { saved.number };
+            self.silences.last_id += u64::from(is_taken);
+            let number = if is_taken { self.silences.last_id } else { saved.number };
             self.silences.all.push((number, silence));
             restored.silences += 1;
         }

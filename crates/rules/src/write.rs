@@ -63,6 +63,7 @@ fn write_rule(out: &mut String, rule: &Rule, group: &Group) {
     write_texts(out, "    ", "annotations", rule.annotations());
 }
 
+/// Writes labels or annotations as a mapping under `key`, unless there are none.
 fn write_texts<'a>(
     out: &mut String,
     indent: &str,

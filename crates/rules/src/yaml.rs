@@ -74,6 +74,7 @@ impl Node {
 /// A list or mapping whose end has not been reached.
 struct OpenCollection {
     at: Position,
+    /// The parser's ID for the collection's anchor, or 0 if it has none.
     anchor: usize,
     is_map: bool,
     items: Vec<Node>,

@@ -2,7 +2,8 @@
 //!
 //! While a snapshot is overdue, rules are evaluated at the current time. When the snapshot arrives,
 //! it carries the earlier time at which it began. Evaluating at that time would look like a clock
-//! that stepped back, which shifts the times of all alerts.
+//! that stepped back, which shifts the times of all alerts. Such a snapshot is evaluated one
+//! millisecond after the previous evaluation instead.
 
 use crate::evaluate::millis;
 use tachometer_support::limits::HISTORY_GAP;

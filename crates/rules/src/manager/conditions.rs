@@ -21,8 +21,11 @@ pub(super) struct Conditions {
     beyond_retention: Condition,
     late: Condition,
     panics: Condition,
+    /// Recorded samples were lost because of a limit.
     unrecorded: Condition,
+    /// The manager was dropped without being stopped.
     dropped: Condition,
+    /// How long a snapshot may wait before rules count as late.
     lateness_ms: i64,
     last: Mutex<LastReport>,
 }
@@ -77,6 +80,7 @@ impl Conditions {
         report(&self.beyond_retention, rules, effect, |state| state.beyond_retention.as_deref());
     }
 
+    /// Reports failing rules and lost samples after an evaluation.
     pub(super) fn evaluated(&self, rules: &Rules) {
         let effect = "cannot be evaluated";
         report(&self.failing, rules, effect, |state| state.status.last_error.as_deref());

@@ -39,7 +39,8 @@ pub struct Round<'a> {
     pub evaluation: &'a Evaluation,
 }
 
-/// Receives each evaluation until dropped. Called with the rules locked, so it must be quick.
+/// Receives each evaluation until it is dropped. Unlike a [`RuleObserver`], a follower can be added
+/// to a running manager. It is called with the rules locked, so it must be quick.
 pub trait Follower: Send + Sync {
     /// Called after each evaluation.
     fn followed(&self, round: &Round<'_>);
@@ -66,6 +67,7 @@ pub struct Evaluator {
     pub(super) metrics: Option<Manager>,
     pub(super) state: Option<StateFile>,
     pub(super) conditions: Conditions,
+    /// Gives the series that the rules select priority in the history, until it is dropped.
     pub(super) priority: Mutex<Option<Priority>>,
 }
 
@@ -218,7 +220,7 @@ impl Evaluator {
         let mut rules = self.rules();
         rules.advance_to(now_ms);
         let evaluations_before = rules.evaluations;
-        // There may be no later evaluation, so every group is due.
+        // If the engine is about to stop, there may be no later evaluation, so every group is due.
         let tick = if self.mailbox.is_closing() { Duration::MAX } else { self.engine.interval() };
         let series = (&*self.source, self.source.as_bind());
         let evaluate = || rules.evaluate_due(tick, now_ms, series, generation.is_some());
@@ -252,7 +254,8 @@ impl Evaluator {
             file.changed();
         }
         let active = rules.alerts().any(|(_, _, alert)| alert.state != AlertState::Resolved);
-        // With a manual clock, a `stop` during this evaluation could not write the state.
+        // With a manual clock, a call of `stop` during this evaluation found the rules locked and
+        // left the final write to this function; see `save`.
         let is_final = self.engine.is_manual() && self.mailbox.is_stopping();
         if !is_final && !file.is_due(now_ms, active) {
             return;

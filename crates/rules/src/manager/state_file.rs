@@ -54,6 +54,7 @@ struct Version {
 #[derive(Debug)]
 pub(super) struct StateFile {
     path: PathBuf,
+    /// What the file contained at startup.
     pub(super) found: SavedState,
     pub(super) write_status: Arc<WriteStatus>,
     ownership: Mutex<Ownership>,
@@ -182,6 +183,7 @@ impl StateFile {
         File::open(path)?.take(MAX_RULE_STATE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
         let is_too_large = bytes.len() > MAX_RULE_STATE_BYTES;
         let bytes = utf8(&bytes);
+        // A crash can leave a state file that ends within the prefix or is filled with zeros.
         let is_truncated = PREFIX.starts_with(&bytes) || bytes.iter().all(|byte| *byte == 0);
         if !bytes.starts_with(PREFIX) && !is_truncated {
             return Err(LoadError::Unsupported("is not a rule state file"));

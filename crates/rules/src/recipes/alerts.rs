@@ -145,6 +145,7 @@ impl AlertConfig {
             self.disk.map(|max| host_usage("NodeDiskFull", "node_disk_usage", max, "disk")),
             self.byzantine_rate.map(|max| {
                 let events = new_events("$byzantine_behaviors_total");
+                // Dividing by the window's 300 seconds gives events per second.
                 let expression = for_protocol(&format!("sum without (kind) ({events}) / 300"), "");
                 Recipe::threshold("ConsensusByzantineBehavior", expression, Above(max))
                     .keep_firing(seconds(300))

@@ -53,7 +53,9 @@ pub struct BurnRate {
     objective: f64,
     by: Vec<String>,
     pairs: Vec<BurnWindows>,
+    /// Whether `pairs` was set with `BurnRate::windows`.
     is_custom: bool,
+    /// The retention of the source that the rules read.
     kept: Duration,
 }
 

@@ -63,7 +63,7 @@ impl Recipe {
             annotations: templates("annotation", annotations)?,
             labels: templates("label", labels)?,
             is_alert: true,
-            wait: self.hold,
+            hold: self.hold,
             keep_firing: self.keep_firing,
             ..Rule::recording(self.name.clone(), query(&draft.expr)?)
         })

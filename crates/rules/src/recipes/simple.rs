@@ -8,6 +8,7 @@ use std::time::Duration;
 
 /// A function that validates a recipe's subject.
 type Validator = for<'a> fn(&str, &'a str) -> Result<Subject<'a>, SettingError>;
+// Each is a setting's name, for errors, and its validator.
 const EXPRESSION: (&str, Validator) = ("expression", Subject::new);
 const SERIES: (&str, Validator) = ("series", Subject::selector);
 
@@ -166,6 +167,7 @@ impl Recipe {
     }
 }
 
+/// Drafts an alert that compares `function` of the subject over `window` with `bound`.
 fn change_draft(
     function: &str,
     subject: Subject<'_>,

@@ -61,6 +61,7 @@ impl RecordedTable {
         let limit = self.allowance.ask(bytes, within_cgroup(MAX_RECORDED_BYTES));
         let mut age_ms = now_ms.saturating_sub(first_ms);
         self.losses += u64::from(bytes > limit);
+        // Shorten the retention by a quarter at a time until the samples fit.
         while bytes > limit && age_ms > 0 {
             age_ms = age_ms / 4 * 3;
             (bytes, _) = self.trim(now_ms, oldest_ms, now_ms - age_ms);

@@ -50,6 +50,7 @@ pub(crate) struct RecordedTable {
     by_name: HashMap<Box<str>, HashSet<usize, RandomState>, RandomState>,
     /// The positions at which a series was added or removed.
     pub(super) changes: ChangeLog,
+    /// The number of samples that `append` has dropped.
     pub(crate) dropped: u64,
     /// How often a limit has refused a series or shortened the retention.
     pub(crate) losses: u64,

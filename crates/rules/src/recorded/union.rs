@@ -19,6 +19,7 @@ pub(super) enum Layer {
 pub(super) struct Member {
     /// The index in [`Union::shape`].
     pub(super) index: u32,
+    /// The position in each [`Layer`], or [`ABSENT`].
     positions: [u32; 2],
 }
 

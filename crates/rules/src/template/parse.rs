@@ -31,6 +31,7 @@ struct Frame<'a> {
 type Defined = BTreeMap<String, Vec<Item>>;
 
 pub(crate) fn parse(text: &str) -> Result<(Vec<Item>, Defined), String> {
+    // Variable names omit the `$`, so the empty name is `$` itself.
     let variables = ["", "labels", "externalLabels", "externalURL", "value"].map(str::to_owned);
     let (variables, defined) = (variables.to_vec(), Defined::new());
     Parser { text, at: 0, variables, frames: Vec::new(), items: Vec::new(), defined }.run()
@@ -38,9 +39,12 @@ pub(crate) fn parse(text: &str) -> Result<(Vec<Item>, Defined), String> {
 
 struct Parser<'a> {
     text: &'a str,
+    /// The byte offset of the next character.
     at: usize,
+    /// The names of the variables in scope.
     variables: Vec<String>,
     frames: Vec<Frame<'a>>,
+    /// The items of the innermost open branch.
     items: Vec<Item>,
     defined: Defined,
 }

@@ -90,6 +90,7 @@ pub(crate) fn run(template: &Template, data: &Data<'_>) -> Result<String, String
 }
 
 impl Run<'_> {
+    /// Counts one step of work for the text from `at` to `end`, and fails if there are too many.
     fn step(&mut self, at: usize, end: usize) -> Result<(), Failure> {
         self.steps += 1;
         if self.steps > MAX_TEMPLATE_STEPS {
@@ -260,6 +261,8 @@ impl Run<'_> {
         Ok(last.unwrap_or(Value::Nil))
     }
 
+    /// Evaluates one command of a pipeline. `last` is the result of the previous command, which
+    /// becomes the final argument.
     fn command(
         &mut self,
         command: &Command,

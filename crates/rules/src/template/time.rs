@@ -27,8 +27,8 @@ const WEEKDAYS: [&str; 7] =
 /// The default layout for times.
 const DEFAULT_LAYOUT: &str = "2006-01-02 15:04:05.999999999 -0700 MST";
 
-/// The elements of a Go time layout. Longer elements precede their prefixes, so that the longest
-/// one matches.
+/// The elements of a Go time layout, which are the fields of Go's reference time, 2006-01-02
+/// 15:04:05 -0700. Longer elements precede their prefixes, so that the longest one matches.
 const CHUNKS: [&str; 32] = [
     "January", "Jan", "Monday", "Mon", "MST", "2006", "_2006", "__2", "_2", "002", "01", "02",
     "03", "04", "05", "06", "15", "PM", "pm", "-07:00", "-0700", "-07", "Z07:00", "Z0700", "Z07",

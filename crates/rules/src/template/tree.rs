@@ -28,9 +28,11 @@ pub(crate) struct Pipe {
     /// Whether the variables are declared rather than assigned.
     pub(crate) declares: bool,
     pub(crate) commands: Vec<Command>,
+    /// The byte offset in the template, for errors.
     pub(crate) at: usize,
 }
 
+/// One stage of a pipeline: a value, or a function or method followed by its arguments.
 #[derive(Clone, Debug)]
 pub(crate) struct Command {
     pub(crate) args: Vec<Arg>,

@@ -141,6 +141,7 @@ impl Node {
         }
     }
 
+    /// Simulates one second of work, with all faults or none.
     fn work(&self, second: i64, is_faulty: bool) {
         let healthy_or_faulty =
             |healthy: f64, faulty: f64| if is_faulty { faulty } else { healthy };
@@ -186,6 +187,7 @@ fn each_alert_fires_on_its_fault_and_resolves() {
     for _ in 0..30 {
         lab.step_without_snapshot();
     }
+    // A second's updates become visible at its end.
     let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
     let expected = [
         // At 2 blocks per second, the mean over a minute exceeds 2 s once only 15 s of blocks

@@ -41,6 +41,7 @@ impl Fixture {
         Fixture { registry, clock, engine, history, now_ms: START_MS, random: Random::new(seed) }
     }
 
+    /// Advances the clock by a second, or occasionally by a random time, and takes a snapshot.
     fn snapshot(&mut self) {
         let step_ms = if self.random.below(8) == 0 { 1 + self.random.below(3_000) } else { 1_000 };
         self.clock.advance(Duration::from_millis(step_ms));
@@ -79,7 +80,8 @@ impl Fixture {
                 limit.handle([a]).set(random.below(3) as f64);
             }
         }
-        // Counts and ranges that exceed a sliding window, and a histogram with explicit buckets.
+        // Histograms that the history's sliding windows do not support: very large counts, a very
+        // wide range of values, and explicit buckets.
         if random.below(40) == 0 {
             let large = metric("large").family::<Histogram, 1>(["a"]).unwrap();
             large.at(["0"]).record_n(random.magnitude(10), 1 << 31);
@@ -101,6 +103,7 @@ fn selector(random: &mut Random, names: &[&str], range: &str) -> String {
     format!("{name}{matchers}{range}{shift}")
 }
 
+/// Generates a random expression with at most `depth` levels of nesting.
 fn expression(random: &mut Random, depth: u32) -> String {
     const FLOATS: &[&str] = &["jobs_total", "jobs_total", "level", "level", "limit", "missing"];
     let range = pick(random, &["[2s]", "[10s]", "[10s]", "[45s]", "[5m]"]);
@@ -211,7 +214,8 @@ fn compare(
     is_bound.then_some(if let Ok(Answer::Vector(samples)) = bound { samples.len() } else { 0 })
 }
 
-fn unbound(text: &str) -> (Query, Bindings) {
+/// Parses a query, and pairs it with empty bindings.
+fn with_bindings(text: &str) -> (Query, Bindings) {
     (Query::parse(text).expect(text), Bindings::default())
 }
 
@@ -221,8 +225,9 @@ fn random_expressions_match_the_general_evaluator() {
     for seed in 0..3 {
         let mut fixture = Fixture::new(seed);
         let settings = Settings { left_open: seed != 1, ..Settings::default() };
-        let mut queries: Vec<_> =
-            (0..80).map(|index| unbound(&expression(&mut fixture.random, index % 4))).collect();
+        let mut queries: Vec<_> = (0..80)
+            .map(|index| with_bindings(&expression(&mut fixture.random, index % 4)))
+            .collect();
         for _ in 0..300 {
             fixture.work();
             fixture.snapshot();
@@ -247,7 +252,7 @@ fn windows_stay_bound_while_they_slide_across_blocks() {
         "sum without (b) (rate(jobs_total[1m])) / on (a) limit",
         "count_over_time(level[30s]) unless jobs_total offset 8s > 20",
     ]
-    .map(unbound);
+    .map(with_bindings);
     for second in 0..560 {
         fixture.work();
         fixture.snapshot();
@@ -268,7 +273,7 @@ fn limits_apply_to_bound_queries() {
     for (max_samples, max_points) in [(1, 100), (100, 1)] {
         let settings = Settings { max_samples, max_points, ..Settings::default() };
         for text in ["sum(level)", "sum(rate(jobs_total[10s]))"] {
-            let mut query = unbound(text);
+            let mut query = with_bindings(text);
             assert!(query.0.instant(&fixture.history, fixture.now_ms, &settings).is_err());
             assert_eq!(compare(&fixture, &mut query, &settings), Some(0));
         }
@@ -362,7 +367,7 @@ fn a_replaced_expression_is_bound_again() {
 }
 
 /// Covers two ways in which a binding can become outdated: recorded series move when others expire,
-/// and the history ends and restarts them without changing its layout.
+/// and the history ends and restarts them while its set of stored series stays the same.
 #[test]
 fn rules_that_read_recorded_series_match_the_general_evaluator() {
     let mut fixture = Fixture::new(5);
@@ -384,13 +389,14 @@ fn rules_that_read_recorded_series_match_the_general_evaluator() {
     let source = Arc::new(GeneralSource(fixture.history.clone()));
     let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
     let _bound = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
-    let mut stored = ["level:positive", "ALERTS", "delta(jobs:rate[4s])"].map(unbound);
+    let mut stored = ["level:positive", "ALERTS", "delta(jobs:rate[4s])"].map(with_bindings);
     let mut samples = [0; 3];
     for second in 1..=300 {
         fixture.work();
         fixture.snapshot();
         assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
-        // `compare` reads only rows, which do not have the values that were just recorded.
+        // `compare` cannot be used here. It disables the history's fast paths, and only those
+        // return values that were recorded since the last snapshot.
         let inputs = Inputs { source: &fixture.history, bind: &fixture.history, on_read: &|_| {} };
         for ((query, bindings), samples) in stored.iter_mut().zip(&mut samples) {
             let bound = bindings.instant(query, inputs, fixture.now_ms, &settings.query);
@@ -412,7 +418,7 @@ fn selections_of_several_batches_match_the_general_evaluator() {
     let wait = metric("wait").family::<Histogram, 1>(["a"]).unwrap();
     let mut queries =
         ["jobs_total", "rate(jobs_total[5s])", "histogram_quantile(0.99, rate(wait[5s]))"]
-            .map(unbound);
+            .map(with_bindings);
     for second in 0..12 {
         for index in (0..70).filter(|index| second < 2 || index % 3 > 0) {
             let label = index.to_string();

@@ -76,6 +76,7 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
     requests.add(1_000_000);
     fixture.run(3);
     assert_eq!(fixture.query_value(&fixture.history, "count(z_down)"), None);
+    // The registry has 3,000 + 20 + 1 series.
     let refused = 3_021 - fixture.history.series();
     assert!(reports(&fixture.engine, &format!("cannot fit {refused} series")));
 

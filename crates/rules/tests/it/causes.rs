@@ -70,7 +70,7 @@ fn a_dead_replica_is_named_instead_of_the_live_ones() {
 }
 
 #[test]
-fn a_leader_that_misses_two_followers_is_not_the_culprit() {
+fn a_leader_with_two_silent_followers_is_not_blamed() {
     let alerts = ["Silent replica=1 follower=4", "Silent replica=1 follower=5"];
     assert_eq!(
         causes_of(&alerts),
@@ -79,7 +79,7 @@ fn a_leader_that_misses_two_followers_is_not_the_culprit() {
 }
 
 #[test]
-fn a_dead_process_absorbs_all_of_its_alerts() {
+fn all_alerts_of_a_dead_process_have_one_cause() {
     // Two clusters whose replicas have the same names.
     let alerts = [
         "Stale instance=b replica=1 component=metrics",

@@ -82,6 +82,7 @@ fn first_and_last(blamed_nodes: &[(i64, String)]) -> (i64, i64) {
 
 #[test]
 fn only_the_stopped_replica_is_named_and_within_seconds() {
+    // The seconds during which replica 4 is down, and the last second in which it may be blamed.
     for (stop, last) in [(10..20, 21), (50..100, 101)] {
         let stop: Range<i64> = stop;
         let begin = stop.start;
@@ -93,7 +94,7 @@ fn only_the_stopped_replica_is_named_and_within_seconds() {
         assert!(blamed_nodes.iter().all(|(_, node)| node == "replica 4"), "{blamed_nodes:?}");
         let (first, until) = first_and_last(&blamed_nodes);
         assert!(first <= begin + 7 && (last - 1..=last).contains(&until), "{first} to {until}");
-        // The complaints outlast the outage, but name no node.
+        // The alerts about timeouts outlast the outage, but blame no node.
         assert!(
             cluster
                 .lab

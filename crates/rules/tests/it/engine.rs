@@ -24,6 +24,8 @@ fn history() -> Memory {
 
 const DOWN: &str = "groups: [{name: g, rules: [{alert: Down, expr: up == 0, for: 10s, annotations: {a: 'down: {{ $value }}'}}]}]";
 
+/// Evaluates once per second. Returns the second and new state of each transition, and whether it
+/// was silenced.
 fn run(rules: &mut Rules, seconds: std::ops::Range<i64>) -> Vec<(i64, AlertState, bool)> {
     let history = history();
     let mut transitions = Vec::new();

@@ -30,7 +30,7 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Metrics can still be added to `registry` afterwards.
+    /// Starts an engine for `registry`, to which metrics can still be added afterwards.
     pub fn new(registry: &Registry, file: RuleFile) -> Lab {
         let clock = ManualClock::at(START);
         let engine = manual_engine_with_clock(registry, &clock);

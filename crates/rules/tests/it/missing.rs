@@ -6,6 +6,7 @@ use tachometer::{Counter, History, ManualClock, Registry};
 use test_support::manual_engine_with_clock;
 use test_support::promql::memory::Memory;
 
+/// Builds a file from names and expressions. A name with a colon makes a recording rule.
 fn file(rules: &[(&str, &str)]) -> RuleFile {
     let rules = rules.iter().map(|(name, expr)| {
         if name.contains(':') {

@@ -13,7 +13,7 @@ const SECONDS: i64 = 600;
 /// The seconds during which the fault is injected.
 const FAULT: std::ops::Range<i64> = 200..300;
 
-/// A node's values as functions of the second.
+/// A node's values, as functions of the seconds since the start.
 #[derive(Clone, Copy)]
 struct Node {
     leader: fn(i64) -> f64,

@@ -1,6 +1,6 @@
 //! Checks bindings while series appear, end, are evicted, are refused and are admitted again.
 
-use super::{Fixture, GeneralSource, LastEvaluation, START_MS, compare, expression, unbound};
+use super::{Fixture, GeneralSource, LastEvaluation, START_MS, compare, expression, with_bindings};
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ struct Group {
     members: Vec<(Counter, Gauge, Histogram)>,
 }
 
-/// Groups that come and go.
+/// Groups that are registered and unregistered over time.
 #[derive(Default)]
 struct Groups {
     live: VecDeque<Group>,
@@ -25,7 +25,8 @@ struct Groups {
 
 impl Groups {
     fn add(&mut self, registry: &Registry) {
-        // The names are not in order, and some return after they were evicted.
+        // Stepping by 37 modulo 101 yields the names out of order, and reuses some of them after
+        // their series were evicted.
         let scope = registry.scope([("a", (self.created * 37 % 101).to_string())]).unwrap();
         let member = |b: &str| {
             let metric = |name: &str| scope.metric(name, "Test.").label("b", b);
@@ -37,7 +38,8 @@ impl Groups {
         self.created += 1;
     }
 
-    /// Replaces the oldest group now and then, and updates all series.
+    /// Adjusts the number of groups to `count`, replaces the oldest one in about half of the calls,
+    /// and updates all series.
     fn work(&mut self, fixture: &mut Fixture, count: usize) {
         let random = &mut fixture.random;
         let kept = count - random.below(2) as usize;
@@ -59,7 +61,7 @@ fn small_history(seed: u64) -> Fixture {
     Fixture::with_history(seed, History::builder().max_bytes(192 << 10))
 }
 
-/// The number of groups at each second. They do not all fit while there are 95.
+/// The number of groups at each second. A `small_history` cannot hold 95 groups.
 fn group_count(second: u64) -> usize {
     if (70..90).contains(&second) { 95 } else { 6 }
 }
@@ -75,8 +77,9 @@ fn random_expressions_match_the_general_evaluator() {
         ["level", "{__name__=~'level'}"].map(|text| Query::parse(text).unwrap());
     for seed in 0..2 {
         let (mut fixture, mut groups) = (small_history(seed), Groups::default());
-        let mut queries: Vec<_> =
-            (0..60).map(|index| unbound(&expression(&mut fixture.random, index % 4))).collect();
+        let mut queries: Vec<_> = (0..60)
+            .map(|index| with_bindings(&expression(&mut fixture.random, index % 4)))
+            .collect();
         let (mut has_refused, mut has_evicted) = (false, false);
         for second in 0..200 {
             let stored_before = fixture.history.series();
@@ -95,7 +98,8 @@ fn random_expressions_match_the_general_evaluator() {
                 if fixture.random.below(if index % 5 == 0 { 40 } else { 4 }) > 0 {
                     continue;
                 }
-                // `compare` reads only rows, and a full history drops those of the finest tier.
+                // `compare` cannot be used here. It reads only stored samples, and a full history
+                // drops those of its finest tier.
                 let has_read = Cell::new(false);
                 let on_read = |has_data| has_read.set(has_read.get() || has_data);
                 let inputs = Inputs { source: history, bind: history, on_read: &on_read };
@@ -165,7 +169,8 @@ fn replayed_rules_match_the_general_evaluator() {
     assert!(bound.0.lock().unwrap().contains("wait:p90"));
 }
 
-/// The layout stays the same throughout: new rules alone make the history exchange series.
+/// The registered series stay the same throughout. Only the change of rules makes the history evict
+/// some series to admit others.
 #[test]
 fn evicted_and_readmitted_series_are_bound_again() {
     let mut fixture = small_history(0);
@@ -175,7 +180,7 @@ fn evicted_and_readmitted_series_are_bound_again() {
             metric.label("at", at.to_string()).gauge().unwrap().set(f64::from(at));
         }
     }
-    let mut queries = ["z_level", "a_filler * 2", "last_over_time(z_level[2s])"].map(unbound);
+    let mut queries = ["z_level", "a_filler * 2", "last_over_time(z_level[2s])"].map(with_bindings);
     let manager = RuleManager::builder().start(&fixture.engine, &fixture.history).unwrap();
     let mut counts = Vec::new();
     for name in ["a_filler", "z_level", "a_filler", "z_level"] {

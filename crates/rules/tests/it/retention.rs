@@ -33,7 +33,7 @@ struct Process {
 }
 
 impl Process {
-    fn begin(directory: &Path, now: i64) -> Process {
+    fn start(directory: &Path, now: i64) -> Process {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::from_secs((START + now) as u64));
         let engine = manual_engine_with_clock(&registry, &clock);
@@ -88,7 +88,7 @@ fn assert_fired(found: &[(String, i64, i64)], expected: &[(&str, i64, i64)]) {
 #[test]
 fn past_alerts_are_retained_for_hours_and_across_a_restart() {
     let dir = temp_path("night");
-    let mut night = Process::begin(&dir, 0);
+    let mut night = Process::start(&dir, 0);
     night.run_until(1.0, HOUR);
     night.run_until(9.0, HOUR + 20 * MINUTE);
     night.run_until(1.0, 3 * HOUR);
@@ -110,7 +110,7 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
     drop((opened, night));
 
     // The alert is firing when the process ends, and fires again later.
-    let mut morning = Process::begin(&dir, restarted);
+    let mut morning = Process::start(&dir, restarted);
     morning.run_until(1.0, 8 * HOUR);
     morning.run_until(7.0, 8 * HOUR + 30);
     morning.run_until(1.0, 9 * HOUR);
@@ -129,7 +129,7 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
 #[test]
 fn inactive_alerting_rules_add_nothing_to_the_history() {
     let dir = temp_path("none");
-    let mut process = Process::begin(&dir, 0);
+    let mut process = Process::start(&dir, 0);
     let rules = (0..100).map(|at| format!("{{alert: A{at}, expr: level > 5}}"));
     let text = format!("groups: [{{name: g, rules: [{}]}}]", rules.collect::<Vec<_>>().join(", "));
     process.manager.replace([RuleFile::parse("rules.yml", &text).unwrap()]);
@@ -150,7 +150,7 @@ fn current_value(process: &Process, series: &str) -> Option<f64> {
 
 #[test]
 fn a_rule_does_not_overwrite_a_series_of_the_application() {
-    let mut process = Process::begin(&temp_path("own"), 0);
+    let mut process = Process::start(&temp_path("own"), 0);
     process.run_until(3.0, 10);
     let rules = "groups: [{name: g, rules: [{record: level, expr: vector(7)}, {record: other, expr: vector(6)}]}]";
     process.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
@@ -170,7 +170,7 @@ fn a_rule_does_not_overwrite_a_series_of_the_application() {
 
 #[test]
 fn a_series_that_is_no_longer_recorded_ends_after_the_lookback() {
-    let mut process = Process::begin(&temp_path("ends"), 0);
+    let mut process = Process::start(&temp_path("ends"), 0);
     process.run_until(6.0, MINUTE);
     let alert = "ALERTS{alertname='High'}";
     assert_eq!(current_value(&process, alert), Some(1.0));

@@ -59,7 +59,7 @@ fn the_number_of_retained_resolved_alerts_is_bounded() {
         rules.evaluate(second * 1_000, &members);
     }
     assert_eq!(rules.count(Firing), 4_000);
-    // All alerts of the last two rounds.
+    // Each evaluation resolves 4,000 alerts. Only those of the last two fit within the limit.
     assert_eq!(rules.count(Resolved), 8_000);
 }
 
@@ -96,13 +96,14 @@ groups:
   - {alert: Other, expr: a > 5}
 ";
     let mut rules = rules(text);
-    let source = |a: f64, is_doubled: bool| {
+    // A second series of `b` makes the vector match in `sum` fail.
+    let source = |a: f64, has_duplicate: bool| {
         let constant_points =
             |value| (0..1_000).map(|second| (second * 1_000, value)).collect::<Vec<_>>();
         let labels_of = |i| [("__name__", "b"), ("i", i)];
         let source = Memory::default().with(&[("__name__", "a"), ("j", "1")], &constant_points(a));
         let source = source.with(&labels_of("1"), &constant_points(1.0));
-        if is_doubled { source.with(&labels_of("2"), &constant_points(1.0)) } else { source }
+        if has_duplicate { source.with(&labels_of("2"), &constant_points(1.0)) } else { source }
     };
     let firing = |rules: &Rules| {
         let all = rules.alerts().filter(|(_, _, alert)| alert.state == Firing);

@@ -4,7 +4,7 @@ use crate::oracle::{Input, STEP_MS, evaluate_and_verify, input};
 use tachometer::rules::AlertState;
 use test_support::random::Random;
 
-const WRITTEN: &str = r#"
+const FIXED_RULES: &str = r#"
 groups:
 - name: recorded
   rules:
@@ -49,7 +49,7 @@ groups:
 
 #[test]
 #[ignore = "needs promtool"]
-fn written_rules_have_the_transitions_of_prometheus() {
+fn fixed_rules_have_the_transitions_of_prometheus() {
     let up = |instance, values| {
         input(&[("__name__", "up"), ("job", "raft"), ("instance", instance)], values)
     };
@@ -69,7 +69,7 @@ fn written_rules_have_the_transitions_of_prometheus() {
         "minutes",
         "count_over_time(ALERTS[10m])",
     ];
-    let transitions = evaluate_and_verify(WRITTEN, &inputs, 32, &expressions);
+    let transitions = evaluate_and_verify(FIXED_RULES, &inputs, 32, &expressions);
     let transitions_of = |name: &str, instance: &str| -> Vec<_> {
         let all = transitions.iter().filter(|change| change.rule == name);
         let all = all
