@@ -84,6 +84,7 @@ impl Dashboard {
                 }
             }
         }
+        // The variables take their values from the first bundle's first series that is not derived.
         if let Some(series) = parts
             .first()
             .and_then(|(bundle, _)| bundle.series().iter().find(|s| s.expression().is_none()))
@@ -155,6 +156,8 @@ impl Dashboard {
 
     /// Returns the dashboard as JSON, for import or provisioning in Grafana.
     pub fn to_json(&self) -> Value {
+        // `id` is the last panel ID used, and `y` is the top of the next row. A row's header has
+        // its own ID and is one unit high.
         let (mut panels, mut id, mut y) = (Vec::new(), 0, 0);
         let (width, height) = (PANEL_WIDTH, PANEL_HEIGHT);
         let columns = GRID_WIDTH / width;
@@ -197,7 +200,8 @@ impl Dashboard {
             json!({
                 "type": "query", "name": label, "label": label, "datasource": panel::data_source(),
                 "query": {"query": format!("label_values({}, {label})", self.subject), "refId": label},
-                // "All" also matches series that lack the label.
+                // "All" also matches series that lack the label. `refresh` 2 reloads the values
+                // when the time range changes, and `sort` 7 is ascending natural order.
                 "multi": true, "includeAll": true, "allValue": ".*", "refresh": 2, "sort": 7,
                 "current": {"selected": true, "text": ["All"], "value": ["$__all"]},
             })

@@ -45,6 +45,7 @@ impl Name {
         format!("{UID_PREFIX}{}", self.slug(MAX_UID_LEN - UID_PREFIX.len(), '-', '_'))
     }
 
+    /// Returns the name, at most `limit` bytes long.
     fn slug(&self, limit: usize, separator: char, hash_separator: char) -> String {
         let normalize =
             |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { separator };

@@ -88,6 +88,7 @@ impl GrafanaPanel<'_> {
         targets
     }
 
+    /// Returns `fieldConfig.defaults`. `custom` is the part that is specific to the panel type.
     fn field_defaults(&self, custom: Value) -> Value {
         let mut field = json!({
             "unit": unit(self.panel.unit),

@@ -7,6 +7,7 @@ use tachometer_engine::declare::{Bundle, Panel, PanelKind, PanelUnit};
 /// The name of a bundle's struct, and the sections to show. An empty list selects all sections.
 type BundleSections = (&'static str, &'static [&'static str]);
 
+/// The title and the contents of each built-in dashboard, except for the fleet dashboard.
 const DASHBOARDS: &[(&str, &[BundleSections])] = &[
     (
         "Consensus",

@@ -18,7 +18,7 @@ pub(super) type FailingSince = HashMap<(String, String, usize), i64>;
 struct Candidate<'a> {
     state: HealthState,
     since_ms: i64,
-    /// The position in rule order, which breaks ties.
+    /// The position among all candidates in rule order, which breaks ties when they are sorted.
     position: usize,
     group: &'a Group,
     rule: &'a Rule,
@@ -39,7 +39,8 @@ struct Candidates<'a> {
     pending: Vec<Candidate<'a>>,
     silenced: Vec<Candidate<'a>>,
     informational: Vec<Candidate<'a>>,
-    /// Whether all of the component's alerting rules fail or lack data. `None` if it has none.
+    /// Whether all of the component's alerting rules fail or lack data. `None` if the component has
+    /// no alerting rules.
     has_no_data: Option<bool>,
 }
 
@@ -70,6 +71,8 @@ impl<'b> Components<'_, 'b> {
 }
 
 /// Summarizes the state of `rules` at `now_ms`. `elapsed` is the same time on the monotonic clock.
+/// `declared` has the components that always exist. `failing` is updated to the rules that fail
+/// now.
 pub(super) fn summarize(
     rules: &Rules,
     now_ms: i64,

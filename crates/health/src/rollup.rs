@@ -15,6 +15,7 @@ use std::time::Duration;
 use tachometer_engine::diagnostics::Degradation;
 use tachometer_support::limits::MAX_HEALTH_ISSUES;
 
+/// The latest results of rules and checks, and the report that was last prepared from them.
 #[derive(Debug, Default)]
 pub(super) struct RollUp {
     /// Components that always exist.
@@ -168,6 +169,7 @@ impl RollUp {
         Some(format!("the check {name:?} of {component:?} has not returned yet"))
     }
 
+    /// Builds a report. `interval` is the expected time between rule evaluations.
     fn build(
         &mut self,
         key: &CacheKey,

@@ -93,6 +93,8 @@ impl Shared {
         (report, prepared)
     }
 
+    /// Returns the report without its components, and its JSON. The JSON includes the components
+    /// only if `with_details` is set.
     pub(super) fn report_with_json(&self, with_details: bool) -> (HealthReport, String) {
         let (mut report, prepared) = self.summary();
         if !with_details {
@@ -130,8 +132,10 @@ impl Shared {
         // Do not hold the `rollup` lock here, because this is slow with thousands of alerts.
         let summary =
             super::alerts::summarize(rules, now_ms, vitals.now.elapsed, &declared, &mut failing);
+        // The previous summary is freed after the lock has been released.
         let previous = self.rollup.lock().set_rule_summary(summary);
         drop(previous);
+        // Prepare a report now, so that any state change is dated to this evaluation.
         self.prepare(&vitals, Some(now_ms));
     }
 
@@ -154,6 +158,7 @@ impl Shared {
         // Update the metrics before the result becomes visible.
         self.metrics.record_call(index, elapsed, timed_out, panicked);
         drop(rollup);
+        // Prepare a report now, so that any state change is dated to this result.
         self.prepare(&vitals, None);
     }
 

@@ -55,6 +55,7 @@ impl Vitals {
         }
     }
 
+    /// Returns the state of an engine that was dropped, or that belongs to a parent process.
     pub(super) fn stopped(now: Moment, interval: Duration) -> Vitals {
         let status = EngineStatus::Stopped;
         let (degradations, min_rules_interval) = (Vec::new(), Duration::ZERO);

@@ -22,8 +22,9 @@ use tachometer_support::sync::Mutex;
 /// The rules, handlers and observers that the application adds to the configured ones.
 #[derive(Default)]
 pub(crate) struct AlertingOptions {
+    /// Rules that are evaluated in addition to the configured or default ones.
     pub(crate) files: Vec<RuleFile>,
-    /// `None` selects the rules of the registry's bundles.
+    /// The rules to use if none are configured. `None` selects the rules of the registry's bundles.
     pub(crate) defaults: Option<Vec<RuleFile>>,
     pub(crate) handlers: Vec<(String, Handler)>,
     pub(crate) observers: Vec<Arc<dyn RuleObserver>>,
@@ -158,6 +159,7 @@ struct BundleWatch {
     last_registered_flags: Mutex<Vec<bool>>,
     /// Receives a message when the last reload in the background has finished.
     reload_finished: Mutex<Option<Receiver<()>>>,
+    /// Whether the engine has a manual clock.
     is_manual: bool,
     reloader: Arc<BundleReloader>,
 }
@@ -176,8 +178,8 @@ struct BundleReloader {
 enum Mode {
     /// The bundles' rules are evaluated together with these rules of the application.
     Evaluate(Vec<RuleFile>, BundleRules),
-    /// Configured rules replace the bundles' rules, which is logged once per bundle. Holds the IDs
-    /// of the bundles that were already checked.
+    /// Configured rules replace the bundles' rules, and a message says so once per bundle. Holds
+    /// the IDs of the bundles that were already checked.
     Report(BTreeSet<String>),
 }
 

@@ -185,6 +185,7 @@ impl Monitor {
             let timeout =
                 self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
             let started = Instant::now();
+            // The two steps before the shutdown may each use a quarter of the timeout.
             if let Some(alerting) = &self.alerting
                 && !self.engine.handle().is_foreign()
             {

@@ -105,6 +105,7 @@ impl Reloader {
             return;
         }
         let result = self.config.load();
+        // If the files changed while they were being loaded, wait until they are stable again.
         if Fingerprint::read(&self.config) != current {
             return;
         }

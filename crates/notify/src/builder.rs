@@ -262,6 +262,7 @@ fn create_endpoints(
         Kind::Webhook(handler) => {
             subscriptions.groups = true;
             let url = parse_url(&handler.url)?;
+            // The URL's query may contain a key, which must not appear in error messages.
             let mut options = Options::default();
             options.secrets.add_query(url.query.as_deref().unwrap_or_default());
             let client = Client::new(&url, &handler.http, options)?;

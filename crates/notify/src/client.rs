@@ -51,6 +51,7 @@ pub(super) fn post(client: &Client, body: &[u8], timeout: Duration) -> Outcome {
         _ => "the receiver rejected the message",
     };
     let message = format!("{message}; {advice}");
+    // These statuses may be caused by a single alert, or by the size of the batch.
     Outcome::Refused { message, split: matches!(status, 400 | 413 | 422) }
 }
 

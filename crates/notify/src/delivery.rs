@@ -10,6 +10,7 @@ use tachometer_support::limits::{
 
 #[derive(Clone, Debug)]
 pub(super) struct DeliverySettings {
+    /// The queue's capacity, in alerts.
     pub(super) queue: usize,
     pub(super) timeout: Duration,
     pub(super) min_backoff: Duration,

@@ -77,7 +77,8 @@ struct Route {
 
 #[derive(Clone, Copy, Debug)]
 enum NotificationKind {
-    /// Individual alerts, for the Alertmanager handler at this index.
+    /// Individual alerts, for the Alertmanager handler at this index in
+    /// `Subscriptions::resend_delays_ms`.
     Alerts(usize),
     /// One message per rule group that changed.
     Groups,
@@ -128,6 +129,7 @@ impl Notifier {
         Flush { handlers: self.status() }
     }
 
+    /// Appends the due notifications to the queues of the handlers that receive them.
     fn dispatch(&self, due: DueNotifications) {
         let DueNotifications { postable_alerts, notices, changes } = due;
         let changes: Vec<_> = changes.into_iter().map(Arc::new).collect();

@@ -127,6 +127,7 @@ pub(super) struct State {
     alert_count: usize,
     /// Firing alerts whose notifications were dropped.
     missed: HashSet<Labels>,
+    /// The position that was assigned last. Positions start at 1.
     last_position: u64,
     /// The position of the last entry in flight.
     last_in_flight: Option<u64>,
@@ -286,8 +287,8 @@ impl Queue {
         self.update_length_gauge(&state);
     }
 
-    /// Waits until the next attempt is due, the flush deadline passes or the queue closes. If the
-    /// final flush has begun and has not had an attempt yet, cancels the backoff.
+    /// Waits until the next attempt is due, the flush deadline passes or the queue closes. Cancels
+    /// the backoff if the final flush has begun and no attempt has started since.
     pub(super) fn wait_to_retry(&self, backoff: &mut Backoff) {
         let mut state = self.state.lock();
         while !state.is_closed {
@@ -353,6 +354,7 @@ impl Queue {
 }
 
 impl State {
+    /// Appends `entry`, or replaces a queued copy of the same Alertmanager alert with it.
     fn insert(&mut self, entry: Notification) {
         let key = entry.key();
         let previous = key.as_ref().and_then(|key| self.by_key.get(key)).copied();
@@ -389,7 +391,8 @@ impl State {
         Some(entry)
     }
 
-    /// Removes the entry with the lowest priority that is not in flight.
+    /// Removes the oldest entry that reports no firing alert, or else the oldest entry. Entries in
+    /// flight are never removed.
     fn evict(&mut self) -> Option<Notification> {
         let first_evictable = self.last_in_flight.map_or(0, |last| last + 1);
         let oldest = || self.entries.range(first_evictable..).next().map(|(position, _)| *position);

@@ -18,7 +18,7 @@ use tachometer_rules::{Alert, AlertState, Evaluation, Rules};
 /// The notifications that the handlers need.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Subscriptions {
-    /// The resend delay of each Alertmanager, in milliseconds.
+    /// The resend delay of each Alertmanager handler, in milliseconds.
     pub(super) resend_delays_ms: Vec<i64>,
     /// Whether any handler needs one message per rule group, as a webhook does.
     pub(super) groups: bool,
@@ -32,7 +32,8 @@ pub(super) struct Subscriptions {
 /// The notifications that are due after one evaluation.
 #[derive(Debug, Default)]
 pub(super) struct DueNotifications {
-    /// The alerts for each Alertmanager, in the order of [`Subscriptions::resend_delays_ms`].
+    /// The alerts for each Alertmanager handler, in the order of
+    /// [`Subscriptions::resend_delays_ms`].
     pub(super) postable_alerts: Vec<Vec<Arc<PostableAlert>>>,
     pub(super) notices: Vec<Arc<Notice>>,
     pub(super) changes: Vec<GroupChange>,
@@ -63,7 +64,7 @@ struct TrackedAlert {
     fired_at_ms: Option<i64>,
     /// The alert as it was when reported as firing. `None` before that, and after it resolves.
     reported: Option<ReportedAlert>,
-    /// When the alert was last sent to each Alertmanager.
+    /// When the alert was last queued for each Alertmanager handler.
     sent_ms: Vec<Option<i64>>,
 }
 
@@ -92,22 +93,23 @@ impl Tracker {
         }
         let mut changed = ChangesByGroup::new();
         let external = with_external(&rules.settings().external_labels, &self.subscriptions.labels);
-        for running in groups(rules) {
-            let group_rules = running.group.rules().iter().zip(&running.rules).enumerate();
+        for group_state in groups(rules) {
+            let group_rules = group_state.group.rules().iter().zip(&group_state.rules).enumerate();
             for (index, (rule, state)) in
                 group_rules.filter(|(_, (_, state))| !state.alerts.is_empty())
             {
-                let earlier = running.group.rules()[..index].iter();
+                let earlier = group_state.group.rules()[..index].iter();
                 let occurrence = earlier.filter(|other| other.name() == rule.name()).count();
-                let (group, name) = (running.group.name().to_owned(), rule.name().to_owned());
-                let rule_id = RuleId { file: running.file.clone(), group, occurrence, rule: name };
+                let (group, name) = (group_state.group.name().to_owned(), rule.name().to_owned());
+                let rule_id =
+                    RuleId { file: group_state.file.clone(), group, occurrence, rule: name };
                 let generator_link = OnceCell::new();
                 let context = RuleContext {
                     now_ms,
                     rules,
                     missed,
                     external: &external,
-                    interval_ms: millis(running.interval),
+                    interval_ms: millis(group_state.interval),
                     evaluation_number: self.evaluation_number,
                     rule_id: &rule_id,
                     generator_link: &|| {
@@ -216,6 +218,8 @@ struct RuleContext<'a> {
 }
 
 impl RuleContext<'_> {
+    /// Updates the tracked state of `alert`, and adds any notifications about it to `due` and
+    /// `changed`.
     fn process_alert(
         &self,
         subscriptions: &Subscriptions,
@@ -236,6 +240,7 @@ impl RuleContext<'_> {
             sent_ms: vec![None; subscriptions.resend_delays_ms.len()],
         });
         tracked.last_seen = self.evaluation_number;
+        // An alert that has fired again is treated as a new one.
         if tracked.fired_at_ms != alert.fired_at_ms {
             tracked.fired_at_ms = alert.fired_at_ms;
             tracked.reported = None;
@@ -286,7 +291,8 @@ impl RuleContext<'_> {
     }
 
     fn postable_alert(&self, alert: &Alert, resend_ms: i64) -> PostableAlert {
-        // As in Prometheus, leave time for two evaluations or deliveries to fail.
+        // Alertmanager resolves the alert at `ends_ms` unless it is resent. As in Prometheus, four
+        // periods leave time for two evaluations or deliveries to fail.
         let validity_ms = 4_i64.saturating_mul(resend_ms.max(self.interval_ms));
         let ends_ms = alert.resolved_at_ms.unwrap_or(self.now_ms.saturating_add(validity_ms));
         PostableAlert {
@@ -306,8 +312,9 @@ fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> impl Iterator<Item
     let transitions = evaluation.transitions.iter();
     transitions.filter(move |change| is_pending_change(change.to) && !change.is_silenced).map(
         |change| {
-            let file = groups(rules).iter().find(|running| running.group.name() == change.group);
-            let file = file.map_or(String::new(), |running| running.file.clone());
+            let file =
+                groups(rules).iter().find(|group_state| group_state.group.name() == change.group);
+            let file = file.map_or(String::new(), |group_state| group_state.file.clone());
             let (group, rule) = (change.group.clone(), change.rule.clone());
             let rule_id = RuleId { file, group, occurrence: 0, rule };
             rule_id.notice(change.time_ms, change.from, &change.alert)

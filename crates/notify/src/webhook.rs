@@ -66,7 +66,8 @@ impl Webhook {
     }
 }
 
-/// Splits a group's change into messages of at most `capacity` alerts.
+/// Splits a group's change into messages of at most `capacity` alerts. Unchanged firing alerts fill
+/// any space that the changed alerts leave.
 pub(super) fn messages(
     change: &Arc<GroupChange>,
     capacity: usize,
@@ -180,7 +181,8 @@ impl<'a> WebhookAlert<'a> {
 
 /// Returns a summary in Slack's message format, with one line for each of the first alerts.
 fn summary(alerts: &[WebhookAlert<'_>]) -> String {
-    // Slack truncates messages at 40,000 characters.
+    // Slack truncates messages at 40,000 characters. These limits stay below that, even if escaping
+    // makes each line five times as long.
     const MAX_LINES: usize = 20;
     const MAX_LINE_BYTES: usize = 380;
     let line = |item: &WebhookAlert<'_>| {

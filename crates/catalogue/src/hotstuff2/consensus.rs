@@ -136,6 +136,7 @@ bundle! {
             => asks("Which validators are misbehaving?"), titled("Byzantine behaviours per second"),
                alert(Alert::when_beyond(
                        "HotStuffByzantineBehavior",
+                       // Dividing by the window's 300 seconds gives events per second.
                        format!("sum without (kind) ({}) / 300", new_events("hotstuff_byzantine_behaviors_total")),
                        Bound::Above(0.0),
                    )

@@ -1,4 +1,4 @@
-//! Bundles that an application may not register.
+//! A bundle that may be unregistered can omit its alert for absent data.
 
 use tachometer_catalogue::raft::RaftMetrics;
 use tachometer_engine::declare::Bundle;

@@ -59,7 +59,7 @@ pub trait Drive {
     fn drive(&self, series: &Series, recording: &mut Recording);
 }
 
-/// A handle to a single series.
+/// A handle that can record a test value in its single series.
 pub trait DriveOne {
     fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording);
 }

@@ -6,6 +6,7 @@ use tachometer::Kind;
 pub struct Line {
     /// The line itself, for messages.
     pub text: &'static str,
+    /// `C` for a counter, `G` for a gauge or an up-down counter, and `H` for a histogram.
     pub kind: &'static str,
     pub name: &'static str,
     /// The fixed values of each label. The list is empty if any value is allowed.

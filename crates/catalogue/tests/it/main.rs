@@ -1,5 +1,6 @@
-//! Records every metric in the inventory and finds it in the scrape response, and checks the
-//! artefacts of every bundle, including a custom one, against its declaration.
+//! Records every metric that `inventory.txt` lists, and finds it in the scrape response. Also
+//! checks what is generated from each bundle (its artefacts, such as dashboards and rules) against
+//! the bundle's declaration.
 
 mod absent;
 mod artefacts;

@@ -210,6 +210,7 @@ impl<'a> Units<'a> {
         }
     }
 
+    /// Checks the `since` in `time() - since`, which must not be a timestamp that can still be 0.
     fn check_time(&self, since: &Node) -> Result<(), String> {
         match since.bare() {
             call if is_call_of("timestamp", call) => Ok(()),

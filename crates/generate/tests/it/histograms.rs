@@ -55,7 +55,8 @@ fn expressions(bundles: &[Bundle]) -> BTreeSet<String> {
     all
 }
 
-/// Returns whether an expression names the native and the classic form of a histogram.
+/// Returns whether an expression names the native form of a histogram, and whether it names the
+/// classic form.
 fn named_forms(expression: &str, histogram: &str) -> (bool, bool) {
     let words = expression.split(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c));
     let suffixes: Vec<_> = words.filter_map(|word| word.strip_prefix(histogram)).collect();

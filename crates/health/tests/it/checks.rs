@@ -43,7 +43,7 @@ fn wait_for_report(health: &Health, expected: impl Fn(&HealthReport) -> bool) ->
 #[test]
 fn hung_check_does_not_delay_others() {
     let (_registry, engine) = running_engine();
-    let (sender, hanging) = blocking_check();
+    let (sender, hanging_check) = blocking_check();
     let calls = Arc::new(AtomicU64::new(0));
     let count = calls.clone();
     let counting = move || {
@@ -51,7 +51,7 @@ fn hung_check_does_not_delay_others() {
         CheckOutcome::warning("above the threshold").value(0.5).threshold(">", 0.25)
     };
     let health = Health::builder()
-        .check("storage", "hangs", NEVER, SHORT_TIMEOUT, hanging)
+        .check("storage", "hangs", NEVER, SHORT_TIMEOUT, hanging_check)
         .check("ledger", "counts", SHORT_INTERVAL, NEVER, counting)
         .start(&engine)
         .unwrap();
@@ -262,9 +262,9 @@ fn health_metrics_are_current_in_each_snapshot() {
 #[test]
 fn timeout_is_counted_in_a_later_snapshot() {
     let (_registry, engine) = running_engine();
-    let (_sender, hanging) = blocking_check();
+    let (_sender, hanging_check) = blocking_check();
     let health = Health::builder()
-        .check("a", "hangs", NEVER, SHORT_TIMEOUT, hanging)
+        .check("a", "hangs", NEVER, SHORT_TIMEOUT, hanging_check)
         .start(&engine)
         .unwrap();
     wait(|| {
@@ -282,9 +282,9 @@ fn timeout_is_counted_in_a_later_snapshot() {
 #[test]
 fn forked_child_reports_failing_and_does_not_block() {
     let (_registry, engine) = running_engine();
-    let (_sender, hanging) = blocking_check();
+    let (_sender, hanging_check) = blocking_check();
     let health = Health::builder()
-        .check("a", "hangs", NEVER, NEVER, hanging)
+        .check("a", "hangs", NEVER, NEVER, hanging_check)
         .check("a", "idle", NEVER, NEVER, CheckOutcome::healthy)
         .start(&engine)
         .unwrap();

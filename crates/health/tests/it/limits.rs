@@ -90,7 +90,8 @@ fn components_beyond_the_limit_are_merged_into_other() {
     );
     assert_eq!(component_of(&report, "c000").state, Critical);
     let other = component_of(&report, "other");
-    // `own`, `metrics` and `other` count towards the limit. The long name adds one alert.
+    // `own`, `metrics` and `other` count towards the limit. The name that is too long adds one
+    // alert to `many`.
     let left_out = many + 1 - (MAX_HEALTH_COMPONENTS - 3);
     assert_eq!((other.state, report.rules.unwrap().components_left_out), (Critical, left_out));
     assert_eq!(other.issues.len() + other.issues_left_out, left_out);

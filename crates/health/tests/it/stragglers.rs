@@ -1,5 +1,5 @@
 //! The `metrics` component reports a thread that delays snapshots, and recovers when that thread
-//! closes its group.
+//! closes its group of updates.
 
 use crate::fixture::{START, component_of, issue_texts, state_of};
 use std::sync::mpsc::channel;

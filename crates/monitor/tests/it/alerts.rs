@@ -231,8 +231,8 @@ fn a_bundle_with_an_invalid_rule_degrades_monitoring() {
     assert!(report.degraded[0].what.starts_with("the rules of invalid are not evaluated"));
 }
 
-/// Calls `record` with a scope and a function that takes snapshots. Returns the body of the only
-/// request that a push target receives.
+/// Calls `record` with a scope and a function that takes snapshots. Returns the concatenated bodies
+/// of the requests that a push target receives.
 fn final_push(name: &str, record: impl FnOnce(&Registry, &dyn Fn())) -> String {
     let receiver = FakeServer::always_ok("127.0.0.1:0");
     let text = format!(

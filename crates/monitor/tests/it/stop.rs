@@ -14,7 +14,7 @@ const RULES: &str =
     "groups: [{name: g, interval: 1y, rules: [{alert: LogCorrupt, expr: log_corrupt > 0}]}]";
 
 /// An observer that delays any evaluation with a transition until `finish` is called or 50 ms have
-/// passed.
+/// passed, and then by another 20 ms.
 struct SlowObserver {
     finish: Sender<()>,
     finished: Mutex<Receiver<()>>,

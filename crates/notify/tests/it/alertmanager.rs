@@ -123,6 +123,7 @@ fn alertmanager_forwards_alerts_to_a_webhook() {
     assert_eq!(listed[0]["labels"]["node"], "n1");
     assert_eq!(listed[0]["status"]["state"], "active");
     let ends = parse_time_ms(listed[0]["endsAt"].as_str().unwrap());
+    // A firing alert expires after four resend delays of one minute.
     assert_eq!(ends - node.now_ms, 240_000);
 
     step_to_now(&mut node, &notifier, &[]);

@@ -49,13 +49,14 @@ fn full_queue_drops_resolved_alerts_first_then_the_oldest() {
         (group, parse_time_ms(alert["endsAt"].as_str().unwrap()) - node.now_ms)
     };
     let delivered: Vec<_> = body.iter().map(summarize).collect();
+    // A firing alert expires after four resend delays of one minute.
     assert_eq!(delivered, ["b", "c", "d"].map(|group| (group.to_owned(), 240_000)));
     assert_eq!(metric("sent_total", None), 3.0);
     assert!(metric("last_success_timestamp_seconds", None) > 1e9);
 }
 
-/// A handler that saw an alert resolve, but missed it firing again, is notified once its queue
-/// drains.
+/// If a full queue drops the notification that an alert is firing again, the handler receives it
+/// once the queue has drained.
 #[test]
 fn dropped_firing_alerts_are_resent() {
     let mut node = node();

@@ -173,7 +173,7 @@ fn alerts_are_resent_to_alertmanager_after_the_delay() {
         (62_000, 1_000, 302_000),
         (63_000, 1_000, 63_000),
         (124_000, 1_000, 63_000),
-        // The alert of the other group.
+        // The alert for group `z`.
         (1_086_000, 1_086_000, 1_326_000),
     ];
     assert_eq!(sent, expected);

@@ -1,4 +1,6 @@
 //! A fixture that evaluates rules on demand, over values that the test sets.
+//!
+//! Tests name alerts by their `group` label, which identifies a Raft group, not a rule group.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -54,6 +56,7 @@ impl Source for Values {
     }
 }
 
+/// A simulated node whose Raft groups lose and regain their leaders.
 pub struct Node {
     pub engine: Engine,
     values: Values,
@@ -83,6 +86,7 @@ pub fn wall_ms() -> i64 {
 }
 
 impl Node {
+    /// Returns a builder for a notifier that adds no `instance` label and does not flush on drop.
     pub fn notifier(&self) -> NotifierBuilder {
         Notifier::builder(&self.engine).external_label("instance", "").flush_within(Duration::ZERO)
     }
@@ -93,6 +97,7 @@ impl Node {
         self.step_by(1_000, notifier, without_leader);
     }
 
+    /// Like `step`, but advances by `by_ms`.
     pub fn step_by(&mut self, by_ms: i64, notifier: &Notifier, without_leader: &[&str]) {
         self.now_ms += by_ms;
         for value in self.values.0.values_mut() {

@@ -47,10 +47,12 @@ fn alerts(server: &FakeServer, name: &str) -> Vec<Map<String, Value>> {
     all.filter(|alert| alert["labels"]["alertname"] == name).collect()
 }
 
+/// Returns an alert's `startsAt` in Unix milliseconds.
 fn starts(alert: &Map<String, Value>) -> i64 {
     parse_time_ms(alert["startsAt"].as_str().unwrap())
 }
 
+/// Returns an alert's `endsAt` in Unix milliseconds.
 fn ends(alert: &Map<String, Value>) -> i64 {
     parse_time_ms(alert["endsAt"].as_str().unwrap())
 }
@@ -58,7 +60,8 @@ fn ends(alert: &Map<String, Value>) -> i64 {
 /// Returns the first `Always` alert, its first resend, the first `Ends` alert and its resolution.
 fn sample_alerts(server: &FakeServer) -> Result<[Map<String, Value>; 4], String> {
     let (always, ending) = (alerts(server, "Always"), alerts(server, "Ends"));
-    // While an alert is firing, each resend has a later end time.
+    // While an alert is firing, each resend has a later end time, so an earlier one marks the
+    // resolution.
     let resolved = ending.windows(2).find(|pair| ends(&pair[1]) < ends(&pair[0]));
     match (&always[..], resolved) {
         ([first, resent, ..], Some([_, resolved])) => {

@@ -22,7 +22,7 @@ fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
     let other_authority = Authority::new(&folder, "other");
     let identity = authority.issue("server", "IP:127.0.0.1", CURRENTLY_VALID);
     let web = folder.join("web.yml");
-    // The password is hunter2.
+    // The bcrypt hash of the password `hunter2`.
     let users = "{node: $2y$04$abcdefghijklmnopqrstuuV3duMsC0HpUex6N9qapiuOHHWkwRXVm}";
     let config = format!(
         "tls_server_config: {{cert_file: '{}', key_file: '{}'}}\nbasic_auth_users: {users}\n",
