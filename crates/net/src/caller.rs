@@ -11,7 +11,7 @@ use tachometer_support::worker::{Mailbox, Worker};
 /// A delay that is effectively infinite but cannot overflow an `Instant`.
 const MAX_DELAY: Duration = Duration::from_secs(1 << 31);
 
-/// The handle of a calling thread. Dropping it [stops](Caller::stop) the calls.
+/// The handle of the thread that makes the calls. Dropping it [stops](Caller::stop) the calls.
 #[derive(Debug)]
 pub struct Caller {
     worker: Worker<State>,

@@ -174,6 +174,7 @@ mod tests {
         (directory, credential.follow("bearer_token", |text| Ok(text.to_owned())).unwrap())
     }
 
+    /// Simulates that the metadata has been stable for longer than `TIMESTAMP_RESOLUTION`.
     fn settle(value: &Reloading<String>) {
         value.get();
         value.get_with(stamps(&value.paths), || Instant::now() + 2 * TIMESTAMP_RESOLUTION);

@@ -23,6 +23,7 @@ pub(super) struct FlatSeries<'a> {
     pub(super) value: ExternalValue<'a>,
 }
 
+/// Calls `visit` with each engine series that `samples` yields.
 pub(super) fn flatten<'a>(samples: &'a Samples, mut visit: impl FnMut(FlatSeries<'a>)) {
     for family in &samples.families {
         for sample in &family.series {

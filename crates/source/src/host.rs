@@ -174,7 +174,8 @@ fn first_number(text: &str) -> Option<f64> {
 fn cpu_ticks(stat: &str) -> Option<(f64, f64)> {
     let line = stat.lines().find_map(|line| line.strip_prefix("cpu "))?;
     let ticks: Vec<f64> = line.split_whitespace().map_while(|word| word.parse().ok()).collect();
-    // Skip the guest columns, which are already included in `user` and `nice`.
+    // The columns start with `user`, `nice`, `system`, `idle` and `iowait`. Those after the eighth
+    // are guest time, which is already included in `user` and `nice`.
     let total = ticks.iter().take(8).sum();
     Some((total, ticks.get(3)? + ticks.get(4).unwrap_or(&0.0)))
 }
@@ -197,6 +198,7 @@ fn memory_usage(meminfo: &str) -> Option<f64> {
 fn parse_interface(line: &str) -> Option<(String, [f64; 2])> {
     let (name, numbers) = line.split_once(':').filter(|(name, _)| name.trim() != "lo")?;
     let mut numbers = numbers.split_whitespace().map(|word| word.parse::<f64>().ok());
+    // The received bytes are the first column, and the sent bytes are the ninth.
     Some((name.trim().to_owned(), [numbers.next()??, numbers.nth(7)??]))
 }
 

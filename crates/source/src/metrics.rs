@@ -138,6 +138,7 @@ impl SourceMetrics {
         }
     }
 
+    /// Counts dropped series. `series` yields one count for each `DropReason`, in order.
     pub(super) fn record_left_out(&self, series: impl Iterator<Item = u64>) {
         let counters = self.0.iter().flat_map(|metrics| &metrics.left_out);
         for (counter, count) in counters.zip(series) {

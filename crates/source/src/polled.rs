@@ -25,7 +25,7 @@ pub(super) struct PolledSource {
     pub(super) source: Mutex<Box<dyn Source>>,
     state: Mutex<State>,
     pub(super) metrics: SourceMetrics,
-    /// Whether the last poll's result is waiting for a snapshot.
+    /// Whether no snapshot has included the last poll's result yet.
     awaits_snapshot: AtomicBool,
 }
 
@@ -37,6 +37,7 @@ struct State {
     timed_out: bool,
     /// Whether the source was removed. Later results are discarded.
     removed: bool,
+    /// When the last successful poll started.
     last_good: Option<Moment>,
     /// The status after the last poll. [`PolledSource::status`] fills in the fields that change
     /// between polls.
@@ -117,7 +118,7 @@ impl PolledSource {
         self.state.lock().started.is_some()
     }
 
-    /// Returns whether the last poll's result is still waiting for a snapshot.
+    /// Returns `true` if no snapshot has included the last poll's result yet.
     pub(super) fn awaits_snapshot(&self) -> bool {
         self.awaits_snapshot.load(Ordering::Relaxed)
     }
@@ -288,6 +289,8 @@ impl State {
         ends_series && !std::mem::replace(&mut self.status.stale, true)
     }
 
+    /// Publishes the samples of a successful poll, and returns the series that were left out.
+    /// `oversized` is the number of series that `Samples::drop_oversized` has already removed.
     fn publish_success(
         &mut self,
         started: Moment,

@@ -324,11 +324,13 @@ impl SampleValue {
         SampleValue::Hdr(Arc::new(histogram))
     }
 
-    /// Returns the approximate size of the buckets or quantiles.
+    /// Returns the approximate size of the buckets or quantiles, in bytes.
     pub(super) fn heap_bytes(&self) -> usize {
         self.weight() * size_of::<(f64, f64)>()
     }
 
+    /// Returns the number of Prometheus series for this value. A histogram or summary has one for
+    /// each bucket or quantile, and two more for `_sum` and `_count`.
     fn weight(&self) -> usize {
         match self {
             SampleValue::Number(_) | SampleValue::Hdr(_) | SampleValue::Malformed(_) => 1,

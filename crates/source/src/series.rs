@@ -73,7 +73,8 @@ struct SourceInfo {
     added_labels: LabelPairs,
     /// The time of the last poll, in milliseconds since the Unix epoch.
     time_ms: Option<u64>,
-    /// Whether the poll time is published as a series, which only a history needs.
+    /// Whether the poll time is published as a series, which is needed only if the engine keeps a
+    /// history.
     needs_time: bool,
 }
 
@@ -169,6 +170,7 @@ impl SourceSeries {
 }
 
 impl SourceInfo {
+    /// Records the start of a poll. `time` is the time since the Unix epoch.
     fn begin_poll(&mut self, time: Duration) {
         let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         // The history identifies polls by their times, so keep them increasing. If the time goes

@@ -369,9 +369,9 @@ impl SourceSet {
 
 /// The longest that a thread sleeps before it checks whether the engine still exists.
 const MAX_SLEEP: Duration = Duration::from_secs(3_600);
-/// The history stores a poll only if a snapshot is taken before the next poll, so a source forces
-/// one if necessary. It does not if its interval is shorter than both this and the engine's
-/// interval.
+/// The shortest poll interval at which a source forces snapshots, unless the engine's interval is
+/// even shorter. A source forces a snapshot because the history stores a poll only if a snapshot is
+/// taken before the next poll.
 const MIN_FORCED_SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait before retrying a source that another thread is polling.
 const BUSY_RETRY_DELAY: Duration = Duration::from_millis(5);

@@ -27,8 +27,10 @@ pub struct Dialer {
     tls: Option<TlsClient>,
     /// The number of failed requests. A connection opened before a failure is not reused.
     failures: AtomicU64,
+    /// The most recent connection, which `abort` shuts down.
     latest_stream: Mutex<Weak<TcpStream>>,
     is_aborted: AtomicBool,
+    /// The sender that `drop_on_connect` holds.
     on_connect: Mutex<Option<mpsc::Sender<()>>>,
 }
 
@@ -133,8 +135,8 @@ impl Dialer {
         let addresses = self.addresses(deadline)?;
         let mut last_error = String::new();
         for (tried, address) in addresses.iter().enumerate() {
-            // Each address gets only part of the time, so that an unresponsive one leaves time for
-            // the rest.
+            // Each address except the last gets only half of the remaining time, so that an
+            // unresponsive one leaves time for the rest.
             let timeout = deadline
                 .remaining()
                 .map(|remaining| remaining / (addresses.len() - tried).min(2) as u32);
@@ -156,6 +158,8 @@ impl Dialer {
         *self.on_connect.lock() = sender;
     }
 
+    /// Registers a new connection so that `abort` can shut it down, and opens the tunnel through
+    /// the proxy if one is needed.
     fn prepare(&self, stream: TcpStream, deadline: Deadline) -> Result<Socket, Failure> {
         self.drop_on_connect(None);
         // Ignore a failure, which only adds latency.

@@ -15,6 +15,7 @@ pub struct Headers {
     has_files: bool,
 }
 
+/// The value of a header, and the secrets in it that must be redacted from responses.
 #[derive(Clone)]
 struct Value {
     header: HeaderValue,

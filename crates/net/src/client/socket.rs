@@ -94,8 +94,8 @@ impl Socket {
     }
 }
 
-// Errors from setting a timeout are ignored. macOS rejects it once the peer has closed the
-// connection, and the socket then cannot block.
+// Errors from setting a timeout are ignored. macOS rejects the call once the peer has closed the
+// connection, but such a socket cannot block anyway.
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.retry_until_deadline(|remaining| {

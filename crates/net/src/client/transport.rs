@@ -142,6 +142,8 @@ pub(super) struct Connection {
     is_tls: bool,
     /// The text to insert before the request's path, because a proxy needs the absolute URL.
     origin: Option<String>,
+    /// `false` if requests are sent to a proxy, because `origin` is inserted only into the first
+    /// request on a connection.
     is_reusable: bool,
     /// Whether a write has failed. A server may reject a request and close the connection before it
     /// has read the body. The rest of the request is then discarded, so that the response can still

@@ -1,6 +1,6 @@
 //! The retry policy of push targets and notification handlers: exponential backoff with jitter, and
-//! the delay that a server requests. The final flush cancels the backoff, but not the server's
-//! delay.
+//! the delay that a server requests. The final flush at shutdown cancels the backoff, but not the
+//! server's delay.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::{Duration, Instant};
@@ -22,8 +22,8 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Creates a backoff that doubles from `initial_delay` up to `max_delay`, and lets a server request a
-    /// delay of up to `max_retry_after`.
+    /// Creates a backoff that doubles from `initial_delay` up to `max_delay`, and lets a server
+    /// request a delay of up to `max_retry_after`.
     pub fn new(initial_delay: Duration, max_delay: Duration, max_retry_after: Duration) -> Backoff {
         Backoff {
             initial_delay,
@@ -68,6 +68,7 @@ impl Backoff {
 /// the same time do not stay synchronized.
 pub fn with_jitter(max: Duration) -> Duration {
     // Each `RandomState` has different keys, so its hash of a constant serves as a random number.
+    // The top 24 bits are scaled to the range from 0 to 1.
     let fraction = (RandomState::new().hash_one(0) >> 40) as f64 / (1 << 24) as f64;
     max.mul_f64(0.5 + fraction / 2.0)
 }

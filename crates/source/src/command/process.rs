@@ -56,7 +56,8 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often to check whether a command has exited.
 const WAIT_INTERVAL: Duration = Duration::from_millis(1);
 
-/// The maximum number of reads of stderr after stdout has closed. This is enough to drain a pipe.
+/// The maximum number of reads of stderr after stdout has closed. At 16 KiB per read, this is
+/// enough to drain a pipe.
 const MAX_TRAILING_READS: usize = 16;
 
 /// Returns the command's whole stdout and the tail of its stderr.

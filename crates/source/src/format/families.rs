@@ -30,6 +30,7 @@ struct FamilyBuilder {
     suffixed: Vec<Sample>,
     /// Index of a histogram's or summary's series by its labels, without `le` and `quantile`.
     by_labels: HashMap<Labels, usize>,
+    /// The values of the OpenMetrics `_created` samples, in seconds since the Unix epoch.
     created: Vec<(Labels, f64)>,
     /// The error from the family's first invalid line.
     malformed: Option<SourceError>,
@@ -40,7 +41,7 @@ impl Families {
         Families { is_open_metrics, ..Families::default() }
     }
 
-    /// Returns the size of the families, excluding their series and strings.
+    /// Returns the size of the families in bytes, excluding their series and strings.
     pub(super) fn bytes(&self) -> usize {
         self.builders.len() * (size_of::<FamilyBuilder>() + size_of::<(String, usize)>())
     }
@@ -146,6 +147,7 @@ impl Families {
     }
 }
 
+/// The suffixes that a sample's name may add to the name of its family.
 const SUFFIXES: [&str; 8] =
     ["_bucket", "_count", "_sum", "_total", "_created", "_info", "_gcount", "_gsum"];
 

@@ -1,5 +1,5 @@
 //! Parses Prometheus's protobuf format: length-delimited `io.prometheus.client.MetricFamily`
-//! messages.
+//! messages. The field numbers are those of `metrics.proto` in Prometheus's `client_model`.
 
 use super::super::{
     ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,
@@ -10,8 +10,8 @@ use super::families::complete_histogram;
 use tachometer_export::fields::{Fields, Value, delimited};
 use tachometer_support::input::Allowance;
 
-/// The maximum memory used per input byte while parsing a histogram or summary. One byte can encode
-/// a delta, which takes 8 bytes when parsed and 16 more as a bucket.
+/// The maximum number of bytes of memory used per input byte while parsing a histogram or summary.
+/// One byte can encode a delta, which takes 8 bytes when parsed and 16 more as a bucket.
 const BUCKET_EXPANSION: usize = 24;
 
 pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, SourceError> {
@@ -130,6 +130,7 @@ fn scalar(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String
     Ok(SampleValue::Number(value))
 }
 
+/// Parses a `google.protobuf.Timestamp` into seconds since the Unix epoch.
 fn timestamp(bytes: &[u8]) -> Result<f64, String> {
     let (mut seconds, mut nanos) = (0.0, 0.0);
     read!(bytes, field {
@@ -236,6 +237,7 @@ fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Str
     Ok(SampleValue::Native(native))
 }
 
+/// Parses a span of native buckets into its offset and length.
 fn span(field: Value<'_>) -> Result<(i64, u64), String> {
     let mut span = (0, 0);
     read!(field.bytes()?, field {

@@ -194,6 +194,8 @@ fn third_party_output_is_parsed_like_prometheus() {
         panic!("{samples:?}");
     };
     assert_eq!((rpc.count, rpc.sum, rpc.quantiles.len()), (Some(7.0), None, 2));
+    // One series for `requests_total`, five for `wait`, four for `rpc` and one for each of the
+    // other four.
     assert_eq!(samples.weight(), 1 + 5 + 4 + 4);
     // OpenMetrics adds family names without suffixes, `_created` samples and exemplars.
     let page = "\

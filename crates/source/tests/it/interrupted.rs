@@ -34,6 +34,7 @@ fn polled_snapshots(counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<S
     polled_snapshots_in(&Fixture::new(), counts, settings)
 }
 
+/// Like [`polled_snapshots`], but uses the given fixture.
 fn polled_snapshots_in(
     fixture: &Fixture,
     counts: &[Option<u64>],
@@ -118,7 +119,7 @@ fn deltas_sum_to_the_source_total() {
     let cases: [(&[_], _); 3] = [
         (&[Some(100), None, Some(110), Some(120)], 120.0),
         (&[Some(100), Some(102), None, None, Some(110), None, Some(110), None, Some(130)], 130.0),
-        // The process has restarted during the failure.
+        // The polled process has restarted during the failure.
         (&[Some(100), None, Some(4), None, Some(10)], 110.0),
     ];
     for (counts, total) in cases {

@@ -57,6 +57,7 @@ impl Fixture {
         self.sources.poll_due();
     }
 
+    /// Returns a fresh snapshot in the Prometheus text format.
     fn page(&self) -> String {
         test_support::page_of(&self.engine)
     }

@@ -2,6 +2,7 @@
 
 use tachometer::source::{Mapping, MetricMapping, SampleKind, SampleValue};
 
+/// Applies `metric` to the JSON in `page`, and formats each series as its labels and value.
 fn read(metric: MetricMapping, page: &str) -> Result<Vec<String>, String> {
     let mapping = Mapping::new([metric]).map_err(|error| error.to_string())?;
     let samples = mapping.read(page.as_bytes()).map_err(|error| error.to_string())?;

@@ -130,7 +130,7 @@ fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
 }
 
 #[test]
-fn a_rare_scrape_stays_within_the_lookback() {
+fn a_rarely_scraped_series_stays_visible_beyond_the_lookback() {
     let fixture = Fixture::new();
     let history = History::builder().start(&fixture.engine).unwrap();
     FakeTarget::new(&fixture, "a", every(3_600)).serve("backup_age 7\n");
@@ -364,7 +364,8 @@ fn float_histograms_of_peers_keep_their_detail_or_their_own_bounds() {
         let metric = peer.registry.metric("slo_seconds", "Latency.");
         metric.float_histogram(&[bound]).unwrap().record(0.49);
         FakeTarget::new(&fixture, name, every(1)).relay(&peer);
-        // Sources whose series had to change representation publish them in the second poll.
+        // If the bounds of the peers differ, their histograms become bucket series. The sources
+        // publish those only in their second poll.
         fixture.advance(1);
         fixture.advance(1);
         fixture.engine.refresh()
