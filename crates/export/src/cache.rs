@@ -1,7 +1,7 @@
 //! Caches encoded histograms, so that an unchanged histogram is copied instead of encoded again.
 //!
-//! Each histogram in a snapshot has a version number. As long as the layout is the same, equal
-//! versions imply equal counts.
+//! Each histogram in a snapshot has a version number. As long as the layout (the set of series and
+//! their order) is the same, equal versions imply equal counts.
 
 use std::sync::Arc;
 use tachometer_engine::columns::SnapshotExt as _;
@@ -60,8 +60,8 @@ impl HistogramCache {
     /// Records the encoding of histogram `at`.
     ///
     /// The bytes are cached only when the same version is encoded a second time, so a histogram
-    /// that always changes is never copied. The memory is reserved the first time, so that later
-    /// calls do not allocate.
+    /// that always changes is never copied. Twice the encoded length is reserved the first time, so
+    /// that later calls do not allocate even if the encoding grows.
     pub(crate) fn insert(&mut self, snapshot: &Snapshot, at: usize, encoded: &[u8]) {
         let entry = &mut self.histograms[at];
         entry.bytes.clear();

@@ -50,7 +50,8 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 pub struct CsvEncoder {
     rows: Rows,
     quantiles: Quantiles,
-    /// For each family of float histograms, the names of its buckets' statistics.
+    /// For each family of float histograms, the `statistic` column of each bucket, such as
+    /// `le_0.5`.
     bucket_names: Vec<Vec<String>>,
     /// The snapshot's encoded timestamp and a comma, which start every row.
     time: Vec<u8>,

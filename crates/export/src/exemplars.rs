@@ -7,7 +7,8 @@ use tachometer_engine::Exemplar;
 pub(crate) const TRACE_ID: &str = "trace_id";
 pub(crate) const SPAN_ID: &str = "span_id";
 
-/// Returns the latest exemplar whose value is in `(bounds[at - 1], bounds[at]]`.
+/// Returns the latest exemplar whose value is in `(bounds[at - 1], bounds[at]]`. An `at` past the
+/// last bound selects the `+Inf` bucket.
 pub(crate) fn latest_in_bucket<'a>(
     exemplars: &'a [Exemplar],
     bounds: &[u64],

@@ -65,11 +65,13 @@ impl WrappingCount for u32 {
 /// A histogram's cumulative counts by exponential bucket. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
 pub(crate) struct Cumulative<T> {
+    /// The count of the zero bucket.
     pub(crate) zeros: u64,
     /// Index of the first bucket.
     pub(crate) first: i32,
     /// The backing storage of [`Cumulative::padded`], with spare capacity at the end.
     sums: Vec<T>,
+    /// The number of buckets in use, excluding the zero bucket.
     buckets: usize,
 }
 
@@ -121,9 +123,9 @@ impl<T: WrappingCount> Cumulative<T> {
         }
     }
 
-    /// Adds the HDR buckets of one octave (power-of-two range). `ordinal` is the position of its
-    /// first bucket among all buckets of the histogram. Takes the running total and returns its new
-    /// value.
+    /// Adds the HDR buckets of one octave (power-of-two range), whose counts are `cells`. `ordinal`
+    /// is the position of its first bucket among all buckets of the histogram. Takes the running
+    /// total and returns its new value.
     fn fill_octave<C: Copy + Into<u64>>(
         &mut self,
         table: &Table,

@@ -136,6 +136,7 @@ impl<'a> Fields<'a> {
     fn read_field(&mut self) -> Result<Field<'a>, String> {
         let before = self.rest;
         let tag = varint(&mut self.rest)?;
+        // The low three bits of a tag are the wire type, and the others are the field number.
         let value = match tag & 7 {
             0 => Value::Varint(varint(&mut self.rest)?),
             1 => {

@@ -89,7 +89,8 @@ impl InfluxEncoder {
         self
     }
 
-    /// Writes the fields of a series; returns `false` if its value cannot be written.
+    /// Writes the fields of a series; returns `false` if its value cannot be written. `earlier` is
+    /// the series' histogram at the previous push.
     fn write_fields(
         quantiles: &Quantiles,
         bucket_keys: &[String],

@@ -3,8 +3,8 @@
 //!
 //! Applications use the encoders through the `tachometer` crate. An encoder does no I/O: it turns a
 //! snapshot into bytes. The parts that stay the same between snapshots (names, escaped labels and
-//! bucket bounds) are rendered once per [layout](tachometer_engine::columns). Implement
-//! [`Encoder`] to add a custom format.
+//! bucket bounds) are rendered once per [layout](tachometer_engine::columns), that is, whenever the
+//! set of series changes. Implement [`Encoder`] to add a custom format.
 //!
 //! The `tachometer` crate re-exports only the encoders and their types. The crates that send and
 //! parse these formats also use the modules here, [`OtlpRequests`] and [`end_of_lines`], and the

@@ -2,8 +2,8 @@
 
 /// The maximum number of quantiles that an encoder exports per histogram.
 pub const MAX_QUANTILES: usize = 32;
-/// The size of the cache in which a Prometheus protobuf or remote write encoder keeps encoded
-/// histograms, so that it does not re-encode unchanged ones.
+/// The size of the cache in which a Prometheus protobuf, OTLP protobuf or remote write encoder
+/// keeps encoded histograms, so that it does not re-encode unchanged ones.
 ///
 /// A native histogram with a few hundred buckets takes about 1 KiB.
 pub const MAX_KEPT_BYTES: usize = 16 << 20;
@@ -45,8 +45,8 @@ pub const MIN_STATSD_DATAGRAM_BYTES: usize = 512;
 pub const MAX_STATSD_LINES: usize = 128;
 /// The maximum size of a JSON document that is parsed.
 pub const MAX_JSON_BYTES: usize = 64 << 20;
-/// The maximum number of labels per series in a JSON snapshot, and of facts in a run artifact that
-/// is read.
+/// The maximum number of members of a JSON object that is parsed as a map, such as the labels of a
+/// series or the facts of a run artifact.
 pub const MAX_JSON_MEMBERS: usize = 1 << 16;
 
 const _: () = assert!(DEFAULT_REMOTE_WRITE_BYTES <= MAX_REMOTE_WRITE_BYTES);

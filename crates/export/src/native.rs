@@ -48,7 +48,9 @@ impl FieldNumbers {
 /// Writes native histograms. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
 pub(crate) struct NativeWriter {
+    /// The counts of a histogram with fewer than 2^31 observations.
     narrow: Cumulative<u32>,
+    /// The counts of any larger histogram.
     wide: Cumulative<u64>,
     workspace: Workspace,
 }
@@ -276,7 +278,7 @@ fn combine_shifted(bits: u128, step: impl Fn(u128, u32) -> u128) -> u128 {
     step(step(step(bits, 1), 2), 2)
 }
 
-/// Returns the first bucket at or after `at` whose bit is set in `select(block.written)`.
+/// Returns the first bucket at or after `at` whose bit is set in `select(block.bitmap)`.
 fn find_bucket(blocks: &[Block], at: usize, select: impl Fn(u64) -> u64) -> Option<usize> {
     let mut mask = u64::MAX << (at % BLOCK);
     for (number, block) in blocks.iter().enumerate().skip(at / BLOCK) {

@@ -1,7 +1,8 @@
 //! Converts values to the exported unit, as decimal text or as floats.
 //!
 //! Counts and sums are exact: nanoseconds are written as seconds with every digit. Gauges are
-//! already floats.
+//! already floats. A scalar is passed as its raw `bits`, which are a `u64`, an `i64` or an `f64`,
+//! depending on its `kind`.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -132,6 +133,7 @@ pub(crate) fn float(out: &mut Vec<u8>, value: f64) {
     }
 }
 
+/// Returns `true` if `value` is an integer that is small enough to be written exactly as an `i64`.
 fn is_whole(value: f64) -> bool {
     value == value.trunc() && value.abs() < 1e15
 }

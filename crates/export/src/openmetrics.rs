@@ -122,6 +122,8 @@ impl Encoder for OpenMetricsEncoder {
         if std::mem::replace(&mut self.layout_id, layout.id) != layout.id {
             self.summaries = Summaries::from_layout(layout);
         }
+        // A family's type depends on its values, so render the template again if the set of
+        // families with invalid values has changed.
         if !allowed::invalid_families(snapshot, &self.summaries).eq(self.untyped.iter().copied()) {
             self.untyped = allowed::invalid_families(snapshot, &self.summaries).collect();
             self.template.invalidate();
@@ -290,7 +292,8 @@ fn in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
 }
 
 fn write_exemplar(out: &mut Vec<u8>, exemplar: &Exemplar, unit: Unit) {
-    // Append the labels in one call, because a scrape can contain thousands of exemplars.
+    // Append the labels in one call, because a scrape can contain thousands of exemplars. The IDs
+    // overwrite the dots.
     let mut text =
         *b" # {trace_id=\"................................\",span_id=\"................\"} ";
     hex(&mut text[14..46], &exemplar.trace_id);

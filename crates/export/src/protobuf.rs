@@ -63,7 +63,8 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 pub struct ProtobufEncoder {
     template: Template<Mark>,
     summaries: Summaries,
-    /// The length of each histogram or summary family in the previous output.
+    /// The length of each histogram or summary family in the previous output, which is the estimate
+    /// for its next length prefix.
     family_lengths: Vec<usize>,
     cache: HistogramCache,
     writer: Writer,

@@ -18,6 +18,7 @@ const COLLISION: &str = "collision";
 /// The rendered names and labels of all series; each is followed by the values of its [`Row`].
 pub(super) type Rows = Template<Row>;
 
+/// Where to find the value of a series in a snapshot, and how to interpret it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Row {
     pub(super) kind: Kind,
@@ -28,12 +29,14 @@ pub(super) struct Row {
     pub(super) family: usize,
 }
 
+/// The name and labels of a series, as they are passed to a format for rendering.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SeriesName<'a> {
     pub(super) kind: Kind,
     pub(super) unit: Unit,
     pub(super) name: &'a str,
     labels: &'a Labels,
+    /// The value of the [`COLLISION`] label, if the series needs one.
     collision: Option<&'a str>,
 }
 

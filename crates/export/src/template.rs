@@ -1,4 +1,5 @@
-//! Output templates, rendered once per [layout](tachometer_engine::columns) and cached.
+//! Output templates, rendered once per [layout](tachometer_engine::columns) (set of series) and
+//! cached.
 //!
 //! Names, escaped labels and bounds do not change between snapshots. Encoders keep them in one
 //! buffer of fixed bytes, with a mark wherever a value belongs. Encoding a snapshot then only
@@ -67,7 +68,8 @@ impl<M: Copy> Template<M> {
     }
 }
 
-/// A number in Prometheus text or OpenMetrics output.
+/// A number in Prometheus text or OpenMetrics output. The first field of each variant is an index
+/// among the snapshot's scalars or histograms.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Number {
     Scalar(usize, Kind, Unit),

@@ -132,7 +132,7 @@ pub(crate) fn zigzag(value: i64) -> u64 {
 /// Returns the encoded length of a varint.
 #[inline]
 pub(crate) const fn varint_len(value: u64) -> usize {
-    // Divides the bit length by seven, using a multiplication and a shift.
+    // Divides the bit length by seven and rounds up, using a multiplication and a shift.
     ((63 - (value | 1).leading_zeros()) as usize * 9 + 73) / 64
 }
 
@@ -253,7 +253,7 @@ impl Scratch {
     }
 }
 
-/// Returns the bytes of a varint and its length.
+/// Returns the bytes of a varint, packed into a little-endian word, and its length.
 #[inline]
 pub(crate) fn short_varint(value: u32) -> (u64, usize) {
     let value = u64::from(value);

@@ -1,3 +1,5 @@
+//! Tests when a histogram is copied from the cache and when it is encoded again.
+
 use super::*;
 use std::time::Duration;
 use tachometer_engine::{Engine, ManualClock, Registry};

@@ -1,3 +1,5 @@
+//! Tests the mapping from HDR buckets to exponential buckets.
+
 use super::*;
 use std::sync::Arc;
 use tachometer_engine::columns::shape_of;

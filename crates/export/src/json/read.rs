@@ -29,7 +29,8 @@ pub struct JsonSnapshot {
     pub generation: u64,
     /// When the snapshot was taken, since the Unix epoch.
     pub unix_time: Duration,
-    /// Whether the snapshot is a causally consistent cut.
+    /// Whether the snapshot is a consistent cut. If not, it may include part of an unfinished
+    /// update, so its values may disagree. See [`Snapshot::is_complete`].
     pub complete: bool,
     /// The number of shards that were read while a thread was updating them.
     pub moving_shards: u64,
@@ -109,8 +110,9 @@ pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
     let series = columns.layout.families.iter().flat_map(|family| {
         family.series.iter().map(|series| series_bytes(&family.definition.name, &series.labels))
     });
-    // Parsing charges the larger of the in-memory size (8 bytes per bucket) and the decompressed
-    // size (at most 9, with smaller headers). One extra byte per bucket therefore covers both.
+    // Parsing counts the larger of the in-memory size (8 bytes per bucket) and the decompressed
+    // size (at most 9 bytes per bucket, with smaller headers). One extra byte per bucket therefore
+    // covers both.
     let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
     let histograms =
         histograms.map(|cells| cells.heap_bytes_at_full_width() + cells.stored_buckets());
@@ -307,7 +309,7 @@ fn read_histogram(
                 )));
             }
             let partial_sums = sums.each(|node| node.sum())?;
-            // This cannot overflow: there are at most 60 sums, each within the limit.
+            // This cannot overflow: there are at most 60 sums, and `Node::sum` limits each of them.
             if partial_sums.iter().sum::<u128>() != total {
                 return Err(
                     sums.error(format!("the partial sums do not add up to the sum, {total}"))

@@ -1,3 +1,5 @@
+//! Tests the formatting of decimals, floats and bucket bounds.
+
 use super::*;
 
 fn text(write: impl FnOnce(&mut Vec<u8>)) -> String {

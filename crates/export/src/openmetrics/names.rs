@@ -69,7 +69,8 @@ impl Header {
 /// The headers of all families in a layout.
 #[derive(Debug)]
 pub(super) struct Headers {
-    /// In the order of the layout. A sum or count is `None` if it is written with its summary.
+    /// In the order of the layout. The entry for a summary's sum or count is `None` if it is
+    /// written as part of that summary.
     pub(super) families: Vec<Option<Header>>,
     /// The header of [`REJECTED`], or `None` if the application has a metric with that name.
     pub(super) rejected: Option<Header>,
@@ -94,8 +95,8 @@ impl Headers {
         let rejected = is_rejected_name_free.then(|| choose(rejected, REJECTED, true));
 
         // Histograms reserve their names first and counters last, because a histogram loses the
-        // most information as `unknown`. A summary's quantiles come before its sum and count, whose
-        // headers depend on theirs.
+        // most information as `unknown`. A summary's quantiles come before its sum and count, which
+        // get headers only if the summary cannot keep its type.
         let rank = |at: usize| match definition(at).kind {
             kind if is_histogram(kind) => 0,
             kind if is_counter(kind) => 2,

@@ -3,8 +3,9 @@
 //! Bucket `i` holds the values in `(b^i, b^(i+1)]` with `b = 2^(2^-scale)`; Prometheus gives it the
 //! index `i + 1`. Buckets `2j` and `2j + 1` merge into bucket `j` of the next coarser scale, so the
 //! number of buckets can be halved without splitting a count. The first and last non-empty buckets
-//! determine the scale. Each bucket is then the sum of a range of HDR cells, which is looked up in
-//! a table.
+//! determine the scale. Each bucket is then the sum of a range of *cells*, which is looked up in a
+//! table. A cell is a bucket of the HDR histogram, and its *ordinal* is its position among all
+//! cells.
 
 use crate::exponential;
 use once_cell::race::OnceBox;
@@ -113,7 +114,8 @@ struct Table {
 
 /// The number of scales, from 256 buckets per power of two down to two buckets that split at 1.
 const SHIFTS: usize = 16;
-/// Three precisions, each recorded either in the exported unit or in nanoseconds.
+/// The number of tables per scale: three precisions, each recorded either in the exported unit or
+/// in nanoseconds.
 const TABLE_KINDS: usize = 6;
 
 impl Table {

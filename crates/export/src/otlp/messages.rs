@@ -7,7 +7,7 @@ use crate::wire::Wire;
 use tachometer_engine::columns::{is_counter, is_gauge};
 use tachometer_engine::{Definition, Exemplar, Kind};
 
-/// Field numbers. Each name is prefixed with its message, unless all messages use the same number.
+/// Field numbers. A name is prefixed with its message where it would otherwise be ambiguous.
 pub(super) mod field {
     pub const REQUEST_RESOURCE_METRICS: u32 = 1;
     pub const RESOURCE: u32 = 1;
@@ -70,6 +70,7 @@ pub(super) mod field {
 /// The length of a 64-bit field, including its tag.
 pub(super) const FIXED64_LEN: usize = 9;
 
+/// Writes the name, description and unit of a metric.
 pub(super) fn metadata(out: &mut Vec<u8>, definition: &Definition) {
     out.bytes(field::NAME, definition.name.as_bytes());
     out.bytes(field::DESCRIPTION, definition.help.as_bytes());
@@ -146,6 +147,7 @@ pub(super) fn attributes<'a>(
 
 /// Returns the encoded length of an exemplar: time, value, trace ID and optional span ID.
 pub(super) fn exemplar_len(exemplar: &Exemplar) -> usize {
+    // The tag and the length of each ID take two bytes.
     let span = if exemplar.span_id == [0; 8] { 0 } else { 2 + exemplar.span_id.len() };
     2 * FIXED64_LEN + 2 + exemplar.trace_id.len() + span
 }

@@ -110,7 +110,7 @@ pub enum Temporality {
 pub struct OtlpEncoder {
     settings: Settings,
     encoding: Encoding,
-    /// The ID of the layout that `plan` was built for, or zero.
+    /// The ID of the layout that `plan` was built for, or zero if the plan must be rebuilt.
     layout_id: u64,
     plan: RequestPlan,
     /// Positioned at the last delivered snapshot.

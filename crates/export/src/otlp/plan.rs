@@ -60,9 +60,10 @@ pub(super) struct Point {
 }
 
 /// An OTLP encoding. Bytes that depend only on the layout are rendered once, and the rest are
-/// written for each snapshot.
+/// written for each snapshot. A `first` argument is `true` for the first element of a list, which
+/// JSON writes without a comma.
 pub(super) trait Format {
-    /// The prefix and suffix that enclose the parts of a request.
+    /// The prefix and suffix that enclose the parts (`ResourceMetrics`) of a request.
     const OPEN: &'static [u8] = b"";
     const CLOSE: &'static [u8] = b"";
 
@@ -140,7 +141,7 @@ const POINT_BYTES: usize = 64;
 const ATTRIBUTE_BYTES: usize = 16;
 /// A typical upper bound on the size of a bucket count.
 const COUNT_BYTES: usize = 3;
-/// The size of an explicit bucket or a quantile.
+/// The approximate size of an explicit bucket (bound and count) or a quantile (quantile and value).
 const PAIR_BYTES: usize = 20;
 
 impl RequestPlan {

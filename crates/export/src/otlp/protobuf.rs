@@ -6,8 +6,8 @@
 //! snapshot.
 //!
 //! A histogram point's length is computed before the point is written. Histogram metrics and parts
-//! reserve four bytes for their length and fill them in when they are closed, which works because
-//! decoders accept zero-padded varints.
+//! (`ResourceMetrics`) reserve four bytes for their length and fill them in when they are closed,
+//! which works because decoders accept zero-padded varints.
 
 use super::buckets::Buckets;
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
@@ -116,6 +116,7 @@ impl Format for Protobuf {
 
     fn close_part(&self, out: &mut Vec<u8>, at: usize) {
         set_length(out, at + 1);
+        // The second length is that of the `ScopeMetrics`, which follows the resource.
         set_length(out, at + 1 + PADDED_LEN + self.resource.len() + 1);
     }
 
@@ -139,6 +140,8 @@ impl Format for Protobuf {
 
     #[inline]
     fn number(&self, out: &mut Vec<u8>, (at, _): (usize, bool), point: NumberPoint<'_>) {
+        // `open_metric` has copied the whole metric. Overwrite the placeholders at the end of this
+        // point: the start time (if any), the time and the value.
         let end = at + point.text.end;
         let fields = &mut out[end - 3 * FIXED64_LEN..end];
         if let Some(start) = point.start {

@@ -27,8 +27,8 @@ impl OtlpRequests {
         self.encoder.content_type()
     }
 
-    /// Returns `true` if requests contain deltas. In that case, every request must be settled
-    /// before the next snapshot is encoded.
+    /// Returns `true` if requests contain deltas. In that case, the outcome of every request must
+    /// be [reported](Self::settle) before the next snapshot is encoded.
     pub fn is_delta(&self) -> bool {
         self.encoder.is_delta()
     }
@@ -83,6 +83,7 @@ impl OtlpRequests {
         }
     }
 
+    /// Commits the series of the delivered requests, and rolls back those of the lost ones.
     fn commit_delivered(&mut self) {
         let OtlpEncoder { plan, cursor, .. } = &mut self.encoder;
         if !self.requests.iter().any(|&(_, delivered)| delivered) {

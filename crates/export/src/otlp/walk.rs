@@ -116,8 +116,8 @@ pub(super) struct Walk<'a, F> {
     pub(super) ended: &'a EndMarkers,
     pub(super) settings: &'a Settings,
     pub(super) scratch: &'a mut (Buckets, HistogramIncrease),
-    /// For each part: its end offset in the buffer, and the number of planned metrics written so
-    /// far.
+    /// For each part: its end offset in the buffer, and the number of `RequestPlan::metrics`
+    /// written up to that offset.
     pub(super) part_ends: &'a mut Vec<(usize, usize)>,
 }
 
@@ -209,7 +209,8 @@ impl<F: Format> Walk<'_, F> {
         }
     }
 
-    /// Returns the start time of an increase.
+    /// Returns the start time of an increase: the time of the earlier snapshot if the series
+    /// continues from it, and otherwise the series' own start time.
     #[inline]
     fn start_time(&self, change: Change, point: &Point) -> u64 {
         if change.is_continued() { nanoseconds(self.diff.earlier_time()) } else { point.created }

@@ -112,6 +112,7 @@ fn write_large_bucket(out: &mut Scratch, bound: f64, count: u64) {
     out.put(&padded, bytes.len());
 }
 
+// The one-byte tags of a `Bucket` and of its count (field 1) and upper bound (field 2).
 const BUCKET_TAG: u8 = (BUCKET << 3 | 2) as u8;
 const COUNT_TAG: u8 = 1 << 3;
 const BOUND_TAG: u8 = 2 << 3 | 1;

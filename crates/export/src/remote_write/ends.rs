@@ -7,6 +7,7 @@ use tachometer_engine::columns::{Diff, Layout};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Ended {
     pub(super) labels: Vec<(String, String)>,
+    /// Whether the series held native histograms rather than float samples.
     pub(super) native: bool,
 }
 

@@ -2,8 +2,8 @@
 //! for that snapshot is lost.
 //!
 //! A receiver drops an exemplar that is not later than the previous one of its series. Most
-//! exemplars of a snapshot have the same timestamp, so each is assigned the next free millisecond,
-//! and keeps that timestamp if it is resent.
+//! exemplars of a snapshot have the same timestamp, so each is assigned the next unused
+//! millisecond, and keeps that timestamp if it is resent.
 
 use super::MAX_CLOCK_STEP_MS;
 use std::mem;
@@ -33,7 +33,7 @@ pub(super) struct SentExemplar {
     pub(super) exemplar: Exemplar,
     /// The timestamp in Unix milliseconds.
     pub(super) time: u64,
-    /// The generation of the snapshot that the exemplar was sent with.
+    /// The generation (sequence number) of the snapshot that the exemplar was sent with.
     generation: u64,
     /// Whether it is sent with the current snapshot.
     is_due: bool,
@@ -42,6 +42,7 @@ pub(super) struct SentExemplar {
 }
 
 impl ExemplarLedger {
+    /// Moves to `snapshot`, and marks its new exemplars and any lost ones as due.
     pub(super) fn advance(&mut self, snapshot: &Snapshot, diff: Diff<'_>) {
         let layout = &snapshot.columns().layout;
         if diff.earlier_layout().id != layout.id {

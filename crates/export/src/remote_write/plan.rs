@@ -1,4 +1,4 @@
-//! The parts of a request that depend only on the layout: series, labels and family metadata.
+//! The contents of a request that depend only on the layout: series, labels and family metadata.
 
 use super::RemoteWriteVersion;
 use super::ends::Ended;
@@ -91,7 +91,8 @@ pub(super) struct Family {
     pub(super) is_summary_total: bool,
 }
 
-/// A scalar or histogram of the snapshot, or a staleness marker.
+/// A scalar or histogram of the snapshot, or a staleness marker. An item is sent as one or more
+/// remote write series, which are never split across requests.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Item {
     /// Index of its first series.
@@ -260,6 +261,7 @@ impl SeriesPlan {
         self.id_symbols.get(std::str::from_utf8(text).ok()?).copied()
     }
 
+    /// Returns the ranges of a series' labels in `label_refs` and in `v1_labels`.
     fn ranges(&self, series: usize) -> (Range<usize>, Range<usize>) {
         let from = series.checked_sub(1).map(|last| self.series[last]);
         let (label_refs, v1_labels) = from.map_or((0, 0), |from| (from.label_refs, from.v1_labels));
@@ -280,7 +282,7 @@ impl SeriesPlan {
 struct PlanBuilder {
     plan: SeriesPlan,
     symbols: HashMap<String, u32>,
-    /// The labels of all series so far.
+    /// The encoded labels of all series added so far, for detecting duplicates.
     seen_labels: HashSet<Vec<u8>>,
     /// The ended series that no live series has replaced so far, as a map from encoded labels to
     /// index. The first map is for samples, the second for native histograms.

@@ -1,4 +1,5 @@
-//! Writes one request: its series and, in 2.0, their symbol table.
+//! Writes one request: its series and, in 2.0, their symbol table. Literal field numbers are those
+//! of the remote write specifications.
 
 use super::ledger::{ExemplarLedger, SentExemplar};
 use super::plan::{Family, Item, ItemKind, SeriesFormat, SeriesPlan};
@@ -49,8 +50,10 @@ pub(super) struct Request {
     body: Vec<u8>,
     series_count: usize,
     symbols: Symbols,
+    /// A buffer for the complete 2.0 request: the symbols, followed by `body`.
     message: Vec<u8>,
     native: NativeWriter,
+    /// The encoded fields of the current native histogram.
     histogram: Vec<u8>,
     /// Encoded histograms, without their times.
     cache: HistogramCache,
@@ -182,6 +185,7 @@ impl Request {
             }
             ItemKind::Stale { native: true } => {
                 self.histogram.clear();
+                // A count of zero (field 1), with the marker as the sum (field 3).
                 self.histogram.uint_always(1, 0);
                 self.histogram.double(3, STALE);
                 self.write_native_series(context, item, iter::empty());
@@ -305,6 +309,7 @@ impl Request {
         item: &Item,
         exemplars: impl Iterator<Item = (&'a SentExemplar, Unit)>,
     ) {
+        // Field 15 is the timestamp, and field 17 the start time.
         self.histogram.uint(15, context.time);
         self.histogram.uint(17, context.start_time(item));
         let field = match context.format.version {

@@ -15,6 +15,7 @@ pub(super) const SYMBOLS: u32 = 4;
 pub(super) struct Symbols {
     /// For each of the plan's symbols, its index in this request, or zero if it is unused.
     indexes: Vec<u32>,
+    /// The index of each exemplar ID that is not among the plan's symbols.
     ids: HashMap<Id, u32>,
     entries: Vec<Entry>,
     bytes: usize,

@@ -11,7 +11,7 @@ use tachometer_engine::columns::shape_of;
 /// than [`MAX_STATSD_LINES`] buckets, adjacent ones are merged and use the mean of their midpoints.
 /// Values are clamped to `extremes`.
 ///
-/// `octaves` yields the power-of-two ranges and their cells in ascending order.
+/// `octaves` yields the index and the bucket counts of each power-of-two range, in ascending order.
 pub(super) fn by_bucket<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
@@ -67,8 +67,8 @@ pub(super) fn bit_reversed<T: Copy>(lines: &[T; MAX_STATSD_LINES]) -> impl Itera
         .map(move |at| lines[(at.reverse_bits() >> unused_bits) ^ (MAX_STATSD_LINES / 2)])
 }
 
-/// Returns the ordinal, midpoint and count of each non-empty bucket. Midpoints are clamped to the
-/// extremes.
+/// Returns the ordinal (position among all HDR buckets), midpoint and count of each non-empty
+/// bucket. Midpoints are clamped to the extremes.
 fn midpoints<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])>,
@@ -84,7 +84,7 @@ fn midpoints<'a>(
     })
 }
 
-/// The observations that one line represents.
+/// The observations that one line represents. `key` identifies the line.
 struct Bin {
     key: usize,
     count: u64,

@@ -355,6 +355,7 @@ impl Encoder for StatsdEncoder {
     }
 }
 
+/// Writes the lines of one series.
 struct Line<'a> {
     out: &'a mut Vec<u8>,
     name: &'a [u8],

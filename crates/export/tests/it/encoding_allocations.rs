@@ -1,5 +1,6 @@
-//! Warm line and row encoders do not allocate for new values, histograms or deltas, and neither
-//! does OTLP for exemplars. `otlp_allocations.rs` covers the rest of OTLP.
+//! Once their caches are warm, the InfluxDB, Graphite, StatsD, CSV and JSON encoders do not
+//! allocate for new values, histograms or deltas, and neither does the OTLP encoder for exemplars.
+//! `otlp_allocations.rs` covers the rest of OTLP.
 //!
 //! The test allocator counts the allocations of the measuring thread.
 

@@ -19,6 +19,7 @@ use test_support::protobuf::{Request, Series};
 const SECOND: Duration = Duration::from_secs(1);
 const FEATURE_FLAG: &str = "--enable-feature=native-histograms,exemplar-storage";
 
+/// Returns a trace ID and a span ID that are derived from `value`.
 fn ids(value: u64) -> ([u8; 16], [u8; 8]) {
     ((u128::from(value) << 64 | 1).to_be_bytes(), (!value).to_be_bytes())
 }
@@ -43,7 +44,8 @@ fn exemplars(snapshot: &Snapshot) -> Vec<Exemplar> {
     series.map_or_else(Vec::new, |series| series.exemplars().to_vec())
 }
 
-/// Returns the value of a decoded exemplar, after checking that its IDs match that value.
+/// Returns the value of a decoded exemplar, after checking that its IDs match that value. `unit` is
+/// the number of recorded units per exported unit.
 fn checked_value(exemplar: &protobuf::Exemplar, unit: f64) -> u64 {
     let value = (exemplar.value * unit).round() as u64;
     let (trace, span) = ids(value);

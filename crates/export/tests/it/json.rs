@@ -309,6 +309,8 @@ fn compressed(payload: &[u8]) -> Vec<u8> {
     [&header.concat()[..], &zlib].concat()
 }
 
+/// Returns an uncompressed HdrHistogram in the V2 format. `offset` is its normalizing index offset,
+/// and `low` its lowest discernible value.
 fn payload(cookie: u32, offset: u32, figures: u32, low: u64, counts: &[u8]) -> Vec<u8> {
     let words = [cookie, counts.len() as u32, offset, figures].map(u32::to_be_bytes).concat();
     let bounds = [low, i64::MAX as u64, 1f64.to_bits()].map(u64::to_be_bytes).concat();

@@ -35,7 +35,8 @@ fn a_warm_request_does_not_allocate() {
     for temporality in [Temporality::Cumulative, Temporality::Delta] {
         let mut encoder = OtlpEncoder::protobuf().temporality(temporality);
         let mut body = Vec::with_capacity(1 << 20);
-        // The second delta is the first that has a baseline, so warm up past it.
+        // The second delta is the first that has an earlier snapshot to subtract, so warm up past
+        // it.
         for round in 1..=3 {
             record(round);
             encoder.encode(&engine.refresh(), &mut body);

@@ -79,7 +79,8 @@ fn an_expired_series_is_ended_once_and_may_restart() {
         for mut encoder in encoders(temporality) {
             let (clock, families, engine) = engine();
             let mut receiver = receiver(temporality);
-            // Delta counters and histograms get no markers.
+            // Each of the four families gets a marker, except that delta counters and histograms
+            // get none.
             let expected_markers = if temporality == Temporality::Delta { 2 } else { 4 };
             let mut ended = [0, 0];
             let mut balance_to_restore = 0;

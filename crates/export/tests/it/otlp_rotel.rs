@@ -20,7 +20,7 @@ const POINT_HEADINGS: [&str; 2] = ["NumberDataPoints #", "ExponentialHistogramDa
 const POINT_FIELDS: [&str; 7] =
     ["StartTimestamp", "Timestamp", "Value", "Count", "Sum", "Min", "Max"];
 
-/// A metric of each kind, with enough series for several parts.
+/// A metric of each kind, with enough series that a request has several `ResourceMetrics`.
 struct Node {
     registry: Registry,
     clock: ManualClock,

@@ -131,7 +131,8 @@ fn prometheus_reads_what_was_recorded() {
     let page = OpenMetricsEncoder::new().to_vec(&node.engine.snapshot());
     let page = String::from_utf8(page).unwrap();
     let samples = page.lines().filter(|line| !line.starts_with('#')).count();
-    // The encoder alone also writes the zeros that the listener omits.
+    // The listener omits the self-monitoring counters that are zero, whereas the encoder writes
+    // them all.
     let scraped = prometheus.query("scrape_samples_scraped").unwrap();
     assert!(0.0 < scraped && scraped < samples as f64, "{scraped} of {samples}");
 

@@ -269,7 +269,8 @@ fn prometheus_stores_native_histograms_at_full_precision() {
         prometheus.wait_for(&format!("histogram_count({name})"), values.count() as f64);
         let sum = prometheus.query(&format!("histogram_sum({name})")).unwrap();
         assert_eq!(sum, values.sum_exported());
-        // The error is one native bucket's width, plus the overhang of an HDR bucket.
+        // The error is at most the width of one native bucket, plus that of one HDR bucket, which
+        // may extend beyond the native bucket that counts it.
         let (schema, hdr) = match precision {
             Precision::One => (3, 0.0625),
             Precision::Two => (6, 0.008),

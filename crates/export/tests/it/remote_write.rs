@@ -17,6 +17,7 @@ use test_support::servers;
 use test_support::{manual_engine, manual_engine_with_clock};
 
 const ODD: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
+/// The bits of the NaN that Prometheus uses as a staleness marker.
 const STALE: u64 = 0x7ff0_0000_0000_0002;
 const SECOND: Duration = Duration::from_secs(1);
 

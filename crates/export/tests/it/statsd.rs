@@ -303,8 +303,8 @@ fn a_histogram_keeps_its_count_and_its_shape() {
         let sum: f64 = values.iter().map(|(value, count)| value * *count as f64).sum();
         let exact = all.sum() as f64 / unit;
         assert!((sum - exact).abs() <= 0.004 * exact, "{decades} decades: {sum}, not {exact}");
-        // The error is that of two significant figures for a narrow range, and grows as buckets are
-        // merged.
+        // The allowed relative error, by number of decades. It grows with the range, because more
+        // buckets are merged.
         let error = [(1, 0.02), (3, 0.05), (9, 0.2), (15, 0.5)];
         let error = error.iter().find(|(max_decades, _)| decades <= *max_decades).unwrap().1;
         for q in [0.1, 0.5, 0.9, 0.99] {

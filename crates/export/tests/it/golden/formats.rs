@@ -142,7 +142,8 @@ fn text(bytes: Vec<u8>) -> String {
     String::from_utf8(bytes).unwrap().lines().map(|line| format!("{line}\n")).collect()
 }
 
-/// Replaces each compressed HdrHistogram with the range and the count of its buckets.
+/// Replaces each compressed HdrHistogram, whose Base64 starts with `HISTF`, with the range and the
+/// count of each of its buckets.
 fn decode_hdr(mut text: &str) -> String {
     let mut decoded = String::new();
     while let Some(start) = text.find("HISTF") {

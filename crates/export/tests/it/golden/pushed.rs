@@ -12,6 +12,7 @@ use tachometer::{Engine, Pusher, Snapshot, Target};
 use test_support::push::fake::{FakeServer, PATIENCE, say};
 use test_support::push::steps::eager;
 
+/// A protocol that sends each snapshot to the [`Tap`], and then waits until it is resumed.
 #[derive(Debug)]
 struct Capture {
     snapshots: mpsc::Sender<Arc<Snapshot>>,
@@ -31,6 +32,7 @@ impl Protocol for Capture {
     }
 }
 
+/// A pusher that a scenario advances one snapshot at a time.
 pub(super) struct Tap {
     snapshots: mpsc::Receiver<Arc<Snapshot>>,
     /// Must be dropped before the pusher, because dropping the pusher joins the blocked thread.

@@ -116,7 +116,8 @@ impl Metrics for Integers {
 
     fn record(&mut self, key: &str, n: u64) {
         self.requests.at([key]).add(n);
-        // An up-down counter expires only at zero, and a gauge only once it has had a handle.
+        // An up-down counter expires only at zero, so add zero for `n == 8`, which the scenarios
+        // use for the series that they let expire. A gauge expires only once it has had a handle.
         self.in_flight.at([key]).add(if n == 8 { 0 } else { 3 - n as i64 });
         self.level.handle([key]).set(n as f64 / 4.0);
         let id = n as u8;
