@@ -88,13 +88,15 @@ pub(super) fn preferred_coding(accept: Option<&str>) -> Option<Coding> {
     let wildcard = first_weight(&|name| name == "*");
     let listed_weight = |coding: Coding| first_weight(&|name| coding.has_name(name)).or(wildcard);
     let weight = |coding: Coding| match (listed_weight(coding), coding) {
-        // Weights are doubled, so that an unlisted `identity` (1) ranks below all of them.
+        // Weights are doubled, so that an unlisted `identity`, which gets 1, ranks below every
+        // listed coding with a non-zero weight.
         (Some(weight), _) => u32::from(weight) * 2,
         // `identity` is acceptable even if the header does not list it.
         (None, Coding::Identity) => 1,
         (None, _) => 0,
     };
     let all = Coding::ALL.iter().copied().map(|coding| (weight(coding), coding));
+    // `max_by_key` returns the last of equal elements, which is the strongest compression.
     all.filter(|(weight, _)| *weight > 0).max_by_key(|(weight, _)| *weight).map(|(_, c)| c)
 }
 

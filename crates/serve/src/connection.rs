@@ -11,7 +11,8 @@
 //! | `Evaluating` | `deliver` | `Sending`, or `Live` for a dashboard's first tick |
 //! | `Sending` | the end of the response | `Reading` with keep-alive, otherwise `Closing` |
 //!
-//! `Streaming` and `Live` last until the connection ends. `Live` repeats its call for each tick.
+//! `Streaming` and `Live` last until the connection ends. `Live` repeats its call (a request that
+//! the thread pool handles) for each tick (an update of the dashboard).
 //!
 //! Every state has a deadline, so a stalled connection always ends:
 //!
@@ -109,6 +110,7 @@ enum State {
     Sending {
         response: Outbox,
         keep_alive: bool,
+        /// If this is the response to a scrape, when its request was read.
         scrape_start: Option<Instant>,
         /// Whether this is the response to a query.
         is_query: bool,
@@ -361,6 +363,7 @@ impl<S: Stream> Connection<S> {
         }
     }
 
+    /// Discards one buffer of input, and detects whether the client has closed the connection.
     fn drain(&mut self) -> Progress {
         let mut discarded = [0; 4096];
         match self.stream.read(&mut discarded) {

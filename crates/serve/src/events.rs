@@ -2,8 +2,9 @@
 //!
 //! The rule evaluation thread serializes each change once (`api::rules`) and appends it to a ring
 //! buffer. Each stream has a cursor into the ring, and continues once its client has received the
-//! previous batch. Only the latest `generation` event is kept, because it supersedes the earlier
-//! ones. The lock is held only to append and copy text, never during I/O.
+//! previous batch. A `generation` event reports that the rules were evaluated for a snapshot. Only
+//! the latest one is kept, because it supersedes the earlier ones. The lock is held only to append
+//! and copy text, never during I/O.
 //!
 //! A stream's cursor can fall out of the ring. If a single evaluation produced more changes than
 //! the ring holds, the client receives a `missed` event. If the client was too slow, its connection
@@ -17,9 +18,9 @@ use tachometer_support::limits::{
 };
 use tachometer_support::sync::Mutex;
 
-/// Starts each stream, and makes browsers reconnect after one second.
+/// The first bytes of each stream, which make browsers reconnect after one second.
 pub(super) const PREAMBLE: &[u8] = b"retry: 1000\n\n";
-/// A comment, which clients ignore.
+/// A comment, which keeps an idle stream open and which clients ignore.
 pub(super) const HEARTBEAT: &[u8] = b":\n\n";
 
 /// A thread or task that is woken when there are new events, and then polls its streams.

@@ -32,6 +32,7 @@ const BUILT_IN: &[(&str, NewEncoder)] = &[
 
 #[derive(Clone)]
 struct Format {
+    /// The media type as it was written.
     text: String,
     media: MediaType,
     encoder: Arc<dyn Fn() -> Box<dyn Encoder> + Send + Sync>,

@@ -9,8 +9,9 @@
 //! `worker` accepts connections and handles their events. `transport` wraps a plain or encrypted
 //! (`tls`) socket, and `connection` does the I/O and enforces the deadlines for one client.
 //! `request` parses requests with the help of `accept`, `query` and `auth`. `service` produces
-//! responses and runs `calls` on a thread pool. `scrape` encodes snapshots in one of the `formats`,
-//! `response` writes response heads, and `metrics` records the listener's metrics.
+//! responses, and `calls` runs the slow requests on a thread pool. `scrape` encodes snapshots in
+//! one of the `formats`, `response` writes response heads, and `metrics` records the listener's
+//! metrics.
 //!
 //! Each iteration of the worker first reads from all clients and then takes one snapshot for all
 //! pending scrapes. A hundred simultaneous scrapes cost one snapshot, plus one encoding pass per

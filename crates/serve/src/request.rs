@@ -10,7 +10,7 @@ use super::query;
 use super::scrape::ScrapeKey;
 use tachometer_support::limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 
-/// The error message for other methods on endpoints that accept forms.
+/// The error message for an unsupported method on an endpoint that accepts forms.
 pub(super) const GET_OR_POST: &str = "only GET, HEAD and POST are supported";
 
 /// The error message for a client that accepts no coding.

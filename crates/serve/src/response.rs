@@ -25,7 +25,7 @@ pub(super) struct Outbox {
     streaming: Option<(Arc<dyn StreamingBody>, Position)>,
     /// The number of bytes of `text` and `shared_body` that have been sent.
     sent: usize,
-    /// The memory that is reserved for this response in the budget for requests.
+    /// This response's share of the memory budget for requests.
     reservation: Option<Arc<Room>>,
 }
 

@@ -16,6 +16,7 @@ use tachometer_support::sync::Mutex;
 /// A snapshot, and the time at which it was taken.
 pub(super) type TimedSnapshot = (Arc<Snapshot>, Instant);
 
+/// The parts of a scrape request that determine its response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ScrapeKey {
     /// Index into the table of formats.
@@ -56,6 +57,7 @@ pub(super) struct Scrape {
 /// would lose its cached state for the series that the filter excludes.
 pub(super) struct ScrapeRenderer {
     formats: Formats,
+    /// Omits the self-monitoring counters that are still zero.
     outgoing: Outgoing,
     /// Indexed by format, and created on first use.
     encoders: Vec<Option<Box<dyn Encoder>>>,
@@ -193,7 +195,8 @@ fn reserve(mut bytes: Vec<u8>) -> (Arc<Vec<u8>>, Option<Arc<Room>>) {
     // rarely much longer.
     bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
     let mut reservation = Room::default();
-    // The `4` is in quarters of the budget: unlike queries, scrapes may use all of it.
+    // The second argument is the priority, in quarters of the budget. Unlike queries, scrapes may
+    // use all four.
     match reservation.hold(bytes.capacity(), 4) {
         Ok(()) => (Arc::new(bytes), Some(Arc::new(reservation))),
         Err(_) => Default::default(),

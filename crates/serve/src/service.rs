@@ -19,6 +19,7 @@ use tachometer_engine::Engine;
 use tachometer_engine::resources::Room;
 use tachometer_engine::runtime::{EngineHandle, EngineStatus};
 
+/// The configuration and state from which responses are produced.
 #[derive(Default)]
 pub(super) struct Service {
     pub(super) engine: EngineHandle,

@@ -110,8 +110,8 @@ pub(crate) fn min_spacing(
         .min()
 }
 
-/// Returns the largest sample spacing among the targets whose series `query` reads with a range
-/// selector.
+/// Returns the largest sample spacing among the scrape targets whose series `query` reads with a
+/// range selector.
 pub(crate) fn max_spacing(
     source: &dyn Source,
     query: &Query,
@@ -157,7 +157,8 @@ pub(crate) fn typical_spacing(samples: &[(i64, f64)]) -> Option<Duration> {
     let mut gaps: Vec<i64> = samples.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
     gaps.sort_unstable();
     let gap = *gaps.get(gaps.len() / 2)?;
-    // 950 ms is the smallest gap that would round to a whole second.
+    // Below 950 ms, round to tenths of a second. From there on, a gap rounds to at least one
+    // second.
     let unit = if gap < 950 { 100 } else { 1_000 };
     let ms = ((gap + unit / 2) / unit * unit).max(unit);
     u64::try_from(ms).ok().map(Duration::from_millis)

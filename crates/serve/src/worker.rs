@@ -30,6 +30,7 @@ use tachometer_support::limits::{
 /// ready.
 const WAKE: Token = Token(0);
 const ACCEPT: Token = Token(1);
+/// The token of the first connection. Later ones count up from it.
 const FIRST_CONNECTION: usize = 2;
 
 /// The listening socket, with its allow list and TLS configuration.
@@ -180,6 +181,8 @@ impl Worker {
             self.service.limits.connections - (self.connections.len() - extras.len());
         let first_new = self.next_token;
         for _ in 0..self.service.limits.connections {
+            // Once the connections beyond the limit have reached their own maximum, a new
+            // connection replaces the oldest of them.
             let is_full = free_slots == 0 && extras.len() == MAX_HTTP_REFUSALS;
             if is_full && extras.first().is_some_and(|oldest| *oldest >= first_new) {
                 // Never evict a connection whose request has not been read yet. The next turn
@@ -322,7 +325,7 @@ impl Worker {
         }
     }
 
-    /// Submits the dashboard ticks that are due.
+    /// Submits the dashboard updates (*ticks*) that are due.
     fn tick(&mut self, now: Instant) {
         let Some(pool) = &self.pool else { return };
         if !self.connections.values().any(Connection::is_live) {

@@ -29,6 +29,8 @@ use tachometer_support::limits::{DEFAULT_AGGREGATION_WINDOW, MAX_HTTP_ANSWER_BYT
 const STATISTICS: [&str; 7] = ["avg", "min", "max", "sum", "p50", "p95", "p99"];
 const QUANTILES: [f64; 3] = [0.5, 0.95, 0.99];
 
+/// Returns the response text. `now`, in milliseconds since the Unix epoch, is the default end of
+/// the window.
 pub(super) fn render(
     source: &dyn Source,
     request: &Request,

@@ -1,4 +1,5 @@
-//! `/api/v1/bundles`: the declarations of the bundles in use, for clients that draw their panels.
+//! `/api/v1/bundles`: the declarations of the bundles (groups of related metrics) in use, from
+//! which a client draws dashboard panels.
 //!
 //! ```json
 //! [{"id":"raft","name":"RaftMetrics","title":"Raft","prefix":"raft_","help":"…",
@@ -13,10 +14,10 @@
 //!              "component":"consensus","summary":"…","description":"…","action":"…"}]}]
 //! ```
 //!
-//! All expressions of a panel share its unit, so a series with declarations in several units has
-//! several panels. A *target* is one expression of a panel, as in Grafana. The targets that have a
-//! threshold come first, in the order of the thresholds. In a target's expression, `$window` is a
-//! placeholder for the window of a rate. The query API accepts the placeholder.
+//! All expressions of a panel share its unit, so a metric whose expressions have different units
+//! has several panels. A *target* is one expression of a panel, as in Grafana. The targets that
+//! have a threshold come first, in the order of the thresholds. In a target's expression, `$window`
+//! is a placeholder for the window of a rate. The query API accepts the placeholder.
 
 use serde_json::{Value, json};
 use std::sync::Arc;

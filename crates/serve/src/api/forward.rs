@@ -31,8 +31,8 @@ pub(super) fn answer(
         }
         Endpoint::Series => ("series", Shape::List, LIST_PARAMETERS),
         Endpoint::Labels => ("labels", Shape::List, LIST_PARAMETERS),
-        // The name goes into a URL path. The client must escape any characters that a plain label
-        // name cannot contain.
+        // The name goes into a URL path, so accept only a plain label name. A client must encode
+        // any other name with Prometheus's `U__` escaping.
         Endpoint::LabelValues(name) if !is_label_name(name) => {
             return Err(ApiError::bad_data(format!("invalid label name: {}", excerpt(name))));
         }

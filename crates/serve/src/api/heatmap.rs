@@ -30,7 +30,7 @@ use tachometer_support::limits::MAX_HEATMAP_COLUMNS;
 /// The number of rows per power of two.
 const RESOLUTION: f64 = 4.0;
 
-/// The merged distribution of all series at each step.
+/// The merged distribution of all series at each step, keyed by time in milliseconds.
 type Columns = BTreeMap<i64, Distribution>;
 
 impl Api {

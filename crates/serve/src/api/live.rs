@@ -43,7 +43,8 @@ pub(super) struct Dashboard {
     /// Bundles that the application supplied in addition to the registered ones.
     pub(super) bundles: Vec<Arc<Bundle>>,
     pub(super) health: Option<Arc<dyn NodeHealth>>,
-    /// The start time. Clients detect a restart when it changes.
+    /// When the listener started, in milliseconds since the Unix epoch. Clients detect a restart
+    /// when it changes.
     pub(super) started_ms: i64,
     pub(super) results: Mutex<ResultCache>,
     /// Parsed expressions. A dashboard sends the same ones for every tick.
@@ -57,7 +58,8 @@ pub(super) struct ResultCache {
     texts: HashMap<CacheKey, Arc<str>>,
 }
 
-/// The quantiles of a heat map as `f64` bits (`None` for a query), and the expression.
+/// Identifies a cached result: the quantiles of a heat map as `f64` bits (`None` for a query), and
+/// the expression.
 type CacheKey = (Option<Vec<u64>>, String);
 
 impl Dashboard {
@@ -182,7 +184,8 @@ impl Api {
                     request,
                     &context.with_settings(settings),
                 );
-                // Only the text remains allocated, whether or not the evaluation succeeded.
+                // Only the text remains allocated, whether or not the evaluation succeeded, so
+                // return the rest to the request's memory limit.
                 request.recover(before, text.len());
                 raw(text)
             }))
@@ -236,6 +239,8 @@ impl Api {
         alerts
     }
 
+    /// Returns the JSON result of the expression `text`, or an object with its error. If `heatmap`
+    /// holds quantiles, the result is a heat map column.
     fn evaluate_cached(
         &self,
         text: &str,

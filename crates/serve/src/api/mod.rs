@@ -91,7 +91,7 @@ use tachometer_support::sync::Mutex;
 /// The Prometheus version whose API is implemented.
 pub(super) const PROMETHEUS_VERSION: &str = "3.14.0";
 
-/// The estimated overhead of one entry in a set, excluding the data that it points to.
+/// The estimated overhead in bytes of one entry in a set, excluding the data that it points to.
 const SET_ENTRY_BYTES: usize = 64;
 
 /// The `data` field of a response, as JSON.
@@ -270,7 +270,7 @@ impl QueryHandler for Api {
         // `request`.
         let request = Request::new(settings.clone(), self.max_bytes, requester);
         let mut context = request.clone().context();
-        // Dashboard ticks omit PromQL warnings, because the dashboard already receives them with
+        // Dashboard updates omit PromQL warnings, because the dashboard already receives them with
         // its range queries.
         if call.endpoint != Endpoint::Live {
             context = context.collect_notes();
@@ -363,6 +363,7 @@ impl Api {
         self.rules.as_deref().ok_or_else(|| ApiError::bad_data("this listener has no rules"))
     }
 
+    /// Returns the current time, in milliseconds since the Unix epoch.
     fn now(&self) -> i64 {
         // A backend's timestamps are unrelated to the engine's clock, which may be manual.
         let now = match self.remote {

@@ -8,6 +8,7 @@ use tachometer_query::syntax::Inspect;
 use tachometer_query::{Context, Labels, Matcher, Query, QueryError, Settings};
 use tachometer_support::limits::MAX_QUERY_STEPS;
 
+/// Returns the time parameter `name` in milliseconds since the Unix epoch, if it is present.
 pub(super) fn time(form: &Form, name: &str) -> Result<Option<i64>, ApiError> {
     let time = form.first(name).map(times::time).transpose();
     time.map_err(|reason| ApiError::parameter(name, reason))
@@ -73,7 +74,7 @@ pub(super) fn with_client_limits(context: &Context, form: &Form) -> Result<Conte
     Ok(context.with_settings(settings))
 }
 
-/// Selectors, and the time range.
+/// The `match[]` selectors of a request, and its `start` and `end` in milliseconds.
 pub(super) type Selection = (Vec<Vec<Matcher>>, (i64, i64));
 
 pub(super) fn selection(form: &Form) -> Result<Selection, ApiError> {
@@ -101,6 +102,7 @@ pub(super) fn matches_any(selectors: &[Vec<Matcher>], labels: &Labels) -> bool {
     selectors.iter().any(|selector| selector.iter().all(|matcher| matcher.matches(labels)))
 }
 
+/// Returns the `limit` parameter, or `usize::MAX` if it is missing or 0.
 pub(super) fn limit(form: &Form) -> Result<usize, ApiError> {
     match form.first("limit").map(str::parse::<usize>) {
         None | Some(Ok(0)) => Ok(usize::MAX),

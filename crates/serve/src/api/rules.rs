@@ -274,7 +274,7 @@ fn rule_json(rule: &Rule, rule_state: &RuleState, filter: &RuleFilter<'_>) -> im
     })
 }
 
-/// Serializes an alert for both endpoints.
+/// Serializes an alert for `/api/v1/rules` and `/api/v1/alerts`.
 fn alert_json(alert: &Alert) -> impl Value {
     object(|out| write_alert(out, alert).field("state", alert.state.as_str()))
 }

@@ -34,7 +34,8 @@ impl Api {
         };
         let ((start, end), step_ms) = match call.endpoint {
             Endpoint::QueryRange | Endpoint::Heatmap => parse_range(form)?,
-            // A tick is evaluated at the end of the dashboard's time range.
+            // Other calls are evaluated at a single time. For a dashboard update, that is the end
+            // of its time range.
             _ => {
                 let now = time(form, "time")?.unwrap_or_else(|| self.now());
                 ((now.saturating_sub(duration_ms("range")?), now), duration_ms("step")?)
@@ -81,7 +82,8 @@ impl Api {
                 || has_scrapes() == Some(true))
     }
 
-    /// Returns the sample spacing in a time range, estimated from a few of the engine's series.
+    /// Returns the time between samples in a time range, estimated from a few of the engine's
+    /// series.
     fn spacing(&self, range: (i64, i64)) -> Duration {
         let engine = &self.dashboard.engine;
         let found = if let Some(remote) = &self.remote {

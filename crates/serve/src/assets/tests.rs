@@ -1,3 +1,6 @@
+//! Tests the dashboard's files: their total size, their references and the contrast of their
+//! colours.
+
 use super::*;
 
 fn request(asset: Asset, coding: Coding) -> AssetRequest {
@@ -91,6 +94,7 @@ fn text_and_lines_have_contrast_in_both_themes() {
         for (foreground, background) in pairs.clone() {
             let (a, b) = (luminance(theme, foreground), luminance(theme, background));
             let contrast = (a.max(b) + 0.05) / (a.min(b) + 0.05);
+            // 4.5 is the minimum contrast ratio for text at WCAG level AA.
             assert!(contrast >= 4.5, "{foreground} on {background}: {contrast:.2}");
         }
     }

@@ -34,7 +34,8 @@ impl From<BackendError> for CallError {
 }
 
 impl Server {
-    /// Sends `pairs` by GET or as a POST form, and returns the response's status and body.
+    /// Sends `pairs` by GET or as a POST form, and returns the response's status and body. `limit`
+    /// is the timeout.
     pub(super) fn send(
         &self,
         path: &str,

@@ -41,8 +41,8 @@ pub(crate) fn timed_out() -> Reply {
     error_reply(&ApiError { kind: "timeout", reason })
 }
 
-/// The response to a client that half-closed its connection during a slow query. Most such clients
-/// have disconnected.
+/// The response to a client that half-closed its connection during a slow query. A half-close
+/// usually means that the client has disconnected.
 pub(crate) fn client_closed() -> Reply {
     let reason = "the query was cancelled because the client closed or half-closed the connection";
     error_reply(&ApiError { kind: "canceled", reason: reason.to_owned() })

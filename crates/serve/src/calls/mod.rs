@@ -47,6 +47,7 @@ pub(crate) trait QueryHandler: Send + Sync {
     fn uses_backend(&self) -> bool;
 }
 
+/// Dispatches each call to the query API or to a custom endpoint.
 #[derive(Default)]
 pub(crate) struct Calls {
     api: Option<Box<dyn QueryHandler>>,

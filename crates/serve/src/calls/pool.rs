@@ -1,9 +1,9 @@
 //! The threads that handle calls, so that the listener thread never blocks on one. Each [`Lane`]
 //! has its own threads, so queries cannot delay alerts or the dashboard.
 //!
-//! The worker submits jobs and collects the results when it is woken. The worker limits the number
-//! of jobs, so the channels can be unbounded. A job is cancelled soon after its client disconnects
-//! or the listener stops.
+//! The listener thread submits jobs, and collects the results when it is woken. It limits the
+//! number of jobs, so the channels can be unbounded. A job is cancelled soon after its client
+//! disconnects or the listener stops.
 //!
 //! Once the pool is dropped, each thread exits after its current call. The threads are not joined,
 //! because a source that hangs must not block stopping the listener.
@@ -38,7 +38,8 @@ pub(crate) struct Pool {
 /// The state that all threads of a pool share.
 struct Shared {
     calls: Arc<Calls>,
-    /// Finished jobs. The reply is `None` for a tick that must be retried on the query threads.
+    /// Finished jobs. The reply is `None` for a tick (dashboard update) that must be retried on the
+    /// query threads.
     done: Sender<(Job, Option<Reply>)>,
     waker: Arc<Waker>,
 }

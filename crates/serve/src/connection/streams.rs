@@ -43,7 +43,8 @@ impl<S: Stream> Connection<S> {
     }
 
     /// Sends pending dashboard data and checks for a disconnect. A dashboard opens a new stream
-    /// whenever it is scrolled, so the previous stream's slot must be freed immediately.
+    /// whenever it is scrolled, so the previous stream must stop counting towards the limit on
+    /// viewers immediately.
     pub(super) fn send_live(&mut self) -> Progress {
         let State::Live(live) = &mut self.state else { return Progress::Again };
         match live.out.send(&mut self.stream) {

@@ -24,8 +24,8 @@ fn fixture() -> (Counter, Engine, Listener) {
     (events, engine, listener)
 }
 
-/// The allowed growth of resident memory. It covers the header buffers of all connections, scrape
-/// responses, and memory that the allocator retains.
+/// The allowed growth of resident memory, in bytes. It covers the header buffers of all
+/// connections, scrape responses, and memory that the allocator retains.
 const MAX_GROWTH: u64 = 48 << 20;
 
 /// Sends one byte, unless that would block.
@@ -99,7 +99,7 @@ fn ten_thousand_scrapes_do_not_leak_memory() {
                 let text = String::from_utf8(body).unwrap();
                 assert!(text.ends_with(&format!("\nevents_total {round}\n")), "{text}");
             }
-            // The listener announces that it closes a connection at the request limit.
+            // The listener closes a connection once it has served the maximum number of requests.
             if response.header("Connection") == Some("close") {
                 client = Client::connect(address);
             }

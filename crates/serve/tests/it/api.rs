@@ -16,7 +16,7 @@ use test_support::servers::{ask, encoded};
 
 const FEATURES: &str =
     "--enable-feature=native-histograms,promql-at-modifier,promql-negative-offset";
-/// The time of the listener's manual clock.
+/// The time of the listener's manual clock, in milliseconds since the Unix epoch.
 const NOW: i64 = START + 3_600_000;
 const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
@@ -107,7 +107,8 @@ fn difference(ours: &Value, theirs: &Value, path: &str) -> Option<String> {
         (Value::Number(a), Value::Number(b)) if a.as_f64() == b.as_f64() => None,
         (Value::String(a), Value::String(b)) if a != b => {
             match (a.parse::<f64>(), b.parse::<f64>()) {
-                // Equal numbers must also be formatted identically.
+                // Allow a rounding error. If the numbers are equal, however, their text differs
+                // only in formatting, which is a mismatch.
                 (Ok(a), Ok(b)) if a != b && is_close(a, b) => None,
                 _ => describe_mismatch(),
             }

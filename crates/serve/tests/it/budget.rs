@@ -14,13 +14,14 @@ use test_support::http::client::get;
 use test_support::loopback::wait_for;
 use test_support::own_process;
 
-/// `MEMORY` is enough for the recorded data but not for a large query. `SMALL_MEMORY` forces the
-/// history to shrink.
+/// A memory budget that is enough for the recorded data, but not for a large query.
 const MEMORY: usize = 6 << 20;
+/// A memory budget that forces the history to shrink.
 const SMALL_MEMORY: usize = 1 << 20;
 
 /// A query with 99,000 points, which need more memory than `MEMORY` leaves for HTTP queries. The
-/// query reads no series, because a history that reaches its limit may drop all of its rows.
+/// query reads no series, because a history that reaches its limit may drop all of its rows (stored
+/// snapshots).
 const LARGE_QUERY: &str = "/api/v1/query?query=vector(time())[99s:1ms]";
 
 fn stats(address: SocketAddr) -> Value {

@@ -1,5 +1,5 @@
 //! The dashboard's HTTP endpoints: its files, bundle declarations, heat maps and the stream of
-//! ticks. `tacho/tests/browser` tests the dashboard itself in a real browser.
+//! updates (*ticks*). `tacho/tests/browser` tests the dashboard itself in a real browser.
 
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};

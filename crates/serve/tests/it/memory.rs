@@ -167,7 +167,8 @@ fn an_oversized_query_is_refused_before_it_allocates() {
             let body = String::from_utf8_lossy(answer.body());
             assert!(body.contains(limit), "{query}: {body}");
             println!("{query}: {:.1} MiB", peak as f64 / f64::from(1 << 20));
-            // The peak must be low enough that a process of 25 MiB stays below 64 MiB.
+            // A process that otherwise uses 25 MiB must stay below 64 MiB while it refuses the
+            // query.
             assert!(peak < (64 - 25) << 20, "{query}: {peak} bytes");
         }
     });

@@ -119,6 +119,7 @@ fn a_sum_is_exact_while_groups_are_unregistered_and_registered_again() {
             // A series that is registered again appears one snapshot after its predecessor.
             let early = samples(&responder, "raft_commits_total").remove(0);
             let early: u64 = early.rsplit(' ').next().unwrap().parse().unwrap();
+            // This is the total of ten rounds ago: the sum of 1 to `round - 10`.
             let at_last_check = (round - 10) * (round - 9) / 2;
             assert!((at_last_check..=total).contains(&early), "{early} in round {round}");
             for _ in 0..2 {

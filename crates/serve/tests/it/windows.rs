@@ -8,7 +8,8 @@ use tachometer::query::Settings;
 use tachometer::serve::Responder;
 use tachometer::{Engine, History, Listener, ManualClock, Registry, Unit};
 
-/// The last second of a history step, so that the rows are evenly spaced.
+/// The start time in Unix seconds. It is the last second of one of the history's 15-second steps,
+/// so that the stored samples are evenly spaced.
 const START: u64 = 1_700_000_009;
 const DAY: u64 = 86_400;
 
@@ -21,7 +22,8 @@ fn simulate_day() -> (Engine, Responder, u64) {
     let clock = ManualClock::at(Duration::from_secs(START));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
     let history = History::builder().start(&engine).unwrap();
-    // Only the last twenty minutes need a snapshot every second, because older rows are coarser.
+    // Only the last twenty minutes need a snapshot every second, because the history keeps older
+    // samples at a coarser resolution.
     let steps = std::iter::repeat_n(15, (DAY + 2_400) as usize / 15);
     let mut now = START;
     for step in steps.chain(std::iter::repeat_n(1, 1_200)) {
@@ -71,7 +73,7 @@ fn rates_have_values_over_every_range() {
         assert_eq!(columns.len(), values.len(), "{range}");
         assert!(columns.iter().all(|column| column["count"].as_f64() >= Some(9.0)), "{range}");
 
-        // A tick continues the range with consistent values.
+        // A dashboard update (tick) continues the range with consistent values.
         let tick = data(
             &responder,
             &format!(

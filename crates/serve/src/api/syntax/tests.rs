@@ -1,3 +1,5 @@
+//! Tests the syntax trees that `/api/v1/parse_query` returns.
+
 use super::*;
 use tachometer_query::Query;
 use tachometer_query::syntax::Inspect;

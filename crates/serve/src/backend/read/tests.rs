@@ -1,3 +1,5 @@
+//! Tests the parsing of valid and invalid responses from a backend.
+
 use super::*;
 
 fn success(data: &str) -> String {

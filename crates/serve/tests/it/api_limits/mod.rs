@@ -13,8 +13,10 @@ use tachometer::{Engine, Listener, ManualClock, Registry};
 use test_support::http::client::Answer;
 use test_support::promql::memory::Memory;
 
+/// The time of the engine's clock and of the last sample, in seconds since the Unix epoch.
 const END: i64 = 1_700_000_600;
 
+/// Returns a source with one series, `a{x="1"}`, that has a sample every second for ten minutes.
 fn memory_source() -> Memory {
     let samples: Vec<_> = (0..=600).map(|i| ((END - 600 + i) * 1_000, i as f64)).collect();
     Memory::default().with(&[("__name__", "a"), ("x", "1")], &samples)
@@ -37,6 +39,7 @@ fn serve(source: impl Source + 'static, settings: Settings) -> (Engine, Listener
     (engine, listener, address)
 }
 
+/// Returns the status and the `errorType` of a response.
 fn error_kind(response: &Answer) -> (u16, String) {
     let body: Value = serde_json::from_str(&response.body).unwrap();
     (response.status, body["errorType"].as_str().unwrap_or_default().to_owned())

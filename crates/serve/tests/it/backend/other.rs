@@ -10,6 +10,7 @@ use test_support::http::tools;
 use test_support::own_process;
 use test_support::promql::memory::Memory;
 
+/// The time of the engine's clock and of the last sample, in seconds since the Unix epoch.
 const END: i64 = 1_700_000_600;
 
 fn engine() -> Engine {

@@ -308,7 +308,7 @@ impl Source for SamplesOnly<'_> {
     }
 }
 
-/// Returns the first tick of a dashboard stream.
+/// Returns the first tick (update) of a dashboard stream.
 fn first_tick(address: SocketAddr) -> Value {
     serde_json::from_str(&servers::first_event(address, "/api/v1/live?query=1")).unwrap()
 }

@@ -15,7 +15,8 @@ use test_support::push::fake::{FakeServer, say};
 use test_support::servers;
 
 /// Rules over a series `thing` that ends. They test its presence, its absence, a join with a
-/// recording rule, and a template query. `Always` records when Prometheus evaluated them.
+/// recording rule, and a template query. `Always` fires at every evaluation, so its samples show
+/// when Prometheus evaluated the rules.
 const ENDING_SERIES_RULES: &str = r#"
 groups:
 - name: ending

@@ -156,8 +156,8 @@ fn connections_over_the_limit_are_rejected_and_counted() {
     let refused = "tachometer_http_connections_refused_total";
     assert_eq!(clients[0].get("/metrics").value(refused), Some(&*excess.to_string()));
 
-    // Beyond `MAX_HTTP_REFUSALS`, the oldest extra connections are closed without a response, and
-    // also counted.
+    // Beyond `MAX_HTTP_REFUSALS`, the oldest connections over the limit are closed without a
+    // response, and also counted.
     let silent: Vec<_> = (0..2 * limits::MAX_HTTP_REFUSALS).map(|_| fixture.connect()).collect();
     let expected_count = (excess + silent.len() - limits::MAX_HTTP_REFUSALS).to_string();
     wait_until("the count", || clients[0].get("/metrics").value(refused) == Some(&expected_count));

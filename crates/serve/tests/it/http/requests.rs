@@ -165,8 +165,8 @@ fn a_head_that_is_too_large_gets_431() {
         assert_eq!(client.answer().status, 431);
         assert!(client.has_ended());
     }
-    // A head may fill the buffer exactly, but not exceed it.
-    // The request below has 23 bytes besides the header's value.
+    // The request line and headers may fill the buffer exactly, but not exceed it. The request
+    // below has 23 bytes besides the header's value.
     for (length, status) in [(bytes.len(), 200), (bytes.len() + 1, 431)] {
         let mut client = fixture.connect();
         client.send(format!("GET / HTTP/1.0\r\nX: {}\r\n\r\n", &bytes[..length - 23]));

@@ -40,6 +40,7 @@ impl Fixture {
         self.builder().bind(&self.engine, "127.0.0.1:0").unwrap()
     }
 
+    /// Sets the gauge and takes a snapshot, which evaluates the rules.
     pub fn step(&self, level: f64) {
         self.level.set(level);
         self.engine.refresh();
@@ -203,7 +204,7 @@ fn late_reconnect_reports_the_number_of_missed_events() {
 #[test]
 fn evaluation_that_overflows_the_ring_does_not_disconnect_clients() {
     let rules = "groups: [{name: g, rules: [{alert: A, expr: 'label_replace(vector(1), \"n\", \"1\", \"\", \"\") and on () level > 5'}]}]";
-    // Repeat the rule until one evaluation overflows the ring.
+    // Repeat the rule so often that one evaluation overflows the ring buffer of retained events.
     let rule = rules.split('{').nth(2).unwrap().trim_end_matches("}]}]");
     let repeated_rules = vec![format!("{{{rule}}}"); MAX_RULE_EVENTS].join(",");
     let rules = format!("groups: [{{name: g, rules: [{repeated_rules}]}}]");
@@ -223,7 +224,8 @@ fn evaluation_that_overflows_the_ring_does_not_disconnect_clients() {
 
 #[test]
 fn stalled_client_is_disconnected_without_blocking_others() {
-    // Each event takes a quarter of the ring's byte limit, so a few events fill the socket buffers.
+    // Each event takes a quarter of the byte limit for retained events, so a few events fill the
+    // socket buffers.
     let text = "x".repeat(60_000);
     let annotations: Vec<_> = (0..16).map(|index| format!("a{index}: {text}")).collect();
     let annotations = annotations.join(", ");

@@ -1,4 +1,5 @@
-//! Exports of the worst groups and a remainder.
+//! Tests of `Worst`, which exports separate series only for the worst groups (values of the `group`
+//! label), and combines the other groups into a *remainder*.
 
 mod model;
 mod pushes;
@@ -11,6 +12,7 @@ use tachometer::{Combine, Engine, Listener, ManualClock, Registry, SummarySettin
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::PATIENCE;
 
+/// The labels of the remainder's series.
 const REMAINDER: &str = r#"{group="(other)",remainder="true"}"#;
 
 /// The samples of a scrape, by name and labels.
@@ -34,6 +36,7 @@ fn groups(scrape: &Scrape, name: &str) -> BTreeSet<String> {
     all.filter(|group| group != "(other)").collect()
 }
 
+/// An engine that exports only the worst groups, and a responder through which to scrape it.
 struct Process {
     registry: Registry,
     clock: ManualClock,

@@ -88,7 +88,8 @@ impl Scraper {
     }
 }
 
-/// The lag of each selected group at each scrape since it was selected.
+/// The time and lag of each selected group at each scrape since it was selected. A selected group
+/// is one that has its own series.
 #[derive(Default)]
 struct Selection {
     lags: BTreeMap<String, Vec<(u64, f64)>>,

@@ -1,4 +1,5 @@
-//! Pushes of the worst groups while the selection changes.
+//! Pushes that have separate series only for the worst groups, while the set of those groups
+//! changes.
 
 use super::{Process, groups, parse, samples_named};
 use std::net::UdpSocket;
@@ -11,6 +12,7 @@ use test_support::push::fake::FakeServer;
 use test_support::push::steps::eager;
 use test_support::servers::{ask, encoded};
 
+/// The time between steps, in seconds.
 const INTERVAL: u64 = 15;
 const GROUPS: u64 = 20;
 /// The total number of jobs of all groups in one step.

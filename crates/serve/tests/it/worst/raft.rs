@@ -1,4 +1,5 @@
-//! The defaults of the Raft bundle, and its alerts on the worst groups and the remainder.
+//! How the Raft bundle ranks groups by default, and how its alerts behave if only the worst groups
+//! have their own series and the others are combined into a remainder.
 
 use super::{Process, REMAINDER, Scrape, groups};
 use std::collections::BTreeSet;
@@ -9,7 +10,9 @@ use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{History, Worst};
 use test_support::http::tools::folder;
 
+/// The time between scrapes, in seconds.
 const INTERVAL: u64 = 5;
+/// The duration of the simulation.
 const SECONDS: u64 = 180;
 /// The second at which the faults begin.
 const FAULT_SECOND: u64 = 60;
