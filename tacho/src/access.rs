@@ -14,7 +14,7 @@ use crate::terminal::escape;
 /// The environment variable that holds the bearer token.
 pub const TOKEN_VARIABLE: &str = "TACHO_TOKEN";
 
-/// The default address of `tacho raft`.
+/// The URL that commands query by default, which is where `tacho raft` listens by default.
 pub const DEFAULT_URL: &str = "http://127.0.0.1:9464";
 
 /// The maximum size of a response, in bytes.
@@ -123,7 +123,8 @@ pub fn url(text: &str) -> Result<String, String> {
         .map(|_| url.clone())
         .map_err(|error| match error {
             tachometer::Error::InvalidSetting { reason, .. } => reason,
-            // Other errors concern the machine, not the URL. The first request reports them.
+            // Other errors concern the machine, not the URL, and the first request reports them.
+            // The empty reason makes `or_else` accept the URL.
             _ => String::new(),
         })
         .or_else(|reason| if reason.is_empty() { Ok(url) } else { Err(reason) })

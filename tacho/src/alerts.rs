@@ -13,7 +13,7 @@ use crate::timeline::{AlertChange, Event};
 /// The value of `--rules` that disables all rules.
 const OFF: &str = "off";
 
-/// The maximum number of uncollected events. Later ones are dropped.
+/// The maximum number of events that wait for `Alerts::take`. Later ones are dropped.
 const MAX_EVENTS: usize = 1_000;
 
 /// Returns the built-in Raft rules.

@@ -1,4 +1,5 @@
-//! `tacho bench`: every recording path against its hardware baseline, in one run.
+//! `tacho bench`: times each way of recording a value (a "path") against a baseline, which is the
+//! least work that could do the same job.
 //!
 //! Each path is interleaved with its baseline, so that drift in the machine's speed affects both
 //! equally. The report has both medians and their ratio. Only ratios are comparable between
@@ -45,7 +46,7 @@ pub struct Report {
     pub rows: Vec<Row>,
 }
 
-/// Adds the key `met` to each row.
+/// Serializes each row with an extra key, `met`, which is whether the row is within its limit.
 fn with_results<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::Error> {
     #[derive(Serialize)]
     struct WithResult<'a> {
@@ -82,8 +83,8 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
     Ok(Report { machine: Machine::here(), build: Build::CURRENT, rounds: args.rounds, rows })
 }
 
-/// Compares the in-memory cluster under 256 clients with both baselines. These ratios are of
-/// throughput, so higher is better.
+/// Compares the in-memory cluster under 256 clients with both baselines of `--compare`: a paused
+/// probe and no probe. These ratios are of throughput, so higher is better.
 fn raft(rounds: u32) -> anyhow::Result<[Row; 2]> {
     let args = RaftArgs::comparison(256, rounds, Duration::from_secs(1));
     let runtime = run::runtime(args.run.workers)?;

@@ -1,4 +1,4 @@
-//! The command line.
+//! The subcommands and flags of `tacho`, and the parsers of their values.
 
 use std::num::NonZeroU32;
 use std::path::PathBuf;

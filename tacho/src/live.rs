@@ -78,12 +78,14 @@ impl StatusPrinter {
         }
     }
 
+    /// Formats a line that the next status line does not overwrite.
     fn permanent_line(&self, text: &str) -> String {
         if self.is_terminal { format!("\r{text}\x1b[K\n") } else { format!("{text}\n") }
     }
 }
 
-/// Ignores errors, so that a run continues after its standard error is closed.
+/// Writes `text` to standard error. Errors are ignored, so that a run continues after its standard
+/// error is closed.
 fn print(text: &str) {
     let mut out = io::stderr().lock();
     let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());

@@ -133,11 +133,12 @@ fn collect_alerts(monitor: Option<&Monitor>, timeline: &Timeline) {
     }
 }
 
-/// The totals as of the previous status line, from which the next line computes its differences.
+/// The state as of the previous status line, so that the next line can show what has changed.
 struct StatusLine<'a> {
     monitor: Option<&'a Monitor>,
     snapshot: Option<Arc<Snapshot>>,
     p99: Option<Duration>,
+    /// The number of timeline events that have been printed.
     events: usize,
     totals: Totals,
     elapsed: Duration,

@@ -15,7 +15,7 @@ use crate::terminal;
 /// The timeout for the first request to a query backend.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Returns the rules that tachometer ships for a system.
+/// A function that returns the built-in rules of a system, such as Raft.
 pub type RuleLoader = fn() -> anyhow::Result<Vec<RuleFile>>;
 
 /// Loads `file` or the defaults, with the environment's overrides, and applies the process-wide
@@ -54,7 +54,8 @@ pub fn start(
     }
     let builder =
         builder.registry(&Registry::new()).default_rules(rules.map_or_else(built_in_rules, Ok)?);
-    // `load` has already applied the shared sections, because runs without metrics also need them.
+    // `load` has already applied the process-wide sections, because runs without metrics also need
+    // them.
     let monitor = builder.config(config, SharedConfig::default()).start_without_listener()?;
     check_backend(&monitor.config().history)?;
     Ok(monitor)

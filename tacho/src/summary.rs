@@ -97,6 +97,7 @@ impl fmt::Display for Setup {
 pub struct Summary {
     #[serde(flatten)]
     pub setup: Setup,
+    /// Whether metrics were recorded.
     pub metrics: bool,
     #[serde(serialize_with = "as_seconds", rename = "seconds")]
     pub duration: Duration,
@@ -106,10 +107,10 @@ pub struct Summary {
     /// Acknowledged operations per second.
     pub per_second: f64,
     pub distributions: Vec<Distribution>,
-    /// The cost of measuring. Empty without metrics.
+    /// The engine's self-monitoring figures, such as its CPU time. Empty without metrics.
     pub engine: Vec<Fact>,
     pub events: Vec<TimedEvent>,
-    /// The number of events dropped at the limit.
+    /// The number of events dropped because the timeline was full.
     pub events_not_kept: u64,
 }
 

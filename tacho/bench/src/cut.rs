@@ -1,5 +1,7 @@
-//! Times a snapshot (cut, merge and publish) of 64 shards, all of which were updated since the
-//! previous snapshot.
+//! Times a snapshot of 64 shards, all of which were updated since the previous snapshot.
+//!
+//! A shard holds one thread's cells, the words in which that thread records values. A snapshot
+//! switches all threads to their other buffer (the cut), merges the cells and publishes the result.
 //!
 //! The baseline reads memory once, in 64 pieces, which is the minimum cost of merging the cells of
 //! 64 threads.
@@ -99,6 +101,7 @@ fn time_snapshots(
     // The interval never elapses, so only the benchmark takes snapshots.
     let day = Duration::from_secs(86_400);
     let engine = Engine::builder().registry(&registry).interval(day).own_metrics(false).start()?;
+    // The first two rounds update all series, to fill both buffers.
     let percent_in = |round| if round < 2 { 100 } else { changed_percent };
     let (barrier, rounds) = (Barrier::new(SHARDS + 1), WARM_UP + rounds);
     let memory = vec![vec![1u64; handles.bytes() / 8]; SHARDS];

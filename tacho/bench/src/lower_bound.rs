@@ -1,4 +1,5 @@
-//! A hand-written lower bound: the minimum work per update that supports a consistent cut.
+//! A hand-written lower bound: the minimum work per update that lets a reader take a consistent
+//! snapshot of all threads.
 //!
 //! Each thread has two buffers of cells. An update enters a critical section, loads the index of
 //! the active buffer, adds to cells in it, and leaves the critical section. A histogram update adds
@@ -11,8 +12,9 @@ use std::ptr;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release, SeqCst};
 use std::sync::atomic::{AtomicU64, AtomicUsize, compiler_fence};
 
+/// The number of counters in a buffer.
 const SLOTS: usize = 128;
-/// The number of buckets at two significant figures.
+/// The number of buckets at two significant figures: 128 for each of 64 powers of two.
 const BUCKETS: usize = 64 << 7;
 
 /// One buffer of a thread's cells.
@@ -27,6 +29,7 @@ pub struct Bank {
 }
 
 struct Cells {
+    /// `usize::MAX` inside a critical section, and otherwise the last value read from `EPOCH`.
     state: AtomicUsize,
     buffers: [Bank; 2],
 }

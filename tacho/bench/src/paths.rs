@@ -4,8 +4,9 @@
 //! hoist a handle nor merge calls. Latencies are generated in advance, lognormal around 50 µs.
 //!
 //! Counters, groups and timers have two baselines. The row `NAME` compares with a hand-written
-//! update that supports a consistent cut. The row `NAME_plain` compares with an update that is not
-//! synchronized with a reader, so its ratio includes the cost of consistency.
+//! update that supports consistent snapshots (see `lower_bound`). The row `NAME_plain` compares
+//! with an update that is not synchronized with a reader, so its ratio includes the cost of
+//! consistency.
 
 use std::cell::Cell;
 use std::hint::black_box;
@@ -17,6 +18,7 @@ use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit, group, 
 use super::lower_bound::{announced, with_cells};
 use super::measure::{Pair, Row, time_calls};
 
+/// The number of calls in one round. Slower paths use a fraction of it.
 const CALLS: usize = 4_000_000;
 
 labels! {
@@ -165,7 +167,8 @@ fn counter_same_plain(rounds: u32, registry: &Registry) -> Row {
     pair.time(rounds, |_| black_box(&counters[0]).inc(), |_| unsafe { bump_block(black_box(7)) })
 }
 
-/// Both threads run between the same two barriers, and each is timed separately.
+/// Times two threads that increment the same counter. Both run between the same two barriers, and
+/// each is timed separately.
 fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
     let counter = &counters(registry)[0];
     let time_both_threads = || {
@@ -424,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn the_plain_baselines_keep_their_limits() {
+    fn the_plain_rows_have_the_expected_limits() {
         let mut rows = Vec::new();
         run(1, &|name| name.ends_with("_plain"), &mut rows);
         let limits: Vec<_> = rows.iter().map(|row| (row.path, row.limit)).collect();

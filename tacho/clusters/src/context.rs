@@ -1,4 +1,4 @@
-//! Lets background tasks, such as fault injection, follow the lifetime of a run.
+//! Lets background tasks, such as fault injection, run periodically and stop when the run ends.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! The Raft (`openraft`) and HotStuff (`hotstuff_rs`) clusters that `tacho` runs in one process.
 //!
-//! `raft` and `hotstuff` are the clusters, and `load` runs their clients. `context` lets fault
-//! injection follow the run's lifetime, and `timeline` records the faults. `clock`, `cpu_time` and
+//! `raft` and `hotstuff` are the clusters, and `load` runs their clients. `context` stops fault
+//! injection when the run ends, and `timeline` records the faults. `clock`, `cpu_time` and
 //! `profiler` measure time.
 
 pub mod clock;

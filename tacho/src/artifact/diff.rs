@@ -14,6 +14,7 @@ use super::show::{format_fact, format_range, format_signed, verdict};
 use crate::terminal::escape;
 use crate::text::{format_duration, format_integer, format_mebibytes};
 
+/// The width of the first column: two spaces of indentation and 46 characters for a name.
 const NAME_WIDTH: usize = 48;
 
 /// Formats the differences between two runs. With `all`, unchanged values are included.
@@ -79,7 +80,7 @@ fn write_memory(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     ];
     write_header(out, "memory")?;
     for (name, read) in accessors {
-        row(
+        write_row(
             out,
             name,
             [read(before), read(after)].map(|bytes| bytes.map(|bytes| bytes as f64)),
@@ -88,7 +89,7 @@ fn write_memory(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     }
     let threads =
         [before, after].map(|run| run.memory.last().map(|reading| reading.memory.threads as f64));
-    row(out, "threads, last", threads, |threads| format_integer(threads as u64))
+    write_row(out, "threads, last", threads, |threads| format_integer(threads as u64))
 }
 
 fn write_header(out: &mut String, title: &str) -> fmt::Result {
@@ -96,7 +97,7 @@ fn write_header(out: &mut String, title: &str) -> fmt::Result {
 }
 
 /// Writes one value from both runs, with the relative change.
-fn row(
+fn write_row(
     out: &mut String,
     name: &str,
     [before, after]: [Option<f64>; 2],
@@ -138,7 +139,7 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
             _ => None,
         });
         if counter.iter().flatten().any(|rate| all || *rate != 0.0) {
-            row(&mut rates, name, counter, |rate| format!("{rate:.1}"))?;
+            write_row(&mut rates, name, counter, |rate| format!("{rate:.1}"))?;
         }
         if level != [None; 2] && (all || level[0] != level[1]) {
             let level = level.map(|level| {
@@ -168,7 +169,7 @@ fn write_distribution(
     unit: Unit,
 ) -> fmt::Result {
     let counts = histograms.map(|histogram| histogram.map(|histogram| histogram.count() as f64));
-    row(out, &format!("{name}, count"), counts, |count| format_integer(count as u64))?;
+    write_row(out, &format!("{name}, count"), counts, |count| format_integer(count as u64))?;
     // The runs may have different units, for example if only one of them recorded durations.
     let units = histograms.into_iter().flatten().map(HistogramSnapshot::unit);
     let unit = units.max_by_key(|unit| unit.divisor()).unwrap_or(unit);
@@ -181,7 +182,7 @@ fn write_distribution(
     };
     for (title, q) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
         let title = format!("{:>width$}", title, width = name.chars().count().min(38) + 7);
-        row(out, &title, statistic(&|histogram| quantile(histogram, q)), |value| {
+        write_row(out, &title, statistic(&|histogram| quantile(histogram, q)), |value| {
             format_signed(value, unit)
         })?;
     }

@@ -21,7 +21,8 @@ pub enum Row<'a> {
 
 /// Returns a run's rows by name, with their units. Counters are summed and histograms are merged
 /// losslessly. Gauges keep their range, because a sum of terms, times or indices is meaningless.
-/// Info metrics and state sets only appear with `by_series`.
+/// With `by_series`, each series gets its own row instead, and info metrics, state sets and the
+/// engine's own metrics are included.
 pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
     let mut rows: BTreeMap<String, (Unit, Row<'_>)> = BTreeMap::new();
     let families = run.metrics.iter().flat_map(|metrics| &metrics.families);
@@ -68,6 +69,7 @@ pub fn quantile(histogram: &HistogramSnapshot, q: f64) -> Option<f64> {
     }
 }
 
+/// Merges another series of the same metric into its row.
 fn add(existing: &mut Row<'_>, row: Row<'_>) {
     match (existing, row) {
         (Row::Counter(total), Row::Counter(value)) => *total = total.saturating_add(value),

@@ -1,4 +1,4 @@
-//! `tacho artifact show`: one run.
+//! `tacho artifact show`: formats the result file of one run as text.
 
 use std::fmt::Write as _;
 
@@ -141,7 +141,7 @@ pub fn format_signed(value: f64, unit: Unit) -> String {
     )
 }
 
-/// Formats the value of a fact.
+/// Formats the value of a fact, which is a named setting or result of a run.
 pub fn format_fact(fact: &Fact) -> String {
     match fact {
         Fact::Number(number) => format_number(*number),

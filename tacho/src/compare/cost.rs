@@ -38,8 +38,8 @@ impl Round {
         self.with_metrics_ns - self.without_metrics_ns
     }
 
-    /// The share of one core that metrics use at `rate`: the fixed cost of the engine's threads
-    /// plus the cost of recording each operation.
+    /// The share of one core that metrics use at `rate` operations per second: the fixed cost of
+    /// the engine's threads plus the cost of recording each operation.
     fn share_at(&self, rate: f64) -> Option<f64> {
         let engine = self.engine_share?;
         let recording_ns = self.extra_ns() - 1e9 * engine / self.with_metrics;
@@ -75,7 +75,8 @@ pub struct Cost {
     pub median_extra_ns: f64,
     /// The share of one core used by the engine's threads, if the operating system reports it.
     pub median_engine_share: Option<f64>,
-    /// `None` if the system has busy-polling threads, whose CPU time does not scale with the rate.
+    /// The cost at the system's reference rate, `Descriptor::stated_rate`. `None` if the system has
+    /// busy-polling threads, whose CPU time does not scale with the rate.
     pub stated: Option<CoreShare>,
 }
 

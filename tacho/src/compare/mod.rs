@@ -1,4 +1,5 @@
-//! Measures the cost of metrics by running the same load against two baselines.
+//! Measures the cost of metrics by running the same load with metrics and against two baselines. A
+//! cluster's *probe* is its instrumentation: the hooks that record its metrics.
 //!
 //! - **No probe**: a separate cluster without instrumentation, while no engine runs. This captures
 //!   the whole cost, but the difference between two clusters can exceed the cost of metrics.
@@ -130,7 +131,9 @@ mod tests {
     use crate::cli::Cli;
     use crate::raft::cluster::Cluster;
 
-    /// The cluster with no probe is 25 % faster than the paused one and uses 100 ns less.
+    /// Builds a comparison whose rounds have the throughput `ratios` against the paused probe. The
+    /// cluster with no probe is 25 % faster than the paused one, and uses 100 ns less CPU time per
+    /// operation.
     fn comparison(ratios: &[f64]) -> anyhow::Result<Comparison> {
         let rounds_with_baseline = |without_metrics, without_metrics_ns| {
             let round = |ratio: &f64| Round {

@@ -113,7 +113,7 @@ impl<'a, S: System> TrialRunner<'a, S> {
         })
     }
 
-    /// The configured sampling rate.
+    /// The configured sampling interval: one operation in this many is timed.
     pub fn sample_every(&self) -> NonZeroU32 {
         self.config.recording.sample_every
     }
@@ -279,7 +279,8 @@ pub(crate) async fn start_warm<S: System>(
 }
 
 /// Waits for the end of a burst of responses. A block acknowledges many clients at once, so a trial
-/// that ended within a burst would be skewed. Gives up soon if responses are continuous.
+/// that ended within a burst would be skewed. If responses are continuous, this gives up after 100
+/// polls.
 async fn wait_for_end_of_burst(load: &Load) {
     let (mut last, mut has_begun) = (load.totals().acknowledged, false);
     for _ in 0..100 {

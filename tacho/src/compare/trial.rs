@@ -14,7 +14,8 @@ pub struct Trial {
     cpu_ns: f64,
     /// The average number of cores in use, including busy polling.
     cores: f64,
-    /// `None` if the engine has no threads, or their CPU time is unknown.
+    /// The share of one core that the engine's threads used. `None` if the engine has no threads,
+    /// or their CPU time is unknown.
     pub engine_share: Option<f64>,
 }
 

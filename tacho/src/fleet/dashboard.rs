@@ -1,4 +1,6 @@
-//! The control plane's endpoints for event stores: overview, time series and top entities.
+//! The JSON endpoints under `/api/v1/dashboard`: overview, time series and top entities. They
+//! summarize the targets that are event stores, which are those that export the `event_store`
+//! bundle.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -20,7 +22,7 @@ const MAX_RANGE: Duration = Duration::from_secs(30 * 86_400);
 /// The maximum number of entities in a response.
 const MAX_ENTITIES: usize = 100;
 
-/// The values of the `by` parameter, each with its counter and label.
+/// The values of the `by` parameter, each with the counter to rank and the label to group it by.
 const ENTITIES_BY: [(&str, &str, &str); 6] = [
     ("event_type", "events_ingested_by_type", "event_type"),
     ("projection", "projection_events_processed", "projection"),
@@ -30,7 +32,7 @@ const ENTITIES_BY: [(&str, &str, &str); 6] = [
     ("node", "events_ingested_total", "instance"),
 ];
 
-/// The health of a core node.
+/// The health of one event store.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Node {
     pub name: String,
@@ -241,6 +243,7 @@ fn seconds(span: Duration) -> String {
     format!("{}s", span.as_secs().max(1))
 }
 
+/// Parses the request's `range` parameter.
 fn range(request: &EndpointRequest<'_>, default: Duration) -> Result<Duration, EndpointError> {
     let Some(text) = request.parameter("range") else { return Ok(default) };
     let invalid =

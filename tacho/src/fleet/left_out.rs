@@ -15,7 +15,8 @@ impl LeftOut {
     pub(super) fn report(&mut self, registry: &Registry, targets: &[SourceStatus]) {
         self.0.retain(|name, _| targets.iter().any(|target| target.name == *name));
         for SourceStatus { name, up, problem, left_out, .. } in targets {
-            // A `problem` is already printed, and has its own alert.
+            // Skip a reason that is also the target's `problem`, which is printed elsewhere and has
+            // its own alert.
             let first = left_out.iter().find(|(_, reason)| *up && Some(reason) != problem.as_ref());
             let Some((count, reason)) = first else {
                 if let Some(condition) = self.0.get(name) {

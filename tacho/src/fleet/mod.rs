@@ -87,6 +87,7 @@ struct WatchContext {
     config_file: Option<PathBuf>,
     targets: Vec<Target>,
     interval: Duration,
+    /// The targets that are being scraped.
     active: TargetConfigs,
     recorder: FleetRecorder,
     monitor: Arc<Monitor>,

@@ -7,14 +7,15 @@ use std::collections::BTreeMap;
 
 use tachometer::query::{Answer, Query, QueryError, Settings, Source};
 
-/// A measure by which peers are compared. The first label in `peer` that is present names the peer.
-/// With `per_instance`, each instance is a separate group. Values below `floor`, in seconds, count
-/// as `floor`.
+/// A measure by which peers are compared.
 struct Measure {
     name: &'static str,
     query: &'static str,
+    /// The labels that can name the peer. The first one that a series has is used.
     peer: &'static [&'static str],
+    /// Whether each reporting node has its own group. Otherwise all peers form one group.
     per_instance: bool,
+    /// In seconds. Smaller values count as this one, so that tiny values do not give large ratios.
     floor: f64,
 }
 

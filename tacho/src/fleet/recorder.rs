@@ -1,5 +1,5 @@
-//! The fleet's self-monitoring: the state of its targets, and the control plane's metrics for event
-//! stores.
+//! The fleet's self-monitoring: the state of its targets, and the metrics that the fleet records as
+//! the control plane of event stores (their health, and the requests to the dashboard endpoints).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,11 +23,12 @@ pub struct FleetRecorder {
     fleet: FleetMetrics,
     control_plane: ControlPlaneMetrics,
     declared_types: DeclaredTypes,
-    /// The metric that identifies an instance as an event store.
+    /// The name of the metric that identifies an instance as an event store.
     events: String,
     targets: BTreeMap<String, TargetHandles>,
     /// The targets that have been identified as event stores.
     nodes: BTreeMap<String, CoreNodeMetrics>,
+    /// The slowness gauges, by instance, peer and measure.
     peers: BTreeMap<(String, String, &'static str), Gauge>,
 }
 

@@ -16,7 +16,7 @@ use crate::access;
 /// The label that identifies a series' target, as in Prometheus.
 const INSTANCE: &str = "instance";
 
-/// A target of the command line: `NAME=URL`, `URL`, or `HOST:PORT`.
+/// A scrape target given with `--target`: `NAME=URL`, `URL`, or `HOST:PORT`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     /// The value of the `instance` label on its series.

@@ -31,7 +31,7 @@ const TICK: Duration = Duration::from_secs(1);
 /// For this long after a target goes up or down, every tick takes a snapshot, so that alerts fire
 /// on time instead of at the next poll.
 const EAGER_SNAPSHOT_WINDOW: Duration = Duration::from_secs(5);
-/// The interval between peer rankings, which need queries.
+/// The interval between peer rankings. It is longer than `TICK`, because a ranking runs queries.
 const RANK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A handle to the watcher thread.
@@ -75,7 +75,7 @@ struct Watcher {
     shared: Arc<Shared>,
     context: WatchContext,
     /// The last contents of the configuration file, whether or not they were valid.
-    text: Option<Vec<u8>>,
+    config_text: Option<Vec<u8>>,
     /// The bundles for which no target has series yet.
     undeclared_bundles: Vec<Bundle>,
     /// The bundles for which neither a target nor the fleet itself has series yet. Their rules are
@@ -88,7 +88,7 @@ struct Watcher {
     up: BTreeMap<String, bool>,
     /// When `up` last changed.
     changed_at: Option<Instant>,
-    /// The last generation that was searched for bundles.
+    /// The generation (sequence number) of the last snapshot that was searched for bundles.
     generation: u64,
     ranked_at: Option<Instant>,
     /// The last problem printed for each target.
@@ -104,7 +104,7 @@ impl Watcher {
         Self {
             shared,
             context,
-            text,
+            config_text: text,
             undeclared_bundles: catalogue::declarations(),
             inactive_bundles: catalogue::declarations(),
             rules_interval: Duration::ZERO,
@@ -180,10 +180,10 @@ impl Watcher {
             Err(error) if error.kind() == ErrorKind::FileTooLarge => vec![0],
             Err(_) => return,
         };
-        if self.text.as_ref() == Some(&text) {
+        if self.config_text.as_ref() == Some(&text) {
             return;
         }
-        self.text = Some(text);
+        self.config_text = Some(text);
         let context = &mut self.context;
         let result = Config::load(&file).map_err(anyhow::Error::from).and_then(|config| {
             let wanted = targets::merge(&context.targets, &config, context.interval)?;

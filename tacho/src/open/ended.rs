@@ -13,8 +13,9 @@ use super::{format_time, ms, rule_file};
 /// A history ends early if it trails the latest one by more than this, and by more than two of its
 /// snapshot intervals.
 const MAX_END_LAG: Duration = Duration::from_secs(5);
-/// A history's snapshot interval is estimated from the last `PROBED_SPAN` of this many metrics.
+/// The number of metrics from which a history's snapshot interval is estimated.
 const PROBED_METRICS: usize = 8;
+/// The time range, at the end of a history, from which its snapshot interval is estimated.
 const PROBED_SPAN: Duration = Duration::from_secs(300);
 
 /// Returns `true` if `history`, which ends at `end`, lacks snapshots that were due before `to`.

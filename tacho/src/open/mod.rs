@@ -89,11 +89,11 @@ struct HistoryServer {
     _listener: Option<Listener>,
 }
 
-/// The contents of the directories.
+/// The histories that were read from the directories.
 struct Contents {
     /// A description of each directory.
     message: String,
-    /// The time of each directory's last snapshot.
+    /// Each directory's name, and the Unix time of its last snapshot.
     ends: Vec<(String, Duration)>,
     /// The entries of `ends` that are well before the latest.
     early: Vec<(String, Duration)>,
@@ -310,6 +310,7 @@ fn open_history(name: &str, path: &Path) -> anyhow::Result<History> {
     Ok(open(path)?)
 }
 
+/// Converts a Unix time to milliseconds.
 fn ms(time: Duration) -> i64 {
     i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }

@@ -2,8 +2,8 @@
 
 use crate::terminal;
 
-/// Progress is shown in increments of this many percent.
-const STEP: u64 = 20;
+/// Progress is shown in increments of this size.
+const INCREMENT_PERCENT: u64 = 20;
 
 /// Prints a line when a step begins and after each fifth of it.
 #[derive(Debug)]
@@ -25,9 +25,10 @@ impl Progress {
     }
 
     fn line(&mut self, done: u64, total: u64) -> Option<String> {
-        let percent = done.saturating_mul(100).checked_div(total)? / STEP * STEP;
+        let percent =
+            done.saturating_mul(100).checked_div(total)? / INCREMENT_PERCENT * INCREMENT_PERCENT;
         (percent >= self.next).then(|| {
-            self.next = percent + STEP;
+            self.next = percent + INCREMENT_PERCENT;
             format!("{}: {percent} %", self.title)
         })
     }
@@ -38,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_step_is_shown_once() {
+    fn each_increment_is_shown_once() {
         let mut progress = Progress::new("reading");
         let lines: Vec<_> =
             [1, 2, 45, 46, 100, 100].iter().filter_map(|done| progress.line(*done, 100)).collect();

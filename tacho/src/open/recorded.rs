@@ -20,14 +20,17 @@ use super::{ms, rule_file};
 const NAME: &str = "recorded";
 /// The `action` of an alert whose rule is not known.
 pub(super) const ADVICE: &str = "The program's rules were not stored; load them with --rules FILE";
-/// The component that tachometer itself belongs to.
-const METRICS: &str = "metrics";
-/// Earlier releases recorded a deliberate stop as a failure of [`METRICS`], in the final snapshot
-/// only. This query therefore counts that component as failing only if it was also failing in the
-/// previous snapshot.
-const HEALTH: &str = "tachometer_health_state{component!=\"metrics\"} \
+/// The health component for tachometer itself.
+const METRICS_COMPONENT: &str = "metrics";
+/// The query for each component's health, in which 3 means failing.
+///
+/// Earlier releases recorded a deliberate stop as a failure of [`METRICS_COMPONENT`], in the final
+/// snapshot only. This query therefore counts that component as failing only if it was also failing
+/// in the previous snapshot.
+const HEALTH_QUERY: &str = "tachometer_health_state{component!=\"metrics\"} \
     or tachometer_health_state != 3 or tachometer_health_state offset 1ms";
-const FIRING: &str = "tachometer_rule_alerts{alertstate=\"firing\"}";
+/// The query for the number of firing alerts.
+const FIRING_QUERY: &str = "tachometer_rule_alerts{alertstate=\"firing\"}";
 
 #[derive(Debug, Default)]
 pub(super) struct RecordedState {
@@ -65,12 +68,13 @@ impl RecordedState {
             recorded
                 .alerts
                 .extend(alerts.into_iter().filter(|alert| belongs_to_process(&alert.labels)));
-            for sample in read(HEALTH)? {
-                let component = sample.labels.get("component").unwrap_or(METRICS).to_owned();
+            for sample in read(HEALTH_QUERY)? {
+                let component =
+                    sample.labels.get("component").unwrap_or(METRICS_COMPONENT).to_owned();
                 let worst = recorded.health.entry(component).or_default();
                 *worst = sample.value.as_float().and_then(state_of_level).max(*worst);
             }
-            let counts = read(FIRING)?;
+            let counts = read(FIRING_QUERY)?;
             recorded.firing +=
                 counts.iter().filter_map(|sample| sample.value.as_float()).sum::<f64>();
             recorded.was_monitored |= !counts.is_empty();
@@ -116,10 +120,10 @@ impl RecordedState {
             self.alerts.iter().any(|alert| alert.state == AlertState::Firing);
         if self.health.is_empty() && self.firing > 0.0 && !has_stored_firing_alert {
             let message = format!("{} alerts were firing. {ADVICE}", self.firing);
-            outcomes.push((METRICS, CheckOutcome::warning(message)));
+            outcomes.push((METRICS_COMPONENT, CheckOutcome::warning(message)));
         } else if !self.was_monitored && !replays_alerts {
             let message = "The history has no record of alerts; assess it with --rules FILE";
-            outcomes.push((METRICS, CheckOutcome::warning(message)));
+            outcomes.push((METRICS_COMPONENT, CheckOutcome::warning(message)));
         }
         outcomes.into_iter().fold(builder, |builder, (component, outcome)| {
             // The checks run once, because the clock never advances.

@@ -14,16 +14,18 @@ pub const BATCHES: usize = 20;
 /// The 97.5th percentile of Student's t-distribution with `BATCHES - 1` degrees of freedom.
 const T_QUANTILE: f64 = 2.093;
 
-/// The measurements of one part of a run. Times are in seconds.
+/// The measurements of one time slice of a run. Times are in seconds.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Batch {
     pub operations: f64,
     pub elapsed: f64,
     /// The CPU time of the process, excluding busy polling.
     pub cpu: f64,
-    /// The parts of `cpu` that were spent in marked hooks and on the engine's threads.
+    /// The part of `cpu` that was spent in marked hooks.
     pub hooks: f64,
+    /// The part of `cpu` that was spent on the engine's threads.
     pub engine: f64,
+    /// The number of profiler samples.
     pub samples: f64,
     pub clock_reads: f64,
 }
@@ -65,8 +67,9 @@ pub struct Cost {
     pub interval: (f64, f64),
     /// Hooks and engine, as a share of one core.
     pub core_share: f64,
-    /// The cluster's clock reads per operation, and the time that they take in a tight loop.
+    /// The cluster's clock reads per operation.
     pub clock_reads: f64,
+    /// The time that `clock_reads` take in a tight loop, which is a lower bound for `hooks_ns`.
     pub floor_ns: f64,
     pub samples: u64,
     pub control_samples: u64,

@@ -87,6 +87,7 @@ fn source_line(error: &str) -> Option<(String, usize)> {
         return Some((first.to_owned(), column?));
     };
     let start_column = column.or_else(|| {
+        // The 6 below is the length of `expr:`, plus one because columns are one-based.
         let (before, value) = first.split_once("expr:")?;
         Some((before.len() + 6 + value.len() - value.trim_start().len()).max(1))
     })?;

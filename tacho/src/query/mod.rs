@@ -48,6 +48,7 @@ pub struct QueryArgs {
     pub json: bool,
 }
 
+/// Parses Unix seconds or an RFC 3339 timestamp, and returns Unix milliseconds.
 pub(crate) fn time(text: &str) -> Result<i64, String> {
     let ms = match text.parse::<f64>() {
         Ok(seconds) if seconds.is_finite() && seconds.abs() < 1e12 => {

@@ -59,7 +59,7 @@ fn execute(args: &QueryArgs) -> anyhow::Result<String> {
     Ok(show::text(&answer, times.as_ref(), at))
 }
 
-/// Returns the process's current time, which is where its data ends.
+/// Returns the process's current time in Unix milliseconds, which is where its data ends.
 pub(crate) fn now(backend: &Backend) -> Result<i64, BackendError> {
     backend.instant("time()", None).map(|answer| show::time_of(&answer).unwrap_or_default())
 }

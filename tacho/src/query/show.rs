@@ -16,7 +16,8 @@ const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█']
 /// Columns are padded to at most this many characters, so that one long label does not lengthen
 /// every row.
 const MAX_COLUMN_WIDTH: usize = 512;
-/// The maximum number of bars in a table. Every distinct timestamp widens all rows.
+/// The maximum number of sparkline characters in a table. Each row has one for every timestamp of
+/// any series.
 const MAX_BARS: usize = 1 << 24;
 
 /// Formats a result as a table with one row per series. If `times` has the result of

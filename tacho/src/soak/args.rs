@@ -1,4 +1,4 @@
-//! The flags of a soak.
+//! The flags of `tacho soak`.
 
 use std::path::PathBuf;
 use std::time::Duration;

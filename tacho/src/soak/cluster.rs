@@ -20,7 +20,7 @@ use crate::load;
 use crate::run::{self, task_result};
 use crate::system::{RunContext, System, Tasks};
 
-const CLIENTS: u32 = 64;
+const DEFAULT_CLIENTS: u32 = 64;
 
 /// The parts of a soak test that depend on the cluster.
 pub trait SoakCluster: System {
@@ -71,7 +71,7 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
     fn facts(args: &SoakArgs) -> Vec<(&'static str, Fact)> {
         let format_mean = |mean| humantime::format_duration(mean).to_string();
         let faults = args.faults.0.map_or("off".to_owned(), format_mean);
-        let clients = args.clients.unwrap_or(CLIENTS);
+        let clients = args.clients.unwrap_or(DEFAULT_CLIENTS);
         let mut facts = vec![("clients", clients.into()), ("faults", faults.into())];
         facts.extend(S::facts(args));
         facts
@@ -81,7 +81,7 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
         let system = Arc::new(S::begin(settings).await?);
         let (stop, stopped) = watch::channel(false);
         let mut clients = JoinSet::new();
-        let count = settings.clients.unwrap_or(CLIENTS);
+        let count = settings.clients.unwrap_or(DEFAULT_CLIENTS);
         for number in 0..count {
             let payloads = Values::uniform(0, S::MAX_PAYLOAD)?;
             let schedule =

@@ -2,8 +2,8 @@
 //! verified.
 //!
 //! An operation is a batch of updates. A check every second verifies that no more batches finished
-//! than started, and that no group is partly visible. At the end, counters and histograms must
-//! equal the threads' own tallies.
+//! than started, and that no group (updates that must appear together) is partly visible. At the
+//! end, counters and histograms must equal the threads' own tallies.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,7 +23,7 @@ use super::operations::Operations;
 use super::schedule::Schedule;
 use super::workload::{Settings, Workload};
 
-const THREADS: u32 = 2;
+const DEFAULT_THREADS: u32 = 2;
 
 /// The number of updates of each kind in one operation.
 const BATCH: u64 = 64;
@@ -31,7 +31,8 @@ const BATCH: u64 = 64;
 /// The mean lifetime of a thread. Its successor reuses its shard.
 const MEAN_LIFETIME: Duration = Duration::from_millis(1_500);
 
-/// The number of distinct peers. The dynamic family has capacity for half of them.
+/// The number of distinct values of the `peer` label. The family has capacity for only half of
+/// them, so that its overflow is exercised.
 const PEERS: u64 = 64;
 
 /// The longest that a thread sleeps before it checks whether the run has ended.
@@ -138,12 +139,12 @@ impl Workload for RecordWorkload {
     const NAME: &'static str = "record";
 
     fn facts(args: &SoakArgs) -> Vec<(&'static str, Fact)> {
-        vec![("clients", args.clients.unwrap_or(THREADS).into())]
+        vec![("clients", args.clients.unwrap_or(DEFAULT_THREADS).into())]
     }
 
     async fn start(settings: &Settings) -> anyhow::Result<Self> {
         let handles = Handles::register(settings.registry()).context("cannot register metrics")?;
-        let count = settings.clients.unwrap_or(THREADS);
+        let count = settings.clients.unwrap_or(DEFAULT_THREADS);
         let (is_stopped, tally) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::default()));
         let mut clients = Vec::new();
         for number in 0..count {

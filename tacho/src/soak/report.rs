@@ -27,8 +27,8 @@ impl Reading {
     }
 }
 
-/// The number of memory readings to print.
-const ROWS: usize = 24;
+/// The approximate number of memory readings to print. They are evenly spaced.
+const MEMORY_ROWS: usize = 24;
 
 /// The outcome of a soak test.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ impl Serialize for Verdict {
     }
 }
 
-/// A soak's result.
+/// The result of a soak test.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Report {
     pub workload: &'static str,
@@ -67,7 +67,7 @@ pub struct Report {
     pub latency: Option<Distribution>,
     pub memory: Vec<Reading>,
     pub events: Vec<TimedEvent>,
-    /// The number of events dropped at the limit.
+    /// The number of events dropped because the timeline was full.
     pub events_not_kept: u64,
 }
 
@@ -99,7 +99,7 @@ impl fmt::Display for Report {
         write_facts(f, rows)?;
         write_distributions(f, self.latency.as_slice())?;
         writeln!(f, "\n{:<12}{:>14}{:>14}{:>10}", "memory", "resident", "virtual", "threads")?;
-        let (count, step) = (self.memory.len(), self.memory.len().div_ceil(ROWS));
+        let (count, step) = (self.memory.len(), self.memory.len().div_ceil(MEMORY_ROWS));
         let is_shown = |index: &usize| index.is_multiple_of(step) || index + 1 == count;
         for index in (0..count).filter(is_shown) {
             let Reading { at, resident_bytes, virtual_bytes, threads } = &self.memory[index];
@@ -161,7 +161,10 @@ memory            resident       virtual   threads
             ..report.clone()
         };
         let text = long.to_string();
-        assert!((ROWS..=ROWS + 1).contains(&text.matches("MiB").count().div_euclid(2)), "{text}");
+        assert!(
+            (MEMORY_ROWS..=MEMORY_ROWS + 1).contains(&text.matches("MiB").count().div_euclid(2)),
+            "{text}"
+        );
         assert!(text.contains("1440.0 MiB"), "the last reading is shown: {text}");
         assert_eq!(report.error().as_deref(), Some("too slow; too large"));
         let json = serde_json::to_value(&report).unwrap();

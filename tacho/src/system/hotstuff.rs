@@ -52,7 +52,8 @@ impl System for Cluster {
     const DESCRIPTOR: Descriptor = Descriptor {
         operations: "transactions",
         operation: "transaction",
-        // The replicas busy-poll, so CPU time does not scale with the rate. See `priority`.
+        // The replicas busy-poll, so CPU time does not scale with the rate. See
+        // `hotstuff::priority`.
         stated_rate: None,
         latency: ("end to end", "hotstuff_end_to_end_duration_seconds"),
         rows: ROWS,

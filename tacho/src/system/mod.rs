@@ -21,7 +21,7 @@ use crate::summary::Setup;
 mod hotstuff;
 mod raft;
 
-/// A cluster in this process.
+/// A consensus cluster that runs inside this process.
 pub trait System: Target + Send + Sync + Sized + 'static {
     /// The flags of the system's command.
     type Args: Flags;

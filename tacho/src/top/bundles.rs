@@ -33,10 +33,11 @@ pub(super) struct PanelSpec {
     pub question: String,
     pub kind: String,
     pub unit: String,
+    /// Whether the panel also appears in the overview.
     pub headline: bool,
     pub low_is_worse: bool,
     pub histogram: Option<String>,
-    /// The expressions of alerts come first, one for each threshold.
+    /// The queries to plot. The expressions of alerts come first, one for each threshold.
     pub targets: Vec<Target>,
     pub thresholds: Vec<Threshold>,
     pub states: Vec<(f64, String)>,
@@ -47,6 +48,7 @@ pub(super) struct Label {
     pub name: String,
 }
 
+/// One query of a panel, as in Grafana.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct Target {
     pub expression: String,

@@ -16,15 +16,16 @@ use crate::text::format_integer;
 
 /// The maximum number of alerts shown. The rest are only counted.
 const MAX_ALERTS: usize = 5;
-/// The maximum number of lines shown in a panel. A timeline gets more, because each line is a
-/// cluster member.
+/// The maximum number of lines (plotted series) shown in a panel.
 const MAX_LINES: usize = 4;
+/// A timeline, which plots states, shows more lines, because each one is a cluster member.
 const MAX_TIMELINE_LINES: usize = 9;
 /// The minimum terminal width for two columns of panels.
 const MIN_TWO_COLUMN_WIDTH: u16 = 100;
 /// The maximum width of a line's name.
 const MAX_NAME_WIDTH: usize = 30;
-/// The full block is omitted, so that charts in adjacent rows do not touch.
+/// Sparkline characters, from lowest to highest. The full block is omitted, so that charts in
+/// adjacent rows do not touch.
 const BARS: [&str; 7] = ["▁", "▂", "▃", "▄", "▅", "▆", "▇"];
 /// The colours that distinguish states.
 const COLOURS: [Color; 6] = [
@@ -71,7 +72,8 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
     }
 }
 
-/// Warnings use a background colour, because yellow text is unreadable on white.
+/// Returns the style of a status or severity. Warnings use a background colour, because yellow text
+/// is unreadable on white.
 fn severity_style(name: &str) -> Style {
     match name {
         "healthy" => Style::new().green(),

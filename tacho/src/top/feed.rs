@@ -24,7 +24,7 @@ const MAX_LINES: usize = 64;
 /// The number of points in a chart that merges more than [`MAX_LINES`] histograms.
 const COARSE_POINTS: i64 = 10;
 
-/// The times at which a chart is evaluated.
+/// The times at which a chart is evaluated. `start`, `end` and `step` are in milliseconds.
 #[derive(Clone, Copy)]
 struct Grid {
     start: i64,
@@ -294,8 +294,8 @@ impl Feed {
         worst::narrow(expression, order, |ranking| self.instant(ranking, grid))
     }
 
-    /// Returns the worst lines of `expression`, worst first, and the number of lines that it has.
-    /// Lines are named by the legend, the given labels, and the labels in which they differ.
+    /// Returns the worst lines of `expression`, worst first, and its total number of series. Lines
+    /// are named by the legend, the given labels, and the labels in which they differ.
     fn lines(
         &self,
         expression: &str,

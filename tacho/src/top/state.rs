@@ -32,7 +32,7 @@ pub struct Selection {
 pub struct State {
     tab: usize,
     range: Duration,
-    /// The first panel that is shown.
+    /// The scroll position: the index of the first visible panel.
     pub top: usize,
     paused: bool,
     expression: Option<String>,

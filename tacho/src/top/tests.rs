@@ -1,3 +1,5 @@
+//! Tests of the rendering, key bindings and number formats of `tacho top`.
+
 use std::time::Duration;
 
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};

@@ -7,7 +7,7 @@ use serde::Deserialize;
 /// How long the process may take to respond before it is shown as unresponsive.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// An engine with a manual clock that lags real time by more than this is shown as a history that
-/// has ended, rather than as a live process.
+/// has ended (see `tacho open`), rather than as a live process.
 const MAX_LIVE_LAG: Duration = Duration::from_secs(3);
 
 /// The result of one poll.

@@ -1,4 +1,5 @@
-//! Selects the worst series of a panel. The dashboard does the same in `worst.js`.
+//! Selects the worst series of a panel, such as those with the highest latency or in a bad state.
+//! The dashboard does the same in `worst.js`.
 //!
 //! A range query over thousands of series is expensive, and only a few fit on the screen. So an
 //! instant query ranks them, and the range query is restricted to the labels of the worst.
@@ -44,7 +45,7 @@ pub(super) enum Order<'a> {
 }
 
 impl<'a> Order<'a> {
-    /// The order of a panel's `nth` expression.
+    /// Returns which values are the worst for a panel's `nth` expression.
     pub fn for_target(panel: &'a PanelSpec, nth: usize) -> Order<'a> {
         match panel.thresholds.get(nth) {
             Some(threshold) if threshold.operator.starts_with('<') => Order::Lowest,

@@ -33,8 +33,9 @@ thread_local! {
     static CHECKS: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_CHECK_IN));
 }
 
-/// How many copies of each transaction a Byzantine replica puts in its blocks. That replica leads
-/// one view in seven, so its copies are more than half of all validated transactions.
+/// How many copies of each transaction a Byzantine replica puts in its blocks. Although that
+/// replica leads only one view in seven, this many copies make up more than half of all validated
+/// transactions.
 const COPIES: usize = 64;
 
 /// One replica's application.

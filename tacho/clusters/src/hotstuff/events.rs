@@ -45,7 +45,8 @@ pub struct Observer {
     views: Mutex<Views>,
 }
 
-/// The replica's position in the protocol. Only its event thread takes the lock.
+/// The replica's current view, and the times of recent events in it. Only the replica's event
+/// thread takes the lock around this state.
 #[derive(Debug, Default)]
 struct Views {
     view: u64,

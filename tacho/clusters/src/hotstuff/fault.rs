@@ -29,8 +29,8 @@ pub enum Fault {
     Stop,
     /// The replica keeps running, but cannot reach its peers.
     Isolate,
-    /// The replica votes for blocks that were never proposed, and fills its own with duplicate
-    /// transactions.
+    /// The replica votes for blocks that were never proposed, and fills its own blocks with
+    /// duplicate transactions.
     Byzantine,
     /// The replica's disk is nearly full.
     FillStorage,

@@ -1,5 +1,5 @@
-//! One replica's metric handles: the five bundles with a `replica` label, and the series of each
-//! member.
+//! One replica's metric handles: the HotStuff bundles with a `replica` label, and the series that
+//! the replica records about each member of the cluster.
 
 use std::array;
 use std::sync::atomic::AtomicBool;

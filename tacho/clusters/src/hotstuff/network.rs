@@ -48,6 +48,7 @@ struct Envelope {
 struct Port {
     /// `None` while the replica is stopped.
     inbox: RwLock<Option<Sender<Envelope>>>,
+    /// The number of messages in the inbox.
     waiting: AtomicUsize,
     is_isolated: AtomicBool,
     is_muted: AtomicBool,
@@ -206,12 +207,12 @@ impl Switch {
         self.delivered.load(Ordering::Relaxed)
     }
 
-    /// Puts `envelope` into the inbox of `to`, and calls `sent` just before.
+    /// Puts `envelope` into the inbox of `to`, and calls `on_send` just before.
     fn deliver(
         &self,
         to: ReplicaId,
         envelope: Envelope,
-        sent: impl FnOnce(),
+        on_send: impl FnOnce(),
     ) -> Result<(), ConnectionError> {
         if !self.can_deliver(envelope.origin, to, envelope.kind) {
             return Err(ConnectionError::Network);
@@ -220,7 +221,7 @@ impl Switch {
         let inbox = port.inbox.read();
         let inbox = inbox.as_ref().ok_or(ConnectionError::ConnectionRefused)?;
         // Count the message as sent before the receiver can count it as received.
-        sent();
+        on_send();
         // Relaxed: statistics.
         port.waiting.fetch_add(1, Ordering::Relaxed);
         if inbox.send(envelope).is_err() {

@@ -45,7 +45,8 @@ pub fn start_on_all_threads(handler: extern "C" fn(libc::c_int)) -> io::Result<V
 
 impl Timer {
     fn start(thread: libc::pid_t) -> io::Result<Self> {
-        // The kernel's encoding of a thread's CPU clock, as `pthread_getcpuclockid` returns it.
+        // The kernel's encoding of a thread's CPU clock, as `pthread_getcpuclockid` returns it. The
+        // 6 is `CPUCLOCK_PERTHREAD_MASK | CPUCLOCK_SCHED`.
         let clock = (!thread << 3) | 6;
         // SAFETY: zero is valid for all fields.
         let mut event: libc::sigevent = unsafe { mem::zeroed() };

@@ -38,8 +38,9 @@ pub fn application<T>(inner: T) -> Boundary<T, false> {
     Boundary(inner)
 }
 
-/// An iterator that the callee drives, but whose time belongs to the caller. The adapter inspects
-/// entries in this way.
+/// An iterator that is passed across a boundary. The callee advances it, but the code that then
+/// runs is the caller's, so the time is attributed to the caller. This matters because the adapter
+/// inspects entries inside such an iterator.
 struct CallerIter<I> {
     entries: I,
     in_hook: bool,

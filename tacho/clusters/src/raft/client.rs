@@ -32,6 +32,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(5);
 /// A write that was acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Written {
+    /// The number of commands that the state machine has applied, up to and including this one.
     pub revision: u64,
     /// The number of failed attempts.
     pub retries: u64,

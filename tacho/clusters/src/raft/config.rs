@@ -19,8 +19,8 @@ pub const SNAPSHOT_AFTER_ENTRIES: u64 = 50_000;
 /// A snapshot is also taken when the log's entries exceed this size.
 pub const SNAPSHOT_AFTER_BYTES: u64 = 64 << 20;
 
-/// The number of entries kept after a snapshot, so that a follower with little lag needs no
-/// snapshot.
+/// The number of entries that stay in the log although a snapshot covers them, so that a follower
+/// with little lag needs no snapshot.
 pub const ENTRIES_KEPT_BEHIND_SNAPSHOT: u64 = 1_000;
 
 /// The maximum number of entries in one `append_entries` call.

@@ -25,7 +25,8 @@ use crate::timeline::{Event, Timeline};
 /// The maximum number of groups.
 pub const MAX_GROUPS: u64 = 10_000;
 
-/// The histograms that are left for the engine, and for replaced groups until they are reclaimed.
+/// The number of histograms that are reserved for the engine, and for replaced groups until they
+/// are reclaimed.
 const SPARE_HISTOGRAMS: u64 = 1_024;
 
 /// The maximum number of groups whose histograms fit in one process.
@@ -39,7 +40,8 @@ const REPLACE_EVERY: Duration = Duration::from_secs(2);
 /// writes. The interval is multiplied by the number of groups divided by this constant, rounded up.
 const GROUPS_PER_HEARTBEAT: u32 = 20;
 
-/// Keeps healthy followers well within the thresholds of the lag and silence alerts.
+/// The longest heartbeat interval. It keeps healthy followers well within the thresholds of the lag
+/// and silence alerts.
 const MAX_HEARTBEAT: Duration = Duration::from_millis(500);
 
 /// The minimum number of entries between two Raft snapshots of a group.

@@ -74,8 +74,8 @@ impl RaftNetwork<Types> for Link {
         if let Some(delay) = self.local.router.append_delay(self.local.node, self.peer) {
             tokio::time::sleep(delay).await;
         }
-        // The time attributed to the hooks includes openraft's own call. The profiler subtracts
-        // that part, which it measures in a run without metrics.
+        // This attributes the whole call to the hooks, including openraft's part of it.
+        // `--overhead` measures that part in a run without metrics, and subtracts it.
         self.map_remote_error(attribute(true, self.endpoint()?.raft.append_entries(request)).await)
     }
 

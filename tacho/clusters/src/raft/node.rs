@@ -1,4 +1,5 @@
-//! One running node: openraft with its log, state machine, network and proposal lanes.
+//! One running node: openraft with its log, state machine, network and the tasks that batch
+//! proposals.
 
 use std::fmt;
 use std::io;

@@ -91,8 +91,8 @@ async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
             tokio::time::sleep(delay).await;
         }
         let batch = pending.iter().map(|proposal| proposal.command).collect();
-        // The time attributed to the hooks includes openraft's own call. The profiler subtracts
-        // that part, which it measures in a run without metrics.
+        // This attributes the whole call to the hooks, including openraft's part of it.
+        // `--overhead` measures that part in a run without metrics, and subtracts it.
         let response = match attribute(true, raft.client_write(batch)).await {
             Ok(response) => Ok(response.data),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {

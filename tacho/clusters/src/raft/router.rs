@@ -45,6 +45,7 @@ impl fmt::Debug for Endpoint {
     }
 }
 
+/// One node's connection to the router. `endpoint` is `None` while the node is stopped.
 #[derive(Default)]
 struct Port {
     endpoint: RwLock<Option<Arc<Endpoint>>>,
@@ -162,6 +163,7 @@ impl Router {
     }
 }
 
+/// The number of low bits that hold the node ID in a packed leader.
 const NODE_BITS: u32 = 8;
 
 /// Packs a term and a node ID into one number that sorts as in openraft: by term, and then by node.

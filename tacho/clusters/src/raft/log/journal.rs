@@ -1,8 +1,8 @@
 //! The journal, which appends records to the last of a sequence of segment files.
 //!
-//! When [`Journal::commit`] returns, its records are on disk, in order. A segment is deleted only
-//! when all its entries are purged, and a later segment's first record, which holds the vote and
-//! the purged position, has been synced.
+//! When [`Journal::commit`] returns, its records are on disk, in order. Each segment starts with a
+//! record of the vote and the purged position. A segment is deleted only when all its entries are
+//! purged and a later segment has synced that first record.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -81,7 +81,8 @@ impl Journal {
         self.add(RecordRef::Truncate(from))
     }
 
-    /// Needs no sync, because entries that reappear after a crash are purged again.
+    /// Records a purge. This needs no sync, because entries that reappear after a crash are purged
+    /// again.
     pub fn purge(&mut self, upto: LogId) -> io::Result<()> {
         self.purged = self.purged.max(Some(upto));
         self.add(RecordRef::Purge(upto))
@@ -105,6 +106,7 @@ impl Journal {
         record::encode(record, &mut self.pending).map_err(io::Error::other)
     }
 
+    /// Closes the active segment and starts the next one.
     fn roll(&mut self) -> io::Result<()> {
         self.active.sync()?;
         let number = self.active_segment.number + 1;

@@ -93,7 +93,7 @@ pub(super) mod tests {
         (records, end as usize)
     }
 
-    /// Other versions must be able to exchange logs with this one.
+    /// A log must stay readable by earlier and later releases.
     #[test]
     fn the_encoding_is_stable() {
         let mut bytes = Vec::new();
