@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::common::page::{Page, Sample};
+use crate::common::scrape::{Sample, ScrapeResponse};
 use crate::common::{
     LeftBehind, agreed_state, cluster, cluster_with, leave_behind, start_served_monitor, until,
 };
@@ -61,7 +61,7 @@ async fn write_while(cluster: &Cluster, work: impl AsyncFnOnce(&Progress)) -> Wr
                     acknowledged.insert(key, value);
                     progress.0.fetch_add(1, Ordering::Relaxed);
                 }
-                // Slow enough that all keys stay in the state.
+                // Every write adds a key, so limit the rate to keep the state small.
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
             acknowledged
@@ -72,7 +72,7 @@ async fn write_while(cluster: &Cluster, work: impl AsyncFnOnce(&Progress)) -> Wr
     clients.join_all().await.into_iter().flatten().collect()
 }
 
-async fn assert_kept(cluster: &Cluster, acknowledged: &Writes) {
+async fn assert_no_write_is_lost(cluster: &Cluster, acknowledged: &Writes) {
     let state = agreed_state(cluster).await;
     let lost = acknowledged.iter().find(|(key, value)| state.values.get(*key) != Some(*value));
     assert_eq!(lost, None, "of {} acknowledged writes", acknowledged.len());
@@ -118,7 +118,7 @@ async fn survives_kills(log: LogKind) {
     })
     .await;
     assert_eq!(timeline.since(0).len(), 6);
-    assert_kept(&cluster, &acknowledged).await;
+    assert_no_write_is_lost(&cluster, &acknowledged).await;
     cluster.shutdown().await.expect("the cluster stops");
 }
 
@@ -149,7 +149,7 @@ async fn a_whole_cluster_recovers_from_disk_with_torn_tails() {
     // A write proves that the cluster has a leader whose log is committed.
     let written = cluster.client().put(u64::MAX, [7; 16]).await;
     assert!(written.is_ok_and(|written| written.revision > acknowledged.len() as u64));
-    assert_kept(&cluster, &acknowledged).await;
+    assert_no_write_is_lost(&cluster, &acknowledged).await;
     cluster.shutdown().await.expect("the cluster stops");
 }
 
@@ -211,44 +211,48 @@ async fn every_metric_of_the_catalogue_is_filled() {
     let meanwhile = || drop(scrape(address, &mut missing));
     let LeftBehind { leader, follower, load } = leave_behind(&cluster, 4, meanwhile).await;
     until("the follower has the snapshot", async || {
-        let page = scrape(address, &mut missing);
+        let scraped = scrape(address, &mut missing);
         let installed = "raft_snapshot_apply_duration_seconds_count";
-        page.sum_where(installed, |series| series.has("replica", &follower.to_string())) > 0.0
+        scraped.sum_where(installed, |series| series.has("replica", &follower.to_string())) > 0.0
     })
     .await;
     load.stop().await;
     send_stale_entries(&cluster, leader, follower).await;
     let stale = |series: &Sample| series.has("reason", "stale_term");
-    assert!(Page::scrape(address).sum_where("raft_append_entries_rejected_total", stale) > 0.0);
+    assert!(
+        ScrapeResponse::fetch(address).sum_where("raft_append_entries_rejected_total", stale) > 0.0
+    );
     kills::kill_leader(&cluster, &Timeline::begin()).await.expect("another node leads");
 
-    let page = Page::scrape(address);
-    page.assert_histograms_are_consistent();
-    missing.retain(|name| !page.has_data(&format!("raft_{name}")));
+    let scraped = ScrapeResponse::fetch(address);
+    scraped.assert_histograms_are_consistent();
+    missing.retain(|name| !scraped.has_data(&format!("raft_{name}")));
     assert!(missing.is_empty(), "never filled: {missing:?}");
     let has_common_labels =
         |series: &Sample| series.has("group", "demo/0") && series.has("cluster", "tacho");
-    assert!(page.samples("raft_running").all(has_common_labels));
-    assert_eq!(page.samples("raft_running").count(), NODES as usize);
+    assert!(scraped.samples("raft_running").all(has_common_labels));
+    assert_eq!(scraped.samples("raft_running").count(), NODES as usize);
     cluster.shutdown().await.expect("the cluster stops");
-    assert_eq!(Page::scrape(address).sum("raft_running"), 0.0);
+    assert_eq!(ScrapeResponse::fetch(address).sum("raft_running"), 0.0);
 }
 
 /// Scrapes the running cluster and checks causality: an effect never appears without its cause,
-/// even though different nodes' threads record them.
-fn scrape(address: SocketAddr, missing: &mut BTreeSet<&str>) -> Page {
-    let page = Page::scrape(address);
-    missing.retain(|name| !page.has_data(&format!("raft_{name}")));
-    let sent = page.sum("raft_append_entries_sent_total");
-    let received = page.sum("raft_append_entries_received_total");
+/// even though different nodes' threads record them. Removes the metrics that have data from
+/// `missing`.
+fn scrape(address: SocketAddr, missing: &mut BTreeSet<&str>) -> ScrapeResponse {
+    let scraped = ScrapeResponse::fetch(address);
+    missing.retain(|name| !scraped.has_data(&format!("raft_{name}")));
+    let sent = scraped.sum("raft_append_entries_sent_total");
+    let received = scraped.sum("raft_append_entries_received_total");
     assert!(received <= sent, "{received} calls received of {sent} sent");
     let is_append = |series: &Sample| series.has("rpc", "append_entries");
-    let finished = page.sum_where("raft_rpc_requests_total", is_append);
+    let finished = scraped.sum_where("raft_rpc_requests_total", is_append);
     assert!(finished <= sent, "{finished} calls ended of {sent} sent");
-    let committed = page.sum("raft_commit_batch_entries_sum");
-    let acknowledged = page.sum_where("raft_proposals_total", |series| series.has("result", "ok"));
+    let committed = scraped.sum("raft_commit_batch_entries_sum");
+    let acknowledged =
+        scraped.sum_where("raft_proposals_total", |series| series.has("result", "ok"));
     assert!(acknowledged <= committed, "{acknowledged} acknowledged, {committed} committed");
-    page
+    scraped
 }
 
 /// Sends `follower` a request with a stale term.

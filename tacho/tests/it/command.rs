@@ -7,7 +7,7 @@ use std::process::{Child, Stdio};
 use test_support::loopback::{free_address, wait_for, wait_until};
 
 use crate::common::command::{has_in_order, interrupt, last_round, output, output_until, tacho};
-use crate::common::page::{Page, get};
+use crate::common::scrape::{ScrapeResponse, get};
 
 fn is_empty(folder: &Path) -> bool {
     std::fs::read_dir(folder).expect("the folder can be read").next().is_none()
@@ -47,7 +47,7 @@ fn writes(progress: &str) -> u64 {
 fn a_measured_run_has_figures_in_its_summary() {
     let line = "--clients 8 --log memory --for 90s --listen off --json";
     let began = std::time::Instant::now();
-    // A stalled machine must not make a cut incomplete.
+    // Use a long timeout, so that a stalled machine does not cause an incomplete snapshot.
     let (output, out, err) =
         output_until(tacho(line).env("TACHOMETER_ENGINE_CUT_TIMEOUT", "60s"), |err| {
             err.contains("commit p99") && writes(err) >= 3_000
@@ -92,10 +92,11 @@ fn metrics_are_served_during_a_run() {
     let line = format!("--clients 8 --log memory --for 90s --listen {}", free_address());
     let (mut child, address) = spawn_until(&line, parse_listen_address);
     // The listener starts before the cluster, so poll until there is a commit.
-    let is_filled = |page: &Page| page.sum("raft_commit_latency_seconds_count") > 0.0;
-    let page = wait_for("a commit", || Some(Page::scrape(address)).filter(is_filled));
-    page.assert_histograms_are_consistent();
-    assert!(Page::scrape(address).sum("tachometer_generations_total") > 0.0);
+    let is_filled =
+        |scraped: &ScrapeResponse| scraped.sum("raft_commit_latency_seconds_count") > 0.0;
+    let scraped = wait_for("a commit", || Some(ScrapeResponse::fetch(address)).filter(is_filled));
+    scraped.assert_histograms_are_consistent();
+    assert!(ScrapeResponse::fetch(address).sum("tachometer_generations_total") > 0.0);
     interrupt(&child);
     assert!(child.wait().expect("the process exits").success());
     assert!(TcpStream::connect(address).is_err());
@@ -162,12 +163,12 @@ fn a_running_cluster_serves_queries() {
         query("count(raft:leader_changes:increase5m)").contains("\"3\"")
     });
     assert!(query("sum(raft_running)").contains("\"3\""));
-    let page = |path: &str| get(address, path).expect("the listener is running");
-    assert!(page("/api/v1/rules").1.contains("RaftNoLeader"));
-    assert!(page("/api/v1/alerts").1.contains("\"alerts\":"));
-    // An election or a late snapshot makes it unhealthy for a moment.
+    let fetch = |path: &str| get(address, path).expect("the listener is running");
+    assert!(fetch("/api/v1/rules").1.contains("RaftNoLeader"));
+    assert!(fetch("/api/v1/alerts").1.contains("\"alerts\":"));
+    // An election or a late snapshot makes the cluster unhealthy for a moment.
     let (_, health) =
-        wait_for("health", || Some(page("/health")).filter(|(status, _)| *status == 200));
+        wait_for("health", || Some(fetch("/health")).filter(|(status, _)| *status == 200));
     assert!(health.contains("\"consensus\""), "{health}");
     interrupt(&child);
     assert!(child.wait().expect("the process exits").success());

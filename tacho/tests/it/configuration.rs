@@ -176,12 +176,12 @@ fn a_run_applies_its_configuration() {
     assert!(get("/internal/metrics", "guess").starts_with("HTTP/1.1 401"));
     let token = format!("{SECRET}-page");
     wait(|| {
-        let page = get("/internal/metrics", &token);
+        let body = get("/internal/metrics", &token);
         let is_count_line = |line: &&str| line.starts_with("raft_commit_latency_seconds_count{");
-        let has_commits = page.lines().filter(is_count_line).any(|line| !line.ends_with(" 0"));
+        let has_commits = body.lines().filter(is_count_line).any(|line| !line.ends_with(" 0"));
         let has_push =
-            page.contains("tachometer_push_sent_total{") && page.contains("target=\"store\"");
-        if has_commits && has_push { Ok(()) } else { Err(page) }
+            body.contains("tachometer_push_sent_total{") && body.contains("target=\"store\"");
+        if has_commits && has_push { Ok(()) } else { Err(body) }
     });
     assert!(get("/internal/stats", &token).contains("\"authentication\""));
 

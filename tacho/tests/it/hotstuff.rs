@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use crate::common::command::{has_in_order, last_round, output, output_until, tacho};
-use crate::common::page::{Page, Sample, get};
+use crate::common::scrape::{Sample, ScrapeResponse, get};
 use crate::common::start_served_monitor;
 use tacho::hotstuff::cluster::Cluster;
 use tacho::hotstuff::config::{ClusterConfig, LIGHTEST, REPLICAS};
@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Metrics that an honest in-memory cluster never sets (see `tacho::hotstuff`), or that are usually
 /// 0 when scraped (the network's tests cover those).
-const NOT_DRIVEN: [&str; 5] = [
+const NOT_EXERCISED: [&str; 5] = [
     "bandwidth_limit_bytes",
     "contracts",
     "message_queue_length",
@@ -71,14 +71,14 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
         StateMetrics::NAMES,
     ];
     let mut missing: BTreeSet<&str> = names.concat().into_iter().collect();
-    for name in NOT_DRIVEN.iter() {
+    for name in NOT_EXERCISED.iter() {
         assert!(missing.remove(name), "{name} is not in the catalogue");
     }
     let mut scrape = || {
-        let page = Page::scrape(address);
-        missing.retain(|name| !page.has_data(&format!("hotstuff_{name}")));
-        assert_consistent(&page);
-        page
+        let scraped = ScrapeResponse::fetch(address);
+        missing.retain(|name| !scraped.has_data(&format!("hotstuff_{name}")));
+        assert_consistent(&scraped);
+        scraped
     };
     let is_lightest = from_replica(LIGHTEST);
     until("transactions are final", || {
@@ -98,24 +98,24 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
 
     cluster.switch().set_isolated(LIGHTEST, true);
     until("the partition is seen", || {
-        let page = scrape();
+        let scraped = scrape();
         let affected_peers = "hotstuff_partition_affected_peers";
-        page.sum_where(affected_peers, &is_lightest) == 3.0 && page.sum(affected_peers) == 6.0
+        scraped.sum_where(affected_peers, &is_lightest) == 3.0 && scraped.sum(affected_peers) == 6.0
     })
     .await;
     cluster.switch().set_isolated(LIGHTEST, false);
 
     cluster.stop(LIGHTEST).await.expect("the replica stops");
     let behind = height(&cluster, LIGHTEST);
-    let by_timeout = |page: &Page| {
-        page.sum_where("hotstuff_view_changes_total", |sample| sample.has("reason", "timeout"))
+    let by_timeout = |scraped: &ScrapeResponse| {
+        scraped.sum_where("hotstuff_view_changes_total", |sample| sample.has("reason", "timeout"))
     };
     let failed = by_timeout(&scrape());
     until("views fail without the replica", || by_timeout(&scrape()) >= failed + 3.0).await;
     until("the other replicas keep committing", || height(&cluster, 1) > behind + 5).await;
-    let page = scrape();
-    assert_eq!(page.sum_where("hotstuff_active_peers", |sample| !is_lightest(sample)), 6.0);
-    assert_eq!(page.sum_where("hotstuff_active_peers", &is_lightest), 0.0);
+    let scraped = scrape();
+    assert_eq!(scraped.sum_where("hotstuff_active_peers", |sample| !is_lightest(sample)), 6.0);
+    assert_eq!(scraped.sum_where("hotstuff_active_peers", &is_lightest), 0.0);
     cluster.restart(LIGHTEST).await.expect("the replica starts");
     let missed = height(&cluster, 1);
     until("the replica has caught up", || height(&cluster, LIGHTEST) > missed).await;
@@ -132,10 +132,10 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
 
     load.stop().await;
     until("all derived metrics exist", || has_all_derived_metrics(address)).await;
-    let page = scrape();
+    let scraped = scrape();
     assert!(missing.is_empty(), "never filled: {missing:?}");
-    page.assert_histograms_are_consistent();
-    assert!(page.samples("hotstuff_current_view").count() == REPLICAS as usize);
+    scraped.assert_histograms_are_consistent();
+    assert!(scraped.samples("hotstuff_current_view").count() == REPLICAS as usize);
     for block in 0..=height(&cluster, LIGHTEST).min(missed) {
         let hashes: BTreeSet<_> = (1..=REPLICAS)
             .map(|id| cluster.replica(id).expect("the replica exists").block_at(block))
@@ -143,7 +143,7 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
         assert!(hashes.len() == 1 && !hashes.contains(&None), "block {block}");
     }
     cluster.shutdown().await.expect("the cluster stops");
-    assert_eq!(Page::scrape(address).sum("hotstuff_active_peers"), 0.0);
+    assert_eq!(ScrapeResponse::fetch(address).sum("hotstuff_active_peers"), 0.0);
 }
 
 /// Returns whether every derived metric has a value.
@@ -157,10 +157,10 @@ fn has_all_derived_metrics(address: SocketAddr) -> bool {
 }
 
 /// Checks causality: an effect never appears in a scrape without its cause.
-fn assert_consistent(page: &Page) {
-    let sum = |name: &str| page.sum(&format!("hotstuff_{name}"));
+fn assert_consistent(scraped: &ScrapeResponse) {
+    let sum = |name: &str| scraped.sum(&format!("hotstuff_{name}"));
     let sum_with = |name: &str, key: &str, value: &str| {
-        page.sum_where(&format!("hotstuff_{name}"), |sample| sample.has(key, value))
+        scraped.sum_where(&format!("hotstuff_{name}"), |sample| sample.has(key, value))
     };
     for kind in ["proposal", "vote", "new_view", "advance_view", "timeout", "sync"] {
         let (sent, received) = (
@@ -180,8 +180,8 @@ fn assert_consistent(page: &Page) {
         let height = sum_with("committed_height", "replica", &id);
         let committed = sum_with("blocks_committed_total", "replica", &id);
         assert!(committed <= height + 1.0, "replica {id}: {committed} blocks to height {height}");
-        // A replica that catches up receives only the latest certificate, so it counts fewer than
-        // it has blocks. Together, the replicas have at least one per block.
+        // A replica that catches up receives only the latest certificate, so it counts fewer
+        // certificates than blocks. Together, the replicas have at least one per block.
         assert!(sum("quorum_certificates_total") >= committed);
     }
     assert_eq!(sum("safety_violations_total"), 0.0);
@@ -232,7 +232,7 @@ fn stopping_a_replica_fires_and_resolves_alerts() {
 }
 
 #[test]
-fn one_cluster_is_compared_with_itself() {
+fn a_comparison_reports_the_ratios_to_the_paused_probe() {
     let line = "hotstuff --compare --rounds 1 --clients 8 --for 2s --json";
     let (output, out, err) = output(tacho(line));
     assert!(output.status.success(), "{err}");

@@ -45,6 +45,7 @@ fn assert_no_controls(text: &str) {
     assert!(!text.contains(is_raw), "{text:?}");
 }
 
+/// Returns the sorted names of the files in `directory`.
 fn names(directory: &Path) -> Vec<String> {
     let entries = directory.read_dir().unwrap();
     let mut names: Vec<_> =

@@ -122,7 +122,8 @@ fn a_killed_cluster_opens_with_its_last_state() {
 
 #[test]
 fn a_thread_that_delayed_snapshots_is_named() {
-    // Every engine of the process waits for the open group, some with a long timeout.
+    // Use a separate process, because the open group below would also delay the snapshots of other
+    // tests' engines, some of which have a long timeout.
     own_process(|| {
         let folder = tempfile::tempdir().expect("a folder");
         let engine =

@@ -1,4 +1,4 @@
-//! Rules for the workspace's build profiles.
+//! Checks the build profiles in the workspace's `Cargo.toml`.
 
 use std::collections::BTreeMap;
 

@@ -45,8 +45,8 @@ fn usage(arg: &Arg) -> String {
     name.map_or(value.clone(), |name| format!("{name} {value}"))
 }
 
-/// Asserts that each entry of a list still exists, and that each line starting with `$` still
-/// parses.
+/// Checks the file `list` in `tests/released`. Each command or flag in it must still exist, and
+/// each example command line, which starts with `$`, must still parse.
 fn assert_accepted(list: &str) {
     let list = std::fs::read_to_string(format!("{RELEASED}/{list}")).expect("a frozen list");
     let mut command = <Cli as CommandFactory>::command();
@@ -97,7 +97,8 @@ fn an_archive_packed_by_7362652c_opens() {
     assert_archive_opens("7362652c");
 }
 
-/// The archive holds the history that `programs/files.rs` describes.
+/// Opens the archive that `release` packed, and queries it. `programs/files.rs` in `tests/released`
+/// describes its contents.
 fn assert_archive_opens(release: &str) {
     let mut command = tacho("open --listen 127.0.0.1:0 --rules off");
     command.arg(format!("{RELEASED}/{release}/data/history.tar.gz"));
@@ -119,7 +120,7 @@ fn assert_archive_opens(release: &str) {
         let body: Value = serde_json::from_str(&body).expect("JSON");
         body["data"]["result"][0]["value"][1].clone()
     };
-    // The last snapshot of each of the three processes.
+    // Three processes wrote the history in turn. These times are those of their last snapshots.
     assert_eq!(value("level{node='n1'}", 90), "900");
     assert_eq!(value("level{node='n1'}", 7_510), "3100");
     assert_eq!(value("level{node='n1'}", 7_645), "450");

@@ -52,7 +52,9 @@ fn seconds(json: &Value) -> f64 {
     json["duration"].as_f64().expect("a duration")
 }
 
-fn check(flags: &str, stage: &str) {
+/// Runs `tacho raft` with `flags`, and expects a write that stalled in `stage`. A stall takes 300
+/// ms, and the threshold of 0.29 s allows for the difference between two clocks.
+fn check_stall_is_found(flags: &str, stage: &str) {
     let folder = tempfile::tempdir().expect("a folder");
     let (directory, config) = (folder.path().join("history"), folder.path().join("tacho.toml"));
     let text = format!("[history]\ndirectory = {:?}\n", directory.display().to_string());
@@ -105,15 +107,15 @@ fn check(flags: &str, stage: &str) {
 
 #[test]
 fn a_stalled_disk_is_found() {
-    check("--stall disk", "log_write");
+    check_stall_is_found("--stall disk", "log_write");
 }
 
 #[test]
 fn a_stalled_log_in_memory_is_found_among_groups() {
-    check("--stall disk --log memory --groups 5", "log_write");
+    check_stall_is_found("--stall disk --log memory --groups 5", "log_write");
 }
 
 #[test]
 fn a_stalled_state_machine_is_found_among_groups() {
-    check("--stall apply --log memory --groups 5", "apply");
+    check_stall_is_found("--stall apply --log memory --groups 5", "apply");
 }

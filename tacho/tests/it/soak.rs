@@ -10,14 +10,14 @@ use tachometer::JsonValue;
 use tachometer::testing::artifact::{Fact, Run, Status};
 
 /// Runs a short soak of the engine itself, and returns its result, report and standard error.
-fn record(line: &str, file: &Path) -> (Output, Value, String) {
+fn soak_record_workload(line: &str, file: &Path) -> (Output, Value, String) {
     let line = format!("soak --for 2s --workload record --rate 400 --json {line} --artifact");
     let (output, out, err) = output(tacho(&line).arg(file));
     let report = serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {out}{err}"));
     (output, report, err)
 }
 
-fn show(line: &str, files: &[&Path]) -> String {
+fn run_artifact_command(line: &str, files: &[&Path]) -> String {
     let (output, out, err) = output(tacho(&format!("artifact {line}")).args(files));
     assert!(output.status.success(), "{err}");
     out
@@ -27,13 +27,14 @@ fn show(line: &str, files: &[&Path]) -> String {
 fn a_soak_counts_measures_and_leaves_an_artifact() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
-    let (output, report, err) = record("--seed 7", &file);
+    let (output, report, err) = soak_record_workload("--seed 7", &file);
     assert!(output.status.success(), "{err}");
     assert!(err.starts_with("soak of record, seed 7\n") && err.contains(" left  "), "{err}");
     assert_eq!((&report["status"], &report["seed"]), (&"passed".into(), &7.into()));
     let number = |value: &Value| value.as_f64().expect("a number");
     let succeeded = number(&report["succeeded"]);
-    // 400 a second. A busy machine may do fewer, or run for longer than two seconds.
+    // The rate is 400 operations per second. A busy machine may do fewer, or run for longer than
+    // two seconds.
     assert!((50.0..500.0 * number(&report["seconds"])).contains(&succeeded), "{report}");
     let latency = &report["latency"];
     assert_eq!(number(&latency["count"]), succeeded);
@@ -59,7 +60,7 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
     };
     assert_eq!(found.count() as f64, succeeded, "the artifact has the last snapshot");
 
-    let text = show("show", &[&file]);
+    let text = run_artifact_command("show", &[&file]);
     assert!(text.starts_with("soak record: passed\n"), "{text}");
     for part in [
         "seed                        7\n",
@@ -70,13 +71,13 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
         assert!(text.contains(part), "{part} in {text}");
     }
     assert!(!text.contains("tachometer_generations_total"));
-    assert!(show("show --all", &[&file]).contains("tachometer_generations_total"));
+    assert!(run_artifact_command("show --all", &[&file]).contains("tachometer_generations_total"));
 
     let other = folder.path().join("other.json");
-    let (output, report, _) = record("--seed 8 --max-p99 1ns", &other);
+    let (output, report, _) = soak_record_workload("--seed 8 --max-p99 1ns", &other);
     assert_eq!(output.status.code(), Some(1));
     assert_eq!(report["status"], "failed");
-    let diff = show("diff", &[&file, &other]);
+    let diff = run_artifact_command("diff", &[&file, &other]);
     assert!(
         diff.contains("        passed\n") && diff.contains("        failed: the 99th percentile"),
         "{diff}"
@@ -90,7 +91,7 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
     assert!(line("soak_operation_duration_seconds, count").contains('%'), "{diff}");
     assert!(line("p99.9").contains("µs") || line("p99.9").contains("ms"), "{diff}");
     assert!(line("resident, last").contains("MiB"), "{diff}");
-    let same = show("diff", &[&file, &file]);
+    let same = run_artifact_command("diff", &[&file, &file]);
     assert!(same.contains('=') && !same.contains(" % "), "{same}");
 }
 
@@ -98,7 +99,8 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
 fn an_exceeded_limit_fails_the_run() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
-    let (output, report, err) = record("--max-p99 1ns --max-error-rate 0.1% --seed 1", &file);
+    let (output, report, err) =
+        soak_record_workload("--max-p99 1ns --max-error-rate 0.1% --seed 1", &file);
     assert_eq!(output.status.code(), Some(1));
     let error = report["errors"][0].as_str().expect("an error");
     assert!(
@@ -191,7 +193,7 @@ fn a_kill_leaves_an_artifact_that_can_be_shown() {
     let mut child = start_soak("soak --for 1h --workload record --rate 100", &file);
     child.kill().expect("our own child");
     child.wait().expect("our own child");
-    let text = show("show", &[&file]);
+    let text = run_artifact_command("show", &[&file]);
     assert!(text.starts_with("soak record: running (still running, or killed)\n"), "{text}");
     assert!(text.contains("soak_operations_total"), "{text}");
 }
@@ -224,7 +226,7 @@ fn a_raft_cluster_is_soaked_with_the_faults_of_a_seed() {
     assert!(report["succeeded"].as_u64() > Some(100), "{report}");
     let is_fault = |name: &String| ["leader_killed", "follower_isolated"].contains(&&**name);
     assert!(names.iter().any(is_fault), "{report}");
-    assert!(show("show", &[&file]).contains("raft_commit_latency_seconds"));
+    assert!(run_artifact_command("show", &[&file]).contains("raft_commit_latency_seconds"));
 }
 
 #[test]
@@ -236,5 +238,7 @@ fn a_hotstuff_cluster_is_soaked_while_a_replica_is_stopped() {
     assert_eq!(report["workload"], "hotstuff");
     assert!(report["succeeded"].as_u64() > Some(0), "{report}");
     assert!(names.contains(&"replica_stopped".to_owned()), "{report}");
-    assert!(show("show", &[&file]).contains("hotstuff_block_commit_duration_seconds"));
+    assert!(
+        run_artifact_command("show", &[&file]).contains("hotstuff_block_commit_duration_seconds")
+    );
 }

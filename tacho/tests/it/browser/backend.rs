@@ -61,13 +61,13 @@ fn cluster(folder: &Path, prometheus: &Server) -> Cluster {
 
 /// Returns the number of requests that Prometheus has served on `handler`.
 fn request_count(prometheus: &Server, handler: &str) -> f64 {
-    let (_, page) = prometheus.ask("GET", "/metrics", "", b"");
+    let (_, body) = prometheus.ask("GET", "/metrics", "", b"");
     let count = |line: &str| {
         let line = line.strip_prefix("prometheus_http_requests_total{")?;
         let (labels, value) = line.split_once("} ")?;
         labels.contains(&format!("handler=\"{handler}\"")).then(|| value.parse::<f64>().ok())?
     };
-    page.lines().filter_map(count).sum()
+    body.lines().filter_map(count).sum()
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn dashboard_works_with_a_prometheus_backend() {
     let prometheus = prometheus();
     let cluster = cluster(folder.path(), &prometheus);
     let browser = Browser::start(1440, 1200);
-    browser.go(&cluster.page());
+    browser.go(&cluster.dashboard_url());
     set_theme(&browser, "light");
     wait_for_state(&browser, "live");
     wait_for_panels(&browser);

@@ -12,13 +12,13 @@ const LAG: &str = "[data-metric=raft_follower_lag_seconds]";
 const COMMITTED: &str = "[data-metric=raft_entries_committed_total]";
 const NODE: &str = ".alert[data-node='node 3']";
 /// The height of a small laptop's browser window, in pixels.
-const FIRST_SCREEN: u32 = 600;
+const FIRST_SCREEN_HEIGHT: u32 = 600;
 
 /// The text of an element, if all of it is on the first screen.
 fn on_first_screen(browser: &Browser, selector: &str) -> Option<String> {
     let script = format!(
         "const element = document.querySelector({selector:?});
-         return element?.checkVisibility() && element.getBoundingClientRect().bottom + scrollY <= {FIRST_SCREEN}
+         return element?.checkVisibility() && element.getBoundingClientRect().bottom + scrollY <= {FIRST_SCREEN_HEIGHT}
            ? element.textContent : null"
     );
     browser.run(&script).as_str().map(str::to_owned)

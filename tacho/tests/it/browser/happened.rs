@@ -18,6 +18,7 @@ use crate::browser::{pixels, save_screenshot, wait_for_state};
 const RULES: &str = "groups: [{name: g, rules: [{alert: QueueLong, expr: queue > 5, labels: {severity: critical}}, \
                      {alert: QueueVeryLong, expr: queue > 50}]}]";
 const PANEL: &str = "[data-metric=ALERTS]";
+/// The time between snapshots. This and the following durations are in seconds.
 const STEP: u64 = 15;
 const MINUTE: u64 = 60;
 const HOUR: u64 = 60 * MINUTE;
@@ -107,8 +108,8 @@ fn past_alerts_and_restarts_appear_on_the_timeline() {
         });
         let stop_guard = StopOnDrop(&is_stopped);
         let browser = Browser::start(1440, 900);
-        let page = format!("http://{}/", listener.local_addr());
-        browser.go(&format!("{page}#range=86400"));
+        let url = format!("http://{}/", listener.local_addr());
+        browser.go(&format!("{url}#range=86400"));
         wait_for_state(&browser, "live");
         let expected = [
             (ended + MINUTE, "process started · orders version 1.4.1 → 1.4.2"),
@@ -132,7 +133,7 @@ fn past_alerts_and_restarts_appear_on_the_timeline() {
         save_screenshot(&browser, "happened-24h.png");
         // Open a link to the time around the restart, when no alert fired.
         browser.go("about:blank");
-        browser.go(&format!("{page}#from={}&to={}", ended - HOUR, ended + HOUR));
+        browser.go(&format!("{url}#from={}&to={}", ended - HOUR, ended + HOUR));
         wait_for_state(&browser, "live");
         let events = browser.wait("the restart", |browser| {
             Some(listed_events(browser)).filter(|events| events.len() == 1)

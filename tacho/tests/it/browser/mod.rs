@@ -185,7 +185,7 @@ fn check_selector_filters(browser: &Browser) {
 }
 
 /// Sets a filter by mouse and a range by keyboard, and checks that the URL restores both.
-fn check_filters_and_links(browser: &Browser, page: &str) {
+fn check_filters_and_links(browser: &Browser, url: &str) {
     let button = "[data-metric=raft_entries_committed_total] .legend button";
     wait_for_panels(browser);
     browser.wait("series in a legend", |browser| (browser.count(button) == 3).then_some(()));
@@ -221,7 +221,7 @@ fn check_filters_and_links(browser: &Browser, page: &str) {
     wait_for_state(browser, "live");
     assert_eq!((browser.count(pressed), browser.count("#filters .chip")), (1, 1));
     browser.go("about:blank");
-    browser.go(page);
+    browser.go(url);
     wait_for_state(browser, "live");
 }
 
@@ -293,9 +293,9 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
     let folder = tempfile::tempdir().expect("a folder");
     let address = free_address().to_string();
     let cluster = Cluster::start(&address, "9s", &rules(folder.path()));
-    let page = cluster.page();
+    let url = cluster.dashboard_url();
     let browser = Browser::start(1440, 1200);
-    browser.go(&page);
+    browser.go(&url);
     set_theme(&browser, "light");
     wait_for_state(&browser, "live");
     wait_for_panels(&browser);
@@ -306,7 +306,7 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
     save_screenshot(&browser, "page-dark.png");
     check_query_box(&browser);
     check_selector_filters(&browser);
-    check_filters_and_links(&browser, &page);
+    check_filters_and_links(&browser, &url);
     check_keyboard_navigation(&browser);
     check_phone_layout(&browser, "page-phone.png");
 
@@ -324,7 +324,7 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
     let requested: Vec<String> =
         requested.into_iter().filter(|entry| !is_internal(&entry)).collect();
     assert!(
-        requested.len() > 20 && requested.iter().all(|entry| entry.starts_with(&page)),
+        requested.len() > 20 && requested.iter().all(|entry| entry.starts_with(&url)),
         "{requested:?}"
     );
 

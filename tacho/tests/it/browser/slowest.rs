@@ -7,13 +7,14 @@ use serde_json::Value;
 use crate::browser::driver::Browser;
 use crate::browser::{check_phone_layout, save_screenshot};
 use crate::common::command::tacho;
-use crate::common::page::get;
 use crate::common::running::Cluster;
+use crate::common::scrape::get;
 
 const PANEL: &str = "[data-metric=raft_write_duration_seconds]";
-/// The time range of the first screen, in seconds.
+/// The dashboard's default time range, in seconds.
 const RANGE: f64 = 300.0;
-/// A stall takes 300 ms. This allows for the difference between the timer's clock and the engine's.
+/// The shortest stage that counts as a stall. A stall takes 300 ms, and the margin allows for the
+/// difference between the timer's clock and the engine's.
 const STALL_SECONDS: f64 = 0.29;
 
 /// A write to `demo/0` that was stalled.
@@ -84,7 +85,7 @@ fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
     let selected_time =
         "const found = /slowest=.*=(\\d+)-(\\d+)/.exec(decodeURIComponent(location.hash));
                          return found && (Number(found[1]) + Number(found[2])) / 2";
-    browser.go(&server.page());
+    browser.go(&server.dashboard_url());
     let mut position = 1.0_f64;
     browser.wait(&format!("{write:?} in the list"), |browser| {
         browser.run(&first_screen);
@@ -137,7 +138,8 @@ fn check_both_stalls(groups: u32) {
     check_stall(&browser, groups, "apply", "apply");
 }
 
-/// With 120 histograms, the heat map is a large panel, as it is with 1,000 groups.
+/// With 120 histograms (three replicas in each group), the dashboard treats the heat map as a panel
+/// with many series, as it does with 1,000 groups.
 #[test]
 #[ignore = "needs Chromium"]
 fn two_clicks_find_a_stalled_write_among_40_groups() {

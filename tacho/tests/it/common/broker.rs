@@ -12,6 +12,8 @@ use tachometer::{Engine, Gauge, Health, History, Listener, ManualClock, Registry
 /// The query timeout, which must not expire on an overloaded machine.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// An engine on a manual clock, with a history, rules, health and a listener. It runs inside the
+/// test, and stands in for a monitored process.
 pub struct Process {
     pub engine: Engine,
     clock: ManualClock,
@@ -74,7 +76,8 @@ struct Group {
     followers: Option<[PeerMetrics; 2]>,
 }
 
-/// Node 1 leads every third group. Node 2 leads the others.
+/// Node 1 of a simulated three-node system with many Raft groups. Node 1 leads every third group.
+/// Node 2 leads the others.
 pub struct Broker {
     pub process: Process,
     groups: Vec<Group>,

@@ -1,9 +1,10 @@
-//! Helpers shared by the cluster tests.
+//! Helpers shared by the integration tests. The functions here drive a Raft cluster in the test's
+//! own process.
 
 pub mod broker;
 pub mod command;
-pub mod page;
 pub mod running;
+pub mod scrape;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -46,8 +47,9 @@ pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
     met.await.unwrap_or_else(|_| panic!("timed out waiting until {what}"));
 }
 
-/// Starts a monitor and returns it with its address. The cut timeout is long enough for every
-/// snapshot to be complete, because series may contradict each other in an incomplete snapshot.
+/// Starts a monitor and returns it with its address. A snapshot waits for updates in progress until
+/// the cut timeout. Here that is long enough for every snapshot to be complete, because series may
+/// contradict each other in an incomplete snapshot.
 pub fn start_served_monitor(rules: RuleLoader) -> (Monitor, SocketAddr) {
     let mut config = Config::default();
     // On a busy machine, a thread may be preempted within an update for longer than the default.

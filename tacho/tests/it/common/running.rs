@@ -69,7 +69,7 @@ impl Cluster {
         self.log.lock().expect("no panic").clone()
     }
 
-    pub fn page(&self) -> String {
+    pub fn dashboard_url(&self) -> String {
         format!("http://{}/", self.address)
     }
 

@@ -11,7 +11,7 @@ use serde_json::Value;
 use tacho::fleet::Fleet;
 use tachometer::generate::Scrape;
 
-use crate::fleet::fixtures::{Node, args, encoded, get, number, page, wait_for_number};
+use crate::fleet::fixtures::{Node, args, encoded, get_json, get_text, number, wait_for_number};
 use test_support::servers::{Server, first_event};
 
 /// The scrape interval and timeout, long enough for a busy machine.
@@ -37,7 +37,7 @@ fn prometheus(nodes: &[Node], native: bool) -> Server {
 
 /// Checks the totals of the dashboard endpoints.
 fn check_dashboard_totals(fleet: &Fleet, context: &str) {
-    let overview = || get(fleet, "/api/v1/dashboard/overview").1;
+    let overview = || get_json(fleet, "/api/v1/dashboard/overview").1;
     wait_until(&format!("{context}: totals"), || {
         let all = overview();
         all["cluster"]["healthy_nodes"] == 2 && all["cluster"]["total_events"] == 1_234.0
@@ -51,12 +51,12 @@ fn check_dashboard_totals(fleet: &Fleet, context: &str) {
             && number("events_per_second") > 0.0
     });
     wait_until(&format!("{context}: entities"), || {
-        let (status, top) = get(fleet, "/api/v1/dashboard/top_entities?limit=5");
+        let (status, top) = get_json(fleet, "/api/v1/dashboard/top_entities?limit=5");
         assert_eq!(status, 200, "{top}");
         top["entities"][0]["entity"] == "order" && top["entities"][1]["entity"] == "user"
     });
     let path = "/api/v1/dashboard/timeseries?metric=storage_events_total&range=1m";
-    let (status, series) = get(fleet, path);
+    let (status, series) = get_json(fleet, path);
     assert_eq!(status, 200, "{series}");
     let points = series["points"].as_array().expect("points");
     assert!(points.iter().any(|point| point["value"] == 1_234.0), "{context}: {series}");
@@ -65,9 +65,9 @@ fn check_dashboard_totals(fleet: &Fleet, context: &str) {
 /// Checks the requests that the dashboard makes: its HTML, bundles, ranges, heat maps and live
 /// updates.
 fn check_dashboard_requests(fleet: &Fleet, native: bool) {
-    assert!(page(fleet, "/").1.contains("<html"));
+    assert!(get_text(fleet, "/").1.contains("<html"));
     wait_until("the bundles of the targets", || {
-        let (_, bundles) = get(fleet, "/api/v1/bundles");
+        let (_, bundles) = get_json(fleet, "/api/v1/bundles");
         ["Raft", "Event store", "Fleet"].iter().all(|title| {
             let all = bundles["data"].as_array().expect("bundles");
             all.iter().any(|bundle| bundle["title"] == *title)
@@ -76,7 +76,7 @@ fn check_dashboard_requests(fleet: &Fleet, native: bool) {
     let now = fleet_time(fleet);
     let span = format!("start={}&end={now}&step=5", now - 60.0);
     let ranges = format!("/api/v1/query_range?query={}&{span}", encoded("count(up)"));
-    let (status, answer) = get(fleet, &ranges);
+    let (status, answer) = get_json(fleet, &ranges);
     assert_eq!(status, 200, "{answer}");
     let values = answer["data"]["result"][0]["values"].as_array().expect("values").clone();
     assert!(values.iter().any(|point| point[1] == "2"), "{answer}");
@@ -91,11 +91,11 @@ fn check_dashboard_requests(fleet: &Fleet, native: bool) {
         columns.filter_map(|column| column["count"].as_f64()).sum::<f64>()
     };
     wait_until("a heat map", || {
-        let (status, answer) = get(fleet, &heatmap_path);
+        let (status, answer) = get_json(fleet, &heatmap_path);
         assert_eq!(status, 200, "{answer}");
         total_count(&answer["data"]["columns"]) > 0.0
     });
-    let (status, names) = get(fleet, "/api/v1/label/__name__/values");
+    let (status, names) = get_json(fleet, "/api/v1/label/__name__/values");
     assert!(status == 200 && names.to_string().contains("\"scrape_duration_seconds\""), "{names}");
     // Keep opening new streams until the first event covers two scrapes of both targets.
     let path =
@@ -163,15 +163,15 @@ fn check_fleet(native: bool, server: Server, fleet: Fleet) {
     check_dashboard_requests(&fleet, native);
     // Prometheus does not scrape the fleet, so the fleet's own series cannot be queried.
     assert_eq!(number(&fleet, "fleet_targets"), None);
-    assert!(page(&fleet, "/metrics").1.contains("\nfleet_targets 2"));
+    assert!(get_text(&fleet, "/metrics").1.contains("\nfleet_targets 2"));
     // Without Prometheus, queries fail but the fleet still reports its own health.
     drop(server);
-    let (status, answer) = get(&fleet, "/api/v1/query?query=up");
+    let (status, answer) = get_json(&fleet, "/api/v1/query?query=up");
     assert!(status == 503 && answer["status"] == "error", "{status} {answer}");
-    let (status, answer) = get(&fleet, "/api/v1/dashboard/overview");
+    let (status, answer) = get_json(&fleet, "/api/v1/dashboard/overview");
     assert!(status >= 500 && answer["status"] == "error", "{status} {answer}");
     wait_until("the fleet's own health", || {
-        page(&fleet, "/health").1.contains("\"status\":\"healthy\"")
+        get_text(&fleet, "/health").1.contains("\"status\":\"healthy\"")
     });
     fleet.stop();
 }

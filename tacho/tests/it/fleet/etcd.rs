@@ -122,7 +122,7 @@ impl Api {
     }
 
     /// The first and the last time since `from` at which `condition` became true. They differ if a
-    /// scrape timed out.
+    /// scrape that timed out made it false for a while.
     fn onsets(self, condition: &str, from: f64) -> (f64, f64) {
         let series = self.range(condition, from, now() + STEP);
         let times = times(series.first().unwrap_or_else(|| panic!("never: {condition}")));
@@ -150,6 +150,7 @@ fn alert(name: &str, instance: &str) -> String {
     format!(r#"ALERTS{{alertstate="firing",alertname="{name}",instance="{instance}"}}"#)
 }
 
+/// The two systems under comparison, and the alerts that both are expected to have now.
 struct Comparison {
     fleet: Api,
     prometheus: Api,

@@ -62,7 +62,7 @@ impl Listening for Fleet {
 }
 
 /// Sends a GET request and returns the status and body.
-pub fn page(fleet: &impl Listening, path: &str) -> (u16, String) {
+pub fn get_text(fleet: &impl Listening, path: &str) -> (u16, String) {
     let mut stream = TcpStream::connect(fleet.listen_address()).expect("the fleet listens");
     write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("the request is sent");
     let mut response = String::new();
@@ -72,8 +72,8 @@ pub fn page(fleet: &impl Listening, path: &str) -> (u16, String) {
     (status, body.to_owned())
 }
 
-pub fn get(fleet: &impl Listening, path: &str) -> (u16, Value) {
-    let (status, body) = page(fleet, path);
+pub fn get_json(fleet: &impl Listening, path: &str) -> (u16, Value) {
+    let (status, body) = get_text(fleet, path);
     (status, serde_json::from_str(&body).unwrap_or_else(|_| panic!("{path}: {body}")))
 }
 
@@ -84,7 +84,7 @@ pub fn encoded(text: &str) -> String {
 
 /// Returns the first value of an instant query, or `None` if the result is empty.
 pub fn number(fleet: &impl Listening, query: &str) -> Option<f64> {
-    let (status, response) = get(fleet, &format!("/api/v1/query?query={}", encoded(query)));
+    let (status, response) = get_json(fleet, &format!("/api/v1/query?query={}", encoded(query)));
     assert_eq!(status, 200, "{query}: {response}");
     response["data"]["result"][0]["value"][1].as_str()?.parse().ok()
 }

@@ -11,7 +11,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
 use test_support::loopback::{free_address, hang, wait, wait_until};
 
-use fixtures::{Node, args, get, number, wait_for_number};
+use fixtures::{Node, args, get_json, number, wait_for_number};
 use tacho::fleet::Fleet;
 
 /// Starts a server that handles each connection with `respond` on a new thread.
@@ -75,7 +75,7 @@ fn the_alert_for_a_dead_target_does_not_wait_for_the_next_poll() {
     args.interval = test_support::loopback::NEVER;
     let fleet = Fleet::start(&args).expect("the fleet starts");
     wait_until("its alert fires", || {
-        let (_, answer) = get(&fleet, "/api/v1/alerts");
+        let (_, answer) = get_json(&fleet, "/api/v1/alerts");
         let alerts = answer["data"]["alerts"].as_array().expect("a list").clone();
         let mut firing = alerts.iter().filter(|one| one["state"] == "firing");
         assert!(firing.clone().all(|one| !one["labels"].to_string().contains("n1")), "{answer}");
@@ -108,9 +108,9 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
     let mistyped = server(move |mut stream| {
         let mut request = [0; 4_096];
         let _ = stream.read(&mut request);
-        let page =
+        let text =
             "# TYPE raft_commit_latency_seconds gauge\nraft_commit_latency_seconds 7\nfine 1\n";
-        let _ = stream.write_all(format!("{head}{page}").as_bytes());
+        let _ = stream.write_all(format!("{head}{text}").as_bytes());
     });
     // Give the healthy targets long timeouts, so that a busy machine does not fail their scrapes.
     let folder = tempfile::tempdir().expect("a folder");
@@ -171,7 +171,7 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
     });
     let is_hotstuff = |title: &str| title.starts_with("HotStuff");
     assert!(!fleet.engine().registry().bundles().iter().any(|bundle| is_hotstuff(bundle.title())));
-    let (_, rules) = get(&fleet, "/api/v1/rules");
+    let (_, rules) = get_json(&fleet, "/api/v1/rules");
     assert!(rules.to_string().contains("FleetTargetDown"), "{rules}");
     fleet.stop();
 }
@@ -186,7 +186,7 @@ fn the_dashboards_numbers_add_up() {
     }
     let targets = [nodes[0].target("a"), nodes[1].target("b")];
     let fleet = Fleet::start(&args(&targets)).expect("the fleet starts");
-    let overview = || get(&fleet, "/api/v1/dashboard/overview").1;
+    let overview = || get_json(&fleet, "/api/v1/dashboard/overview").1;
     wait_until("both nodes are known", || overview()["cluster"]["healthy_nodes"] == 2);
     wait_until("both nodes have reported events", || {
         overview()["cluster"]["total_events"] == 1_234.0
@@ -222,14 +222,14 @@ fn the_dashboards_numbers_add_up() {
         // A node first polled after its events has a value but no increase, so keep recording.
         nodes[0].store.events_ingested_by_type.at(["order"]).add(3);
         nodes[1].store.events_ingested_by_type.at(["user"]).add(1);
-        let (status, top) = get(&fleet, "/api/v1/dashboard/top_entities?limit=5");
+        let (status, top) = get_json(&fleet, "/api/v1/dashboard/top_entities?limit=5");
         assert_eq!(status, 200, "{top}");
         let entity = |at: usize| top["entities"][at]["entity"].clone();
         entity(0) == "order" && entity(1) == "user"
     });
     wait_until("a point with all events", || {
         let (status, series) =
-            get(&fleet, "/api/v1/dashboard/timeseries?metric=storage_events_total&range=1m");
+            get_json(&fleet, "/api/v1/dashboard/timeseries?metric=storage_events_total&range=1m");
         assert_eq!(status, 200, "{series}");
         let points = series["points"].as_array().expect("points");
         points.iter().any(|point| point["value"] == 1_234.0)
@@ -242,7 +242,7 @@ fn the_dashboards_numbers_add_up() {
         ("top_entities?by=colour", 400, "event_type"),
         ("top_entities?limit=0", 400, "1 to 100"),
     ] {
-        let (status, answer) = get(&fleet, &format!("/api/v1/dashboard/{path}"));
+        let (status, answer) = get_json(&fleet, &format!("/api/v1/dashboard/{path}"));
         assert_eq!(status, code, "{path}: {answer}");
         let reason = answer["error"].as_str().expect("an error");
         assert!(reason.contains(word), "{path}: {reason}");
@@ -274,11 +274,11 @@ fn targets_are_added_and_removed_on_reload() {
         let status = fleet.sources().status();
         status.iter().find(|one| one.name == name).map(|one| one.polls)
     };
-    let page = format!(
+    let text = format!(
         "[sources.comes]\ntype = \"page\"\nurl = \"http://{}/metrics\"\n",
         added.listener.local_addr()
     );
-    write(&page);
+    write(&text);
     wait_for_number(&fleet, "count(raft_commit_latency_seconds{instance=\"comes\"})", 1.0);
     // An invalid file leaves the targets unchanged.
     write("[sources.comes\n");
@@ -294,30 +294,30 @@ fn targets_are_added_and_removed_on_reload() {
     fleet.stop();
 }
 
-/// Serves `page` as a scrape target.
-fn target(page: String) -> SocketAddr {
+/// Serves `text` as a scrape target.
+fn target(text: String) -> SocketAddr {
     server(move |mut stream| {
         let _ = stream.read(&mut [0; 4_096]);
-        let _ = write!(stream, "HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n{page}");
+        let _ = write!(stream, "HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n{text}");
     })
 }
 
 #[test]
 fn series_that_are_left_out_degrade_health_and_consensus_is_unknown() {
     let long = "y".repeat(5_000);
-    let page = format!(
+    let text = format!(
         "long{{statement=\"{long}\"}} 1\n# TYPE process_open_fds counter\nprocess_open_fds 1\n"
     );
     let fleet =
-        Fleet::start(&args(&[format!("orders={}", target(page))])).expect("the fleet starts");
+        Fleet::start(&args(&[format!("orders={}", target(text))])).expect("the fleet starts");
     wait(|| {
-        let health = get(&fleet, "/health").1.to_string();
+        let health = get_json(&fleet, "/health").1.to_string();
         let expected =
             ["target orders: 1 series left out", "target orders: process_open_fds is left out"];
         expected.iter().all(|text| health.contains(text)).then_some(()).ok_or(health)
     });
     wait_until("consensus is unknown", || {
-        let health = get(&fleet, "/health").1;
+        let health = get_json(&fleet, "/health").1;
         let mut components = health["components"].as_array().into_iter().flatten();
         components.any(|one| one["name"] == "consensus" && one["state"] == "unknown")
     });
@@ -331,7 +331,7 @@ fn built_in_rules_follow_the_scrape_interval() {
     args.interval = std::time::Duration::from_secs(30);
     let fleet = Fleet::start(&args).expect("the fleet starts");
     wait(|| {
-        let rules = get(&fleet, "/api/v1/rules?rule_name%5B%5D=RaftDataStale").1.to_string();
+        let rules = get_json(&fleet, "/api/v1/rules?rule_name%5B%5D=RaftDataStale").1.to_string();
         rules.contains("> 90").then_some(()).ok_or(rules)
     });
     fleet.stop();

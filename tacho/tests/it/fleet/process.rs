@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use test_support::loopback::wait_until;
 
-use crate::fleet::fixtures::{Listening, Node, TIMEOUT, get, page, wait_for_number};
+use crate::fleet::fixtures::{Listening, Node, TIMEOUT, get_json, get_text, wait_for_number};
 
 /// A `tacho fleet` process, which is killed on drop.
 struct Process {
@@ -80,12 +80,12 @@ fn configuration_is_reloaded_until_sigterm() {
     wait_for_number(&fleet, "sum(fleet_target_up)", 2.0);
     wait_for_number(&fleet, series, 2.0);
     wait_until("the rules of the targets' bundles are loaded", || {
-        let rules = get(&fleet, "/api/v1/rules").1.to_string();
+        let rules = get_json(&fleet, "/api/v1/rules").1.to_string();
         ["RaftNoLeader", "FleetTargetDown"].iter().all(|name| rules.contains(name))
     });
-    let rules = get(&fleet, "/api/v1/rules").1.to_string();
+    let rules = get_json(&fleet, "/api/v1/rules").1.to_string();
     assert!(!rules.contains("HotStuff"), "rules for unused bundles must not be loaded");
-    assert!(page(&fleet, "/").1.contains("<html"), "the fleet serves the dashboard");
+    assert!(get_text(&fleet, "/").1.contains("<html"), "the fleet serves the dashboard");
 
     // Add a target, change it, break the file, and remove the target.
     write(&source(&added, ""));
@@ -126,9 +126,9 @@ fn invalid_lines_are_reported_and_valid_ones_stored() {
     std::thread::spawn(move || {
         for mut stream in server.incoming().map_while(Result::ok) {
             let _ = stream.read(&mut [0; 4096]);
-            let page = "# TYPE energy_kwh_total counter\nenergy_kwh_total 0.37\nbackup age 5\n";
+            let body = "# TYPE energy_kwh_total counter\nenergy_kwh_total 0.37\nbackup age 5\n";
             let head = "HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n";
-            let _ = stream.write_all(format!("{head}{page}").as_bytes());
+            let _ = stream.write_all(format!("{head}{body}").as_bytes());
         }
     });
     let fleet = Process::start(&["--target", &target]);
@@ -136,7 +136,7 @@ fn invalid_lines_are_reported_and_valid_ones_stored() {
     wait_for_number(&fleet, "energy_kwh_total", 0.37);
     wait_for_number(&fleet, "tachometer_source_problem{problem=~\"line 3: .*\"}", 1.0);
     wait_until("the alert is there", || {
-        let (_, alerts) = get(&fleet, "/api/v1/alerts");
+        let (_, alerts) = get_json(&fleet, "/api/v1/alerts");
         alerts.to_string().contains("pages: line 3: expected a number")
     });
 }

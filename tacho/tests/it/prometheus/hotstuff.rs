@@ -14,14 +14,15 @@ use crate::prometheus::{
     wait_for_panel_data,
 };
 
-/// Scraping four replicas is slow on a busy machine, and a scrape timeout marks all series stale.
+/// The scrape interval, which is also the timeout. Scraping four replicas is slow on a busy
+/// machine, and a scrape timeout marks all series stale.
 const INTERVAL: &str = "2s";
 
 /// Panels that cannot have data in this cluster.
 const SILENT_PANELS: Exceptions =
     &[("hotstuff_bandwidth_utilization_ratio", "an in-memory network has no bandwidth limit")];
 
-/// Alerts that no fault makes fire.
+/// Alerts that none of the faults can trigger.
 const SILENT_ALERTS: Exceptions = &[
     ("HotStuffBandwidthFull", "an in-memory network has no bandwidth limit"),
     (

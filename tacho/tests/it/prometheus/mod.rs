@@ -21,7 +21,8 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 /// The rate window, which suits the scrape interval of [`server`].
 const WINDOW: &str = "10s";
 
-/// Alerts that never fire or queries that have no data, each with the reason.
+/// The names of alerts that never fire or of metrics that have no data, each with the reason. These
+/// are called "silent".
 type Exceptions = &'static [(&'static str, &'static str)];
 
 async fn until(what: &str, mut probe: impl AsyncFnMut() -> Result<(), String>) {

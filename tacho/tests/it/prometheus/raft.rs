@@ -16,13 +16,16 @@ use crate::prometheus::{
     assert_alerts_fired, wait_for_absence_alert, wait_for_alerts, wait_for_panel_data,
 };
 
-/// Just above the lag alert's 10,000 entries, so that a lagging follower soon needs a snapshot.
+/// The number of entries between Raft snapshots. It is just above the lag alert's threshold of
+/// 10,000, so that a lagging follower soon needs a snapshot.
 const SNAPSHOT_AFTER: u64 = 12_000;
 
-/// The shortest rule window, once accelerated, spans two and a half intervals.
+/// The scrape interval. After `server` has shortened the rules' durations, the shortest window
+/// spans two and a half intervals.
 const INTERVAL: &str = "1s";
 
-/// Above the alert's threshold of 250 ms, and well below the time after which a client retries.
+/// A delay that is above the latency alert's threshold of 250 ms, and well below the time after
+/// which a client retries.
 const PROPOSAL_DELAY: Duration = Duration::from_millis(300);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

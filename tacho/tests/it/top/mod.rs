@@ -19,7 +19,7 @@ fn top(url: &str) -> Terminal {
     Terminal::start(env!("CARGO_BIN_EXE_tacho"), &["top", url, "--range", "1m"], (120, 40))
 }
 
-/// Reads the generation from the heading.
+/// Reads the generation, which is the snapshot's sequence number, from the heading.
 fn generation(screen: &Screen) -> Option<u64> {
     let row = row_with(screen, &["generation "])?;
     row.split("generation ").nth(1)?.split(' ').next()?.parse().ok()
@@ -60,7 +60,7 @@ fn top_follows_a_cluster_through_a_restart() {
     let url = format!("http://{address}");
     let mut terminal = top(&url);
 
-    // Health, components, panels.
+    // The first screen shows the health, the components and the panels.
     terminal.wait_for_row(&[&url, "generation"]);
     terminal.wait_for_row(&["consensus ", "metrics healthy", "network "]);
     for title in ["Role", "Term", "Entries committed per second"] {
@@ -90,7 +90,7 @@ fn top_follows_a_cluster_through_a_restart() {
     });
     take_picture(&mut terminal);
 
-    // Another section, and an expression.
+    // Switch to another section, and enter an expression.
     terminal.press(RIGHT);
     terminal.wait_for_row(&["╭ Context switches ─"]);
     terminal.wait_without("╭ Role ─");
@@ -133,7 +133,7 @@ fn top_follows_a_cluster_through_a_restart() {
 
     terminal.press("q");
     assert!(terminal.wait_for_end().success());
-    // Its last output may not have been read yet.
+    // The program's last output may not have been read yet.
     terminal.wait("the main screen", |screen| (!screen.alternate_screen()).then_some(()));
     assert!(terminal.is_cooked());
 }

@@ -1,4 +1,4 @@
-//! Scrapes and parses the text format.
+//! Scrapes a listener's `/metrics`, and parses the Prometheus text format.
 
 use std::io::{self, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -16,7 +16,7 @@ pub fn get(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
 
 /// The samples of one scrape response.
 #[derive(Debug)]
-pub struct Page(Vec<Sample>);
+pub struct ScrapeResponse(Vec<Sample>);
 
 /// One line: name, labels as text, value.
 #[derive(Debug)]
@@ -34,9 +34,9 @@ impl Sample {
     }
 }
 
-impl Page {
+impl ScrapeResponse {
     /// Scrapes `/metrics` at `address`.
-    pub fn scrape(address: SocketAddr) -> Self {
+    pub fn fetch(address: SocketAddr) -> Self {
         let (status, body) = get(address, "/metrics").expect("the listener is running");
         assert_eq!(status, 200, "{body}");
         Self::parse(&body)
@@ -71,7 +71,7 @@ impl Page {
     /// Returns whether any series of the metric has a positive value or count.
     pub fn has_data(&self, metric: &str) -> bool {
         let count = format!("{metric}_count");
-        // -1 stands for no leader.
+        // A negative value is not data: `raft_current_leader` is -1 while there is no leader.
         self.samples(metric).chain(self.samples(&count)).any(|sample| sample.value > 0.0)
     }
 
