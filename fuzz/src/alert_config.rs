@@ -1,6 +1,6 @@
-//! Fuzzes alert thresholds and recipes. Each input must either be rejected with a reason, or
-//! produce rules that survive a round trip through YAML. Thresholds must also survive a round trip
-//! through TOML.
+//! Fuzzes alert thresholds and recipes, which are builders for common kinds of alerting rule. Each
+//! input must either be rejected with a reason, or produce rules that survive a round trip through
+//! YAML. Thresholds must also survive a round trip through TOML.
 
 use arbitrary::Arbitrary;
 use std::time::Duration;

@@ -39,6 +39,7 @@ struct Timestamp {
     offset_minutes: i16,
 }
 
+/// The current time and the end of the test data, in Unix seconds.
 const END: i64 = 1_700_000_600;
 const PATHS: [&str; 10] = [
     "/api/v1/query",
@@ -226,6 +227,7 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
     let time = days * 86_400_000 + milliseconds;
     // Compute the date by counting off years and months, independently of the parser.
     let local = time + offset * 60_000;
+    // 719,162 days lie between 0001-01-01 and 1970-01-01, and 400 years have 146,097 days.
     let (mut day, rest) = (local.div_euclid(86_400_000) + 719_162, local.rem_euclid(86_400_000));
     let mut year = 1 + day / 146_097 * 400;
     day %= 146_097;

@@ -81,8 +81,8 @@ fn check(bytes: &[u8]) {
     let texts = events.iter().map(|entry| entry["text"].as_str());
     assert!(texts.eq(run.events.iter().map(|entry| Some(entry.text.as_str()))));
     let metrics = tree.get("metrics").filter(|metrics| !metrics.is_null());
-    let read = metrics.map(|page| {
-        JsonSnapshot::parse(page.to_string().as_bytes())
+    let read = metrics.map(|json| {
+        JsonSnapshot::parse(json.to_string().as_bytes())
             .expect("the metrics also parse on their own")
     });
     // Compare the debug output, so that NaNs are equal.

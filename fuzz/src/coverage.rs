@@ -1,9 +1,9 @@
 //! Extra coverage feedback for libFuzzer, based on the order of events.
 //!
 //! Most bugs in a series' life cycle need a rare order of events rather than rarely executed code:
-//! for example recorded, expired, and recorded again before the next cut. The last few events of
-//! each series therefore count as a coverage feature, so libFuzzer keeps inputs that produce a new
-//! order.
+//! for example recorded, expired, and recorded again before the next snapshot (a "cut"). The last
+//! few events of each series therefore count as a coverage feature, so libFuzzer keeps inputs that
+//! produce a new order.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -35,7 +35,8 @@ pub enum Event {
 pub struct History(u16);
 
 impl History {
-    /// Adds an event in the life of a series of class `class`.
+    /// Adds an event in the life of a series. `class` identifies the kind of series, so that the
+    /// same events count as a new feature for each kind.
     pub fn add(&mut self, class: usize, event: Event) {
         let event = event as u16;
         if self.0 & 0xF == event {

@@ -1,6 +1,6 @@
 //! Fuzzes the text format with arbitrary definitions, labels and values. Invalid metrics must be
-//! rejected without affecting the output. A strict parser ([`crate::page`]) must read back all
-//! others exactly.
+//! rejected without affecting the output. A strict parser ([`crate::text_parser`]) must read back
+//! all others exactly.
 //!
 //! The model reimplements validation from the documentation: Prometheus's naming rules, and the
 //! engine's rules for units, limits and conflicting definitions.
@@ -9,8 +9,8 @@ use crate::histogram::expected_below;
 use crate::naive::{NaiveHistogram, precision};
 use crate::openmetrics::ids;
 use crate::operations::Amount;
-use crate::page::{self, Sample};
 use crate::text::{LabelName, MetricName, Text};
+use crate::text_parser::{self, Sample};
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -140,16 +140,16 @@ pub fn run(plan: &Plan) {
     let engine = engine.expect("no labels");
     let first = engine.refresh();
     let mut encoder = TextEncoder::new();
-    let text = page(&mut encoder, &first);
+    let text = encode(&mut encoder, &first);
     model.check(&text, &constant);
     // An encoder that has cached another layout must produce the same output as a new one.
     registry.gauge("another", "Another.").ok();
     let second = engine.refresh();
-    assert_eq!(page(&mut encoder, &second), page(&mut TextEncoder::new(), &second));
-    assert_eq!(page(&mut encoder, &first), text);
+    assert_eq!(encode(&mut encoder, &second), encode(&mut TextEncoder::new(), &second));
+    assert_eq!(encode(&mut encoder, &first), text);
 }
 
-fn page(encoder: &mut TextEncoder, snapshot: &Snapshot) -> Vec<u8> {
+fn encode(encoder: &mut TextEncoder, snapshot: &Snapshot) -> Vec<u8> {
     let mut text = Vec::new();
     encoder.encode(snapshot, &mut text);
     text
@@ -400,7 +400,7 @@ impl Model {
     }
 
     fn check(&self, text: &[u8], constant: &Labels) {
-        let families = page::read(text).unwrap_or_else(|error| {
+        let families = text_parser::read(text).unwrap_or_else(|error| {
             panic!("{error}, on the page {}", String::from_utf8_lossy(text));
         });
         let expected = self.families.iter().filter(|(_, family)| !family.series.is_empty());
@@ -447,7 +447,7 @@ impl Expected {
     fn check_scalar(&self, sample: &Sample, unit: Unit) {
         match self {
             Expected::Integer(value, unit) => {
-                assert_eq!(page::in_units(&sample.value, unit.divisor()), Some(*value));
+                assert_eq!(text_parser::in_units(&sample.value, unit.divisor()), Some(*value));
             }
             Expected::Float(value) => {
                 let value = value / unit.divisor() as f64;
@@ -463,7 +463,7 @@ impl Expected {
 }
 
 impl ModelFamily {
-    fn check(&self, actual: &page::Family, constant: &Labels) {
+    fn check(&self, actual: &text_parser::Family, constant: &Labels) {
         let kind = match self.kind {
             Kind::Counter => "counter",
             Kind::Histogram => "histogram",
@@ -490,8 +490,9 @@ impl ModelFamily {
         }
     }
 
-    fn check_histograms(&self, actual: &page::Family, expected: &[(Labels, &Expected)]) {
-        let histograms = page::histograms(actual).expect("the parser validated the histograms");
+    fn check_histograms(&self, actual: &text_parser::Family, expected: &[(Labels, &Expected)]) {
+        let histograms =
+            text_parser::histograms(actual).expect("the parser validated the histograms");
         assert_eq!(histograms.len(), expected.len());
         let bounds = self.buckets.bounds(self.unit).iter().copied().chain([f64::INFINITY]);
         for ((labels, naive_histogram), actual) in expected.iter().zip(&histograms) {
@@ -509,7 +510,7 @@ impl ModelFamily {
                 );
             }
             if naive_histogram.is_sum_exact() {
-                let sum = page::in_units(&actual.sum, self.unit.divisor());
+                let sum = text_parser::in_units(&actual.sum, self.unit.divisor());
                 assert_eq!(sum, i128::try_from(naive_histogram.sum()).ok(), "sum");
             }
         }

@@ -1,11 +1,11 @@
 //! Fuzzes the `metrics` and OpenTelemetry adapters with arbitrary names, labels and units. A strict
-//! parser ([`crate::page`]) must accept the output, metrics with different names must stay
+//! parser ([`crate::text_parser`]) must accept the output, metrics with different names must stay
 //! separate, and every update must be either exported exactly or counted as refused.
 //!
 //! The oracle does not predict the exported names. It identifies each metric by its unique total.
 
-use crate::page;
 use crate::text::{LabelName, MetricName, Text};
+use crate::text_parser;
 use arbitrary::Arbitrary;
 use metrics::{Key, Label, Level, Metadata, Recorder as _};
 use opentelemetry::KeyValue;
@@ -56,7 +56,8 @@ enum Kind {
     Histogram,
 }
 
-/// Limits on metrics per input and updates per metric, chosen so that every total is unique.
+/// Limits on metrics per input and updates per metric. An update of the nth metric adds 8ⁿ, so with
+/// at most seven updates every total is unique.
 const MAX_NAMES: usize = 10;
 const MAX_RECORDS: u32 = 7;
 const UNITS: [(Option<metrics::Unit>, Option<&str>, f64); 5] = [
@@ -203,21 +204,21 @@ fn check(plan: &Plan, registry: &Registry, facade: &dyn Adapter) {
     let mut bytes = Vec::new();
     let mut encoder = TextEncoder::new();
     encoder.encode(&engine.expect("a registry of its own").refresh(), &mut bytes);
-    let families = page::read(&bytes)
+    let families = text_parser::read(&bytes)
         .unwrap_or_else(|error| panic!("{error}:\n{}", String::from_utf8_lossy(&bytes)));
     let mut totals: Vec<(f64, String)> = Vec::new();
     let mut refused = 0;
     for family in &families {
-        let value = |sample: &page::Sample| sample.value.parse::<f64>().expect("a number");
+        let value = |sample: &text_parser::Sample| sample.value.parse::<f64>().expect("a number");
         if family.name == REFUSED {
             let is_conflict =
-                |sample: &&page::Sample| sample.labels.contains(&pair("reason", "conflict"));
+                |sample: &&text_parser::Sample| sample.labels.contains(&pair("reason", "conflict"));
             refused = family.samples.iter().filter(is_conflict).map(value).sum::<f64>() as u32;
             continue;
         }
         let sum = format!("{}_sum", family.name);
         let is_histogram = family.kind.as_deref() == Some("histogram");
-        let is_total = |sample: &&page::Sample| !is_histogram || sample.name == sum;
+        let is_total = |sample: &&text_parser::Sample| !is_histogram || sample.name == sum;
         totals.push((family.samples.iter().filter(is_total).map(value).sum(), family.name.clone()));
     }
     // Either a metric is exported with its own total, or all of its updates are counted as refused.

@@ -32,7 +32,8 @@ struct Record {
 const KEYS: [&str; 3] = ["a", "b", "c"];
 /// Longer inputs are truncated.
 const MAX_RECORDS: usize = 256;
-/// The thread is replaced after this many inputs, to free its lookup tables for old families.
+/// The worker thread is replaced after this many inputs, to free its lookup tables for old
+/// families.
 const INPUTS_PER_THREAD: usize = 512;
 
 struct Worker {

@@ -3,7 +3,7 @@
 //! the text and OpenMetrics output. Arbitrary fields in a version 2 JSON snapshot must give an
 //! error or a consistent histogram.
 
-use crate::{openmetrics_parser, page};
+use crate::{openmetrics_parser, text_parser};
 use arbitrary::Arbitrary;
 use tachometer::{
     Encoder, HistogramSnapshot, JsonSnapshot, JsonValue, OpenMetricsEncoder, Precision,
@@ -45,7 +45,7 @@ pub fn run(plan: &Plan) {
     let operations = Vec::from_iter(plan.operations.iter().take(MAX_OPERATIONS).map(operation));
     let (mut text, mut openmetrics) = (TextEncoder::new(), OpenMetricsEncoder::new());
     floats::run(BOUNDS[usize::from(plan.bounds) % BOUNDS.len()], &operations, |snapshot| {
-        page::read(&text.to_vec(snapshot)).expect("valid text");
+        text_parser::read(&text.to_vec(snapshot)).expect("valid text");
         openmetrics_parser::read(&openmetrics.to_vec(snapshot)).expect("valid OpenMetrics");
     });
     plan.document.check();

@@ -4,7 +4,7 @@
 
 use crate::naive::{NaiveHistogram, bucket, hdr, precision};
 use crate::operations::Amount;
-use crate::page;
+use crate::text_parser;
 use arbitrary::Arbitrary;
 use std::time::Duration;
 use tachometer::{
@@ -52,7 +52,7 @@ pub fn run(plan: &Plan) {
     // Rarely choose a precision of three significant figures, which needs so many buckets that an
     // input takes ten times as long.
     let figures = [1, 2, 1, 2, 1, 2, 1, 3][usize::from(plan.figures) % 8];
-    let (all, name) =
+    let (unit, name) =
         if plan.nanoseconds { (Unit::Nanoseconds, "all_seconds") } else { (Unit::None, "all") };
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::ZERO);
@@ -66,7 +66,7 @@ pub fn run(plan: &Plan) {
         let bounds = BOUNDS[usize::from(plan.bounds) % BOUNDS.len()];
         metric.buckets(bounds).histogram().expect("valid")
     };
-    let all = register(name, all);
+    let all = register(name, unit);
     let parts = [register("first", Unit::None), register("second", Unit::None)];
     let before = record(&plan.first, [&all, &parts[0]], figures);
     let early = engine.refresh();
@@ -213,13 +213,17 @@ fn check_quantiles(
 fn check_text_format(snapshot: &Snapshot, name: &str, total: &NaiveHistogram, nanoseconds: bool) {
     let mut text = Vec::new();
     TextEncoder::new().encode(snapshot, &mut text);
-    let families = page::read(&text).expect("a valid page");
+    let families = text_parser::read(&text).expect("a valid page");
     let family = families.iter().find(|family| family.name == name).expect("on the page");
-    let histogram = page::histograms(family).expect("a histogram").remove(0);
+    let histogram = text_parser::histograms(family).expect("a histogram").remove(0);
     let unit = if nanoseconds { 1_000_000_000 } else { 1 };
     let actual = find(snapshot, name);
     assert_eq!(histogram.count, total.count);
-    assert_eq!(page::in_units(&histogram.sum, unit), i128::try_from(actual.sum()).ok(), "sum");
+    assert_eq!(
+        text_parser::in_units(&histogram.sum, unit),
+        i128::try_from(actual.sum()).ok(),
+        "sum"
+    );
     for (bound, count) in histogram.buckets {
         assert_eq!(count, expected_below(total, bound, unit), "up to {bound}");
     }

@@ -1,5 +1,6 @@
-//! Fuzzes the persisted history with arbitrary segments, arbitrary rows in valid segments, and a
-//! corrupted valid log. The corrupted log must return only recorded values and report any damage.
+//! Fuzzes the persisted history, a log of rows in segment files, with arbitrary segments, arbitrary
+//! rows in valid segments, and a corrupted valid log. The corrupted log must return only recorded
+//! values and report any damage.
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
@@ -10,7 +11,7 @@ use tachometer::{Counter, Engine, Family, History, ManualClock, Registry, Summar
 use tachometer_history::formats;
 
 const START: u64 = 1_700_000_000;
-/// Steps and spans, in milliseconds.
+/// The resolution and the retention of each tier of the history, in milliseconds.
 const TIERS: [(i64, i64); 2] = [(1_000, 60_000), (5_000, 3_600_000)];
 /// The history's memory limit, in bytes.
 const MEMORY_LIMIT: usize = 128 << 10;
@@ -201,6 +202,7 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
     if let Ok(window) = history.window("size", &[], Duration::from_secs(3_000)) {
         let histogram = window.histogram().expect("a histogram");
         assert!(histogram.count() <= 2 * 78, "{histogram:?}");
+        // The largest value is 1,200, and its bucket ends at 1,207.
         assert!(histogram.max().is_none_or(|max| max <= 1_207), "{histogram:?}");
     }
     if let Ok(window) = history.window("score", &[], Duration::from_secs(3_000)) {
@@ -238,6 +240,7 @@ pub fn run(plan: &Plan) {
             }
             let segments =
                 logs.iter().zip(&valid_log().0).zip(1..).map(|((rows, original), number)| {
+                    // Byte 32 of the header says whether the segment belongs to the finest tier.
                     let finest = original[32] == 1;
                     formats::segment(if finest { 1_000 } else { 5_000 }, finest, number, rows)
                 });

@@ -9,7 +9,9 @@ use tachometer_history::formats::{self, Part};
 /// A histogram's increase in one row: bucket indexes with their counts, and the sum of the values.
 #[derive(Arbitrary, Debug)]
 pub struct Increment {
+    /// Buckets with small indexes and counts.
     near: Vec<(u8, u8)>,
+    /// One bucket with any index and count.
     far: Option<(u32, u64)>,
     sum: u128,
 }
@@ -62,7 +64,8 @@ pub fn run(plan: &Plan) {
                 return;
             };
             if *dense {
-                // Derive the window edges from the input, so that they vary.
+                // Check the sums over ranges of rows. The ends of the ranges come from the input,
+                // so that they vary.
                 let edge = |row: Option<&(u32, Part)>| row.map_or(0, |row| row.0);
                 let (lo, hi) =
                     (edge(numbered_rows.first()), edge(numbered_rows.get(numbered_rows.len() / 2)));

@@ -156,15 +156,15 @@ fn check_filter(filter: &Filter) {
         let mut wanted = labels.iter().filter(|(wanted, _)| *wanted == key).peekable();
         wanted.peek().is_none() || wanted.any(|(_, value)| *value == actual.unwrap_or_default())
     };
-    let mut page = String::new();
+    let mut expected = String::new();
     for series in fixture().1.snapshot().series() {
         let (name, labels) = (&*series.definition.name, series.labels);
         let named = names.is_empty() || names.contains(&name);
         if named && KEYS.iter().all(|key| passes_label_filter(key, series.label(key))) {
-            page += &format!("{name} {labels:?}\n");
+            expected += &format!("{name} {labels:?}\n");
         }
     }
-    assert_eq!(String::from_utf8_lossy(answer.body()), page, "{query}");
+    assert_eq!(String::from_utf8_lossy(answer.body()), expected, "{query}");
 }
 
 fn weight_text(weight: u16) -> (u16, String) {

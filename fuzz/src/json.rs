@@ -1,6 +1,6 @@
-//! Fuzzes JSON snapshots and compressed V2 histograms, as received from another process. No input
-//! may cause a panic. An accepted histogram must match the `hdrhistogram` crate's result and
-//! survive a round trip.
+//! Fuzzes JSON snapshots and histograms in HdrHistogram's compressed V2 encoding, as received from
+//! another process. No input may cause a panic. An accepted histogram must match the `hdrhistogram`
+//! crate's result and survive a round trip.
 
 use arbitrary::Arbitrary;
 use flate2::{Compression, write::ZlibEncoder};
@@ -12,7 +12,7 @@ use tachometer::{HistogramSnapshot, JsonSnapshot, JsonValue, Unit};
 #[derive(Arbitrary, Debug)]
 pub enum Plan {
     /// The raw bytes of a JSON snapshot.
-    Page(Vec<u8>),
+    Snapshot(Vec<u8>),
     /// A snapshot of one histogram with these field values.
     Fields(Fields),
     /// The raw bytes of a compressed histogram.
@@ -35,6 +35,7 @@ pub struct Fields {
 /// A histogram before compression.
 #[derive(Arbitrary, Debug)]
 pub struct Payload {
+    /// Replaces the valid header.
     odd_header: Option<[u32; 4]>,
     low: Option<u64>,
     figures: u8,
@@ -44,6 +45,8 @@ pub struct Payload {
 impl Payload {
     fn compressed(&self) -> Vec<u8> {
         let length = self.counts.len() as u32;
+        // 0x1C84_9313 is the magic number of the V2 encoding, and 0x1C84_9314 of its compressed
+        // form.
         let header = [0x1C84_9313, length, 0, u32::from(self.figures % 5)];
         let header = self.odd_header.unwrap_or(header).map(u32::to_be_bytes).concat();
         let bounds = [self.low.unwrap_or(1), u64::MAX, 1f64.to_bits()].map(u64::to_be_bytes);
@@ -60,7 +63,7 @@ impl Payload {
 /// Runs one input.
 pub fn run(plan: &Plan) {
     match plan {
-        Plan::Page(page) => check_json(page),
+        Plan::Snapshot(json) => check_json(json),
         Plan::Compressed(bytes) => check_histogram(bytes),
         Plan::Payload(payload) => check_histogram(&payload.compressed()),
         Plan::Fields(fields) => {
@@ -103,8 +106,8 @@ fn base64(bytes: &[u8]) -> String {
     text
 }
 
-fn check_json(page: &[u8]) {
-    match JsonSnapshot::parse(page) {
+fn check_json(json: &[u8]) {
+    match JsonSnapshot::parse(json) {
         Err(error) => assert!(error.to_string().starts_with("cannot read this JSON snapshot at ")),
         Ok(snapshot) => {
             for series in snapshot.families.iter().flat_map(|family| &family.series) {

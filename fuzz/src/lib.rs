@@ -1,5 +1,5 @@
 //! Fuzz targets for `tachometer`. Each has an oracle that computes the expected result
-//! independently.
+//! independently. Most targets decode the fuzzer's bytes into a structured input, called `Plan`.
 //!
 //! | Target | Input | Oracle |
 //! |---|---|---|
@@ -15,6 +15,7 @@
 //! | [`floats`] | float metric updates; JSON version 2 | a model; consistent histograms |
 //! | [`json`] | JSON snapshots, compressed histograms | the `hdrhistogram` crate |
 //! | [`alert_config`] | alert thresholds and recipes | round trips through YAML and TOML |
+//! | [`config`] | configuration files, environment variables | a round trip; no secret is shown |
 //! | [`api_parameters`] | query API parameters | forms match query strings; a naive calendar |
 //! | [`artifact`] | arbitrary and corrupted run artifacts | a walk over the JSON tree |
 //! | [`history_log`] | arbitrary and corrupted segments | the recorded values; damage is reported |
@@ -68,10 +69,10 @@ pub mod traceparent;
 mod coverage;
 mod naive;
 mod openmetrics_parser;
-mod page;
 #[cfg(test)]
 mod replay;
 mod text;
+mod text_parser;
 
 #[cfg(fuzzing)]
 pub use libfuzzer_sys::fuzz_target;

@@ -145,7 +145,7 @@ fn numbers(snapshot: &Snapshot, only_finite: bool) -> Numbers {
     all
 }
 
-fn assert_same_numbers(mut found: Numbers, mut expected: Numbers, page: &[u8]) {
+fn assert_same_numbers(mut found: Numbers, mut expected: Numbers, output: &[u8]) {
     let sort =
         |numbers: &mut Numbers| numbers.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
     sort(&mut found);
@@ -154,11 +154,11 @@ fn assert_same_numbers(mut found: Numbers, mut expected: Numbers, page: &[u8]) {
         |a: f64, b: f64| a == b || (a - b).abs() <= b.abs() * 1e-14 || a.is_nan() && b.is_nan();
     let equal = |(a, b): (&(String, f64), &(String, f64))| a.0 == b.0 && near(a.1, b.1);
     let is_match = found.len() == expected.len() && found.iter().zip(&expected).all(equal);
-    assert!(is_match, "{found:?}\n{expected:?}\n{}", String::from_utf8_lossy(page));
+    assert!(is_match, "{found:?}\n{expected:?}\n{}", String::from_utf8_lossy(output));
 }
 
-fn text(page: &[u8]) -> &str {
-    let text = std::str::from_utf8(page).expect("UTF-8");
+fn text(output: &[u8]) -> &str {
+    let text = std::str::from_utf8(output).expect("UTF-8");
     assert!(text.is_empty() || text.ends_with('\n'), "the last line is ended");
     text
 }
@@ -178,9 +178,9 @@ fn split(text: &str, separator: char) -> Vec<&str> {
 }
 
 fn check_influx(snapshot: &Snapshot) {
-    let page = InfluxEncoder::new().with_buckets(true).to_vec(snapshot);
+    let output = InfluxEncoder::new().with_buckets(true).to_vec(snapshot);
     let (mut found, mut keys) = (Numbers::new(), BTreeSet::new());
-    for line in text(&page).split_terminator('\n') {
+    for line in text(&output).split_terminator('\n') {
         let parts = split(line, ' ');
         let [key, fields, time] = parts[..] else { panic!("{line:?}") };
         assert_eq!(time, "1700000000000000000");
@@ -199,13 +199,13 @@ fn check_influx(snapshot: &Snapshot) {
             }
         }
     }
-    assert_same_numbers(found, numbers(snapshot, true), &page);
+    assert_same_numbers(found, numbers(snapshot, true), &output);
 }
 
 fn check_graphite(snapshot: &Snapshot) {
-    let page = GraphiteEncoder::new().to_vec(snapshot);
+    let output = GraphiteEncoder::new().to_vec(snapshot);
     let (mut found, mut paths) = (Numbers::new(), BTreeSet::new());
-    for line in text(&page).split_terminator('\n') {
+    for line in text(&output).split_terminator('\n') {
         // Split at any whitespace, as Carbon does.
         let parts: Vec<_> = line.split_whitespace().collect();
         let [path, value, "1700000000"] = parts[..] else { panic!("{line:?}") };
@@ -219,7 +219,7 @@ fn check_graphite(snapshot: &Snapshot) {
         let name = if name.contains('.') { name.to_owned() } else { format!("{name}.value") };
         found.push((name, value.parse().expect("a number")));
     }
-    assert_same_numbers(found, numbers(snapshot, true), &page);
+    assert_same_numbers(found, numbers(snapshot, true), &output);
 }
 
 fn has_valid_escapes(value: &str) -> bool {
@@ -228,9 +228,9 @@ fn has_valid_escapes(value: &str) -> bool {
 }
 
 /// Parses CSV records according to RFC 4180.
-fn records(page: &str) -> Vec<Vec<String>> {
+fn records(output: &str) -> Vec<Vec<String>> {
     let (mut rows, mut row, mut field) = (Vec::new(), Vec::new(), String::new());
-    let (mut chars, mut quoted) = (page.chars().peekable(), false);
+    let (mut chars, mut quoted) = (output.chars().peekable(), false);
     while let Some(c) = chars.next() {
         match c {
             '"' if quoted && chars.peek() == Some(&'"') => field.extend(chars.next()),
@@ -251,19 +251,19 @@ fn records(page: &str) -> Vec<Vec<String>> {
 }
 
 fn check_csv(snapshot: &Snapshot) {
-    let page = CsvEncoder::new().to_vec(snapshot);
+    let output = CsvEncoder::new().to_vec(snapshot);
     let (mut found, mut keys) = (Numbers::new(), BTreeSet::new());
-    for row in &records(text(&page))[1..] {
+    for row in &records(text(&output))[1..] {
         assert_eq!(row.len(), 7);
         assert!(keys.insert(&row[1..6]), "{row:?} appears twice");
         found.push((format!("{}.{}", row[1], row[5]), row[6].parse().expect("a number")));
     }
-    assert_same_numbers(found, numbers(snapshot, false), &page);
+    assert_same_numbers(found, numbers(snapshot, false), &output);
 }
 
 fn check_json(snapshot: &Snapshot) {
-    let page = JsonEncoder::new().to_vec(snapshot);
-    let read = JsonSnapshot::parse(&page).expect("our own JSON parses");
+    let output = JsonEncoder::new().to_vec(snapshot);
+    let read = JsonSnapshot::parse(&output).expect("our own JSON parses");
     let series = read.families.iter().flat_map(|f| f.series.iter().map(move |series| (f, series)));
     assert_eq!(series.clone().count(), snapshot.len());
     for ((family, read), series) in series.zip(snapshot.series()) {
@@ -306,8 +306,8 @@ fn statsd_line(line: &str) -> (String, f64, &str, f64) {
 fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
     let encoder = if plain { StatsdEncoder::plain() } else { StatsdEncoder::new() };
     let mut encoder = encoder.datagram_bytes(limit).expect("the limit is at least the minimum");
-    let page = encoder.to_vec(snapshot);
-    let datagrams: Vec<_> = encoder.datagrams(&page).collect();
+    let output = encoder.to_vec(snapshot);
+    let datagrams: Vec<_> = encoder.datagrams(&output).collect();
     assert!(datagrams.iter().all(|datagram| datagram.len() <= limit));
     let mut counters = BTreeMap::new();
     let mut gauges = BTreeMap::<_, f64>::new();
@@ -345,9 +345,9 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
     assert_same_numbers(
         unnamed(counters.into_values().collect()),
         unnamed(expected_counters),
-        &page,
+        &output,
     );
-    assert_same_numbers(unnamed(gauges.into_values().collect()), unnamed(expected_gauges), &page);
+    assert_same_numbers(unnamed(gauges.into_values().collect()), unnamed(expected_gauges), &output);
     assert!(histograms.values().all(|(_, lines)| *lines <= limits::MAX_STATSD_LINES));
     let mut counts: Vec<_> = histograms.into_values().map(|(count, _)| count).collect();
     counts.sort();

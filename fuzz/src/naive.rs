@@ -43,7 +43,7 @@ pub struct NaiveHistogram {
     /// The total by which values exceed their buckets' lower bounds. The engine's sum is exact
     /// while this is below 2⁶⁴.
     residual_sum: u128,
-    /// The extremes since [`NaiveHistogram::end_generation`].
+    /// The extremes since the last snapshot, which [`NaiveHistogram::end_generation`] marks.
     generation_extremes: Option<(u64, u64)>,
 }
 

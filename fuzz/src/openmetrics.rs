@@ -69,13 +69,13 @@ pub fn run(plan: &Plan) {
         }
         clock.advance(Duration::from_millis(1_500));
         let now = engine.refresh();
-        let page = encoder.to_vec(&now);
-        let families = openmetrics_parser::read(&page).unwrap_or_else(|error| {
-            panic!("{error}, on the page {}", String::from_utf8_lossy(&page));
+        let body = encoder.to_vec(&now);
+        let families = openmetrics_parser::read(&body).unwrap_or_else(|error| {
+            panic!("{error}, on the page {}", String::from_utf8_lossy(&body));
         });
         check(&now, &families, plan.created);
         // An encoder that has cached an older layout must produce the same output as a new one.
-        assert_eq!(OpenMetricsEncoder::new().created(plan.created).to_vec(&now), page);
+        assert_eq!(OpenMetricsEncoder::new().created(plan.created).to_vec(&now), body);
     }
 }
 

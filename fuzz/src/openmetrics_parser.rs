@@ -31,9 +31,9 @@ pub struct Exemplar {
 }
 
 /// Parses and validates a scrape response.
-pub fn read(page: &[u8]) -> Result<Vec<Family>> {
-    let page = std::str::from_utf8(page).map_err(|error| error.to_string())?;
-    let lines = page.strip_suffix("# EOF\n").ok_or("no # EOF at the end")?;
+pub fn read(body: &[u8]) -> Result<Vec<Family>> {
+    let body = std::str::from_utf8(body).map_err(|error| error.to_string())?;
+    let lines = body.strip_suffix("# EOF\n").ok_or("no # EOF at the end")?;
     let mut families: Vec<Family> = Vec::new();
     for line in lines.split_inclusive('\n') {
         let line = line.strip_suffix('\n').ok_or("the last line does not end")?;

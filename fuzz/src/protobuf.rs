@@ -27,6 +27,7 @@ pub struct Plan {
 
 /// Longer inputs are truncated.
 const MAX_METRICS: usize = 24;
+/// The NaN with which Prometheus marks the end of a series.
 const STALE: u64 = 0x7ff0_0000_0000_0002;
 
 type Labels = Vec<(String, String)>;
@@ -39,9 +40,9 @@ pub fn run(plan: &Plan) {
     clock.advance(Duration::from_secs(1));
     let if_retained = |(at, metric)| (plan.retained_mask >> at & 1 == 1).then_some(metric);
     let second = snapshot(metrics().enumerate().filter_map(if_retained), &clock);
-    let mut page = ProtobufEncoder::new();
+    let mut encoder = ProtobufEncoder::new();
     for snapshot in [&first, &second, &first] {
-        check_scrape(&page.to_vec(snapshot), snapshot);
+        check_scrape(&encoder.to_vec(snapshot), snapshot);
     }
     for version in [RemoteWriteVersion::V1, RemoteWriteVersion::V2] {
         for classic in [false, true] {
@@ -81,8 +82,8 @@ fn assert_same(actual: f64, expected_value: f64) {
     assert_ne!(actual.to_bits(), STALE);
 }
 
-fn check_scrape(page: &[u8], snapshot: &Snapshot) {
-    let families = protobuf::families(page).expect("a page that can be read");
+fn check_scrape(body: &[u8], snapshot: &Snapshot) {
+    let families = protobuf::families(body).expect("a page that can be read");
     let mut metrics = families.iter().flat_map(|f| f.metrics.iter().map(move |m| (f, m)));
     for series in snapshot.series() {
         let (family, metric) = metrics.next().expect("as many metrics as series");

@@ -1,4 +1,5 @@
-//! Fuzzes the pusher's external inputs: URLs and the spool file.
+//! Fuzzes the pusher's external inputs: URLs, and the spool file, which queues unsent payloads on
+//! disk.
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;

@@ -8,6 +8,7 @@ use prost::Message as _;
 use std::time::Duration;
 use tachometer_push::response;
 
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub enum Answer {
     /// Arbitrary bytes.
@@ -76,7 +77,7 @@ pub fn run(plan: &Answer) {
         Answer::Raw(bytes) => check_raw(bytes),
         Answer::Message(message, corruption) => check_framing(message, corruption),
         Answer::Text(text, max_chars) => check_percent_decoding(text, usize::from(*max_chars)),
-        Answer::Details(details) => retry_delay(details),
+        Answer::Details(details) => check_retry_delay(details),
     }
 }
 
@@ -129,7 +130,7 @@ fn check_percent_decoding(text: &str, max_chars: usize) {
     assert_eq!(response::grpc_text(encoded.to_lowercase().as_bytes(), 0), "");
 }
 
-fn retry_delay(plan: &Details) {
+fn check_retry_delay(plan: &Details) {
     let others = plan.before.iter().filter(|(kind, _)| !kind.ends_with(b"/google.rpc.RetryInfo"));
     let any =
         |(kind, value): &(Vec<u8>, Vec<u8>)| Any { type_url: kind.clone(), value: value.clone() };

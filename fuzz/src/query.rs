@@ -8,6 +8,7 @@ use std::time::Duration;
 use tachometer::query::{Answer, Bucket, Distribution, Query, QueryError, STALE, Sample, Settings};
 use test_support::promql::memory::Memory;
 
+/// The end of the test data, in Unix milliseconds.
 const END: i64 = 1_700_000_600_000;
 
 fn memory() -> &'static Memory {

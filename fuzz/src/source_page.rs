@@ -1,4 +1,5 @@
-//! Fuzzes the parsers of sources: every scrape format, and JSON with a mapping.
+//! Fuzzes the parsers of sources, which import metrics from other programs: every scrape format,
+//! and JSON with a mapping.
 //!
 //! Parsed samples must survive a round trip through a naive encoder. A mapping must find the same
 //! values as a naive walk over the JSON tree.
@@ -40,10 +41,10 @@ pub fn run(plan: &Plan) {
         Ok(samples) => {
             assert!(samples.weight() >= samples.len());
             let numbers = flatten(&samples);
-            let page = encode_text(&samples);
-            let again = Samples::parse(PageFormat::Text, page.as_bytes())
-                .unwrap_or_else(|error| panic!("{error}\n{page}"));
-            assert_eq!(flatten(&again), numbers, "{page}");
+            let encoded = encode_text(&samples);
+            let again = Samples::parse(PageFormat::Text, encoded.as_bytes())
+                .unwrap_or_else(|error| panic!("{error}\n{encoded}"));
+            assert_eq!(flatten(&again), numbers, "{encoded}");
         }
         Err(error) => assert!(!error.to_string().is_empty()),
     }
@@ -82,15 +83,15 @@ fn quoted(text: &str) -> String {
 
 /// Encodes the samples as text, with quoted names and no type lines.
 fn encode_text(samples: &Samples) -> String {
-    let mut page = String::new();
+    let mut encoded = String::new();
     for (name, labels, value) in numbers(samples) {
-        let _ = write!(page, "{{{}", quoted(name));
+        let _ = write!(encoded, "{{{}", quoted(name));
         for (label, value) in labels {
-            let _ = write!(page, ",{}={}", quoted(label), quoted(value));
+            let _ = write!(encoded, ",{}={}", quoted(label), quoted(value));
         }
-        let _ = writeln!(page, "}} {value:?}");
+        let _ = writeln!(encoded, "}} {value:?}");
     }
-    page
+    encoded
 }
 
 fn check_mapping(bytes: &[u8]) {

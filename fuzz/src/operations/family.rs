@@ -2,7 +2,7 @@
 //!
 //! A member joins on its first lookup, if the family has capacity. It is idle while its value is
 //! unchanged between snapshots and no handle to it exists. After the expiry time it is marked as
-//! expiring. A lookup then revives it; otherwise it is removed after the next cut.
+//! expiring. A lookup then revives it; otherwise it is removed after the next snapshot.
 
 use super::metrics::FamilySpec;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,9 @@
 //! Runs arbitrary interleavings of engine operations, one step at a time, against a single-threaded
 //! model.
 //!
+//! A *cut* takes a snapshot. A *group* is a set of updates that a snapshot includes together. A
+//! *shard* is one thread's storage, and its *arena* holds histogram buckets.
+//!
 //! Each step finishes before the next starts, so every snapshot has exactly one correct result.
 //! Threads still matter: each has its own shard, groups and tables, some have no shard
 //! ([`SHARDS`]), arenas fill up ([`ARENA_BUCKET_BYTES`]), and threads exit with work in progress.
@@ -30,7 +33,7 @@ use tachometer::{Mode, ProcessSettings};
 use workers::Workers;
 use world::{Task, World};
 
-/// Workers beyond this number record through the shared cells.
+/// The number of shards. Workers that get none record through cells that all threads share.
 const SHARDS: usize = 3;
 /// Bytes per arena for histogram buckets: only enough for a few ranges of a few histograms.
 const ARENA_BUCKET_BYTES: usize = 256 << 10;

@@ -1,7 +1,8 @@
 //! The oracle: a single-threaded model that adds values in maps.
 //!
 //! An update counts immediately. A snapshot is incomplete if and only if a group is open. It then
-//! includes that group's updates, because no worker runs during a cut and so no group is staged.
+//! includes that group's updates. The engine holds back only the updates of a group that opens
+//! during a cut, and no worker runs during one.
 
 use super::instance::{Change, Instance, Key};
 use super::plan::{Amount, ExitUpdates, INSTANCES, Metric, WORKERS};
@@ -33,8 +34,10 @@ struct RetainedHandle {
 #[derive(Debug)]
 pub struct Model {
     instances: [Instance; INSTANCES],
+    /// The number of registries that have been created.
     incarnations: u64,
     retained: Vec<RetainedHandle>,
+    /// The number of open groups of each worker.
     open: [usize; WORKERS],
 }
 
@@ -98,7 +101,8 @@ impl Model {
         if let Some((family, labels)) = member {
             instance.families[family].touch(&labels);
         }
-        // Counter 2 takes full 64-bit amounts, unless an index that wraps around selects it.
+        // `Metrics::record` passes all 64 bits of the amount to `Metric::Counter(2)`. It does not
+        // do so for larger indexes that wrap around to the same counter.
         let is_full_width = matches!((metric, route), (Metric::Counter(2), Route::Plain));
         let mut delta = instance.series[&key].zero();
         if is_full_width {

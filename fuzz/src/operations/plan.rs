@@ -32,8 +32,11 @@ pub enum Operation {
     Record(Subject, Amount),
     /// Records through any of the worker's open groups.
     RecordInGroup(u8, Subject, Amount),
+    /// Opens a group of updates.
     Open,
+    /// Closes one of the worker's open groups.
     Close(u8),
+    /// Takes a snapshot.
     Cut,
     /// Advances the clock by this many seconds.
     Advance(u8),
@@ -45,6 +48,7 @@ pub enum Operation {
     RetainHandle(Subject),
     RecordWithHandle(u8, Amount),
     RecordWithHandleInGroup(u8, u8, Amount),
+    /// Drops a retained handle.
     Drop(u8),
     /// Ends the worker's thread. The worker's next step starts a new one.
     Exit(ExitUpdates<Subject>),

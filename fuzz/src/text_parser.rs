@@ -27,13 +27,13 @@ type Result<T> = std::result::Result<T, String>;
 struct Line<'a>(&'a str);
 
 /// Parses and validates a scrape response.
-pub fn read(page: &[u8]) -> Result<Vec<Family>> {
-    let page = std::str::from_utf8(page).map_err(|error| error.to_string())?;
+pub fn read(body: &[u8]) -> Result<Vec<Family>> {
+    let body = std::str::from_utf8(body).map_err(|error| error.to_string())?;
     let mut families: Vec<Family> = Vec::new();
-    if page.is_empty() {
+    if body.is_empty() {
         return Ok(families);
     }
-    let lines = page.strip_suffix('\n').ok_or("the last line does not end with a line feed")?;
+    let lines = body.strip_suffix('\n').ok_or("the last line does not end with a line feed")?;
     for text in lines.split('\n') {
         read_line(text, &mut families).map_err(|error| format!("{error}, in {text:?}"))?;
     }
@@ -337,7 +337,7 @@ mod tests {
 
     #[test]
     fn parses_the_documented_example() {
-        let page = r#"# HELP http_requests_total The total number of HTTP requests.
+        let body = r#"# HELP http_requests_total The total number of HTTP requests.
 # TYPE http_requests_total counter
 http_requests_total{method="post",code="200"} 1027 1395066363000
 http_requests_total{method="post",code="400"}    3 1395066363000
@@ -359,7 +359,7 @@ http_request_duration_seconds_bucket{le="+Inf"} 144320
 http_request_duration_seconds_sum 53423
 http_request_duration_seconds_count 144320
 "#;
-        let families = read(page.as_bytes()).unwrap();
+        let families = read(body.as_bytes()).unwrap();
         let names: Vec<_> = families.iter().map(|family| family.name.as_str()).collect();
         assert_eq!(names[0], "http_requests_total");
         assert_eq!(families[0].samples[1].value, "3");
@@ -370,7 +370,7 @@ http_request_duration_seconds_count 144320
 
     #[test]
     fn rejects_invalid_input() {
-        for page in [
+        for body in [
             "a 1",
             "a{b=\"\\x\"} 1\n",
             "a{b=\"1\",b=\"2\"} 1\n",
@@ -390,7 +390,7 @@ http_request_duration_seconds_count 144320
             "# TYPE h histogram\nh_bucket{le=\"1\"} 2\nh_bucket{le=\"+Inf\"} 1\nh_sum 1\nh_count 1\n",
             "# TYPE h histogram\nh_bucket{le=\"+Inf\"} 1\nh_count 1\n",
         ] {
-            assert!(read(page.as_bytes()).is_err(), "{page}");
+            assert!(read(body.as_bytes()).is_err(), "{body}");
         }
     }
 
