@@ -1,9 +1,10 @@
 //! The overhead of the adapters: `cargo bench --bench facades --features
 //! metrics,opentelemetry-bound`.
 //!
-//! "own" is tachometer's native handle, and "kept" is a `metrics` handle that the caller retains.
-//! "nothing" is a `metrics` handle that discards updates, so it measures the virtual call alone.
-//! "no recorder" is a macro with a no-op recorder, so it measures building the key.
+//! In the benchmarks' names, "own" is tachometer's native handle, and "kept" is a `metrics` handle
+//! that the caller retains. "nothing" is a `metrics` handle that discards updates, so it measures
+//! the virtual call alone. "no recorder" is a macro with a no-op recorder, so it measures building
+//! the key.
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;

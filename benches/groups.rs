@@ -71,7 +71,7 @@ fn main() -> Result {
             result
         }
         ["write", groups, seconds, path] => {
-            write(groups.parse()?, seconds.parse()?, Path::new(path))
+            write_history(groups.parse()?, seconds.parse()?, Path::new(path))
         }
         ["read", groups, path] => open(groups.parse()?, Path::new(path)),
         _ => Err("usage: groups [watch|churn|dashboard|open GROUPS SECONDS | scrape|worst GROUPS]"
@@ -106,6 +106,7 @@ fn register_group(registry: &Registry, number: usize, has_leader: bool) -> Resul
     Ok((raft, peers))
 }
 
+/// A simulated process that holds one replica of each group.
 struct Node {
     groups: Vec<Group>,
     registry: Registry,
@@ -212,7 +213,8 @@ fn replace_group(node: &mut Node, second: u64) -> Result {
     Ok(())
 }
 
-/// Calls `prepare` before each second.
+/// Simulates `seconds` of work, and prints the memory and CPU time of monitoring. Calls `prepare`
+/// before each second.
 fn watch(groups: usize, seconds: u64, prepare: fn(&mut Node, u64) -> Result) -> Result {
     let initial_resident = status_bytes("VmRSS:")?;
     let mut node = Node::start(groups)?;
@@ -362,7 +364,8 @@ fn worst(groups: usize) -> Result {
     Ok(())
 }
 
-fn write(groups: usize, seconds: u64, directory: &Path) -> Result {
+/// Writes the history that `open` reads.
+fn write_history(groups: usize, seconds: u64, directory: &Path) -> Result {
     let mut node = Node::start(groups)?;
     let history = History::builder().directory(directory).start(&node.engine)?;
     let _manager = RuleManager::builder().file(shipped_rules()?).start(&node.engine, &history)?;

@@ -1,8 +1,8 @@
 //! The cost of the history: memory, appending a snapshot, and reading windows.
 //!
 //! `cargo bench --bench history --features history` first prints the tables for memory, appending
-//! and reopening. Memory is measured with snapshots 15 s apart, so that the coarse tier keeps each
-//! of them. Each row runs in a fresh process.
+//! and reopening. Memory is measured with snapshots 15 s apart, which is the step of the history's
+//! coarse (long-term) tier, so that this tier keeps each of them. Each row runs in a fresh process.
 
 use bench_workloads::fresh;
 use criterion::Criterion;
@@ -65,8 +65,8 @@ impl Fixture {
         self.engine.refresh();
     }
 
-    /// Takes a day of snapshots, 15 s apart. Returns the peak memory while the last two blocks grow
-    /// and are compressed.
+    /// Takes a day of snapshots: 5,760 of them, 15 s apart. Returns the peak memory during the last
+    /// 480, in which two blocks of 240 rows grow and are compressed.
     fn run_day(&self, mut update: impl FnMut(u64)) -> MemoryUse {
         let (before, mut peak) = (self.history.bytes(), MemoryUse { history: 0, resident: 0 });
         for step in 0..5_760 {
@@ -286,8 +286,11 @@ impl BusyProcess {
 /// The work that an append does in addition to adding a row to the finest tier.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum AppendKind {
+    /// Nothing else.
     Plain,
+    /// It also adds a row to the coarse tier.
     Coarse,
+    /// It also closes a block of 240 rows and compresses it.
     Closed,
 }
 

@@ -1,4 +1,4 @@
-//! Targets that no other benchmark covers: snapshots of a million series, scrapes of 100,000,
+//! Costs that no other benchmark measures: snapshots of a million series, scrapes of 100,000,
 //! `/metrics/aggregated`, memory per Raft group and per thread, memory growth, and alert latency.
 //!
 //! `cargo bench --bench promises --features http,history,notify,promql,rules` runs each case in a
@@ -27,7 +27,7 @@ type Case = (&'static str, fn() -> BenchResult<()>);
 
 const CASES: [Case; 10] = [
     ("cuts", snapshot_million_series),
-    ("scrapes", export),
+    ("scrapes", scrape_100_000_series),
     ("aggregated-15", || aggregated(15)),
     ("aggregated-1000", || aggregated(1_000)),
     ("raft-groups", || raft_groups(1)),
@@ -119,7 +119,7 @@ fn snapshot_million_series() -> BenchResult<()> {
 }
 
 /// Scrapes of 50,000 counters and 50,000 gauges with three labels each, including the snapshot.
-fn export() -> BenchResult<()> {
+fn scrape_100_000_series() -> BenchResult<()> {
     const SERIES: usize = 100_000;
     let registry = Registry::new();
     let mut series = Series::default();
@@ -231,7 +231,8 @@ fn write(raft: &RaftMetrics, peers: &[PeerMetrics], at: u64) {
 /// Memory of 200 groups of three nodes, without history. Two threads record to all of them, in each
 /// of `intervals` intervals.
 ///
-/// Shards are double-buffered, so a thread that records in more than one interval uses more memory.
+/// Each thread's storage is double-buffered, so a thread that records in more than one interval
+/// uses more memory.
 fn raft_groups(intervals: usize) -> BenchResult<()> {
     const GROUPS: usize = 200;
     let registry = Registry::new();

@@ -52,8 +52,8 @@ fn timers(c: &mut Criterion) {
     });
 }
 
-/// The cost of a stage, including its share of `finish`, is a quarter of the difference between the
-/// last two results.
+/// Times operations with stages. The cost of a stage, including its share of `finish`, is a quarter
+/// of the difference between the last two results.
 fn stages(c: &mut Criterion) {
     static BY_STAGE: EnumFamily<Histogram, Stage> =
         EnumFamily::new("stage_seconds", "By stage.").unit(Unit::Nanoseconds);

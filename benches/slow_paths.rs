@@ -29,8 +29,8 @@ fn report(case: &str, times: impl IntoIterator<Item = Duration>) {
     );
 }
 
-/// Runs `measure` on several new threads, one at a time. They all stay alive, so that no shard is
-/// reused.
+/// Runs `measure` on several new threads, one at a time. They all stay alive, so that none reuses
+/// the shard (per-thread storage) of another.
 fn on_new_threads(measure: impl Fn() -> Duration + Sync) -> Vec<Duration> {
     let (all_measured, (sender, results)) = (Barrier::new(THREADS + 1), std::sync::mpsc::channel());
     std::thread::scope(|scope| {

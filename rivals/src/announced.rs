@@ -1,6 +1,7 @@
 //! Lower bounds for two kinds of metrics library:
 //!
-//! - a [hand-written](tacho_bench::lower_bound) update that supports a consistent cut;
+//! - a [hand-written](tacho_bench::lower_bound) update that supports consistent snapshots, by
+//!   announcing to the reader that it is in a critical section;
 //! - the same cells behind `metrics` handles, without a critical section, to show the cost of the
 //!   `metrics` calls alone.
 
@@ -12,7 +13,7 @@ use ::metrics::{
     Counter, CounterFn, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder,
     SharedString, Unit, counter, histogram, with_local_recorder,
 };
-use tacho_bench::lower_bound::{announced, unannounced, with_cells};
+use tacho_bench::lower_bound::{in_critical_section, unsynchronized, with_cells};
 
 use crate::harness::{Recording, Rival};
 
@@ -33,7 +34,7 @@ impl Rival for AnnouncedSlot {
             AtomicU64::new(0),
             move |total, lap| {
                 let slots: Vec<usize> = (0..count).collect();
-                let add = |&slot: &usize| announced(|bank| bank.add(slot, 1));
+                let add = |&slot: &usize| in_critical_section(|buffer| buffer.add(slot, 1));
                 total.fetch_add(with_cells(|| lap.in_turn(&slots, add)), Relaxed);
             },
             |total| total.load(Relaxed),
@@ -44,7 +45,7 @@ impl Rival for AnnouncedSlot {
         Some(Recording::new(
             AtomicU64::new(0),
             |total, lap| {
-                let record = |(): &(), value| announced(|bank| bank.record(value));
+                let record = |(): &(), value| in_critical_section(|buffer| buffer.record(value));
                 total.fetch_add(with_cells(|| lap.latencies(&(), record)), Relaxed);
             },
             |total| total.load(Relaxed),
@@ -59,7 +60,7 @@ struct Slot(usize);
 
 impl CounterFn for Slot {
     fn increment(&self, n: u64) {
-        unannounced(|bank| bank.add(self.0, n));
+        unsynchronized(|buffer| buffer.add(self.0, n));
     }
 
     fn absolute(&self, _: u64) {}
@@ -67,7 +68,7 @@ impl CounterFn for Slot {
 
 impl HistogramFn for Slot {
     fn record(&self, seconds: f64) {
-        unannounced(|bank| bank.add_value((seconds * 1e9) as u64));
+        unsynchronized(|buffer| buffer.add_value((seconds * 1e9) as u64));
     }
 }
 

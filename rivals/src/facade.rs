@@ -78,7 +78,7 @@ impl Rival for Facade {
     }
 }
 
-/// A recorder whose engine has a background aggregator.
+/// The adapter in the application workload, where the engine takes snapshots on its own thread.
 struct InApplication {
     tachometer: Tachometer,
     recorder: Recorder,

@@ -1,4 +1,4 @@
-//! `fastmetrics`.
+//! The row for the `fastmetrics` crate.
 //!
 //! A family is looked up by a reference to the label set that it stores. In the tight loop, values
 //! that the caller only borrows are therefore copied first. The `shapes` workloads use `'static`

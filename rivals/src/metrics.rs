@@ -131,8 +131,9 @@ fn scrape(recorder: PrometheusRecorder, update: impl Fn(usize, usize, u64) + 'st
     }
 }
 
-/// The exporter runs its upkeep every five seconds, and a measurement ends after four. The pending
-/// samples therefore show up as memory use, and the upkeep's CPU time is not measured.
+/// The crate in the application workload. The exporter runs its upkeep every five seconds, and a
+/// measurement ends after four. The pending samples therefore show up as memory use, and the
+/// upkeep's CPU time is not measured.
 struct InApplication {
     recorder: PrometheusRecorder,
 }

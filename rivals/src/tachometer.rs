@@ -1,8 +1,8 @@
 //! `tachometer`, this repository's engine, without features.
 //!
 //! Handles are kept as the documentation recommends, and families are looked up by borrowed
-//! strings. Each read takes a fresh snapshot, which is a consistent cut over all threads. Scrape
-//! times include that snapshot.
+//! strings. Each read takes a fresh snapshot, which is consistent across all threads. Scrape times
+//! include that snapshot.
 
 use std::time::Duration;
 

@@ -74,7 +74,7 @@ impl<'a> Lap<'a> {
         }
     }
 
-    /// The length is a constant, so that the index is a mask without a bounds check.
+    /// Like `in_turn`, with a constant length, so that the index is a mask without a bounds check.
     fn in_turn_n<H, const N: usize>(&mut self, handles: &[H], call: impl Fn(&H)) {
         let handles: &[H; N] = handles.try_into().expect("N handles");
         self.run(|iteration| call(black_box(&handles[iteration & (N - 1)])));

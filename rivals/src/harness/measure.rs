@@ -1,4 +1,5 @@
-//! Measures one cell of the table: calibrates the number of calls per lap, and times the laps.
+//! Measures one cell of the table, which is one rival in one workload. It calibrates the number of
+//! calls per lap (one timed loop), and times the laps.
 
 use std::thread;
 use std::time::Duration;

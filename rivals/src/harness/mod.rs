@@ -1,5 +1,5 @@
 //! The harness, which is independent of any measured crate: the trait that rivals implement, the
-//! timed loop, the workloads and the report.
+//! timed loop, the workloads and the report. A *rival* is one measured crate, or a lower bound.
 
 pub mod exposition;
 pub mod lap;

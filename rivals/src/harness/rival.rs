@@ -95,6 +95,7 @@ pub type Render = Box<dyn FnMut(&mut dyn FnMut(&[u8]))>;
 /// the updates that arrived.
 pub struct Recording(Box<dyn Task>);
 
+/// A `Recording` with its types erased.
 trait Task: Sync {
     fn work(&self, lap: &mut Lap<'_>);
     fn recorded(&self) -> Option<u64>;

@@ -19,7 +19,7 @@ const BUCKETS: usize = 64 << 7;
 
 /// One buffer of a thread's cells.
 #[derive(Debug)]
-pub struct Bank {
+pub struct Buffer {
     slots: [AtomicU64; SLOTS],
     buckets: [AtomicU64; BUCKETS],
     sum: AtomicU64,
@@ -31,7 +31,7 @@ pub struct Bank {
 struct Cells {
     /// `usize::MAX` inside a critical section, and otherwise the last value read from `EPOCH`.
     state: AtomicUsize,
-    buffers: [Bank; 2],
+    buffers: [Buffer; 2],
 }
 
 /// Selects the active buffer.
@@ -48,7 +48,7 @@ pub fn with_cells(work: impl FnOnce()) -> u64 {
     CELLS.set(&raw const *cells);
     work();
     CELLS.set(ptr::null());
-    let counts = cells.buffers.iter().flat_map(|bank| bank.slots.iter().chain(&bank.buckets));
+    let counts = cells.buffers.iter().flat_map(|buffer| buffer.slots.iter().chain(&buffer.buckets));
     counts.map(|cell| cell.load(Relaxed)).sum()
 }
 
@@ -60,19 +60,19 @@ fn no_cells() -> ! {
 
 /// Updates the thread's cells inside a critical section.
 #[inline(always)]
-pub fn announced(record: impl FnOnce(&Bank)) {
+pub fn in_critical_section(record: impl FnOnce(&Buffer)) {
     // SAFETY: only `with_cells` sets the pointer, to cells that live until it has reset it.
     let cells = unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells());
     cells.state.store(usize::MAX, Relaxed);
     compiler_fence(SeqCst);
-    let bank = EPOCH.load(Acquire);
-    record(&cells.buffers[bank & 1]);
-    cells.state.store(bank, Release);
+    let epoch = EPOCH.load(Acquire);
+    record(&cells.buffers[epoch & 1]);
+    cells.state.store(epoch, Release);
 }
 
 /// Updates the thread's cells without a critical section.
 #[inline(always)]
-pub fn unannounced(record: impl FnOnce(&Bank)) {
+pub fn unsynchronized(record: impl FnOnce(&Buffer)) {
     // SAFETY: as above.
     record(&unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells()).buffers[0]);
 }
@@ -82,7 +82,7 @@ fn bump(cell: &AtomicU64, n: u64) {
     cell.store(cell.load(Relaxed).wrapping_add(n), Relaxed);
 }
 
-impl Bank {
+impl Buffer {
     /// Adds to a counter.
     #[inline(always)]
     pub fn add(&self, slot: usize, n: u64) {
@@ -127,16 +127,16 @@ mod tests {
     #[test]
     fn all_updates_are_counted() {
         let counted = with_cells(|| {
-            announced(|bank| bank.add(7, 2));
-            announced(|bank| {
+            in_critical_section(|buffer| buffer.add(7, 2));
+            in_critical_section(|buffer| {
                 for value in [50_000, 3, u64::MAX / 2] {
-                    bank.record(value);
+                    buffer.record(value);
                 }
             });
-            unannounced(|bank| {
-                bank.add(7, 1);
+            unsynchronized(|buffer| {
+                buffer.add(7, 1);
                 assert_eq!(
-                    (bank.lowest.load(Relaxed), bank.width.load(Relaxed)),
+                    (buffer.lowest.load(Relaxed), buffer.width.load(Relaxed)),
                     (3, u64::MAX / 2 - 2)
                 );
             });

@@ -6,7 +6,7 @@
 //! Counters, groups and timers have two baselines. The row `NAME` compares with a hand-written
 //! update that supports consistent snapshots (see `lower_bound`). The row `NAME_plain` compares
 //! with an update that is not synchronized with a reader, so its ratio includes the cost of
-//! consistency.
+//! consistency. In the names of baselines, "announced" means inside a critical section.
 
 use std::cell::Cell;
 use std::hint::black_box;
@@ -15,7 +15,7 @@ use std::sync::Barrier;
 use hashbrown::HashTable;
 use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit, group, labels};
 
-use super::lower_bound::{announced, with_cells};
+use super::lower_bound::{in_critical_section, with_cells};
 use super::measure::{Pair, Row, time_calls};
 
 /// The number of calls in one round. Slower paths use a fraction of it.
@@ -123,7 +123,7 @@ fn counter_same(rounds: u32, registry: &Registry) -> Row {
         rounds,
         |_| black_box(&counters[0]).inc(),
         |_| {
-            announced(|bank| bank.add(black_box(7), 1));
+            in_critical_section(|buffer| buffer.add(black_box(7), 1));
         },
     )
 }
@@ -265,9 +265,9 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
         rounds,
         |i| record_group(four, &histogram, latencies[i & 65_535]),
         |i| {
-            announced(|bank| {
-                (0..4).for_each(|slot| bank.add(black_box(slot), 1));
-                bank.record(latencies[i & 65_535]);
+            in_critical_section(|buffer| {
+                (0..4).for_each(|slot| buffer.add(black_box(slot), 1));
+                buffer.record(latencies[i & 65_535]);
             });
         },
     )
@@ -311,7 +311,7 @@ fn timer(rounds: u32, registry: &Registry) -> Row {
         |_| {
             let start = raw_ticks();
             let ticks = raw_ticks().wrapping_sub(start);
-            announced(|bank| bank.record(ticks));
+            in_critical_section(|buffer| buffer.record(ticks));
             black_box(ticks);
         },
     )

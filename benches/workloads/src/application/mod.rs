@@ -36,8 +36,8 @@ pub const SCENARIOS: [Scenario; 3] = [
     Scenario { name: "1000-groups", groups: 1000, work_kib: 16 },
 ];
 
-/// The first step and three quantiles of all steps, the recording thread's page faults, the growth
-/// of peak resident memory, and the other threads' share of one core.
+/// The table's columns: the first step and three quantiles of all steps, the recording thread's
+/// page faults, the growth of peak resident memory, and the other threads' share of one core.
 const COLUMNS: Columns = [
     ("first_ns", 0),
     ("p50_ns", 0),

@@ -75,6 +75,7 @@ pub fn register<L: Library>(shape: Shape) -> Option<Box<dyn Metrics>> {
     })
 }
 
+/// The value of the label `kind` in every series.
 const KIND: &str = "append";
 
 struct Registered<L: Library, const LOOKS_UP: bool> {

@@ -56,8 +56,8 @@ pub const SHAPES: [Shape; 5] = [
     Shape { looks_up: true, ..shape("labels-2000", 2_000, 16, 10, 300_000) },
 ];
 
-/// Three quantiles of the steps, the CPU time per step of other threads and of all threads, the
-/// recording thread's page faults, and the growth of peak resident memory.
+/// The table's columns: three quantiles of the steps, the CPU time per step of other threads and of
+/// all threads, the recording thread's page faults, and the growth of peak resident memory.
 const COLUMNS: Columns = [
     ("p50_ns", 0),
     ("p99_ns", 0),
@@ -70,7 +70,9 @@ const COLUMNS: Columns = [
 
 const HEAP_BYTES: usize = 128 << 20;
 const CACHE_LINE_BYTES: usize = 64;
+/// The number of values that are generated in advance.
 const VALUES: usize = 65_536;
+/// The number of group choices that are generated in advance.
 const CHOICES: usize = 1 << 20;
 /// A saturated thread is timed in batches of this many steps, so that the timing does not set the
 /// pace.
