@@ -1,4 +1,5 @@
-//! A hand-written lower bound: the minimum work per update that supports a consistent cut.
+//! A hand-written lower bound: the minimum work per update that lets a reader take a consistent
+//! snapshot of all threads.
 //!
 //! Each thread has two buffers of cells. An update enters a critical section, loads the index of
 //! the active buffer, adds to cells in it, and leaves the critical section. A histogram update adds
@@ -11,13 +12,14 @@ use std::ptr;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release, SeqCst};
 use std::sync::atomic::{AtomicU64, AtomicUsize, compiler_fence};
 
+/// The number of counters in a buffer.
 const SLOTS: usize = 128;
-/// The number of buckets at two significant figures.
+/// The number of buckets at two significant figures: 128 for each of 64 powers of two.
 const BUCKETS: usize = 64 << 7;
 
 /// One buffer of a thread's cells.
 #[derive(Debug)]
-pub struct Bank {
+pub struct Buffer {
     slots: [AtomicU64; SLOTS],
     buckets: [AtomicU64; BUCKETS],
     sum: AtomicU64,
@@ -27,8 +29,9 @@ pub struct Bank {
 }
 
 struct Cells {
+    /// `usize::MAX` inside a critical section, and otherwise the last value read from `EPOCH`.
     state: AtomicUsize,
-    buffers: [Bank; 2],
+    buffers: [Buffer; 2],
 }
 
 /// Selects the active buffer.
@@ -45,7 +48,7 @@ pub fn with_cells(work: impl FnOnce()) -> u64 {
     CELLS.set(&raw const *cells);
     work();
     CELLS.set(ptr::null());
-    let counts = cells.buffers.iter().flat_map(|bank| bank.slots.iter().chain(&bank.buckets));
+    let counts = cells.buffers.iter().flat_map(|buffer| buffer.slots.iter().chain(&buffer.buckets));
     counts.map(|cell| cell.load(Relaxed)).sum()
 }
 
@@ -57,19 +60,19 @@ fn no_cells() -> ! {
 
 /// Updates the thread's cells inside a critical section.
 #[inline(always)]
-pub fn announced(record: impl FnOnce(&Bank)) {
+pub fn in_critical_section(record: impl FnOnce(&Buffer)) {
     // SAFETY: only `with_cells` sets the pointer, to cells that live until it has reset it.
     let cells = unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells());
     cells.state.store(usize::MAX, Relaxed);
     compiler_fence(SeqCst);
-    let bank = EPOCH.load(Acquire);
-    record(&cells.buffers[bank & 1]);
-    cells.state.store(bank, Release);
+    let epoch = EPOCH.load(Acquire);
+    record(&cells.buffers[epoch & 1]);
+    cells.state.store(epoch, Release);
 }
 
 /// Updates the thread's cells without a critical section.
 #[inline(always)]
-pub fn unannounced(record: impl FnOnce(&Bank)) {
+pub fn unsynchronized(record: impl FnOnce(&Buffer)) {
     // SAFETY: as above.
     record(&unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells()).buffers[0]);
 }
@@ -79,7 +82,7 @@ fn bump(cell: &AtomicU64, n: u64) {
     cell.store(cell.load(Relaxed).wrapping_add(n), Relaxed);
 }
 
-impl Bank {
+impl Buffer {
     /// Adds to a counter.
     #[inline(always)]
     pub fn add(&self, slot: usize, n: u64) {
@@ -124,16 +127,16 @@ mod tests {
     #[test]
     fn all_updates_are_counted() {
         let counted = with_cells(|| {
-            announced(|bank| bank.add(7, 2));
-            announced(|bank| {
+            in_critical_section(|buffer| buffer.add(7, 2));
+            in_critical_section(|buffer| {
                 for value in [50_000, 3, u64::MAX / 2] {
-                    bank.record(value);
+                    buffer.record(value);
                 }
             });
-            unannounced(|bank| {
-                bank.add(7, 1);
+            unsynchronized(|buffer| {
+                buffer.add(7, 1);
                 assert_eq!(
-                    (bank.lowest.load(Relaxed), bank.width.load(Relaxed)),
+                    (buffer.lowest.load(Relaxed), buffer.width.load(Relaxed)),
                     (3, u64::MAX / 2 - 2)
                 );
             });
