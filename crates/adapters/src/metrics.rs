@@ -110,6 +110,7 @@ pub struct Recorder {
 #[derive(Debug)]
 struct Series {
     names: Arc<Names>,
+    /// The idle timeout, if series expire.
     idle: OnceLock<Duration>,
     counters: HandleStore<Counter>,
     gauges: HandleStore<Gauge>,
@@ -134,6 +135,7 @@ struct HandleStore<M> {
 struct StoredHandle<M> {
     /// `None` only during a sweep.
     handle: Option<Arc<Handle<M>>>,
+    /// Whether the handle is also in `HandleStore::cache`.
     is_cached: bool,
 }
 
@@ -338,8 +340,8 @@ impl<M: NativeMetric> HandleStore<M> {
 
     /// Releases idle series, and drops those that have expired and have no other owner.
     fn sweep(&self, idle: Duration, generation: &Generation<'_>) {
-        // The owner of the lock may be waiting for the snapshot that calls this, so skip this sweep
-        // instead of blocking.
+        // The thread that holds the lock may be waiting for the current snapshot, so skip this
+        // sweep instead of blocking.
         let Some(mut by_series) = self.by_series.try_lock() else { return };
         by_series.retain(|_, stored| {
             let Some(handle) = stored.handle.take() else { return false };

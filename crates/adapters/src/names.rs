@@ -68,7 +68,7 @@ pub(crate) struct Refused {
     pub(crate) value: Counter,
 }
 
-/// The metrics of one adapter by their original names.
+/// The metrics of one adapter, indexed by their names in the other library.
 #[derive(Debug)]
 pub(crate) struct Names {
     /// Weak to avoid a cycle: the registry owns the collectors of observable instruments, which own
@@ -89,6 +89,7 @@ pub(crate) struct Names {
     table: Arc<Mutex<Table>>,
 }
 
+/// The value of `Names::limit` until a limit is set.
 const UNSET: usize = usize::MAX;
 
 #[derive(Debug, Default)]
@@ -97,6 +98,7 @@ struct Table {
     bounds: HashMap<String, Vec<f64>>,
     /// The help text and the measure of each described metric.
     described: HashMap<(Kind, String), (String, Option<Measure>)>,
+    /// The metrics in use, by the key that `Names::key` returns.
     names: HashMap<String, MetricInfo>,
     /// The exported names that are in use.
     exported_names: HashSet<String>,
@@ -396,6 +398,7 @@ fn buckets_of(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
 pub(crate) fn exporter_name(raw: &str) -> String {
     let mut name = clean_name(raw, true);
     if raw.starts_with(|first: char| first.is_ascii_digit()) {
+        // `clean_name` has put an underscore before the digit.
         name.remove(1);
     }
     name

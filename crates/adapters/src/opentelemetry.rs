@@ -129,7 +129,7 @@ impl api::MeterProvider for MeterProvider {
 
 /// Records an OpenTelemetry value of type `T` in a series of type `M`.
 trait Record<M, T>: Copy + Send + Sync + 'static {
-    /// Whether this value should create a series.
+    /// Whether `value` is valid. An invalid value must not create a series.
     #[inline(always)]
     fn accepts(self, _value: T) -> bool {
         true

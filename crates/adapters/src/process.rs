@@ -23,9 +23,9 @@
 //! | `process_disk_read_bytes_total`, `process_disk_written_bytes_total` | `io`; counts only I/O that reached a device |
 //! | `process_network_receive_bytes_total`, `process_network_transmit_bytes_total` | `net/netstat`; counts the IP traffic of the whole network namespace |
 //!
-//! Reading the files takes about as long as two snapshots. They are therefore read for every
-//! snapshot taken on request, such as for a scrape, but only every 15 seconds for the engine's
-//! periodic snapshots. `net/netstat` is the slowest file and is read at most every 5 seconds.
+//! Reading the files takes about as long as two snapshots, so the engine's periodic snapshots read
+//! them only every 15 seconds. A snapshot taken on request, such as for a scrape, always reads
+//! them. `net/netstat` is the slowest file and is read at most every 5 seconds.
 //!
 //! A value that is missing or unreadable at registration has no series. If a later read fails, the
 //! affected gauges become NaN and the counters keep their values.
@@ -198,7 +198,8 @@ impl Procfs {
     fn identity(&mut self) -> Option<(u64, u64)> {
         let stat = self.text("stat");
         let id = stat.split_whitespace().next()?.parse().ok()?;
-        // Field 22; the first after the name is field 3.
+        // The start time is field 22 in proc_pid_stat(5). The first field after the name is field
+        // 3.
         Some((id, stat.rsplit_once(')')?.1.split_whitespace().nth(22 - 3)?.parse().ok()?))
     }
 
@@ -209,13 +210,14 @@ impl Procfs {
             && is_tick()
             && at.elapsed() < FILES_INTERVAL
         {
+            // Reuse the last reading, and update only its first three entries, which need no file.
             let values = [rusage.cpu_ns, rusage.voluntary_switches, rusage.involuntary_switches];
             for (entry, value) in reading.iter_mut().zip(values) {
                 entry.2 = Some(value);
             }
             return reading;
         }
-        let ticks = clock_ticks_per_second() as f64;
+        let ticks_per_second = clock_ticks_per_second() as f64;
         let stat = {
             let stat = self.text("stat");
             // The name, in parentheses, may contain anything, so the numbers begin after the last
@@ -229,8 +231,12 @@ impl Procfs {
             numbers
         };
         let field = |n: usize| -> Option<f64> { stat[n - 3] };
+        // Fields 14 and 15 are the user time and the system time.
         let cpu_ns_from_ticks = || {
-            Some(((field(14)? + field(15)?) / ticks * Unit::Nanoseconds.divisor() as f64).floor())
+            Some(
+                ((field(14)? + field(15)?) / ticks_per_second * Unit::Nanoseconds.divisor() as f64)
+                    .floor(),
+            )
         };
         let io = self.text("io");
         let disk = [number_after(&io, "read_bytes:"), number_after(&io, "write_bytes:")];
@@ -238,7 +244,7 @@ impl Procfs {
             self.text("statm").split_whitespace().nth(1).and_then(|n| n.parse::<f64>().ok());
         let network = self.network();
         let limits = self.limits();
-        let start = field(22).and_then(|started| Some(self.boot()? + started / ticks));
+        let start = field(22).and_then(|started| Some(self.boot()? + started / ticks_per_second));
         let switches = "context_switches_total";
         let reading = [
             (
@@ -310,10 +316,13 @@ impl Procfs {
     fn open_files(&self) -> Option<f64> {
         let directory = self.directory.join("fd");
         let size = || fs::metadata(&directory).ok().map(|files| files.len());
+        // Since Linux 6.2, the size of this directory is the number of open files. Earlier versions
+        // report 0.
         if let Some(count @ 1..) = self.is_self.then(size).flatten() {
             return Some(count as f64);
         }
         let entries = fs::read_dir(directory).ok()?.count();
+        // Listing this process's own directory takes a descriptor, which is not counted.
         Some(entries.saturating_sub(usize::from(self.is_self)) as f64)
     }
 }

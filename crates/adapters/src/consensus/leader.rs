@@ -38,8 +38,8 @@ impl Leader<'_> {
         let (mut largest_lag, mut in_sync) = (0, u32::from(self.is_voter));
         for Follower { peer, matched, is_voter, is_responsive } in followers {
             // A follower that has confirmed nothing is missing at least the entries appended since
-            // the election. Count older entries as missing only if it has responded and still
-            // confirms nothing, as a new member does.
+            // the election. Older entries count as missing only if the election is no longer recent
+            // and the follower has responded without confirming any, as a new member does.
             let is_unknown = self.is_new || !peer.silence.has_answered();
             let replicated =
                 matched.or(is_unknown.then_some(self.last_index_at_election)).unwrap_or(0);

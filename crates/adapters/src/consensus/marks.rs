@@ -2,10 +2,10 @@
 //!
 //! A *mark* summarizes consecutive entries, initially those appended within one millisecond. A Raft
 //! library only reports how many entries a follower lacks. The marks add the age of those entries,
-//! the size of the log, and the time from append to commit. At
-//! [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS), neighbours are joined as long as the
-//! time that a mark spans stays a small fraction of its age. The age of an entry therefore has a
-//! small relative error, however old the log is.
+//! the size of the log, and the time from append to commit. When there are
+//! [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS) marks, neighbours are joined as long
+//! as the time that a mark spans stays a small fraction of its age. The age of an entry therefore
+//! has a small relative error, however old the log is.
 //!
 //! Entries that were in the log when the process started are not read. Their age is measured from
 //! the start, and their size is the mean size of the entries appended since.
@@ -117,6 +117,7 @@ impl AppendHistory {
         }
     }
 
+    /// Joins neighbouring marks until at most `MARKS_AFTER_JOINING` remain.
     fn coarsen(&mut self, now: Stamp) {
         for divisor in AGE_DIVISORS {
             let mut last = 0;
@@ -132,8 +133,8 @@ impl AppendHistory {
                 return;
             }
         }
-        // Only a log with hundreds of gaps has too many marks now. The gaps come from pauses of the
-        // probe, so the log's size is already incomplete, and the oldest marks can be dropped.
+        // Only a log with hundreds of gaps has too many marks now. Gaps arise while recording is
+        // paused, so the log's size is already incomplete, and the oldest marks can be dropped.
         self.list.drain(..self.list.len() - MARKS_AFTER_JOINING);
     }
 
@@ -232,7 +233,8 @@ impl AppendHistory {
         }
     }
 
-    /// Like [`AppendHistory::committed`] without recording times, for a node that is not the leader.
+    /// Like [`AppendHistory::committed`] without recording times, for a node that is not the
+    /// leader.
     pub fn skip(&mut self, upto: u64) {
         (self.last_committed, self.untimed_commits) = (self.last_committed.max(upto), 0);
     }

@@ -9,6 +9,7 @@ use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Stages, U
 /// only counted. They are younger than the timed ones, so the oldest age still reveals a stall.
 const MAX_TIMED_OPERATIONS: u16 = 32;
 
+// The label values for the kinds of operation.
 pub(crate) const LOG_WRITE: &str = "log_write";
 pub(crate) const APPLY: &str = "apply";
 pub(crate) const SNAPSHOT_INSTALL: &str = "snapshot_install";
@@ -20,6 +21,7 @@ pub(crate) struct NodeOperations<const N: usize> {
     collector: Collector,
 }
 
+/// The tracker and the gauges of one kind of operation.
 struct Kind {
     operations: Operations,
     in_progress: Gauge,

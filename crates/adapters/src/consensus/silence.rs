@@ -17,10 +17,11 @@ const GRACE: Duration = Duration::from_secs(1);
 /// Responses closer to each other than this count as one.
 const RESOLUTION_NS: u64 = 10_000_000;
 
+/// The value of `requested_at` while no request is open.
 const NO_REQUEST: u64 = u64::MAX;
 
-/// All accesses are relaxed: these are statistics that publish nothing else. A reading that
-/// overlaps an update can be off by [`GRACE`].
+/// The waiting time for one follower. All accesses are relaxed: these are statistics that publish
+/// nothing else. A reading that overlaps an update can be off by [`GRACE`].
 pub(crate) struct Silence {
     /// The time at which `waited_ns` was last updated, as the bits of a [`Stamp`].
     counted_at: AtomicU64,
@@ -99,6 +100,7 @@ impl Silence {
         self.has_answered.load(Relaxed)
     }
 
+    /// Returns how long the leader has waited for a response.
     pub fn duration(&self) -> Duration {
         let recent = Duration::from_nanos(self.counted_at().elapsed_ns());
         Duration::from_nanos(self.waited_ns.load(Relaxed)) + recent.min(self.max_uncounted_wait())

@@ -140,9 +140,10 @@ impl Batches {
     /// Called when the entries up to and including `index` are committed.
     pub fn committed(&mut self, index: u64, now: Stamp) {
         let mut end = self.list.partition_point(|batch| batch.indexes.end <= index + 1);
+        // Split a batch that is only partly committed, so that each part has its own time.
         let has_capacity = self.list.len() < MAX_BATCHES;
-        let is_split = |batch: &&mut Batch| batch.indexes.start <= index && has_capacity;
-        if let Some(batch) = self.list.get_mut(end).filter(is_split) {
+        let needs_split = |batch: &&mut Batch| batch.indexes.start <= index && has_capacity;
+        if let Some(batch) = self.list.get_mut(end).filter(needs_split) {
             let rest = Batch { indexes: index + 1..batch.indexes.end, ..batch.clone() };
             batch.indexes.end = index + 1;
             end += 1;

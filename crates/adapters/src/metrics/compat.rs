@@ -32,7 +32,8 @@ use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 ///
 /// Label names, series limits and rejected updates are as in the [default mode](super), and a
 /// summary's own `quantile` label becomes `exported_quantile`. Summaries are recorded in atomics
-/// that all threads share, so they are slower than histograms and outside the consistent cut.
+/// that all threads share, so they are slower than histograms, and a snapshot does not read them at
+/// the same instant as other metrics (they are outside its consistent cut).
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct PrometheusCompat {

@@ -2,8 +2,9 @@
 //! series is idle, and acquired again by the next update.
 //!
 //! With an [idle timeout](super::Recorder::idle_timeout) a series expires in two steps (see
-//! [`Idle`]): first the [`Lease`] of its slot is revoked, then the series is unregistered. If an update finds the lease revoked, it restores the series before recording, either with the same slot or with
-//! a new one that starts at zero, so no update is lost. Gauges do not expire.
+//! [`Idle`]): first the [`Lease`] of its slot is revoked, then the series is unregistered. If an
+//! update finds the lease revoked, it restores the series before recording, either with the same
+//! slot or with a new one that starts at zero, so no update is lost. Gauges do not expire.
 
 use super::super::names::{Measure, Names, NativeMetric, ResolvedSeries};
 use super::key::AnyKey;
@@ -83,8 +84,9 @@ impl<M: NativeMetric> Handle<M> {
             let total = registration.idle.counted();
             *registration = Registration::new(resolved.metric);
             self.renew(&registration);
-            // Relaxed: this only tests whether `absolute` was ever called. If so, restore the
-            // total.
+            // A counter that is set with `absolute` continues from its old total, because later
+            // calls add only the difference. Relaxed: the load only tests whether `absolute` was
+            // ever called.
             if M::KIND == Kind::Counter && self.absolute.load(Ordering::Relaxed) > 0 {
                 self.lease.add(total);
             }

@@ -86,6 +86,8 @@ impl<M, K: Key> Table<M, K> {
         self.entries.get(at ^ 1)?.as_ref().filter(matches)?.handle.upgrade()
     }
 
+    /// Adds an entry. If both of its slots are taken, the table grows, or at its maximum size the
+    /// entry in the first slot is evicted.
     fn insert(&mut self, entry: CachedHandle<M, K>) {
         if self.entries.is_empty() {
             self.entries.resize_with(INITIAL_SIZE, || None);

@@ -9,6 +9,7 @@ use crate::names::Measure;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 
 /// Implements the methods of a recorder for one type of metric. Only histograms use the unit.
+/// `$fallback` is tried if `$store_field` has no handle for a key.
 macro_rules! recorder_methods {
     ($describe:ident $register:ident $metric:ident $store_field:ident $($fallback:ident)?) => {
         fn $describe(&self, name: api::KeyName, unit: Option<api::Unit>, help: api::SharedString) {

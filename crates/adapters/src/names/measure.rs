@@ -54,8 +54,8 @@ impl Measure {
     /// Like `recorded`, for results below 2⁵².
     #[inline(always)]
     pub(crate) fn recorded_fast(self, value: f64) -> Option<u64> {
-        /// Floats of this size are whole numbers, so adding this constant rounds to the nearest
-        /// integer, with ties to even.
+        /// Floats of at least this magnitude are whole numbers, so adding this constant rounds to
+        /// the nearest integer, with ties to even.
         const TWO_POW_52: f64 = (1_u64 << 52) as f64;
         let scaled = value * self.scale;
         // Positive floats are ordered like their bits. Negative, infinite and NaN values have

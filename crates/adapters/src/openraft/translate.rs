@@ -89,7 +89,7 @@ pub(super) fn installed<C: RaftTypeConfig, K>(
     hooks.installed(index_of(meta.last_log_id.as_ref()), membership, install, is_ok);
 }
 
-/// Returns `None` if the node has stopped.
+/// Converts openraft's metrics. Returns `None` if the node has stopped.
 fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id>> {
     let membership = metrics.membership_config.membership();
     metrics.running_state.is_ok().then(|| Status {
@@ -103,6 +103,7 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
         term: metrics.current_term,
         leader: metrics.current_leader.clone(),
         last_log_index: metrics.last_log_index.unwrap_or(0),
+        // openraft 0.9 does not report the commit index in its metrics.
         committed: 0,
         last_applied: index_of(metrics.last_applied.as_ref()),
         snapshot_index: index_of(metrics.snapshot.as_ref()),
@@ -118,6 +119,7 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
     })
 }
 
+/// A function that updates the gauges. It is `Send + Sync` unless openraft is single-threaded.
 trait Updater: Fn() -> bool + OptionalSend + OptionalSync {}
 
 impl<F: Fn() -> bool + OptionalSend + OptionalSync> Updater for F {}
@@ -129,6 +131,7 @@ pub(super) fn follow<C: RaftTypeConfig, K: Contents<C>>(
 ) {
     // Hold only the metrics receiver, so that the node stops when the application drops its `Raft`.
     let metrics = raft.metrics();
+    // All receivers of one channel borrow the same value, so its address identifies the node.
     let identity = std::ptr::from_ref(&*metrics.borrow()).addr();
     let read = move || {
         // A node publishes its error before it closes the channel.

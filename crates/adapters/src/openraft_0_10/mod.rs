@@ -38,8 +38,9 @@
 //! writes.
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
-//! [stage](tachometer_catalogue::raft::WriteStage), and each metrics snapshot includes the slowest writes. This takes five
-//! clock reads and four acquisitions of a per-node lock per write, on the leader only.
+//! [stage](tachometer_catalogue::raft::WriteStage), and each metrics snapshot includes the slowest
+//! writes. This takes five clock reads and four acquisitions of a per-node lock per write, on the
+//! leader only.
 //!
 //! # Cost
 //!

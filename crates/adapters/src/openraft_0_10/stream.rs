@@ -82,7 +82,7 @@ impl<Id, K> AppendStream<Id, K> {
                 break;
             }
         }
-        // The follower still owes responses to the requests that were sent after this one.
+        // The leader is still waiting if later requests have no response yet.
         if let Some(request) = pending.requests.iter().find_map(|(_, request)| request.as_ref()) {
             self.connection().peer().silence.requested(request.started);
         }

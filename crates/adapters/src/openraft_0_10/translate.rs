@@ -61,7 +61,7 @@ pub(super) fn classify_error<C: RaftTypeConfig>(
     }
 }
 
-/// Returns `None` if the node has stopped.
+/// Converts openraft's metrics. Returns `None` if the node has stopped.
 fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeId>> {
     let stored = &*metrics.membership_config;
     let index = |id| index_of::<C>(id).unwrap_or(0);
@@ -101,6 +101,7 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
     })
 }
 
+/// A function that updates the gauges. It is `Send + Sync` unless openraft is single-threaded.
 trait Updater: Fn() -> bool + OptionalSend + OptionalSync {}
 
 impl<F: Fn() -> bool + OptionalSend + OptionalSync> Updater for F {}
@@ -112,6 +113,7 @@ pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
 ) {
     // Hold only the metrics receiver, so that the node stops when the application drops its `Raft`.
     let metrics = raft.metrics();
+    // All receivers of one channel borrow the same value, so its address identifies the node.
     let identity = std::ptr::from_ref(&*metrics.borrow_watched()).addr();
     let read = move || {
         // A receiver reports a closed channel only after it has seen the last value.

@@ -93,7 +93,8 @@ impl<Id, K> Connection<Id, K> {
         }
     }
 
-    /// Records any result other than the success of an append-entries request that is not timed.
+    /// Records the results that `finish` does not handle itself: errors, timed requests, and RPCs
+    /// other than append-entries.
     #[cold]
     fn finish_slow(&self, request: Request, result: Result<(), RpcError>) {
         let counters = self.peer().metrics.requests(request.rpc);

@@ -60,7 +60,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         identity: usize,
         read: R,
     ) -> impl Fn() -> bool + use<Id, K, R> {
-        let silence = MIN_SILENCE_LIMIT.max(heartbeat.saturating_mul(SILENT_HEARTBEATS));
+        let silence_limit = MIN_SILENCE_LIMIT.max(heartbeat.saturating_mul(SILENT_HEARTBEATS));
         let (state, counted_index) = (Arc::downgrade(self), self.shared_counted_index(identity));
         let pre_vote_limit = election_timeout.saturating_mul(PRE_VOTE_TIMEOUTS);
         move || {
@@ -76,7 +76,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
                     status
                 }
             });
-            state.update(status, silence, &counted_index)
+            state.update(status, silence_limit, &counted_index)
         }
     }
 
@@ -89,12 +89,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     fn update(
         &self,
         running: Option<Status<Id>>,
-        silence: Duration,
+        silence_limit: Duration,
         counted_index: &AtomicU64,
     ) -> bool {
         match &running {
             Some(_) if self.is_paused() => {}
-            Some(status) => self.publish(status, silence, counted_index),
+            Some(status) => self.publish(status, silence_limit, counted_index),
             None => self.publish_stopped(),
         }
         running.is_some()
@@ -114,7 +114,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.members.publish_last_responses();
     }
 
-    fn publish(&self, status: &Status<Id>, silence: Duration, counted_index: &AtomicU64) {
+    fn publish(&self, status: &Status<Id>, silence_limit: Duration, counted_index: &AtomicU64) {
         let (log_entries, log_bytes) = self.marks.lock().size();
         let metrics = &self.metrics;
         metrics.current_term.set(status.term as f64);
@@ -133,15 +133,15 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         metrics
             .cluster_size
             .set(status.roles.values().filter(|is_voter| **is_voter).count() as f64);
-        self.publish_members(status, silence);
-        self.publish_followers(status, silence);
+        self.publish_members(status, silence_limit);
+        self.publish_followers(status, silence_limit);
         self.members.publish_last_responses();
     }
 
     /// Sets the state of each member. `status` gives the state of this node and names the leader.
     /// The other states come from the membership. On a leader, a peer that does not respond has no
     /// state.
-    fn publish_members(&self, status: &Status<Id>, silence: Duration) {
+    fn publish_members(&self, status: &Status<Id>, silence_limit: Duration) {
         let roles = &status.roles;
         for id in roles.keys() {
             self.members.with(&self.metrics, id, |_| ());
@@ -152,7 +152,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         for (id, member) in self.members.all() {
             let is_silent = leads
                 && id != self.node
-                && !member.peer.get().is_some_and(|peer| is_responsive(peer, silence));
+                && !member.peer.get().is_some_and(|peer| is_responsive(peer, silence_limit));
             member.publish(match roles.get(&id).filter(|_| !is_silent) {
                 None => NodeState::None,
                 _ if id == self.node => status.state,
@@ -163,7 +163,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
-    fn publish_followers(&self, status: &Status<Id>, silence: Duration) {
+    fn publish_followers(&self, status: &Status<Id>, silence_limit: Duration) {
         let roles = &status.roles;
         let members = self.members.all();
         let peers = members.iter().filter_map(|(id, member)| Some((id, member.peer.get()?)));
@@ -185,7 +185,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             marks: &self.marks.lock(),
             last_index,
             last_index_at_election: leadership.initial_last_index,
-            is_new: Duration::from_nanos(leadership.began.elapsed_ns()) < silence,
+            is_new: Duration::from_nanos(leadership.began.elapsed_ns()) < silence_limit,
             is_voter: is_voter(&self.node),
             quorum_acked_index: quorum_index(&status.configs, replicated),
         };
@@ -193,14 +193,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             peer,
             matched: matched(id),
             is_voter: is_voter(id),
-            is_responsive: is_responsive(peer, silence),
+            is_responsive: is_responsive(peer, silence_limit),
         });
         leader.publish(&self.metrics, followers);
     }
 }
 
-fn is_responsive(peer: &Peer, silence: Duration) -> bool {
-    peer.silence.has_answered() && peer.silence.duration() <= silence
+fn is_responsive(peer: &Peer, silence_limit: Duration) -> bool {
+    peer.silence.has_answered() && peer.silence.duration() <= silence_limit
 }
 
 /// Returns the highest index that is replicated to a majority of every set in `configs`.

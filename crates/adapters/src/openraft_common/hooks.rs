@@ -11,9 +11,12 @@ use std::sync::Arc;
 use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
 use tachometer_engine::{Histogram, Operation, Operations, Sampler, Stamp};
 
+/// The hooks that a log wrapper calls. They do nothing if the probe is off.
 pub(crate) struct LogHooks<Id, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
+    /// Chooses the appends to time. `None` if the probe is off or the log times its own appends.
     pub sampler: Option<Sampler>,
+    /// Whether `state_read` has been called.
     is_restored: bool,
 }
 
@@ -88,7 +91,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         Some(recording(&self.shared)?.log_writes.start())
     }
 
-    /// Returns `None` if nothing is being recorded.
+    /// Starts an append. Returns `None` if nothing is being recorded.
     #[inline]
     pub fn append(&mut self) -> Option<Append<'_, Id, K>> {
         let shared = recording(&self.shared)?;
@@ -232,6 +235,7 @@ impl Appending {
     }
 }
 
+/// The hooks that a state machine wrapper calls. They do nothing if the probe is off.
 pub(crate) struct MachineHooks<Id, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
     sampler: Sampler,
@@ -244,6 +248,7 @@ impl<Id, K> MachineHooks<Id, K> {
 }
 
 impl<Id: NodeId, K> MachineHooks<Id, K> {
+    /// Called at startup with the last applied index and the membership of the state machine.
     pub fn state_read(&self, applied: u64, roles: Roles<Id>) {
         if let Some(shared) = &self.shared {
             shared.set_initial_membership(roles);
@@ -251,7 +256,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
         }
     }
 
-    /// Returns `None` if nothing is being recorded.
+    /// Starts applying a batch. Returns `None` if nothing is being recorded.
     #[inline]
     pub fn apply(&mut self) -> Option<Apply<'_, Id, K>> {
         let shared = recording(&self.shared)?;

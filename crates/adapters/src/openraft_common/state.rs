@@ -50,6 +50,7 @@ pub(crate) struct ProbeState<Id, K> {
     /// The last entry that was counted as committed, or was in the log when the process started.
     counted_upto: AtomicU64,
     followed_nodes: Arc<FollowedNodes>,
+    /// The `SnapshotTrigger` of the next Raft snapshot.
     trigger: AtomicU8,
     /// The last term in which the node was the leader.
     leadership: Mutex<Option<Leadership>>,

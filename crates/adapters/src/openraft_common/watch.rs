@@ -46,13 +46,15 @@ impl FollowedNode {
         finish();
     }
 
-    /// Like [`FollowedNode::start`] for an updater that must stay on this thread. Returns a task that
-    /// the caller must spawn there.
+    /// Like [`FollowedNode::start`] for an updater that must stay on this thread. Returns a task
+    /// that the caller must spawn there.
     pub fn start_on_this_thread<W: Fn() -> bool + ?Sized + 'static, S: Future>(
         self: &Arc<Self>,
         updater: Arc<W>,
         sleep: fn(Duration) -> S,
     ) -> impl Future<Output = ()> + use<W, S> {
+        // The closure passed to `start` owns the token, so the token is dropped when the node is no
+        // longer followed. That ends the task.
         let token = Arc::new(());
         let (is_followed, weak) = (Arc::downgrade(&token), Arc::downgrade(&updater));
         LOCAL.with_borrow_mut(|local| {

@@ -58,8 +58,8 @@
 //! `LightReady`, or they count as a stalled apply. A method of the wrapper that hangs, for example
 //! while `raft` reads the storage, counts as a stalled `ready`.
 //!
-//! A group may stop ticking while it is idle. Time without ticks does not count towards a
-//! follower's silence, so this fires no alert.
+//! A group may stop ticking while it is idle. Time without ticks does not count as waiting for a
+//! follower's response, so an idle group fires no alert.
 
 mod node;
 mod observer;

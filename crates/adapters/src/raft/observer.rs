@@ -68,10 +68,11 @@ struct Unpersisted {
     last_entry: Option<u64>,
 }
 
+/// Records the events of one node, from `Probe::follow` until the node is dropped.
 pub(super) struct Observer {
     probe: Probe,
     /// The value of `RetainedState::nodes_started` for this node.
-    start: u64,
+    start_number: u64,
     id: u64,
     tick: u64,
     contacts: BTreeMap<u64, Contact>,
@@ -91,6 +92,7 @@ pub(super) struct Observer {
     proposed_at: Option<Stamp>,
     /// The commit index when commits were last counted.
     committed: u64,
+    /// The index of the last entry that was removed by compaction or replaced by a snapshot.
     purged: u64,
     /// The `Ready` that the application has not advanced yet.
     ready: Option<Operation<'static>>,
@@ -133,7 +135,7 @@ fn get_or_insert_contact<'a>(
 impl Observer {
     pub(super) fn new<T: Storage>(probe: Probe, raft: &mut Raft<T>) -> Observer {
         let (first, last) = (raft.raft_log.first_index(), raft.raft_log.last_index());
-        let start = {
+        let start_number = {
             let mut retained = probe.shared.retained.lock();
             if retained.nodes_started == 0 {
                 // Commits and leader changes from before the process started are not counted.
@@ -145,7 +147,7 @@ impl Observer {
         };
         let mut observer = Observer {
             probe,
-            start,
+            start_number,
             id: raft.id,
             tick: 0,
             contacts: BTreeMap::new(),
@@ -241,6 +243,7 @@ impl Observer {
         {
             self.metrics().leader_changes.inc();
         }
+        // A new leader has already appended an empty entry for its term.
         let before = raft.raft_log.last_index().saturating_sub(1);
         self.leadership = (role == StateRole::Leader).then_some((self.tick, before));
         if self.leadership.is_some() {
@@ -369,7 +372,7 @@ impl Observer {
         let metrics = &self.probe.metrics;
         for message in messages {
             let kind = message.get_msg_type();
-            // A request for a snapshot also has the form of a rejection.
+            // A follower also sets `reject` when it requests a snapshot, which is not a rejection.
             let is_rejection = message.reject && message.request_snapshot == raft::INVALID_INDEX;
             if kind == MessageType::MsgAppendResponse && is_rejection {
                 metrics.append_entries_rejected.at(Rejection::LogInconsistency).inc();
@@ -477,7 +480,7 @@ impl Observer {
 impl Drop for Observer {
     fn drop(&mut self) {
         self.proposals.expire(&self.probe.metrics, u64::MAX);
-        if self.probe.shared.retained.lock().nodes_started == self.start {
+        if self.probe.shared.retained.lock().nodes_started == self.start_number {
             self.publish_stopped();
         }
     }

@@ -23,8 +23,9 @@ pub(super) struct Requests {
     /// By sequence number, in the order of sending.
     pending: BTreeMap<u64, Request>,
     by_key: BTreeSet<(Key, u64)>,
-    /// The last sequence number that was used, and the highest that was answered.
+    /// The last sequence number that was used.
     sent: u64,
+    /// The highest sequence number that was matched exactly to a response.
     answered: u64,
 }
 

@@ -1,4 +1,5 @@
-//! Follows the boxed bodies of axum and tonic without changing the type of the response.
+//! Tracks the boxed bodies of axum and tonic to their end, without changing the type of the
+//! response.
 //!
 //! [`HttpService`](super::HttpService) accepts any body type and returns the same one, so it cannot
 //! wrap bodies in general. These two types are an exception, because the wrapped body can be boxed
@@ -10,7 +11,8 @@ use http::Response;
 use std::any::TypeId;
 use std::task::Context;
 
-/// Follows the body of `response` if it has a known type. Otherwise returns `open`.
+/// Hands the request `open` to the body of `response`, if the body has a known type. Otherwise
+/// returns `open` for the caller to end.
 #[cfg_attr(not(feature = "axum"), allow(unused_variables))]
 pub(super) fn follow<R>(
     mut response: Response<R>,
@@ -84,6 +86,7 @@ mod axum_body {
 
     type Polled<E> = Poll<Option<Result<Frame<Bytes>, E>>>;
 
+    /// A body whose first frame may already have been polled.
     struct ReadAhead {
         first: Option<Polled<axum::Error>>,
         /// The size including `first`.

@@ -12,6 +12,7 @@ use tachometer_engine::{Histogram, Lookup};
 /// The route of a request without a template.
 const UNMATCHED: &str = "unmatched";
 
+/// How far a request has come, which determines what is recorded if it is dropped.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Phase {
     /// The service's own code is running, so a drop means a panic.
@@ -21,6 +22,7 @@ pub(super) enum Phase {
     /// The body has not been polled. Servers drop it unread if the response must be empty, as for
     /// `HEAD`.
     Unread(StatusCode),
+    /// The request has been recorded.
     Ended,
 }
 

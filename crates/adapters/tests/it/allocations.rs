@@ -19,7 +19,8 @@ fn macros_and_handles_of_the_metrics_crate_do_not_allocate() {
         histogram!("h_seconds").record(0.5);
         stored.increment(1);
     };
-    // The macro allocates its key itself.
+    // With an owned label, the macro itself allocates, so compare with a recorder that does
+    // nothing.
     let name = String::from("/users/{id}");
     let with_owned_label = || counter!("c_total", "route" => name.clone()).increment(1);
     let macro_allocations = with_local_recorder(&NoopRecorder, || allocations(with_owned_label));

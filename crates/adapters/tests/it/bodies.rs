@@ -94,6 +94,7 @@ async fn respond(layer: &HttpLayer, body: Body) -> Response<Body> {
 async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
     let (plain, grpc) =
         (("content-type", "text/plain"), ("content-type", "application/grpc+proto"));
+    // Each case has a response header, the body's script, the number of polls, and the outcome.
     let cases: [(_, &[Step], usize, &str); 13] = [
         (plain, &[Data("a"), Data("b")], 3, "200"),
         (plain, &[Data("a"), Fail], 2, "error"),

@@ -68,7 +68,7 @@ fn updates_from_several_crates_are_exported() {
         .for_each(|reason| assert_eq!(refused(&samples, reason), 0));
 }
 
-/// This matches the other exporters of the `metrics` crate.
+/// The other exporters of the `metrics` crate keep fractions too.
 #[test]
 fn fractions_are_kept_whatever_the_unit() {
     let (registry, recorder) = recorder();

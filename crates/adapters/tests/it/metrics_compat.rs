@@ -29,6 +29,7 @@ fn parse(page: &str) -> (BTreeSet<&str>, BTreeMap<String, f64>) {
 
 /// Applies 2,000 operations that `seed` determines.
 fn apply_random_operations(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
+    // Operations 0 to 8 record in these histograms.
     const HISTOGRAMS: [&str; 9] = [
         "append.duration",
         "wait_ms",
@@ -56,7 +57,8 @@ fn apply_random_operations(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
         }
         let labels = [("peer.id", below(2).to_string()), ("kind", "a".to_owned())];
         let operation = below(13) as usize;
-        // The exporter's quantiles are only accurate while the values span less than a factor of 700.
+        // The exporter's quantiles are only accurate while the values span less than a factor of
+        // 700.
         let magnitude = if (5..9).contains(&operation) { below(6) as usize } else { operation % 6 };
         let magnitude = [30e-6, 1e-3, 0.25, 25e9, 1e6, 1.0][magnitude];
         // Many values are exactly at a bound, or just above it.
@@ -362,7 +364,7 @@ fn a_second_copy_of_a_process_metric_is_not_a_conflict() {
 }
 
 #[test]
-fn a_histogram_may_have_more_bounds_than_a_native_one() {
+fn an_adapter_histogram_may_have_more_bounds_than_the_engine_api_allows() {
     let (registry, bounds) = (Registry::new(), Vec::from_iter((1..=2_000).map(f64::from)));
     let settings = PrometheusCompat::new().buckets(&bounds);
     let recorder = Recorder::new(&registry).unwrap().prometheus_compat(settings).unwrap();

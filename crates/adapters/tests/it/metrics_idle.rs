@@ -300,14 +300,14 @@ fn no_update_is_lost_while_series_expire_concurrently() {
     own_process(|| {
         let test = Fixture::new(SECOND);
         let (records, sum) = (AtomicU64::new(0), AtomicU64::new(0));
-        let (first, done) = (AtomicU64::new(0), AtomicBool::new(false));
+        let (first_active_series, done) = (AtomicU64::new(0), AtomicBool::new(false));
         let key =
             |name, i: u64| Key::from_parts(name, vec![metrics::Label::new("i", i.to_string())]);
-        let (mut counted, mut values, mut histogram_sum, mut expired) = (0, 0, 0, 0);
+        let (mut counter_total, mut values, mut histogram_sum, mut expired) = (0, 0, 0, 0);
         let mut add_increase = |before: &Snapshot, snapshot: &Snapshot| {
             assert!(snapshot.is_complete());
             let since = snapshot.since(before);
-            counted += since.counter("count_total").unwrap_or(0);
+            counter_total += since.counter("count_total").unwrap_or(0);
             values += since.histogram("values").map_or(0, |values| values.count());
             histogram_sum += since.histogram("values").map_or(0, |values| values.sum());
             let has =
@@ -322,7 +322,8 @@ fn no_update_is_lost_while_series_expire_concurrently() {
             let _done = SetOnDrop(&done);
             for seed in 0..3 {
                 let (recorder, key) = (&test.recorder, &key);
-                let (records, sum, first, done) = (&records, &sum, &first, &done);
+                let (records, sum, first_active_series, done) =
+                    (&records, &sum, &first_active_series, &done);
                 scope.spawn(move || {
                     let metadata = Metadata::new("", Level::INFO, None);
                     let mut random = Random::new(seed);
@@ -331,7 +332,9 @@ fn no_update_is_lost_while_series_expire_concurrently() {
                         .map(|i| recorder.register_counter(&key("count_total", i), &metadata))
                         .collect();
                     while !done.load(Ordering::Relaxed) {
-                        let i = (first.load(Ordering::Relaxed) + random.below(6)) % 40;
+                        // Update a sliding window of six series, so that the others become idle.
+                        let i =
+                            (first_active_series.load(Ordering::Relaxed) + random.below(6)) % 40;
                         let value = random.magnitude(20);
                         match random.below(2) {
                             0 => stored[i as usize].increment(value),
@@ -352,7 +355,7 @@ fn no_update_is_lost_while_series_expire_concurrently() {
                 while records.load(Ordering::Relaxed) < target_records {
                     std::thread::yield_now();
                 }
-                first.store(generation, Ordering::Relaxed);
+                first_active_series.store(generation, Ordering::Relaxed);
                 let snapshot = test.snapshot_after(SECOND);
                 let expired = add_increase(&before, &snapshot);
                 before = snapshot;
@@ -364,6 +367,6 @@ fn no_update_is_lost_while_series_expire_concurrently() {
         add_increase(&before, &test.engine.refresh());
         assert_eq!(values, records.into_inner());
         let sum = sum.into_inner();
-        assert_eq!((counted, histogram_sum), (sum, u128::from(sum) * 1_000_000_000));
+        assert_eq!((counter_total, histogram_sum), (sum, u128::from(sum) * 1_000_000_000));
     });
 }

@@ -110,34 +110,39 @@ fn observables_run_once_per_snapshot() {
     }
 }
 
-/// This matches the OpenTelemetry SDK.
+/// The OpenTelemetry SDK also exports only the current observations.
 #[test]
 fn a_snapshot_has_only_the_current_observations() {
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().meter("m");
     let round = Arc::new(AtomicU64::new(0));
-    let reader_of = |round: &Arc<AtomicU64>| {
+    let round_reader = |round: &Arc<AtomicU64>| {
         let round = round.clone();
         move || round.load(Ordering::Relaxed)
     };
     let (a, b) = (KeyValue::new("a", "1"), KeyValue::new("b", "2"));
-    let n = reader_of(&round);
+    let current_round = round_reader(&round);
     let reordered = meter.u64_observable_counter("reordered").with_callback(move |observer| {
         let (a, b) = (a.clone(), b.clone());
-        observer.observe(100 + n(), &if n() % 2 == 0 { [a, b] } else { [b, a] });
+        observer.observe(
+            100 + current_round(),
+            &if current_round() % 2 == 0 { [a, b] } else { [b, a] },
+        );
     });
     reordered.build();
-    let n = reader_of(&round);
+    let current_round = round_reader(&round);
     let queue = meter.u64_observable_gauge("queue").with_callback(move |observer| {
-        for at in n()..2 {
+        for at in current_round()..2 {
             observer.observe(9, &[KeyValue::new("at", at as i64)]);
         }
     });
     queue.build();
-    let n = reader_of(&round);
+    let current_round = round_reader(&round);
     let reset = meter.u64_observable_counter("reset");
     reset
-        .with_callback(move |observer| observer.observe([1_000, 10, 20][n() as usize], &[]))
+        .with_callback(move |observer| {
+            observer.observe([1_000, 10, 20][current_round() as usize], &[])
+        })
         .build();
     for _ in 0..2 {
         meter.u64_observable_counter("twice").with_callback(|twice| twice.observe(50, &[])).build();
@@ -220,7 +225,8 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
     counter.add(2, &[b.clone(), a.clone()]);
     bound.clone().add(4);
     counter.add(8, &[]);
-    // The third distinct series is beyond the limit: it goes to the overflow series, as an unbound update would.
+    // The third distinct series is beyond the limit: it goes to the overflow series, as an unbound
+    // update would.
     counter.bind(std::slice::from_ref(&a)).add(16);
     let queue = meter.i64_up_down_counter("queue").build().bind(std::slice::from_ref(&a));
     for n in [5, -2] {
@@ -284,14 +290,14 @@ fn histograms_use_the_precision_of_the_registry() {
 #[test]
 fn a_dropped_registry_is_freed() {
     let alive = Arc::new(());
-    let holder_of = |alive: &Arc<()>| {
+    let keep_alive_closure = |alive: &Arc<()>| {
         let alive = alive.clone();
         move || drop(alive.clone())
     };
     for _ in 0..10 {
         let registry = Registry::new();
         let meter = MeterProvider::new(&registry).unwrap().meter("m");
-        let holder = holder_of(&alive);
+        let holder = keep_alive_closure(&alive);
         let gauge = meter.f64_observable_gauge("level").with_callback(move |level| {
             holder();
             level.observe(1.0, &[KeyValue::new("a", "b")]);
@@ -299,7 +305,7 @@ fn a_dropped_registry_is_freed() {
         gauge.build();
         // Both a family and a closure that captures the registry own series.
         let family = registry.metric("by_key", "By key.").family::<Gauge, 1>(["key"]).unwrap();
-        let (holder, weak) = (holder_of(&alive), registry.downgrade());
+        let (holder, weak) = (keep_alive_closure(&alive), registry.downgrade());
         registry.before_snapshots(move || {
             holder();
             family.at(["a"]).set(1.0);

@@ -79,7 +79,7 @@ fn timers_measure_paused_time_and_every_run_is_identical() {
 }
 
 #[test]
-fn the_newest_remaining_guard_applies() {
+fn the_most_recently_installed_clock_applies_until_it_is_dropped() {
     own_process(|| {
         let install = |nanos| TimerClock::install(move || Duration::from_nanos(nanos));
         let _first = install(0);

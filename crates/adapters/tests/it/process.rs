@@ -11,6 +11,7 @@ use test_support::own_process;
 use test_support::process::cpu_time;
 use test_support::{manual_engine, manual_engine_with_own_metrics, page, page_of};
 
+/// Returns the number on the line of `/proc/self/status` that starts with `name`.
 fn status(name: &str) -> f64 {
     let text = fs::read_to_string("/proc/self/status").unwrap();
     let line = text.lines().find(|line| line.starts_with(name)).unwrap();

@@ -22,7 +22,7 @@ struct Group {
 }
 
 impl Group {
-    /// Node 1 leads, and its first entry and ten proposals are committed.
+    /// Starts a group in which node 1 leads, and its first entry and ten proposals are committed.
     fn new() -> Group {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let (cluster, engine) =
@@ -61,16 +61,18 @@ impl Group {
         self.engine.refresh().counter_with(&format!("raft_{name}_total"), &labels).unwrap()
     }
 
-    fn samples(&self, id: &str, name: &str) -> u64 {
+    fn histogram_count(&self, id: &str, name: &str) -> u64 {
         let now = self.engine.refresh();
         now.histogram_with(&format!("raft_{name}"), &[("replica", id)]).unwrap().count()
     }
 
+    /// Returns the numbers of successful and of failed proposals.
     fn proposals(&self, id: &str) -> [u64; 2] {
         ["ok", "error"].map(|result| self.counter(id, "proposals", &[("result", result)]))
     }
 
-    /// Runs for `seconds` on the engine's clock, and returns the alerts that fire then, as `name@replica`.
+    /// Runs for `seconds` on the engine's clock, and returns the alerts that fire then, as
+    /// `name@replica`.
     fn firing_after(&mut self, seconds: u32, rules: &RuleManager) -> BTreeSet<String> {
         for _ in 0..seconds {
             self.run(2);
@@ -86,7 +88,7 @@ impl Group {
 }
 
 #[test]
-fn a_healthy_cluster_fills_the_bundle() {
+fn a_healthy_cluster_records_the_expected_series() {
     let mut group = Group::new();
     for id in ["1", "2", "3"] {
         for name in ["commit_index", "last_log_index", "last_applied", "log_entries"] {
@@ -102,8 +104,8 @@ fn a_healthy_cluster_fills_the_bundle() {
         assert_eq!(group.counter(id, "rpc_errors", &[]), 0);
         // The leader appends the proposals together, and sends each in a message of its own.
         let appends = if id == "1" { 2 } else { 11 };
-        assert_eq!(group.samples(id, "log_append_duration_seconds"), appends);
-        assert_eq!(group.samples(id, "apply_duration_seconds"), 11);
+        assert_eq!(group.histogram_count(id, "log_append_duration_seconds"), appends);
+        assert_eq!(group.histogram_count(id, "apply_duration_seconds"), 11);
     }
     assert_eq!(group.proposals("1"), [10, 0]);
     assert_eq!(group.counter("1", "elections", &[("result", "won")]), 1);
@@ -115,8 +117,8 @@ fn a_healthy_cluster_fills_the_bundle() {
     );
     assert_eq!(group.gauge("1", "isr_size", &[]), 3.0);
     assert_eq!(group.gauge("1", "last_quorum_acked_index", &[]), 11.0);
-    assert_eq!(group.samples("1", "commit_latency_seconds"), 11);
-    assert_eq!(group.samples("2", "commit_latency_seconds"), 0);
+    assert_eq!(group.histogram_count("1", "commit_latency_seconds"), 11);
+    assert_eq!(group.histogram_count("2", "commit_latency_seconds"), 0);
     let sent = group.counter("1", "append_entries_sent", &[("peer", "2")]);
     assert_eq!(group.counter("2", "append_entries_received", &[("peer", "1")]), sent);
     assert_eq!(
@@ -175,7 +177,8 @@ fn a_failed_leader_is_replaced_and_alerts_fire_and_resolve() {
 fn proposals_of_an_isolated_leader_fail() {
     let mut group = Group::new();
     group.cluster.isolated.insert(1);
-    // Entries of the same millisecond share their size, which would make `log_bytes` an estimate after these are replaced.
+    // The adapter keeps only the total size of the entries appended within one millisecond. Start a
+    // new millisecond, so that `log_bytes` stays exact when the next entries are replaced.
     std::thread::sleep(Duration::from_millis(2));
     group.propose(1, 4);
     group.run(5 * ELECTION_TICKS);

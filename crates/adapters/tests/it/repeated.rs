@@ -123,6 +123,7 @@ fn observables_built_at_the_call_site_show_the_newest_value_in_bounded_memory() 
         let now = engine.refresh();
         let polls = |pool| now.counter_with("polls", &[("pool", pool)]).unwrap();
         assert_eq!((polls("first"), polls("again"), refused(&now)), (7, round * 10_000 + 2_000, 0));
+        // Each callback holds a clone of `alive`, and an instrument retains 64 callbacks.
         assert_eq!(Arc::strong_count(&alive) - 1, 64);
     }
     // Without snapshots, callbacks accumulate up to their limit.

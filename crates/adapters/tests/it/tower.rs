@@ -1,4 +1,5 @@
-//! The HTTP layer around services that respond, fail, panic and are cancelled, and around a real axum router.
+//! The HTTP layer around services that respond, fail, panic and are cancelled, and around a real
+//! axum router.
 
 use http::{Request, Response};
 use std::convert::Infallible;

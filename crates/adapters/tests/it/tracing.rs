@@ -144,7 +144,8 @@ fn exemplars_come_from_span_fields() {
         let request =
             tracing::info_span!("request", trace_id = %TRACE, span_id = tracing::field::Empty);
         request.in_scope(|| {
-            // The nearest span with both fields wins, even if they are recorded later and in upper case.
+            // The nearest span with both fields wins, even if they are recorded later and in upper
+            // case.
             let query = tracing::info_span!("query", table = "a", trace_id = "no trace");
             query.in_scope(|| request.record("span_id", SPAN.to_uppercase()));
             tracing::info_span!("own", trace_id = other, span_id = SPAN).in_scope(|| {});
@@ -175,7 +176,8 @@ fn exemplars_come_from_span_fields() {
     assert!(exemplars_of(&registry, "request").is_empty(), "exemplars are off by default");
 }
 
-/// A stand-in for an OpenTelemetry layer: it attaches its data to a span, and removes it when the span closes.
+/// A stand-in for an OpenTelemetry layer: it attaches its data to a span, and removes it when the
+/// span closes.
 struct Telemetry;
 
 struct Data(TraceContext);
@@ -237,7 +239,8 @@ fn exemplars_come_from_another_layer() {
     }
 }
 
-/// With the real OpenTelemetry layer, before or after ours, the exemplars have the IDs that it exports.
+/// With the real OpenTelemetry layer, before or after ours, the exemplars have the IDs that it
+/// exports.
 #[test]
 fn exemplars_match_the_traces_that_opentelemetry_exports() {
     use opentelemetry::trace::{TraceContextExt as _, TracerProvider as _};

@@ -28,6 +28,7 @@ pub struct Setup {
     pub checks_quorum: bool,
 }
 
+/// The requests that clients send.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Load {
     None,
@@ -40,7 +41,8 @@ pub enum Load {
 }
 
 impl Load {
-    /// The offsets into each second at which clients act, in milliseconds. The last is shortly before a snapshot.
+    /// The offsets into each second at which clients act, in milliseconds. The last is shortly
+    /// before a snapshot.
     pub const TIMES: [u64; 4] = [247, 497, 747, 997];
 
     /// Returns the number of writes and of reads at one of the [`Load::TIMES`].
@@ -98,6 +100,7 @@ impl Environment {
         self.faults.get(&id) == Some(&fault)
     }
 
+    /// Notes that a request could go unanswered now.
     pub fn disturb(&mut self) {
         self.disturbed_at = Some(self.now());
     }

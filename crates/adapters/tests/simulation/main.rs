@@ -1,15 +1,18 @@
-//! A seeded simulation of Raft clusters that compares the adapters' metrics and the shipped alerts with what really happened.
+//! A seeded simulation of Raft clusters that compares the adapters' metrics and the shipped alerts
+//! with what really happened.
 //!
-//! Real nodes of tikv's `raft` and of openraft 0.9 and 0.10 run on one thread, over a simulated network and simulated disks, on a manual clock.
-//! An engine, a history and the rules of the Raft bundles observe them once per simulated second. Each run checks that:
+//! Real nodes of tikv's `raft` and of openraft 0.9 and 0.10 run on one thread, over a simulated
+//! network and simulated disks, on a manual clock. An engine, a history and the rules of the Raft
+//! bundles observe them once per simulated second. Each run checks that:
 //!
 //! 1. every series has its documented value ([`truth`]);
 //! 2. no alert fires while the cluster is healthy ([`scenario`]);
-//! 3. each fault fires an alert for the right node in time, and that the alert resolves ([`scenario`]).
+//! 3. each fault fires an alert for the right node in time, and that the alert resolves
+//!    ([`scenario`]).
 //!
-//! `SIMULATION_SEEDS=0..1000` selects the random runs, and `SIMULATION_HOURS=24` lengthens the longest run.
-//! This is a binary of its own because a manual clock changes the clock of all
-//! timers in the process.
+//! `SIMULATION_SEEDS=0..1000` selects the random runs, and `SIMULATION_HOURS=24` lengthens the
+//! longest run. This is a binary of its own because a manual clock changes the clock of all timers
+//! in the process.
 
 mod environment;
 mod monitor;

@@ -1,4 +1,5 @@
-//! The episodes of a run, and the alerts that each must and must not fire.
+//! The episodes of a run, and the alerts that each must and must not fire. An episode is a period
+//! of normal operation or of one fault, followed by recovery.
 
 use crate::environment::{Environment, Id, Load, NodeFault, Setup};
 use crate::monitor::{Monitor, bundles};
@@ -11,9 +12,9 @@ use test_support::random::Random;
 
 const EPOCH: Duration = Duration::from_secs(1_700_000_000);
 
-/// The seconds after the end of a fault within which its alerts resolve. The longest window of a rule is one minute, apart from
-/// that of `RaftLeaderFlapping`.
-const RESOLVED_WITHIN: u64 = 75;
+/// The seconds after the end of a fault within which its alerts resolve. The longest window of a
+/// rule is one minute, apart from that of `RaftLeaderFlapping`.
+const RESOLVED_WITHIN_SECONDS: u64 = 75;
 
 /// The nodes of one library.
 pub trait Cluster {
@@ -24,7 +25,8 @@ pub trait Cluster {
     fn run_second(&mut self);
     /// Compares the series of the node `check.id` with the truth.
     fn check(&self, check: &mut Check<'_>);
-    /// Returns the running leader with the highest term, that term, and the membership that it has applied.
+    /// Returns the running leader with the highest term, that term, and the membership that it has
+    /// applied.
     fn leader(&self) -> Option<(Id, u64, Membership)>;
     /// Starts a new node, or restarts an existing node whether it is running or not.
     fn start(&mut self, id: Id);
@@ -148,7 +150,8 @@ pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode]) -> Findings {
     })
 }
 
-/// An alert that must fire: one of `names`, with `labels`, within `seconds` of the start of a fault.
+/// An alert that must fire: one of `names`, with `labels`, within `seconds` of the start of a
+/// fault.
 struct Expected<'a> {
     names: &'a [&'a str],
     labels: Vec<(&'a str, String)>,
@@ -164,6 +167,7 @@ struct Run<C> {
     monitor: Monitor,
     clock: ManualClock,
     episode: Episode,
+    /// Whether a fault is in progress or its alerts have not resolved, so that alerts may fire.
     is_faulty: bool,
     next_id: Id,
     /// The terms that had a leader, and when each was first seen.
@@ -180,6 +184,7 @@ impl<C: Cluster> Run<C> {
         self.wait_until("a leader", |run| run.cluster.leader().is_some());
         let Some((leader, _, members)) = self.cluster.leader() else { return };
         let followers: Vec<Id> = members.keys().copied().filter(|id| *id != leader).collect();
+        // One random number picks a follower, and its bit 20 picks the leader or that follower.
         let draw = self.cluster.environment(|environment| environment.random.next() >> 8) as usize;
         let follower = followers.get(draw % followers.len().max(1)).copied().unwrap_or(leader);
         let any_node = if draw & 1 << 20 == 0 { leader } else { follower };
@@ -241,7 +246,8 @@ impl<C: Cluster> Run<C> {
             }
             FollowerIsolated => {
                 self.inject(follower, NodeFault::Isolated);
-                // After losing an election to a longer log, openraft waits up to 5.4 s before it campaigns. The alert needs 5 s more.
+                // After losing an election to a longer log, openraft waits up to 5.4 s before it
+                // campaigns. The alert needs 5 s more.
                 let leaderless = expect(&["RaftNoLeader"], "replica", follower, 11);
                 self.await_alerts(Some(follower), vec![silent(follower, 10), leaderless]);
             }
@@ -357,7 +363,7 @@ impl<C: Cluster> Run<C> {
     }
 
     /// Continues the current fault until all of `expected` have fired or are overdue, and for at
-    /// least 12 s.
+    /// least 12 s. If there is a `culprit`, the alerts must name that node alone as the cause.
     fn await_alerts(&mut self, culprit: Option<Id>, mut expected: Vec<Expected<'_>>) {
         self.is_faulty = true;
         let (episode, mut second) = (self.episode, 0);
@@ -406,7 +412,7 @@ impl<C: Cluster> Run<C> {
     }
 
     fn wait_until(&mut self, what: &str, mut is_done: impl FnMut(&mut Self) -> bool) {
-        for _ in 0..RESOLVED_WITHIN {
+        for _ in 0..RESOLVED_WITHIN_SECONDS {
             if is_done(self) {
                 return;
             }

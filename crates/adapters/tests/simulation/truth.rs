@@ -9,9 +9,9 @@ use std::time::Duration;
 use tachometer::catalogue::raft::NodeState;
 use tachometer::{Snapshot, Unit, Value};
 
-/// Calls `action` with the key of a series: its name without `raft_`, a space, and the values of its labels other than `replica`, ordered
-/// by label name and joined by commas. The count, sum and maximum of a histogram have `count`,
-/// `sum` and `max` as their last label value.
+/// Calls `action` with the key of a series: its name without `raft_`, a space, and the values of
+/// its labels other than `replica`, ordered by label name and joined by commas. The count, sum and
+/// maximum of a histogram have `count`, `sum` and `max` as their last label value.
 ///
 /// A run looks up hundreds of thousands of keys, so they share a buffer.
 fn with_key<T>(name: &str, labels: impl Display, action: impl FnOnce(&str) -> T) -> T {
@@ -140,7 +140,7 @@ pub struct Check<'a> {
 }
 
 impl Check<'_> {
-    /// A series that does not exist counts as 0.
+    /// Checks that a series is in `low..=high`. A series that does not exist counts as 0.
     pub fn within(&mut self, name: &'static str, labels: impl Display, low: f64, high: f64) {
         let value = self.exported.get(name, &labels);
         self.compared.insert(name);
@@ -188,7 +188,8 @@ impl Check<'_> {
         );
     }
 
-    /// Checks that the stages of writes add up, and that `log_write` and `apply` total at least their minimum time for nearly all writes.
+    /// Checks that the stages of writes add up, and that `log_write` and `apply` total at least
+    /// their minimum time for nearly all writes.
     ///
     /// `unflushed` writes did not wait for the node's log, so they have no `log_write` stage.
     pub fn write_stages(&mut self, unflushed: u64) {
@@ -205,6 +206,7 @@ impl Check<'_> {
         }
     }
 
+    /// Checks the append-entries requests to and from `peer`.
     pub fn traffic(&mut self, tally: &Tally, peer: Id) {
         let peer = peer.to_string();
         self.matches_tally(tally, "append_entries_sent_total", &[&peer]);
@@ -237,6 +239,7 @@ impl Check<'_> {
         self.equals("follower_matched_index", follower, matched);
         self.equals("follower_lag_entries", follower, last - matched);
         let age = missing_since.map_or(0.0, |at| (self.now - at).as_secs_f64());
+        // The adapter's age may be up to an eighth, plus a millisecond, too low.
         let low = if is_purged { 0.0 } else { age * 7.0 / 8.0 - 0.001 };
         self.within("follower_lag_seconds", follower, low, age);
         let before = self.previous.get("follower_matched_index", follower);

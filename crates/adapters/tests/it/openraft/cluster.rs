@@ -135,6 +135,7 @@ impl Cluster {
         }
     }
 
+    /// Returns the samples of a fresh scrape.
     pub fn page(&self) -> Samples {
         self.engine.refresh();
         parse(&page_of(&self.engine))

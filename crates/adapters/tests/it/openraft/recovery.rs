@@ -192,6 +192,7 @@ async fn check_restart_with_new_probe(cluster: &mut Cluster, id: u64) {
     cluster.stop(id).await;
     cluster.write(0..10).await;
     let labels = [("group", "sums/0"), ("replica", "9")];
+    // A scope that was not used before, replica 9, stands in for the new process.
     let registry = cluster.registry.scope(labels).expect("labels");
     let existing =
         cluster.durable_states[&id].log.clone().get_log_state().await.expect("a log").last_log_id;

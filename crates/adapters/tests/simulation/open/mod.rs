@@ -1,4 +1,5 @@
-//! A cluster of openraft nodes on the simulated runtime. Only the two [`Version`]s and the runtime use types of openraft.
+//! A cluster of openraft nodes on the simulated runtime. Only the two [`Version`]s and the runtime
+//! use types of openraft.
 
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
@@ -76,12 +77,13 @@ struct Node<V: Version> {
     truth: NodeTruth,
 }
 
+/// The state of the whole simulation.
 struct World<V: Version> {
     environment: Environment,
     nodes: BTreeMap<Id, Node<V>>,
 }
 
-/// One node's handle to the world.
+/// One node's access to the shared [`World`].
 #[derive(Clone)]
 pub struct Handle<V: Version> {
     id: Id,

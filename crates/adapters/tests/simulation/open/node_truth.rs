@@ -34,7 +34,7 @@ pub struct Vote {
 }
 
 /// A follower that has not responded for this long counts as down.
-const SILENCE: Duration = ms(5 * HEARTBEAT_MS);
+const SILENCE_LIMIT: Duration = ms(5 * HEARTBEAT_MS);
 
 /// The calls to one follower in the current term.
 #[derive(Clone, Copy, Default)]
@@ -51,7 +51,8 @@ pub struct NodeTruth {
     /// The operations in progress, and when each began.
     pub operations: Vec<(&'static str, Duration)>,
     pub open_writes: u64,
-    /// The writes that succeeded before they were durable on this node, because its followers formed a quorum.
+    /// The writes that succeeded before they were durable on this node, because its followers
+    /// formed a quorum.
     pub unflushed_writes: u64,
     pub is_snapshot_requested: bool,
     /// The highest commit index ever, and the commit index since the last start.
@@ -207,7 +208,8 @@ impl NodeTruth {
         let name = "commit_latency_seconds";
         check.within(name, "count", 0.9 * tally.get(name, "count") - 2.0, tally.get(name, "count"));
         check.within(name, "max", 0.0, 1.01 * tally.get(name, "max"));
-        // These are sampled, so the count is an estimate. The limits are far beyond its standard deviation.
+        // These are sampled, so the count is an estimate. The limits are far beyond its standard
+        // deviation.
         for (name, labels, truth) in [
             ("log_append_duration_seconds", "", "log_append_duration_seconds"),
             ("apply_duration_seconds", "", "apply_duration_seconds"),
@@ -225,15 +227,18 @@ impl NodeTruth {
         check.equals("rpc_duration_seconds", "vote,count", tally.get("vote", "count") as u64);
     }
 
-    /// Whether a follower responds to this leader, or `None` while it is on the verge of counting as down.
+    /// Whether a follower responds to this leader, or `None` while it is on the verge of counting
+    /// as down.
     fn responds(&self, id: Id, now: Duration) -> Option<bool> {
         match self.contacts.get(&id).copied().unwrap_or_default() {
             Contact { answered: None, .. } => Some(false),
             Contact { failed: None, .. } => Some(true),
-            Contact { answered: Some((began, _)), .. } if now - began + ms(10) < SILENCE => {
+            Contact { answered: Some((began, _)), .. } if now - began + ms(10) < SILENCE_LIMIT => {
                 Some(true)
             }
-            Contact { failed: Some((first, last)), .. } if last - first > SILENCE => Some(false),
+            Contact { failed: Some((first, last)), .. } if last - first > SILENCE_LIMIT => {
+                Some(false)
+            }
             _ => None,
         }
     }

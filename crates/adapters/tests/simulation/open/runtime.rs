@@ -1,6 +1,7 @@
 //! A single-threaded runtime for openraft, with a manual clock and seeded random numbers.
 //!
-//! Each task belongs to a node, and so do the tasks that it spawns. A crash drops all tasks of the node.
+//! Each task belongs to a node, and so do the tasks that it spawns. A crash drops all tasks of the
+//! node.
 
 use crate::environment::Id;
 use foldhash::fast::FixedState;
@@ -211,7 +212,8 @@ fn next_seed() -> u64 {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Simulated;
 
-/// Implements the runtime of one version of openraft. The items in braces are those that differ between versions.
+/// Implements the runtime of one version of openraft. The items in braces are those that differ
+/// between versions.
 macro_rules! implement_runtime {
     ($library:ident { $($item:tt)* }) => {
         impl $library::Instant for Instant {

@@ -146,7 +146,8 @@ impl<V: Version> Machine<V> {
         });
     }
 
-    /// Waits for the state machine, and then reads the entries from `batch`.
+    /// Waits for the state machine, and then applies the entries from `batch`. Returns their
+    /// number.
     pub async fn apply_batch(
         &self,
         batch: impl Future<Output = Vec<(V::LogId, Effect<V>)>>,

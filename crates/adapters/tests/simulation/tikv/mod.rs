@@ -130,7 +130,8 @@ impl Cluster for Nodes {
         change(&mut self.environment)
     }
 
-    /// Ends with a tick whose `Ready` is not handled yet, so that the gauges are those of this instant.
+    /// Ends with a tick whose `Ready` is not handled yet, so that the gauges are those of this
+    /// instant.
     fn run_second(&mut self) {
         let start = self.environment.now();
         for tick in 1..=SECOND.div_duration_f64(TICK).round() as u32 {

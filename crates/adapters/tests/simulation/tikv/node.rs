@@ -72,7 +72,8 @@ impl Node {
         self.raw.as_ref()
     }
 
-    /// If the node is running, its successor is created before it is dropped, as in `node = probe.follow(new)`.
+    /// Starts or restarts the node. If the node is running, its successor is created before it is
+    /// dropped, as in `node = probe.follow(new)`.
     pub fn start(&mut self, environment: &mut Environment) {
         let _predecessor = self.raw.take();
         self.stop(environment);

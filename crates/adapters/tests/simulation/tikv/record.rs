@@ -341,13 +341,13 @@ impl NodeTruth {
             check.within("rpc_requests_total", &error, unanswered, sent);
             check.unchanged("rpc_requests_total", &error);
         }
-        let reasons =
+        let network_errors =
             check.exported.get("rpc_errors_total", format!("network,{peer},append_entries"));
         check.within(
             "rpc_errors_total",
             format!("timeout,{peer},append_entries"),
-            errors - reasons,
-            errors - reasons,
+            errors - network_errors,
+            errors - network_errors,
         );
         let (name, slowest) = ("rpc_duration_seconds", "append_entries,max");
         let timed = check.exported.get(name, "append_entries,count");
@@ -365,7 +365,8 @@ impl NodeTruth {
         check.equals("purged_index", "", first - 1);
         check.equals("log_entries", "", last + 1 - first);
         let bytes = self.log.range(first..).map(|(_, (_, bytes))| *bytes).sum::<u64>() as f64;
-        // Entries that were appended at about the same time share their sizes, so removing some of them leaves an estimate.
+        // The adapter keeps only the total size of entries that were appended at about the same
+        // time, so removing some of them leaves an estimate.
         let slack = 4.0 * PAYLOAD_BYTES as f64;
         check.within("log_bytes", "", bytes - slack, bytes + slack);
     }
