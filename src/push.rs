@@ -8,10 +8,9 @@
 //! Depending on the outcome, it moves on to the next payload, retries after a backoff, or drops the
 //! payload. The pusher's own metrics count each of these outcomes.
 //!
-//! A [`Protocol`] defines the wire format. [`Page`] turns any
-//! [`Encoder`](crate::Encoder) into a protocol. OTLP, remote write and StatsD have
-//! dedicated protocols, because what they send depends on what the target has already received.
-//! `Target` has a constructor for each built-in format.
+//! A [`Protocol`] defines the wire format. [`Page`] turns any [`Encoder`](crate::Encoder) into a
+//! protocol. OTLP and remote write have dedicated protocols, because what they send depends on what
+//! the target has already received. `Target` has a constructor for each built-in format.
 //!
 //! One thread encodes the snapshots, and each target has its own thread to send them. A target that
 //! is down, slow, unresponsive or misbehaving does not delay targets on other servers. Targets that

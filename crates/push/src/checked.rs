@@ -59,6 +59,7 @@ pub(super) fn with_target_name(mut error: Error, name: &str) -> Error {
     error
 }
 
+/// Where a target's payloads go, and the settings for connecting there.
 pub(super) struct Destination {
     pub(super) route: Route,
     pub(super) http: settings::Settings,
@@ -67,6 +68,7 @@ pub(super) struct Destination {
     pub(super) environment: Environment,
 }
 
+/// A target's transport protocol and parsed address.
 pub(super) enum Route {
     Http(Method, Url),
     #[cfg(feature = "grpc")]

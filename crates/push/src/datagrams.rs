@@ -37,6 +37,7 @@ pub(super) fn send(
         }
     };
     let Err(error) = send_all() else { return Ok(Outcome::delivered()) };
+    // If some datagrams were sent, report how many bytes, so that a retry skips them.
     let failure = Failure::of_io(&error, "while sending datagrams");
     let outcome = match failure.kind {
         _ if sent == 0 => return Err(failure),

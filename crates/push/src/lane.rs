@@ -58,7 +58,7 @@ pub(super) struct Lane {
     ended_in_flight: VecDeque<RemovedSeries>,
     /// Whether a series was withheld from the last prepared snapshot, and must be sent with the
     /// next.
-    has_deferred_series: bool,
+    has_withheld_series: bool,
     /// The generation of the last prepared snapshot. Initially, that of the engine's latest
     /// snapshot.
     prepared_generation: u64,
@@ -123,7 +123,7 @@ impl Lane {
             max_ended: MAX_PUSH_GONE_SERIES,
             sent_gauges: Cursor::new(Tracked::Scalars),
             ended_in_flight: VecDeque::new(),
-            has_deferred_series: false,
+            has_withheld_series: false,
             prepared_generation,
             prepared_parts: 0,
             attempt_started: None,
@@ -149,7 +149,7 @@ impl Lane {
             && self.backoff.retry_at().is_none_or(|at| at <= now)
     }
 
-    /// Whether everything was delivered.
+    /// Whether nothing is left to send.
     pub(super) fn is_done(&self) -> bool {
         self.spool.len() == 0 && self.deferred.is_none() && self.final_snapshot.is_none()
     }
@@ -218,7 +218,7 @@ impl Lane {
         for _ in 0..left_out {
             self.count_drop(DropReason::TooManyEnded);
         }
-        if snapshot.generation() <= self.prepared_generation && !self.has_deferred_series {
+        if snapshot.generation() <= self.prepared_generation && !self.has_withheld_series {
             return;
         }
         if self.target.protocol.waits() && self.spool.has_entries_from_this_process() {
@@ -247,8 +247,8 @@ impl Lane {
             (std::mem::take(&mut self.ended), self.final_snapshot.is_some());
         ended.omit_sent(&self.sent_gauges);
         self.sent_gauges.advance(snapshot);
-        let (snapshot, has_deferred_series) = self.outgoing.of(snapshot, &ended, is_final);
-        self.has_deferred_series = has_deferred_series;
+        let (snapshot, has_withheld_series) = self.outgoing.of(snapshot, &ended, is_final);
+        self.has_withheld_series = has_withheld_series;
         // Remember the ended series, to resend them if the payload is lost. That applies only if
         // the protocol waits for each delivery or newer payloads replace older ones. Other
         // protocols send ended series once, with the time of this snapshot.

@@ -305,8 +305,8 @@ impl PusherBuilder {
             tracker: tracker.as_ref(),
             now,
         };
-        let (mut lanes, (events, received)) = (Vec::new(), mpsc::channel());
-        let mut orders = HashMap::<_, order::ConnectOrder>::new();
+        let (mut lanes, (events, event_receiver)) = (Vec::new(), mpsc::channel());
+        let mut connect_orders = HashMap::<_, order::ConnectOrder>::new();
         let enabled = self.targets.into_iter().filter(|(name, target)| {
             let Some(cause) = target.environment.disabled_by else { return true };
             log_message(Level::Info, format_args!("push target {name:?} is turned off by {cause}"));
@@ -330,7 +330,7 @@ impl PusherBuilder {
             let order = match &target.destination.route {
                 checked::Route::Http(_, url) => {
                     let server = (url.authority.host.clone(), url.authority.port);
-                    orders.entry(server).or_default().clone()
+                    connect_orders.entry(server).or_default().clone()
                 }
                 _ => order::ConnectOrder::default(),
             };
@@ -342,7 +342,7 @@ impl PusherBuilder {
         let latest_snapshot = Mutex::new(LatestSnapshot::new(lanes.len(), latest, tracker));
         let shared = Arc::new(Shared { status: Mutex::new(status), latest_snapshot });
         let scheduler = Scheduler {
-            events: received,
+            events: event_receiver,
             lanes,
             shared: shared.clone(),
             flush_timeout: self.flush_timeout,

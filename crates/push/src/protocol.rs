@@ -27,7 +27,7 @@ pub struct Payload {
 /// Identifies a payload by its snapshot and its position among that snapshot's payloads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// The generation of the snapshot.
+    /// The generation (sequence number) of the snapshot.
     pub generation: u64,
     /// The zero-based index of the payload among those of the snapshot.
     pub index: usize,
@@ -126,8 +126,8 @@ pub enum Verdict {
 /// # tachometer::Target::datagrams_with("127.0.0.1:8125", Deltas::default());
 /// ```
 pub trait Protocol: Send + fmt::Debug {
-    /// Appends the payloads for `snapshot` to `payloads`. The snapshot's generation is later than
-    /// in the previous call.
+    /// Appends the payloads for `snapshot` to `payloads`. The snapshot is newer than that of the
+    /// previous call.
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>);
 
     /// Returns whether the pusher should delay [`prepare`](Protocol::prepare) until every payload

@@ -20,7 +20,7 @@ pub(super) struct Shared {
     pub(super) latest_snapshot: Mutex<LatestSnapshot>,
 }
 
-/// The latest snapshot, and for each target the series that ended since it last took a snapshot.
+/// The latest snapshot, and for each target the series that ended since its last push was due.
 #[derive(Debug)]
 pub(super) struct LatestSnapshot {
     latest: Arc<Snapshot>,

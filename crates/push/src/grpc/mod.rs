@@ -136,6 +136,7 @@ impl Client {
     }
 }
 
+/// Completes the message of an I/O error by saying when it occurred.
 const ERROR_CONTEXT: &str = "before the response was complete";
 
 /// Builds the request head for a call with `remaining` time until its deadline.

@@ -1,4 +1,5 @@
-//! Reports a target's problems as degraded monitoring.
+//! Reports a target's problems to the engine's diagnostics, which log them and show that monitoring
+//! is degraded.
 
 use crate::metrics::DropReason;
 use std::fmt::Display;
@@ -8,7 +9,9 @@ use tachometer_engine::runtime::EngineHandle;
 pub(super) struct Conditions {
     /// The prefix of each message, which names the target.
     target: String,
+    /// Raised while attempts fail.
     delivery: Condition,
+    /// Raised when data is dropped.
     loss: Condition,
 }
 

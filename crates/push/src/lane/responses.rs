@@ -108,8 +108,8 @@ impl Lane {
             metrics.sent.inc();
             metrics.last_success.set(now.as_secs_f64());
         }
-        let is_local = self.spool.pop().is_some_and(|entry| entry.part.is_some());
-        if is_local && self.target.settings.supersedes {
+        let is_from_this_process = self.spool.pop().is_some_and(|entry| entry.part.is_some());
+        if is_from_this_process && self.target.settings.supersedes {
             self.ended_in_flight.pop_front();
         }
     }

@@ -22,7 +22,7 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
-    /// Adds the name of the responsible variable to `error`.
+    /// If `error` is about a URL or file that came from a variable, adds the name of that variable.
     pub(crate) fn attribute(&self, error: Error) -> Error {
         let (is_url, reason) = match &error {
             Error::InvalidSetting { setting, reason } => (*setting == "url", reason.clone()),

@@ -52,7 +52,7 @@ impl OtlpProtocol {
     }
 
     /// Handles an error response. If the receiver does not accept exponential histograms, converts
-    /// `payload` to explicit buckets. Otherwise gives up on it.
+    /// `payload` to explicit buckets. Otherwise the payload is refused.
     fn fall_back(&mut self, payload: &Payload, answer: &Answer<'_>) -> Verdict {
         if !answer.rejects_native_histograms() {
             return Verdict::Refused;

@@ -17,10 +17,10 @@ use tachometer_support::limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
 pub(super) struct SpoolFile {
     pub(super) log: LogFile,
     path: PathBuf,
-    /// A lock on the spool file itself, for earlier releases, which do not check `PATH.lock`.
-    /// Fields are dropped in order, so this lock is released before `_owner` lets another process
-    /// in.
+    /// A lock on the spool file itself. It excludes earlier releases, which do not check
+    /// `PATH.lock`. Fields are dropped in order, so this lock is released first.
     lock: LockedFile,
+    /// The lock on `PATH.lock`.
     _owner: WriteLock,
     /// `SETTLED` records whose write failed. They are written before any other record.
     unwritten: Vec<u8>,
@@ -37,6 +37,8 @@ impl SpoolFile {
         let owner = WriteLock::acquire(path)?;
         let file = open_or_create(path)?;
         let lock = LockedFile::new(file.try_clone()?)?;
+        // A valid file is smaller than `max_len`, because it is compacted at about twice the size
+        // of its queued payloads.
         let (mut bytes, max_len) = (Vec::new(), 4 * MAX_PUSH_SPOOL_BYTES as u64);
         (&file).take(MAGIC.len() as u64).read_to_end(&mut bytes)?;
         // Another program's file, or a device, is refused without reading the rest.

@@ -24,8 +24,10 @@ use tachometer_engine::resources::{Claim, Kept};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_records::WriteStatus;
 
+/// A queued payload.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
+    /// Identifies the entry's records in the file.
     number: u64,
     pub(super) payload: Arc<Payload>,
     /// `None` if an earlier process prepared it.
@@ -34,9 +36,11 @@ pub(super) struct Entry {
     pub(super) replacements: u8,
     /// The size of the entry's record in the file, which is also used as its size in memory.
     bytes: usize,
+    /// Whether the entry is in the file.
     is_written: bool,
 }
 
+/// The capacity of a spool.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     pub(super) entries: usize,

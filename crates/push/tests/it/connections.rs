@@ -111,6 +111,7 @@ fn nothing_is_lost_while_a_token_and_a_certificate_rotate() {
     assert_eq!(pusher.status()[0].dropped, 0);
 }
 
+/// Copies the certificate and key of `identity` to the given paths.
 fn install(identity: &Identity, certificate: &Path, key: &Path) {
     std::fs::copy(&identity.certificate, certificate).unwrap();
     std::fs::copy(&identity.key, key).unwrap();

@@ -50,11 +50,15 @@ pub enum Reply {
     NoTrailers,
     /// An endless stream of zeros.
     Endless,
+    /// Resets the stream.
     Reset(Reason),
+    /// Shuts down the connection with a GOAWAY frame.
     GoAway(Reason),
+    /// Never responds.
     Silence,
 }
 
+/// Returns trailers with the gRPC status `code`.
 pub fn status(code: u32) -> Fields {
     vec![("grpc-status", code.to_string()), ("grpc-message", "test%20message".to_owned())]
 }
@@ -198,6 +202,7 @@ fn grpc_head() -> Response<()> {
     Response::builder().header("content-type", "application/grpc").body(()).unwrap()
 }
 
+/// Prepends the gRPC message header: an "uncompressed" flag and the length.
 pub fn framed(message: &[u8]) -> Vec<u8> {
     let len = u32::try_from(message.len()).unwrap().to_be_bytes();
     [&[0][..], &len, message].concat()

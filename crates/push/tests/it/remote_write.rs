@@ -158,7 +158,7 @@ fn receiver_that_reports_written_counts_keeps_2_0() {
 #[test]
 fn instance_label_is_added_unless_overridden() {
     let own_suffix = format!(":{}", std::process::id());
-    for (engine, given, expected) in [
+    for (node_label, configured_instance, expected) in [
         (None, None, Some(own_suffix.as_str())),
         (None, Some("n1"), Some("n1")),
         (None, Some(""), None),
@@ -168,11 +168,12 @@ fn instance_label_is_added_unless_overridden() {
         registry.counter("raft_commits_total", "Committed.").unwrap().inc();
         let clock = tachometer::ManualClock::at(Duration::from_secs(1_700_000_000));
         let builder = tachometer::Engine::builder().registry(&registry).manual(&clock);
-        let builder = engine.into_iter().fold(builder, |builder, node| builder.label("node", node));
+        let builder =
+            node_label.into_iter().fold(builder, |builder, node| builder.label("node", node));
         let engine = builder.start().unwrap();
         let server =
             FakeServer::answering("127.0.0.1:0", |_, stream| say(stream, RESPONSE_WITHOUT_COUNTS));
-        let target = given
+        let target = configured_instance
             .into_iter()
             .fold(target(&server), |target, instance| target.grouping("instance", instance));
         let pusher = Pusher::builder(&engine).target("t", target).start().unwrap();

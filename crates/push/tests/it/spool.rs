@@ -86,6 +86,7 @@ fn a_payload_larger_than_the_spool_is_dropped() {
     assert_eq!((node.dropped("t", "too_large"), pusher.status()[0].waiting), (1, 0));
 }
 
+/// A directory for one test, which is removed on drop.
 struct Folder(std::path::PathBuf);
 
 impl Folder {

@@ -318,7 +318,7 @@ fn peers_without_tls_do_not_delay_other_targets() {
 type Bodies = Arc<std::sync::Mutex<Vec<Vec<u8>>>>;
 
 /// Starts a server that responds with 200, stores each body, and counts resumed sessions. If
-/// `reads_slowly` is set, it lets the socket buffer fill before it reads.
+/// `reads_slowly` is set, it pauses between some reads, so that the socket buffer fills.
 fn tls_server(
     identity: &Identity,
     version: &'static rustls::SupportedProtocolVersion,
@@ -369,7 +369,8 @@ fn tls_server(
     (address, bodies, resumptions)
 }
 
-/// A protocol that sends one large payload without repetition.
+/// A protocol that sends one large payload with no repeating pattern, so any lost or reordered part
+/// is noticed.
 #[derive(Debug)]
 struct LargeProtocol;
 
