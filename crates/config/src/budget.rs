@@ -1,4 +1,4 @@
-//! The `[budget]` section. Like [`QueriesConfig`](super::QueriesConfig), it is not a field of
+//! The `[budget]` section. It is a field of [`SharedConfig`](super::SharedConfig), not of
 //! [`Config`].
 
 use super::error::KeyError;

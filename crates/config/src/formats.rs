@@ -1,4 +1,5 @@
-//! The `[formats]` section. Like `[queries]`, it is not a field of [`Config`].
+//! The `[formats]` section. It is a field of [`SharedConfig`](super::SharedConfig), not of
+//! [`Config`].
 
 use super::tables::settings;
 use super::{Config, ConfigError};

@@ -11,6 +11,7 @@ use {
     tachometer_net::settings::{HasSettings, Scheme},
 };
 
+/// The values of one table's connection keys.
 #[derive(Clone, Debug)]
 pub(super) struct ConnectionKeys<'a> {
     /// The prefix of these keys in their table.

@@ -18,6 +18,7 @@ const PREFIX: &str = "TACHOMETER_";
 const IGNORED_VARIABLES: [&str; 3] =
     ["TACHOMETER_INSTANCE", "TACHOMETER_STRESS_SECONDS", "TACHOMETER_NO_SKIP"];
 
+/// An environment variable that was applied, and the path of the key that it set.
 #[derive(Debug)]
 struct Override {
     name: String,
@@ -168,6 +169,7 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
     let literal = toml::from_str::<Table>(&format!("value = {value}"));
     let literal = literal.ok().and_then(|mut table| table.remove("value"));
     let text = Value::String(value.to_owned());
+    // Try the value as a TOML literal first, and then as a plain string.
     let mut first_error = None;
     for candidate in literal.into_iter().chain([text]) {
         let mut result = with_value(table, &path, candidate.clone());

@@ -1,4 +1,4 @@
-//! The `[peaks]` section. Like `[queries]`, it is not a field of [`Config`](super::Config).
+//! The `[peaks]` section. It is a field of [`SharedConfig`](super::SharedConfig).
 
 use super::Span;
 use super::error::{KeyError, set_if_some};

@@ -1,4 +1,4 @@
-//! The `[scrape]` section. Like `[queries]`, it is not a field of [`Config`](super::Config).
+//! The `[scrape]` section. It is a field of [`SharedConfig`](super::SharedConfig).
 
 use super::error::KeyError;
 use super::tables::settings;

@@ -118,12 +118,15 @@ macro_rules! types {
 }
 pub(crate) use {settings, types};
 
+/// A table that `settings!` declared.
 pub(crate) trait Table {
     /// Returns the keys whose values differ from their defaults.
     fn non_default_keys(&self) -> Vec<&'static str>;
 }
 
+/// An enum that `types!` declared.
 pub(crate) trait Type: Copy + PartialEq + 'static {
+    /// Each variant with its name in a configuration.
     const ALL: &'static [(Self, &'static str)];
 }
 

@@ -1,4 +1,4 @@
-//! The `[worst]` section. Like `[queries]`, it is not a field of [`Config`](super::Config).
+//! The `[worst]` section. It is a field of [`SharedConfig`](super::SharedConfig).
 
 use super::Span;
 use super::error::KeyError;

@@ -17,7 +17,7 @@ use tachometer_kernel::{locks::forks, spawn_thread};
 #[derive(Debug, Default)]
 pub struct Mailbox<S = ()>(Arc<Inner<S>>);
 
-/// A thread that sets a flag then locks `state` before it wakes the waiters. A waiter checks the
+/// After setting a flag, a thread locks `state` before it wakes the waiters. A waiter checks the
 /// flags under that lock, so it cannot miss the change.
 #[derive(Debug, Default)]
 struct Inner<S> {

@@ -39,7 +39,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 pub struct Collector {
     engine: Arc<Engine>,
     clock: ManualClock,
-    /// The snapshot of the last cut.
+    /// The snapshot that the last call of `cut` took.
     last: Mutex<Arc<Snapshot>>,
 }
 

@@ -188,6 +188,7 @@ pub(super) fn format_list(lines: impl Iterator<Item = String>) -> String {
 
 /// An existing series to suggest for a missing one, with the similarity of their names.
 struct Suggestion {
+    /// Whether the name is the requested one, so that only the labels differ.
     is_exact: bool,
     similarity: f64,
     name: String,

@@ -175,6 +175,8 @@ impl RecordedHistogram {
 /// Returns the bounds of the histogram's bucket that contains `value`.
 pub(super) fn bucket_of(histogram: &HistogramSnapshot, value: u64) -> (u64, u64) {
     let shape = shape_of(histogram.precision());
+    // An octave is a range of buckets that are `1 << octave` wide. Every octave but the first
+    // starts at `first` times that width, because smaller values are in earlier octaves.
     let octave = shape.octave(value);
     let first = if octave == 0 { 0 } else { 1 << shape.half_bits() };
     bucket_bounds(shape, octave as usize, (value >> octave) as usize - first)

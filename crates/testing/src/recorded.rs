@@ -1,4 +1,4 @@
-//! Assertions on what was recorded between two cuts.
+//! Assertions on what was recorded between two snapshots.
 
 use super::differ::{self, Increase, SeriesChange, format_list, series_text};
 use super::histogram::RecordedHistogram;

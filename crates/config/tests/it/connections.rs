@@ -44,8 +44,8 @@ fn every_section_applies_its_credentials_certificate_and_proxy() {
     let expected = "`history.backend_token`: the credentials conflict; expected one of `backend_user` with \
                     `backend_password`, `backend_token`, or an Authorization header";
     assert!(error.ends_with(expected), "{error}");
-    let released = "backend_token = 't'\nbackend_headers = { Authorization = 'Bearer t' }";
-    let config = Config::parse(&format!("{}\n{released}", SECTIONS[3].0)).unwrap();
+    let token_and_header = "backend_token = 't'\nbackend_headers = { Authorization = 'Bearer t' }";
+    let config = Config::parse(&format!("{}\n{token_and_header}", SECTIONS[3].0)).unwrap();
     assert!(config.history.backend().unwrap().is_some());
     let error = startup_error("[sources.s]\ntype = 'host'\nproxy = 'proxy:3128'");
     assert!(error.contains("no `url`"), "{error}");

@@ -76,9 +76,9 @@ fn every_setting_takes_effect() {
 
 /// Returns the engine's scrape response, which includes the listener's own metrics.
 fn scrape_text(engine: &Engine) -> String {
-    let mut page = Vec::new();
-    tachometer::TextEncoder::new().encode(&engine.refresh(), &mut page);
-    String::from_utf8(page).unwrap()
+    let mut body = Vec::new();
+    tachometer::TextEncoder::new().encode(&engine.refresh(), &mut body);
+    String::from_utf8(body).unwrap()
 }
 
 #[test]

@@ -11,7 +11,7 @@ use test_support::own_process;
 use test_support::promql::memory::Memory;
 
 #[test]
-fn rules_and_listeners_have_the_configured_bounds() {
+fn rules_and_listeners_use_the_configured_limits() {
     own_process(|| {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("queries.toml");
         let text = "[queries]\nmax_bytes = 1_000_000\nmax_samples = 10_000\ntime_limit = \"7s\"\n";

@@ -105,6 +105,7 @@ fn a_secret_under_the_wrong_table_is_not_shown() {
     }
 }
 
+/// A minimal configuration with one secret.
 #[derive(Debug, Serialize, Deserialize)]
 struct Holder {
     password: Secret,

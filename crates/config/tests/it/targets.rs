@@ -225,7 +225,7 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
     );
 }
 
-/// A server that accepts everything records each type's path and content type.
+/// Each type of target pushes to a server that accepts and records every request.
 #[test]
 fn every_http_target_uses_its_path_and_content_type() {
     let server = FakeServer::always_ok("127.0.0.1:0");

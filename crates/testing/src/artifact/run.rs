@@ -5,7 +5,8 @@
 //! status and panics are written by the calling thread.
 //!
 //! There are two locks: `state`, held briefly, and `write_lock`, held while the file is written.
-//! `write_lock` is acquired first, so that older contents never replace newer ones.
+//! `write_lock` is acquired before the contents are rendered, so that older contents never replace
+//! newer ones.
 
 use super::state::{Contents, Fact, Status};
 use super::{file, panics};
@@ -54,6 +55,7 @@ pub struct ArtifactBuilder {
     whole_process: bool,
 }
 
+/// The state that an artifact shares with its writer thread and the panic hook.
 #[derive(Debug)]
 pub(super) struct LiveRun {
     path: PathBuf,

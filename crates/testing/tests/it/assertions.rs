@@ -5,6 +5,7 @@ use std::time::Duration;
 use tachometer::testing::{Collector, Recorded, Values, Workload};
 use tachometer::{Precision, Unit};
 
+/// Returns a collector whose `commits_total` is 3 for node `n1` and 9 for node `n2`.
 fn cluster() -> Collector {
     let test = Collector::new();
     for (node, increment) in [("n1", 3), ("n2", 9)] {

@@ -8,6 +8,7 @@ fn secs(number: u64) -> Duration {
     Duration::from_secs(number)
 }
 
+/// Returns one of four arrival patterns, selected by `kind`. `rate` is per second.
 fn arrivals(kind: u8, rate: f64) -> Arrivals {
     let result = match kind {
         0 => Arrivals::constant(rate),
@@ -18,6 +19,7 @@ fn arrivals(kind: u8, rate: f64) -> Arrivals {
     result.expect("a valid rate")
 }
 
+/// Returns one of four value distributions, selected by `kind`.
 fn values(kind: u8) -> Values {
     let result = match kind {
         0 => Values::exponential(1_000.0),

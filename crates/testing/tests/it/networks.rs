@@ -14,6 +14,7 @@ fn fates(network: &Network, from: usize, to: usize, count: u64) -> Vec<Fate> {
     (0..count).map(|number| link.send(ms(number))).collect()
 }
 
+/// Returns a builder for three nodes with a median latency of 5 ms and up to 1 ms of jitter.
 fn builder(seed: u64) -> tachometer::testing::NetworkBuilder {
     let latency = Values::log_normal(5e6, 0.5).unwrap();
     Network::builder(seed, 3).latency_ns(latency).jitter_ns(Values::uniform(0, 1_000_000).unwrap())

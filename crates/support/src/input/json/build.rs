@@ -34,7 +34,8 @@ impl Appender<'_> {
         self.0.bytes.push(number as u8);
     }
 
-    /// Starts an array or an object, and returns the offset of its content.
+    /// Starts an array or an object with a placeholder for its length, and returns the offset of
+    /// its content.
     fn open(&mut self, tag: u8) -> usize {
         self.push_tagged(tag, &[0; 4]);
         self.0.bytes.len()

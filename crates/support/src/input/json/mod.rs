@@ -19,6 +19,7 @@ mod build;
 use serde_json::Number;
 use std::fmt;
 
+// The tag bytes.
 const NULL: u8 = 0;
 const FALSE: u8 = 1;
 const TRUE: u8 = 2;
