@@ -1,8 +1,8 @@
 //! Includes a registry in the snapshots of tachometer's engine.
 //!
-//! Nothing is exported or allocated until an engine runs on the target. The metrics of this crate
-//! then become ordinary series of the target. Each custom collector is called separately before
-//! each snapshot.
+//! The *target* is the `tachometer::Registry` that includes it. Nothing is exported or allocated
+//! until an engine runs on the target. The metrics of this crate then become ordinary series of the
+//! target. Each custom collector is called separately before each snapshot.
 
 use super::registry::{Registered, Target};
 use crate::Registry;
@@ -68,7 +68,9 @@ impl Decoration {
 
 /// Keeps a collector's series in the snapshots of one target until it is dropped.
 pub(super) enum Export {
+    /// One of this crate's metrics, which the engine reads directly.
     Included(#[allow(dead_code, reason = "it is held for its destructor")] Inclusion),
+    /// A custom collector, which a callback reads before each snapshot.
     Collected(tachometer_engine::Collector, Arc<Publisher>),
 }
 

@@ -44,6 +44,7 @@ impl<P: Atomic> GenericCounter<P> {
     #[inline]
     pub fn inc_by(&self, v: P::T) {
         debug_assert!(v >= P::T::from_i64(0), "a counter cannot decrease");
+        // The first cast succeeds for a `u64`, and the second for an `f64`.
         match (self.custom(), cast(v), cast(v)) {
             (Some(custom), ..) => custom.inc_by(v),
             (None, Some(n), _) => self.series.add(n),

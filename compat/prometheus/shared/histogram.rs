@@ -77,6 +77,7 @@ macro_rules! timer {
             }
 
             /// Stops the timer and records the elapsed seconds.
+            // Dropping `self` records the duration.
             #[inline]
             pub fn observe_duration(self) {}
 

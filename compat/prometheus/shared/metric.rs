@@ -16,7 +16,8 @@ pub trait Collector: Sync + Send {
     fn collect(&self) -> Vec<MetricFamily>;
 
     /// Returns the underlying series if the collector is one of this crate's metric types. Such
-    /// metrics are read from a consistent cut instead of through `collect`.
+    /// metrics are read directly from the engine's storage, all at the same instant, instead of
+    /// through `collect`.
     #[doc(hidden)]
     fn tachometer_series(&self) -> Option<Native> {
         None

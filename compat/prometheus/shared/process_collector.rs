@@ -56,6 +56,8 @@ impl ProcessCollector {
         let setting = |name| unsafe { libc::sysconf(name) }.max(1) as u64;
         let (ticks_per_second, page_size) =
             (setting(libc::_SC_CLK_TCK), setting(libc::_SC_PAGESIZE));
+        // The fields are 14 `utime`, 15 `stime`, 20 `num_threads`, 22 `starttime`, 23 `vsize` and
+        // 24 `rss`.
         let cpu = field(14)
             .zip(field(15))
             .map(|(user, system)| (user + system) as f64 / ticks_per_second as f64);

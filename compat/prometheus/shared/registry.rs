@@ -27,6 +27,7 @@ struct Inner {
 struct Tables {
     /// The collectors, keyed by the sorted IDs of their descriptors.
     collectors: BTreeMap<Vec<u64>, Registered>,
+    /// The IDs of all registered descriptors.
     ids: HashSet<u64>,
     /// The [`Desc::dim_hash`] of each name that was ever registered.
     dimensions: HashMap<String, u64>,
@@ -58,6 +59,7 @@ impl DerefMut for TablesGuard<'_> {
     }
 }
 
+/// A `tachometer::Registry` whose snapshots include this registry.
 pub(super) struct Target {
     pub(super) id: usize,
     pub(super) registry: WeakRegistry,

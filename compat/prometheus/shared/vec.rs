@@ -320,7 +320,8 @@ macro_rules! scalar_metric {
 
             #[inline(always)]
             fn custom(&self) -> Option<&P> {
-                // This is a constant, so the built-in types never read the field.
+                // The condition is a compile-time constant, so the built-in types never read the
+                // field.
                 if Self::engine_type().is_some() { None } else { self.custom.as_deref() }
             }
         }
@@ -360,6 +361,8 @@ macro_rules! scalar_metric {
             fn series(&self, opts: &Opts, values: &[impl AsRef<str>]) -> Result<$name<P>> {
                 let value_type = $name::<P>::engine_type();
                 let custom = value_type.is_none().then(|| Arc::new(P::new(P::T::from_i64(0))));
+                // With a custom number type, the series only holds the descriptor and labels, so
+                // its type does not matter.
                 let series = new_series(|| Ok(value_type.unwrap_or(Type::Counter)), opts, values)?;
                 Ok($name { series: series.into(), custom })
             }

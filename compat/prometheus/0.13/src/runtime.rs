@@ -5,6 +5,7 @@ pub(crate) use protobuf::{
     ProtobufError as Error, RepeatedField as List, UnknownFields as SpecialFields,
 };
 
+/// Implements the traits of the `protobuf` crate for the message `$name`.
 macro_rules! runtime_traits {
     ($name:ident $fields:tt) => {
         impl protobuf::Clear for $name {

@@ -11,6 +11,7 @@ pub(crate) fn metric_type(field: TypeField) -> MetricType {
     field.enum_value_or_default()
 }
 
+/// Implements `Display` and the traits of the `protobuf` crate for the message `$name`.
 macro_rules! runtime_traits {
     ($name:ident { $($field:ident)* }) => {
         impl crate::text::Message for $name {

@@ -16,9 +16,12 @@ const THREADS: usize = 64;
 fn cpu_time(proc_entry: &str) -> f64 {
     let stat = std::fs::read_to_string(format!("/proc/{proc_entry}/stat")).unwrap();
     let fields = stat.rsplit_once(')').unwrap().1.split_whitespace();
+    // The user and system times are the 12th and 13th fields after the command name, in hundredths
+    // of a second.
     fields.skip(11).take(2).map(|ticks| ticks.parse::<f64>().unwrap() / 100.0).sum()
 }
 
+/// Returns a field of `/proc/self/status`, such as `VmRSS:`, in MiB.
 fn memory_mib(field: &str) -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix(field)).unwrap();
@@ -68,6 +71,7 @@ macro_rules! run {
             std::thread::spawn(move || {
                 loop {
                     for _ in 0..15 {
+                        // A linear congruential generator picks the series and the value.
                         state = state.wrapping_mul(6364136223846793005);
                         state = state.wrapping_add(1442695040888963407);
                         let random = state >> 33;

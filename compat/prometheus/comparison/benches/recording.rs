@@ -44,6 +44,7 @@ fn measure<S>(
     })
 }
 
+/// The name of an update, and a function from a thread count to nanoseconds per update.
 type Row = (&'static str, Box<dyn Fn(usize) -> f64>);
 
 macro_rules! rows {
@@ -120,6 +121,7 @@ fn main() {
             println!("| `{name}` | {threads} | {real:.1} | {ours:.1} | {:.1} |", real / ours);
         }
     }
+    // The first metric is the `IntCounter`. Each round updates it on one thread and then on two.
     let counted = ours14::gather().remove(0).get_metric()[0].get_counter().value();
     assert_eq!(counted, (3 * ROUNDS * (UPDATES / 4096 * 4096)) as f64, "updates were lost");
 }

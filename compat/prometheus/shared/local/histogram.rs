@@ -15,8 +15,9 @@ pub struct LocalHistogram {
     counts: Box<[Cell<u64>]>,
     count: Cell<u64>,
     sum: Cell<f64>,
-    /// Borrowing fails only on reentry, when a global allocator records in this histogram. Such
-    /// values are counted in `counts` but not in the HDR buckets.
+    /// The values in the engine's HDR buckets. Borrowing fails only on reentry, when a global
+    /// allocator records in this histogram. Such values are counted in `counts` but not in the HDR
+    /// buckets.
     detail: RefCell<LocalDetail>,
 }
 

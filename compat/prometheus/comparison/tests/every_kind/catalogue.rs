@@ -9,6 +9,8 @@ pub const HISTOGRAM_QUANTILES: [f64; 4] = [0.5, 0.9, 0.99, 0.999];
 /// The quantiles of the summaries.
 pub const SUMMARY_QUANTILES: [f64; 4] = [0.0, 0.5, 0.9, 1.0];
 
+/// The API that records a metric: tachometer's own, the drop-in `prometheus` package, or the
+/// `metrics` adapter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Api {
     Native,
@@ -27,6 +29,8 @@ impl Api {
     }
 }
 
+/// The kind of a metric. `Hdr` is an HDR histogram, and `Explicit` is a histogram with explicit
+/// bucket bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     Counter,

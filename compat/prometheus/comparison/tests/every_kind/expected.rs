@@ -1,5 +1,5 @@
-//! Computes the samples that the model's values should produce, and compares them with those of a
-//! reader.
+//! Computes the samples that the model's values should produce, and compares them with the samples
+//! that a reader (a snapshot, a query or an export format) reports.
 
 use crate::catalogue::{
     Api, HDR_BOUNDS, HISTOGRAM_QUANTILES, Kind, Metric, SUMMARY_QUANTILES, Series,

@@ -15,8 +15,10 @@ use tachometer::{
 
 /// Encodes a snapshot, reports to the encoder whether it was delivered, and decodes it.
 type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Samples>;
+/// Selects samples by the kind of their metric and by their part.
 type Selector = fn(Kind, Part) -> bool;
 
+/// A simulated backend that receives one export format.
 pub struct Receiver {
     format: &'static str,
     transport: Transport,
@@ -26,6 +28,7 @@ pub struct Receiver {
     is_increase: Selector,
     omits_nan: bool,
     marks_ended_series: bool,
+    /// The model's state at the last delivery.
     delivered: State,
 }
 
@@ -82,10 +85,12 @@ pub fn receivers() -> Vec<Receiver> {
     ]
 }
 
+/// Whether the Prometheus text format has this part.
 fn in_text(kind: Kind, part: Part) -> bool {
     kind == Kind::Summary || !matches!(part, Part::Min | Part::Max | Part::Quantile(_))
 }
 
+/// Whether OTLP has this part.
 fn in_otlp(kind: Kind, part: Part) -> bool {
     match part {
         Part::Bucket(_) | Part::InfiniteBucket => kind == Kind::Explicit,

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 /// the current value.
 #[derive(Clone, Debug)]
 pub struct SeriesValues {
+    /// Distinguishes a recreated or reset series from the earlier one with the same labels.
     id: usize,
     pub values: Vec<f64>,
     /// The number of values that the series had when its metric was last unregistered.

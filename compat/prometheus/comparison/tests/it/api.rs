@@ -1,5 +1,7 @@
 //! Code that must compile with the original crate and with ours, and give the same result.
 
+/// Defines a module with the test programs for one crate. `real13` and `real14` are versions 0.13
+/// and 0.14 of the original, and `ours13` and `ours14` are their replacements.
 macro_rules! programs {
     ($module:ident, $prometheus:ident) => {
         mod $module {

@@ -8,6 +8,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_engine::Engine;
 
+/// Returns a `prometheus` registry and a manual engine that includes it. The registry is included
+/// twice, which must not duplicate its series.
 pub(crate) fn included_registry() -> (Registry, Engine) {
     let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
     registry.include_in(&target);
@@ -64,7 +66,7 @@ fn negative_values_keep_their_buckets() {
 }
 
 #[test]
-fn a_vector_has_no_limit() {
+fn a_vector_has_no_series_limit() {
     let (registry, engine) = included_registry();
     let counters = register_int_counter_vec_with_registry!("c", "Help.", &["k"], registry).unwrap();
     for index in 0..3_000 {
@@ -73,6 +75,7 @@ fn a_vector_has_no_limit() {
     assert_eq!(scrape(&engine).lines().filter(|line| line.ends_with("\"} 1")).count(), 3_000);
 }
 
+/// A collector that calls a function for its families.
 struct Custom(Desc, fn() -> Vec<MetricFamily>);
 
 impl Collector for Custom {
@@ -158,7 +161,7 @@ fn a_reset_or_removed_counter_never_counts_an_update_twice() {
 }
 
 #[test]
-fn a_target_can_be_dropped_while_series_are_created() {
+fn an_engine_can_be_dropped_while_series_are_created() {
     for _ in 0..50 {
         let (registry, engine) = included_registry();
         let jobs =

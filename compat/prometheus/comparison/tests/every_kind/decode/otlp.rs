@@ -5,7 +5,7 @@ use crate::samples::{Part, Samples, identify};
 use serde_json::Value as Json;
 use tachometer::OtlpEncoder;
 
-/// `DATA_POINT_FLAGS_NO_RECORDED_VALUE`.
+/// The flag `DATA_POINT_FLAGS_NO_RECORDED_VALUE`, which marks a series as ended.
 const ENDED: u64 = 1;
 
 pub fn otlp(content_type: &str, body: &[u8]) -> Samples {
