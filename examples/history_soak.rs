@@ -223,7 +223,7 @@ fn watch(
     let began = Instant::now();
     let mut earlier = engine.refresh();
     // The resident memory and the history's size at the end of the warm-up.
-    let mut warm: Option<(usize, usize)> = None;
+    let mut after_warm_up: Option<(usize, usize)> = None;
     while began.elapsed() < total {
         std::thread::sleep(every.min(total.saturating_sub(began.elapsed())));
         let now = engine.refresh();
@@ -236,7 +236,7 @@ fn watch(
             return Err("no generation was made but the one that was asked for".into());
         }
         if began.elapsed() >= total / 3 {
-            let (before, history_before) = *warm.get_or_insert((memory, bytes));
+            let (before, history_before) = *after_warm_up.get_or_insert((memory, bytes));
             // Allow for the history's remaining capacity, plus a quarter for allocator overhead.
             let max = before + HISTORY_BYTES.saturating_sub(history_before) / 4 * 5 + SLACK_BYTES;
             if memory > max {

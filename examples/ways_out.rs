@@ -117,12 +117,12 @@ fn thresholds(path: &str) -> Result<(), Box<dyn Error>> {
 fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = std::env::args().skip(1);
     let way = arguments.next();
-    let mut more = || arguments.next().ok_or("one more argument, please");
+    let mut next_argument = || arguments.next().ok_or("one more argument, please");
     if way.as_deref() == Some("configured") {
-        return configured(&more()?);
+        return configured(&next_argument()?);
     }
     if way.as_deref() == Some("thresholds") {
-        return thresholds(&more()?);
+        return thresholds(&next_argument()?);
     }
     let registry = Registry::new();
     registry.counter("orders_total", "Orders placed.")?.add(3);
@@ -135,9 +135,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     match way.as_deref() {
         None => formats(&engine),
         Some("pull") => pull(&engine),
-        Some("pull-guarded") => pull_guarded(&engine, &more()?),
-        Some("push") => push(&engine, &more()?),
-        Some("notify") => notify(&engine, &more()?),
+        Some("pull-guarded") => pull_guarded(&engine, &next_argument()?),
+        Some("push") => push(&engine, &next_argument()?),
+        Some("notify") => notify(&engine, &next_argument()?),
         Some(other) => {
             let known = "pull, pull-guarded, push, notify, configured or thresholds";
             Err(format!("{other}: {known}").into())

@@ -36,29 +36,29 @@ fn main() -> Result<(), Error> {
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     // The metrics routes are merged outside the layer, so scrapes do not count as requests to the
     // store.
-    let core = serve_on(&runtime, routes::store(&store).merge(serve::router(&engine)?))?;
-    let plane = serve_on(&runtime, routes::control_plane(&control))?;
-    println!("http://{core}/metrics");
+    let core_address = serve_on(&runtime, routes::store(&store).merge(serve::router(&engine)?))?;
+    let control_address = serve_on(&runtime, routes::control_plane(&control))?;
+    println!("http://{core_address}/metrics");
 
     let began = Instant::now();
-    let mut counts = work(core, began + run_time)?;
+    let mut counts = run_clients(core_address, began + run_time)?;
     let requests: u64 = counts.values().sum();
     let seconds = began.elapsed().as_secs_f64();
     println!("{requests} requests in {seconds:.1} s: {:.0} a second", requests as f64 / seconds);
 
     // The control plane monitors the only core node.
     let node = control.core_node("core-1");
-    let mut client = Client::new(format!("http://{core}"));
+    let mut client = Client::new(format!("http://{core_address}"));
     let (status, count) = client.request("GET", "/api/v1/events", "/api/v1/events", "")?;
     node.health_status.set(f64::from(u8::from(status == 200)));
     node.events.set(count.parse()?);
     add(&mut counts, client.counts);
-    let mut client = Client::new(format!("http://{plane}"));
+    let mut client = Client::new(format!("http://{control_address}"));
     client.request("GET", OVERVIEW, OVERVIEW, "")?;
 
     engine.refresh();
     let (_, text) =
-        Client::new(format!("http://{core}")).request("GET", "/metrics", "/metrics", "")?;
+        Client::new(format!("http://{core_address}")).request("GET", "/metrics", "/metrics", "")?;
     let page = Scrape::read(&text);
     check_http(&page, &counts)?;
     page.equals("allsource_control_plane_http_requests_total", &[OVERVIEW, "200"], 1)?;
@@ -88,7 +88,7 @@ fn serve_on(runtime: &tokio::runtime::Runtime, router: axum::Router) -> Result<S
 }
 
 /// Runs all clients until `end`, and returns their combined counts.
-fn work(address: SocketAddr, end: Instant) -> Result<BTreeMap<RequestLabels, u64>, Error> {
+fn run_clients(address: SocketAddr, end: Instant) -> Result<BTreeMap<RequestLabels, u64>, Error> {
     let mut counts = BTreeMap::new();
     std::thread::scope(|scope| {
         let client = |number| {
@@ -135,7 +135,7 @@ fn check_store(page: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(
         matching.map(|(_, count)| *count).sum()
     };
     let events = count_of("POST", "/api/v1/events", 201);
-    let (invalid, no_event) =
+    let (invalid, malformed) =
         (count_of("POST", "/api/v1/events", 422), count_of("POST", "/api/v1/events", 400));
     let replays = count_of("POST", "/api/v1/replays/{projection}", 200);
     let failed = count_of("POST", "/api/v1/replays/{projection}", 404);
@@ -146,8 +146,8 @@ fn check_store(page: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(
     for (name, expected) in [
         ("events_ingested_total", events),
         ("events_ingested_by_type", events),
-        ("ingestion_errors_total", invalid + no_event),
-        ("ingestion_duration_seconds_count", events + invalid + no_event),
+        ("ingestion_errors_total", invalid + malformed),
+        ("ingestion_duration_seconds_count", events + invalid + malformed),
         ("queries_total", count_of("GET", "/api/v1/events", 200)),
         ("query_duration_seconds_count", count_of("GET", "/api/v1/events", 200)),
         ("storage_events_total", events),
@@ -177,11 +177,11 @@ fn check_store(page: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(
 /// Checks that every series of both bundles has a value.
 fn check_names(page: &Scrape) -> Result<(), Error> {
     // At the end, no request is in flight and no client is subscribed.
-    let is_zero =
+    let is_expected_zero =
         |name: &&str| matches!(*name, "http_requests_in_flight" | "websocket_connections_active");
     let names = EventStoreMetrics::NAMES.iter().chain(ControlPlaneMetrics::NAMES);
     let unrecorded: Vec<&str> = names
-        .filter(|name| !is_zero(name) && !page.has_nonzero(&format!("allsource_{name}")))
+        .filter(|name| !is_expected_zero(name) && !page.has_nonzero(&format!("allsource_{name}")))
         .copied()
         .collect();
     if unrecorded.is_empty() {

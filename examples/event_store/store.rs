@@ -17,7 +17,7 @@ const SEGMENT_BYTES: usize = 4 << 10;
 const FILE_HEADER: &[u8; 32] = b"event store in miniature, file\r\n";
 
 /// The pipeline filters out orders below this amount.
-const LARGE: i64 = 500;
+const LARGE_ORDER_AMOUNT: i64 = 500;
 
 struct Event {
     kind: String,
@@ -155,7 +155,7 @@ impl Store {
     fn filter(&self, event: &Event) {
         let _timer = self.large.processing_duration.start();
         self.large.events_processed.inc();
-        if event.amount.is_none_or(|amount| amount < LARGE) {
+        if event.amount.is_none_or(|amount| amount < LARGE_ORDER_AMOUNT) {
             self.large.events_filtered.inc();
         }
     }

@@ -66,18 +66,19 @@ pub struct Link {
 }
 
 impl Link {
-    fn reach(&self) -> Result<Node, Unreachable> {
+    fn connect(&self) -> Result<Node, Unreachable> {
         let ports = self.from.switchboard.ports();
-        let is_cut = [self.target, self.from.node].iter().any(|id| ports.isolated.contains(id));
+        let is_isolated =
+            [self.target, self.from.node].iter().any(|id| ports.isolated.contains(id));
         let refused = || Unreachable::new(&io::Error::from(io::ErrorKind::ConnectionRefused));
-        ports.nodes.get(&self.target).filter(|_| !is_cut).cloned().ok_or_else(refused)
+        ports.nodes.get(&self.target).filter(|_| !is_isolated).cloned().ok_or_else(refused)
     }
 
-    fn answered<T, E: std::error::Error>(
+    fn wrap_remote_error<T, E: std::error::Error>(
         &self,
-        answer: Result<T, RaftError<u64, E>>,
+        result: Result<T, RaftError<u64, E>>,
     ) -> Result<T, CallError<E>> {
-        answer.map_err(|error| RPCError::RemoteError(RemoteError::new(self.target, error)))
+        result.map_err(|error| RPCError::RemoteError(RemoteError::new(self.target, error)))
     }
 }
 
@@ -87,7 +88,7 @@ impl RaftNetwork<Types> for Link {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, CallError> {
-        self.answered(self.reach()?.append_entries(request).await)
+        self.wrap_remote_error(self.connect()?.append_entries(request).await)
     }
 
     async fn vote(
@@ -95,7 +96,7 @@ impl RaftNetwork<Types> for Link {
         request: VoteRequest<u64>,
         _: RPCOption,
     ) -> Result<VoteResponse<u64>, CallError> {
-        self.answered(self.reach()?.vote(request).await)
+        self.wrap_remote_error(self.connect()?.vote(request).await)
     }
 
     async fn install_snapshot(
@@ -103,7 +104,7 @@ impl RaftNetwork<Types> for Link {
         request: InstallSnapshotRequest<Types>,
         _: RPCOption,
     ) -> Result<InstallSnapshotResponse<u64>, CallError<InstallSnapshotError>> {
-        self.answered(self.reach()?.install_snapshot(request).await)
+        self.wrap_remote_error(self.connect()?.install_snapshot(request).await)
     }
 
     fn backoff(&self) -> Backoff {

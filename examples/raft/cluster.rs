@@ -20,7 +20,7 @@ pub struct Cluster {
     /// The nodes whose messages are lost, in both directions.
     pub isolated: BTreeSet<u64>,
     /// The probe and the storage of each node, which survive a restart.
-    kept: BTreeMap<u64, (Probe, MemStorage)>,
+    persistent: BTreeMap<u64, (Probe, MemStorage)>,
 }
 
 impl Cluster {
@@ -30,7 +30,7 @@ impl Cluster {
         for id in 1..=3 {
             let scope = registry.scope([("replica", id.to_string())])?;
             let probe = Probe::register(&scope)?;
-            cluster.kept.insert(id, (probe, MemStorage::new_with_conf_state((1..=3, []))));
+            cluster.persistent.insert(id, (probe, MemStorage::new_with_conf_state((1..=3, []))));
             cluster.start(id)?;
         }
         Ok(cluster)
@@ -38,7 +38,7 @@ impl Cluster {
 
     /// Starts a node, or restarts it with its log.
     pub fn start(&mut self, id: u64) -> Result {
-        let (probe, storage) = self.kept[&id].clone();
+        let (probe, storage) = self.persistent[&id].clone();
         // Each node has its own timeout instead of a random one, so that every run is the same.
         let timeout = ELECTION_TICKS + 3 * (id as usize - 1);
         let config = Config {

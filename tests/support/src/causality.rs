@@ -1,4 +1,5 @@
-//! Two workloads that expose a snapshot that is not a causal cut, with their checks.
+//! Two workloads that check that each snapshot is a *causal cut*: if it includes an update, it
+//! includes every update that happened before that one.
 //!
 //! In [`tokens`], `started` is incremented before a token is handed over and `finished` after it is
 //! taken, so a causal cut never has `finished` above `started`. In [`groups`], counters and a
@@ -59,14 +60,14 @@ pub fn tokens(engine: &Engine, registry: &Registry, time: Duration) -> CheckCoun
     let (stop, is_giver_done) = (AtomicBool::new(false), AtomicBool::new(false));
     let mut checked = CheckCounts::default();
     std::thread::scope(|scope| {
-        let ended = SetOnDrop(&is_giver_done);
+        let signal_giver_done = SetOnDrop(&is_giver_done);
         let giver = scope.spawn(|| give(&metrics, &token, &taken, &stop));
         scope.spawn(|| take(&metrics, &token, &taken, &is_giver_done));
-        let stopped = SetOnDrop(&stop);
+        let signal_stop = SetOnDrop(&stop);
         checked = watch(engine, time, check_tokens);
-        drop(stopped);
+        drop(signal_stop);
         giver.join().expect("the thread does not panic");
-        drop(ended);
+        drop(signal_giver_done);
     });
     let last = engine.refresh();
     checked.finished = taken.load(Ordering::Relaxed);

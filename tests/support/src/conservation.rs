@@ -271,12 +271,12 @@ pub fn run(
     std::thread::scope(|scope| {
         let _done = SetOnDrop(&done);
         scope.spawn(|| watch_snapshots(engine, &done));
-        let run_lane = |lane: usize| {
+        let run_threads_in_sequence = |sequence: usize| {
             let metrics = &metrics;
             move || {
                 let mut totals = Totals::default();
                 for thread_number in 0..thread_count / concurrency {
-                    let seed = (lane * thread_count + thread_number) as u64;
+                    let seed = (sequence * thread_count + thread_number) as u64;
                     let thread_totals = std::thread::scope(|inner| {
                         let work = || record(metrics, &mut Random::new(seed), rounds);
                         inner.spawn(work).join().expect("the thread does not panic")
@@ -286,9 +286,11 @@ pub fn run(
                 totals
             }
         };
-        let lanes: Vec<_> = (0..concurrency).map(|lane| scope.spawn(run_lane(lane))).collect();
-        for lane in lanes {
-            all.add(lane.join().expect("the thread does not panic"));
+        let sequences: Vec<_> = (0..concurrency)
+            .map(|sequence| scope.spawn(run_threads_in_sequence(sequence)))
+            .collect();
+        for sequence in sequences {
+            all.add(sequence.join().expect("the thread does not panic"));
         }
     });
     let last = engine.refresh();

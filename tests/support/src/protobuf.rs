@@ -184,6 +184,7 @@ pub struct Histogram {
     pub zero_count: u64,
     /// The index and count of each non-empty native bucket.
     pub native: Vec<(i64, u64)>,
+    /// The counter reset hint of remote write.
     pub reset: u64,
     pub time: u64,
     pub created: u64,
@@ -472,7 +473,9 @@ pub fn request_v2(bytes: &[u8]) -> Result<Request> {
     Ok(request)
 }
 
-fn series(message: &mut Message<'_>, labels: Labels, histograms: u64) -> Result<Series> {
+/// Decodes the samples and histograms of a `TimeSeries`. `histograms_field` is the field number of
+/// the histograms, which depends on the version.
+fn series(message: &mut Message<'_>, labels: Labels, histograms_field: u64) -> Result<Series> {
     if !labels.is_sorted_by(|a, b| a.0 < b.0) {
         return Err(format!("labels are not sorted, or one appears twice: {labels:?}"));
     }
@@ -489,7 +492,7 @@ fn series(message: &mut Message<'_>, labels: Labels, histograms: u64) -> Result<
         series.samples.push((value, time, start));
         sample.end()?;
     }
-    for mut message in message.messages(histograms, "Histogram")? {
+    for mut message in message.messages(histograms_field, "Histogram")? {
         let mut histogram = Histogram {
             count: message.uint(1)?.ok_or("a histogram without a count")?,
             sum: message.double(3)?.unwrap_or_default(),

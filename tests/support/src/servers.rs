@@ -39,7 +39,7 @@ impl Running {
                 Err(format!("{command:?} is not ready"))
             }
         })?;
-        // If it has exited, another process took the address and accepted the connections.
+        // If the server has exited, another process took the address and accepted the connections.
         (!running.has_ended()).then_some(running)
     }
 

@@ -1,5 +1,5 @@
-//! Decodes each format into the samples that Prometheus would have. Label values need no escaping
-//! here.
+//! Decodes each format into the samples that Prometheus would have. The tests use no label values
+//! that need escaping, so none are unescaped.
 
 use super::{Name, name};
 use crate::protobuf;
@@ -9,6 +9,7 @@ use tachometer::{JsonSnapshot, JsonValue, OtlpEncoder, RemoteWriteVersion};
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Point {
     Value(f64),
+    /// A marker that the series has ended.
     Ended,
 }
 
@@ -87,6 +88,7 @@ pub(super) fn protobuf(page: &[u8]) -> Points {
     for family in protobuf::families(page).unwrap() {
         for metric in family.metrics {
             let series = labelled(&family.name, borrowed(&metric.labels));
+            // The metric types are 0 for a counter, 2 for a summary and 4 for a histogram.
             points.extend(match (family.kind, metric.histogram, metric.summary) {
                 (0, None, None) => vec![(series, Point::Value(metric.counter.unwrap()))],
                 (2, None, Some(item)) => summary(&series, &item.quantiles, item.count, item.sum),
@@ -107,6 +109,7 @@ pub(super) fn remote_write(version: RemoteWriteVersion, message: &[u8]) -> Point
         RemoteWriteVersion::V1 => protobuf::request_v1(message).unwrap(),
         RemoteWriteVersion::V2 => protobuf::request_v2(message).unwrap(),
     };
+    // The metadata types are 1 for a counter, 3 for a histogram and 5 for a summary.
     let types = [("spent_total", 1), ("size", 3), ("wait", 5)];
     for (metric, kind, ..) in &request.metadata {
         assert!(types.contains(&(metric.as_str(), *kind)), "{metric} has the type {kind}");

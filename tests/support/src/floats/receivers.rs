@@ -34,13 +34,13 @@ enum Model {
 pub(super) fn receivers() -> Vec<Receiver> {
     use RemoteWriteVersion::{V1, V2};
     let all: Vec<(_, _, _, Transport)> = vec![
-        ("text", Model::Scrape, false, page(TextEncoder::new(), decode::text)),
-        ("OpenMetrics", Model::Scrape, false, page(OpenMetricsEncoder::new(), decode::text)),
-        ("protobuf", Model::Scrape, false, page(ProtobufEncoder::new(), decode::protobuf)),
-        ("Graphite", Model::Scrape, true, page(GraphiteEncoder::new(), decode::graphite)),
-        ("Influx", Model::Scrape, true, page(InfluxEncoder::new(), decode::influx)),
-        ("CSV", Model::Scrape, true, page(CsvEncoder::new(), decode::csv)),
-        ("JSON", Model::Scrape, true, page(JsonEncoder::new(), decode::json)),
+        ("text", Model::Scrape, false, stateless(TextEncoder::new(), decode::text)),
+        ("OpenMetrics", Model::Scrape, false, stateless(OpenMetricsEncoder::new(), decode::text)),
+        ("protobuf", Model::Scrape, false, stateless(ProtobufEncoder::new(), decode::protobuf)),
+        ("Graphite", Model::Scrape, true, stateless(GraphiteEncoder::new(), decode::graphite)),
+        ("Influx", Model::Scrape, true, stateless(InfluxEncoder::new(), decode::influx)),
+        ("CSV", Model::Scrape, true, stateless(CsvEncoder::new(), decode::csv)),
+        ("JSON", Model::Scrape, true, stateless(JsonEncoder::new(), decode::json)),
         ("remote write 1", Model::Stream, false, remote_write(V1)),
         ("remote write 2", Model::Stream, false, remote_write(V2)),
         ("OTLP", Model::Stream, true, otlp(OtlpEncoder::protobuf(), Temporality::Cumulative)),
@@ -60,7 +60,10 @@ pub(super) fn receivers() -> Vec<Receiver> {
     all.into_iter().map(receiver).collect()
 }
 
-fn page(mut encoder: impl Encoder + 'static, decode: fn(&[u8]) -> Vec<(Name, Point)>) -> Transport {
+fn stateless(
+    mut encoder: impl Encoder + 'static,
+    decode: fn(&[u8]) -> Vec<(Name, Point)>,
+) -> Transport {
     Box::new(move |snapshot, _| decode(&encoder.to_vec(snapshot)))
 }
 
@@ -68,7 +71,7 @@ fn remote_write(version: RemoteWriteVersion) -> Transport {
     let mut encoder = RemoteWriteEncoder::new(version);
     Box::new(move |snapshot, is_delivered| {
         let mut points = Vec::new();
-        // Only a pusher repeats the markers of a lost request.
+        // Do not encode a request that is lost: only a pusher would resend its staleness markers.
         if is_delivered {
             encoder
                 .encode_messages(snapshot, |it| points.extend(decode::remote_write(version, it)));
@@ -101,7 +104,8 @@ fn statsd(mut encoder: StatsdEncoder) -> Transport {
 }
 
 impl Receiver {
-    /// `live` has the series of `snapshot`. `total` also has removed counters and histograms.
+    /// Sends `snapshot`, and compares the receiver's samples with the expected ones. `live` has the
+    /// series of `snapshot`. `total` also has removed counters and histograms.
     pub(super) fn check(
         &mut self,
         snapshot: &Arc<Snapshot>,

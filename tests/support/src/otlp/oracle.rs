@@ -89,10 +89,10 @@ pub fn decode(content_type: &str, body: &[u8]) -> ExportMetricsServiceRequest {
 /// they are removed first and restored afterwards.
 fn from_json(body: &[u8]) -> ExportMetricsServiceRequest {
     let mut json: serde_json::Value = serde_json::from_slice(body).expect("JSON");
-    let mut special = Vec::new();
-    take_special(&mut json, &mut special);
+    let mut non_finite = Vec::new();
+    take_non_finite(&mut json, &mut non_finite);
     let mut request: ExportMetricsServiceRequest = serde_json::from_value(json).expect("OTLP");
-    let mut special = special.into_iter();
+    let mut non_finite = non_finite.into_iter();
     for part in &mut request.resource_metrics {
         for metric in part.scope_metrics.iter_mut().flat_map(|scope| &mut scope.metrics) {
             let points = match &mut metric.data {
@@ -102,7 +102,7 @@ fn from_json(body: &[u8]) -> ExportMetricsServiceRequest {
             };
             for point in points {
                 if let Some(Number::AsDouble(value)) = &mut point.value {
-                    *value = special.next().expect("as many as were read").unwrap_or(*value);
+                    *value = non_finite.next().expect("as many as were read").unwrap_or(*value);
                 }
             }
         }
@@ -110,13 +110,13 @@ fn from_json(body: &[u8]) -> ExportMetricsServiceRequest {
     request
 }
 
-/// Replaces non-finite point values with zero. `special` gets one entry per float value in document
-/// order, which is `Some` for those replaced.
-fn take_special(json: &mut serde_json::Value, special: &mut Vec<Option<f64>>) {
+/// Replaces non-finite point values with zero. `non_finite` gets one entry per float value in
+/// document order, which is `Some` for those replaced.
+fn take_non_finite(json: &mut serde_json::Value, non_finite: &mut Vec<Option<f64>>) {
     match json {
         serde_json::Value::Array(items) => {
             for item in items {
-                take_special(item, special);
+                take_non_finite(item, non_finite);
             }
         }
         serde_json::Value::Object(fields) => {
@@ -130,12 +130,12 @@ fn take_special(json: &mut serde_json::Value, special: &mut Vec<Option<f64>>) {
                 if named.is_some() {
                     *value = 0.into();
                 }
-                special.push(named);
+                non_finite.push(named);
             }
             // Only sums and gauges have such points, and a metric is never both, so field order is
             // irrelevant.
             for field in fields.values_mut() {
-                take_special(field, special);
+                take_non_finite(field, non_finite);
             }
         }
         _ => {}
@@ -163,17 +163,17 @@ impl Receiver {
     /// Panics if the request is invalid or does not match the snapshot.
     pub fn receive(&mut self, request: &ExportMetricsServiceRequest, snapshot: &Snapshot) {
         let time = nanoseconds(snapshot.unix_time());
-        let (ends, points): (Vec<_>, Vec<_>) =
+        let (end_markers, points): (Vec<_>, Vec<_>) =
             self.points(request).into_iter().partition(|(_, point)| point.is_end());
         assert_eq!(points.len(), snapshot.len(), "points");
         for (series, (metric, point)) in snapshot.series().zip(points) {
             self.apply_point(&series, metric, &point, time);
         }
-        for (metric, point) in &ends {
+        for (metric, point) in &end_markers {
             self.end(metric, point, time);
         }
         self.check_ends(snapshot);
-        self.ended = ends.len();
+        self.ended = end_markers.len();
         self.last = Some(time);
     }
 
@@ -365,9 +365,10 @@ impl Series {
             (Series::Histogram(now), Value::Histogram(wanted)) => {
                 assert_eq!(now.count, wanted.count(), "{name}");
                 assert_near(now.sum, wanted.sum() as f64 / divisor);
-                let ends = wanted.min().zip(wanted.max());
-                let ends = ends.map(|(min, max)| (min as f64 / divisor, max as f64 / divisor));
-                assert_eq!(now.extremes, ends, "{name}");
+                let extremes = wanted.min().zip(wanted.max());
+                let extremes =
+                    extremes.map(|(min, max)| (min as f64 / divisor, max as f64 / divisor));
+                assert_eq!(now.extremes, extremes, "{name}");
                 let zeros = wanted.buckets().find(|bucket| bucket.0 == 0).map_or(0, |b| b.2);
                 assert_eq!(now.zeros, zeros, "{name}");
                 assert_eq!(now.buckets, expected(wanted, now.scale), "{name}");

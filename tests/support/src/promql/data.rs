@@ -10,7 +10,7 @@ use tachometer::query::{Bucket, Distribution, Labels, STALE};
 pub const START: i64 = 1_700_002_800_000;
 /// The time that the samples cover, in milliseconds.
 pub const SPAN: i64 = 100 * 60_000;
-const SCRAPE: i64 = 15_000;
+const SCRAPE_INTERVAL_MS: i64 = 15_000;
 
 /// A native histogram in the form that remote write uses.
 #[derive(Clone, Debug)]
@@ -73,7 +73,7 @@ pub fn memory(sent: &[Sent]) -> Memory {
 }
 
 fn times() -> impl Iterator<Item = i64> {
-    (0..=SPAN / SCRAPE).map(|index| START + index * SCRAPE)
+    (0..=SPAN / SCRAPE_INTERVAL_MS).map(|index| START + index * SCRAPE_INTERVAL_MS)
 }
 
 struct Builder {
@@ -97,7 +97,7 @@ impl Builder {
         for (job, instance) in instances {
             for code in ["200", "404", "500"] {
                 let (mut value, mut samples, mut gap) = (0.0, Vec::new(), 0u64);
-                let phase = self.random.below(SCRAPE as u64) as i64;
+                let phase = self.random.below(SCRAPE_INTERVAL_MS as u64) as i64;
                 for time in times() {
                     value += self.random.magnitude(6) as f64;
                     if self.random.below(150) == 0 {

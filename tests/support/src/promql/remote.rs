@@ -90,10 +90,10 @@ impl Connection {
         while from <= *last {
             let to = from + 600_000;
             let message = message(series, from, to);
-            let packed = snap::raw::Encoder::new().compress_vec(&message).unwrap();
+            let compressed = snap::raw::Encoder::new().compress_vec(&message).unwrap();
             let headers = "Content-Encoding: snappy\r\nContent-Type: application/x-protobuf\r\n\
                            X-Prometheus-Remote-Write-Version: 0.1.0\r\n";
-            let (status, response) = self.post("/api/v1/write", headers, &packed);
+            let (status, response) = self.post("/api/v1/write", headers, &compressed);
             assert!(status / 100 == 2, "{status}: {response}");
             from = to;
         }
@@ -139,7 +139,7 @@ fn message(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
             bytes(&mut label, 2, value.as_bytes());
             bytes(&mut time_series, 1, &label);
         }
-        let labels = time_series.len();
+        let labels_len = time_series.len();
         for (time, value) in sent.floats.iter().filter(|(time, _)| (from..to).contains(time)) {
             let mut sample = Vec::new();
             double(&mut sample, 1, *value);
@@ -149,13 +149,14 @@ fn message(series: &[Sent], from: i64, to: i64) -> Vec<u8> {
         for (time, native) in sent.natives.iter().filter(|(time, _)| (from..to).contains(time)) {
             bytes(&mut time_series, 4, &histogram(*time, native.as_ref()));
         }
-        if time_series.len() > labels {
+        if time_series.len() > labels_len {
             bytes(&mut message, 1, &time_series);
         }
     }
     message
 }
 
+/// Encodes a `prometheus.Histogram`, or a staleness marker if `native` is `None`.
 fn histogram(time: i64, native: Option<&Native>) -> Vec<u8> {
     let mut out = Vec::new();
     let Some(native) = native else {

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-/// Validity periods, in the format of `openssl ca`.
+/// The start and end of a validity period, in the format of `openssl ca`.
 pub const CURRENTLY_VALID: [&str; 2] = ["20200101000000Z", "20900101000000Z"];
+/// A validity period that has expired.
 pub const LONG_AGO: [&str; 2] = ["20200101000000Z", "20200102000000Z"];
 
 pub struct Authority {

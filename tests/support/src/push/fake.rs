@@ -32,7 +32,7 @@ impl Request {
     }
 }
 
-type Behaviour = dyn Fn(usize, &mut TcpStream) -> bool + Send + Sync;
+type ConnectionHook = dyn Fn(usize, &mut TcpStream) -> bool + Send + Sync;
 
 /// A fake server, which stops and releases its port on drop.
 pub struct FakeServer {
@@ -56,8 +56,8 @@ impl FakeServer {
         FakeServer::answering(address, |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"))
     }
 
-    /// Like [`FakeServer::answering`], but first calls `before` with each connection and its number. The
-    /// request is only read if that returns `true`.
+    /// Like [`FakeServer::answering`], but first calls `before` with each connection and its
+    /// number. The request is only read if that returns `true`.
     pub fn start(
         address: &str,
         before: impl Fn(usize, &mut TcpStream) -> bool + Send + Sync + 'static,
@@ -67,14 +67,15 @@ impl FakeServer {
         let address = listener.local_addr().unwrap();
         let requests: Arc<Mutex<Vec<Request>>> = Arc::default();
         let is_stopping = Arc::new(AtomicBool::new(false));
-        let (all, end) = (requests.clone(), is_stopping.clone());
-        let (before, answer): (Arc<Behaviour>, Arc<_>) = (Arc::new(before), Arc::new(answer));
+        let (recorded_requests, should_stop) = (requests.clone(), is_stopping.clone());
+        let (before, answer): (Arc<ConnectionHook>, Arc<_>) = (Arc::new(before), Arc::new(answer));
         let thread = std::thread::spawn(move || {
             for (number, stream) in listener.incoming().enumerate() {
-                if end.load(Ordering::SeqCst) {
+                if should_stop.load(Ordering::SeqCst) {
                     return;
                 }
-                let (all, before, answer) = (all.clone(), before.clone(), answer.clone());
+                let (recorded_requests, before, answer) =
+                    (recorded_requests.clone(), before.clone(), answer.clone());
                 std::thread::spawn(move || {
                     let mut stream = stream.unwrap();
                     if !before(number, &mut stream) {
@@ -82,9 +83,9 @@ impl FakeServer {
                     }
                     if let Some(request) = read(&mut stream) {
                         let number = {
-                            let mut all = all.lock().unwrap();
-                            all.push(request);
-                            all.len() - 1
+                            let mut recorded_requests = recorded_requests.lock().unwrap();
+                            recorded_requests.push(request);
+                            recorded_requests.len() - 1
                         };
                         answer(number, &mut stream);
                     }
@@ -121,6 +122,7 @@ impl Drop for FakeServer {
     }
 }
 
+/// Writes `text` to the client, and ignores errors.
 pub fn say(stream: &mut TcpStream, text: &str) {
     let _ = stream.write_all(text.as_bytes());
 }

@@ -138,6 +138,7 @@ pub fn balance(at: u64) -> f64 {
 
 /// The expected sum of the histogram in snapshot `at`, in seconds.
 pub fn sum(at: u64) -> f64 {
+    // Each snapshot adds 1 + 2 + … + 100 ms.
     5.05 * at as f64
 }
 

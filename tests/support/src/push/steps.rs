@@ -1,5 +1,5 @@
-//! A manual engine for push tests. Each step counts one commit, advances the clock and takes a
-//! snapshot.
+//! An engine with a manual clock, for push tests. Each step counts one commit, advances the clock
+//! and takes a snapshot.
 
 use crate::push::fake::{PATIENCE, wait_until};
 use std::time::Duration;
