@@ -19,11 +19,11 @@ use super::gains::{Transcoder, decode, difference};
 use super::pending::Pending;
 use super::resolve::Resolver;
 use crate::column::{Base, Origin};
-use crate::store::Store;
 use crate::store::columns::SizeChange;
 use crate::store::staged::State;
 use crate::store::tier::RowPosition;
 use crate::store::track::Class;
+use crate::store::{REFUSED, Store};
 use crate::total::Total;
 use std::sync::Arc;
 use tachometer_engine::columns::Gain;
@@ -138,7 +138,7 @@ impl<'a> Replay<'a> {
         }
         self.store.end_row(tier);
         self.store.keep_slowest(tier, row.time, std::mem::take(&mut row.slowest));
-        self.finish_row(row.time);
+        self.finish_row(row.time, ids);
         Ok(())
     }
 
@@ -304,8 +304,8 @@ impl<'a> Replay<'a> {
     }
 
     /// Records the time of a completed row. If a block is full or memory is short, flushes all
-    /// pending changes and enforces the memory limit.
-    fn finish_row(&mut self, time: i64) {
+    /// pending changes and enforces the memory limit. `ids` are those of the row's segment.
+    fn finish_row(&mut self, time: i64, ids: &mut [u32]) {
         let (store, tier) = (&mut *self.store, self.tier);
         self.rows += 1;
         if let Some(last) = self.last[tier].replace(time) {
@@ -326,9 +326,27 @@ impl<'a> Replay<'a> {
             if self.store.tiers[tier].is_full(max_bytes) {
                 self.store.close(tier);
             }
-            self.store.settle(time);
-            self.store.enforce_limit_on_rows(time);
+            self.enforce_limit(time, ids);
         }
+    }
+
+    /// Enforces the memory limit, and forgets the series that this evicts, because their IDs may be
+    /// reused. No changes may be pending.
+    fn enforce_limit(&mut self, time: i64, ids: &mut [u32]) {
+        self.store.settle(time);
+        if !self.store.enforce_limit_while_loading(time) {
+            return;
+        }
+        let is_evicted = |id: u32| self.store.get(id).is_none();
+        for id in ids.iter_mut().filter(|id| is_evicted(**id)) {
+            *id = REFUSED;
+        }
+        for states in &mut self.states {
+            for (_, state) in (0..).zip(states).filter(|(id, _)| is_evicted(*id)) {
+                *state = SeriesState::default();
+            }
+        }
+        self.resolver.forget(is_evicted);
     }
 
     fn flush_all(&mut self) {
@@ -348,8 +366,7 @@ impl<'a> Replay<'a> {
             if self.store.tiers[self.tier].is_full(self.store.max_bytes) {
                 self.store.close(self.tier);
             }
-            self.store.settle(time);
-            self.store.enforce_limit_on_rows(time);
+            self.enforce_limit(time, &mut []);
         }
     }
 

@@ -68,6 +68,13 @@ impl Resolver {
         Ok(id)
     }
 
+    /// Forgets the names of the series whose IDs satisfy `is_evicted`.
+    pub(super) fn forget(&mut self, is_evicted: impl Fn(u32) -> bool) {
+        for (_, name) in (0..).zip(&mut self.encoded).filter(|(id, _)| is_evicted(*id)) {
+            *name = None;
+        }
+    }
+
     fn find_or_admit(
         &mut self,
         store: &mut Store,

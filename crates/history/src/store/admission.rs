@@ -142,6 +142,27 @@ impl Store {
             + self.owned_labels.bytes()
     }
 
+    /// The memory of the table entries of removed series, which are kept for new series.
+    ///
+    /// The tables never shrink. If the memory limit was lowered after they grew, only two thirds of
+    /// it are counted, so that the history can still store something.
+    pub(crate) fn vacant_bytes(&self) -> usize {
+        (self.free.len() * self.constant_cost()).min(self.max_bytes / 3 * 2)
+    }
+
+    /// The part of the memory limit that the current series and their rows can use.
+    fn usable_bytes(&self) -> usize {
+        self.max_bytes - self.vacant_bytes()
+    }
+
+    /// If the series leave less than a quarter of the usable memory for rows, returns the
+    /// [`Store::fixed_bytes`] to which they must be reduced. That happens because a series grows
+    /// when it first changes, and because the limit can shrink with the memory budget.
+    pub(crate) fn eviction_target(&self) -> Option<usize> {
+        let usable = self.usable_bytes();
+        (self.fixed_bytes() > usable / 4 * 3).then_some(usable / 3 * 2)
+    }
+
     /// The limit of [`Store::fixed_bytes`] for admitting a series. `is_read` is set if rules read
     /// the series.
     pub(crate) fn series_limit(&self, is_read: bool) -> usize {
@@ -177,7 +198,8 @@ impl Store {
         let is_due = self.counts.generations >= self.admission.retry_at;
         if is_due {
             self.admission.retry_at = self.counts.generations + RETRY_GENERATIONS;
-            if self.admission.ceiling.is_some() && self.bytes() < self.max_bytes / 2 {
+            let (used, usable) = (self.bytes() - self.vacant_bytes(), self.usable_bytes());
+            if self.admission.ceiling.is_some() && used < usable / 2 {
                 self.admission.ceiling = Some(self.fixed_bytes() + self.max_bytes / 8);
             }
         }

@@ -34,6 +34,7 @@ impl Store {
         #[cfg(feature = "promql")]
         let other_bytes = other_bytes + self.recorded.heap();
         self.fixed_bytes()
+            + self.vacant_bytes()
             + self.definition_bytes
             + self.column_bytes
             + times
@@ -77,10 +78,7 @@ impl Store {
         if self.fits() {
             return;
         }
-        // Series grow when they first change, and the limit can shrink with the memory budget.
-        while self.fixed_bytes() > self.max_bytes / 4 * 3
-            && self.shed(self.series_limit(true), Eviction::All)
-        {}
+        while self.eviction_target().is_some_and(|target| self.shed(target, Eviction::All)) {}
         let now = self.axis.last().max(self.replayed).unwrap_or_default();
         self.drop_rows(now);
         if self.bytes() > self.max_bytes {
@@ -96,12 +94,16 @@ impl Store {
         }
     }
 
-    /// Like [`Store::enforce_memory_limit`], but keeps all series and their IDs. Used while the
-    /// store is being loaded.
-    pub(crate) fn enforce_limit_on_rows(&mut self, now: i64) {
-        if !self.fits() {
-            self.drop_rows(now);
+    /// Like [`Store::enforce_memory_limit`], for a store that is being loaded. Returns `true` if
+    /// series were evicted, in which case the caller must forget their IDs.
+    pub(crate) fn enforce_limit_while_loading(&mut self, now: i64) -> bool {
+        if self.fits() {
+            return false;
         }
+        let series_before = self.by_key.len();
+        while self.eviction_target().is_some_and(|target| self.shed(target, Eviction::All)) {}
+        self.drop_rows(now);
+        self.by_key.len() < series_before
     }
 
     /// Whether the store is within its memory limit, if necessary after freeing the memory that can

@@ -238,3 +238,44 @@ fn a_refused_query_allocates_little() {
         assert_eq!(ranges.iter().map(|range| range.floats.len()).sum::<usize>(), 400 * 2_100);
     });
 }
+
+#[test]
+fn the_heap_stays_within_the_limit_after_many_constant_series_change_or_end() {
+    const LIMIT: usize = 2 << 20;
+    own_process(|| {
+        for series_end in [false, true] {
+            let registry = Registry::new();
+            let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+            let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
+            let engine = builder.start().unwrap();
+            let scope = registry.scope([("group", "1")]).unwrap();
+            let labelled = |metric: tachometer::MetricBuilder<'_>, at: usize| {
+                metric.label("at", at.to_string()).gauge().unwrap()
+            };
+            let busy: Vec<Gauge> =
+                (0..200).map(|at| labelled(registry.metric("busy", "Of a test."), at)).collect();
+            let constant: Vec<Gauge> =
+                (0..10_000).map(|at| labelled(scope.metric("level", "Of a test."), at)).collect();
+            let history = History::builder().max_bytes(LIMIT).start(&engine).unwrap();
+            let random = &mut Random(88_172_645_463_325_252);
+            for step in 0..if series_end { 900 } else { 150 } {
+                if series_end && step == 3 {
+                    scope.unregister();
+                }
+                for gauge in busy.iter().chain(constant.iter().filter(|_| !series_end && step > 3))
+                {
+                    gauge.set(random.next());
+                }
+                clock.advance(Duration::from_secs(1));
+                engine.refresh();
+            }
+            let (from, to) = history.kept().unwrap();
+            assert!(to - from >= Duration::from_secs(5), "{:?} are kept", to - from);
+            let before = LIVE.load(Ordering::Relaxed);
+            drop(history);
+            let heap = (before - LIVE.load(Ordering::Relaxed)) as usize;
+            eprintln!("HEAP {heap} {:?}", to - from);
+            assert!(heap <= LIMIT / 10 * 11, "{heap} bytes; series end: {series_end}");
+        }
+    });
+}

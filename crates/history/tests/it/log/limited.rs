@@ -254,3 +254,41 @@ fn samples_are_correct_while_series_are_refused_and_rows_are_dropped() {
         assert!(model.checked > 10_000, "only {} samples were checked", model.checked);
     }
 }
+
+#[test]
+fn a_directory_whose_changing_series_do_not_fit_opens_with_some_of_them() {
+    const SERIES: u64 = 3_000;
+    const STEPS: u64 = 40;
+    let dir = TempDir::new();
+    let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START)));
+    let gauge = |at: u64| {
+        let scope = registry.scope([("group", (at / 50).to_string())]).unwrap();
+        scope.metric(format!("level_{}", at % 50), "Level.").gauge().unwrap()
+    };
+    let gauges: Vec<Gauge> = (0..SERIES).map(gauge).collect();
+    let engine = manual_engine_with_clock(&registry, &clock);
+    let history = builder(&dir.log()).start(&engine).unwrap();
+    history.loaded(PATIENCE).unwrap();
+    for step in 1..=STEPS {
+        for (at, gauge) in (0..).zip(&gauges) {
+            gauge.set((at * 100 + step) as f64);
+        }
+        clock.advance(seconds(1));
+        engine.refresh();
+        flush(&history);
+    }
+    drop((history, engine));
+
+    for limit in [256 << 10, 512 << 10, 768 << 10, 1 << 20, 2 << 20] {
+        let opened = builder(&dir.log()).max_bytes(limit).open().unwrap();
+        assert!(opened.bytes() <= limit, "{} of {limit} bytes", opened.bytes());
+        let all = samples(&opened, "level_0");
+        assert!(all.iter().any(|(_, points)| points.len() >= 5), "no rows within {limit} bytes");
+        for (labels, points) in all {
+            let group: u64 = labels.get("group").unwrap().parse().unwrap();
+            for (step, value) in points {
+                assert_eq!(value, (group * 5_000 + step) as f64, "{labels:?}, limit {limit}");
+            }
+        }
+    }
+}
