@@ -104,7 +104,8 @@ fn configured(path: &str) -> Result<(), Box<dyn Error>> {
 
 /// Builds a rule file from the configured thresholds and two further recipes.
 fn thresholds(path: &str) -> Result<(), Box<dyn Error>> {
-    let (config, ten_minutes) = (Config::load(path)?, Duration::from_secs(600));
+    let (config, _shared) = Config::load_all(Some(path.as_ref()))?;
+    let ten_minutes = Duration::from_secs(600);
     let mut recipes = config.alerts.recipes()?;
     let queue = Anomaly::of("hotstuff_message_queue_length", ten_minutes);
     recipes.push(Recipe::anomaly("QueueUnusual", queue.above(4.0)));

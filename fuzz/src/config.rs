@@ -260,15 +260,15 @@ fn has_secret_label(config: &Config) -> bool {
 /// Runs one input.
 pub fn run(plan: &Plan) {
     let text: String = plan.lines.iter().map(|line| line.render() + "\n").collect();
-    match Config::parse(&text) {
+    match Config::parse_all(&text) {
         // Label values are never redacted, whatever the label's name.
-        Ok(config) if has_secret_label(&config) => return,
-        Ok(config) => {
+        Ok((config, _)) if has_secret_label(&config) => return,
+        Ok((config, _)) => {
             let serialized = toml::to_string(&config).expect("a parsed configuration serializes");
             for output in [&serialized, &config.description(), &format!("{config:?}")] {
                 assert_no_secret(output);
             }
-            let again = Config::parse(&serialized).expect(&serialized);
+            let (again, _) = Config::parse_all(&serialized).expect(&serialized);
             assert_eq!(
                 toml::to_string(&again).expect("a parsed configuration serializes"),
                 serialized

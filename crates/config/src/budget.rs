@@ -24,7 +24,7 @@ impl BudgetConfig {
     /// applies overrides from the environment.
     ///
     /// # Errors
-    /// See [`Config::load`].
+    /// See [`Config::load_all`].
     pub fn load(path: Option<&Path>) -> Result<BudgetConfig, ConfigError> {
         Config::load_all(path).map(|(_, shared)| shared.budget)
     }

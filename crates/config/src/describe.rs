@@ -9,7 +9,7 @@ impl Config {
     ///
     /// ```
     /// use tachometer::config::Config;
-    /// let config = Config::parse("[engine]\ninterval = \"2s\"")?;
+    /// let (config, _shared) = Config::parse_all("[engine]\ninterval = \"2s\"")?;
     /// assert!(config.description().starts_with("engine: a snapshot every 2s"));
     /// # Ok::<(), tachometer::config::ConfigError>(())
     /// ```

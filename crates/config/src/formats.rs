@@ -20,7 +20,7 @@ impl FormatsConfig {
     /// applies overrides from the environment.
     ///
     /// # Errors
-    /// See [`Config::load`].
+    /// See [`Config::load_all`].
     pub fn load(path: Option<&Path>) -> Result<FormatsConfig, ConfigError> {
         Config::load_all(path).map(|(_, shared)| shared.formats)
     }

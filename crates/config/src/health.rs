@@ -36,7 +36,7 @@ impl HealthConfig {
     ///
     /// ```
     /// use tachometer::{Engine, Registry, config::Config, health::HealthState};
-    /// let config = Config::parse("[health]\nunhealthy_from = \"warning\"")?;
+    /// let (config, _shared) = Config::parse_all("[health]\nunhealthy_from = \"warning\"")?;
     /// let engine = Engine::builder().registry(&Registry::new()).start()?;
     /// engine.refresh();
     /// let health = config.health.builder().start(&engine)?;

@@ -85,7 +85,7 @@ impl HistoryConfig {
     ///
     /// ```
     /// use tachometer::{Engine, ManualClock, Registry, config::Config};
-    /// let config = Config::parse("[history]\ntiers = [{ step = \"1s\", span = \"5m\" }]\nmax_bytes = 1048576")?;
+    /// let (config, _shared) = Config::parse_all("[history]\ntiers = [{ step = \"1s\", span = \"5m\" }]\nmax_bytes = 1048576")?;
     /// let (registry, clock) = (Registry::new(), ManualClock::at(std::time::Duration::ZERO));
     /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     /// let history = config.history.start(&engine)?.expect("the history is enabled");
@@ -118,7 +118,7 @@ impl HistoryConfig {
     ///
     /// ```
     /// use tachometer::config::Config;
-    /// let config = Config::parse("[history]\nbackend = \"http://127.0.0.1:9090\"")?;
+    /// let (config, _shared) = Config::parse_all("[history]\nbackend = \"http://127.0.0.1:9090\"")?;
     /// let backend = config.history.backend()?.expect("a backend is configured");
     /// assert_eq!(backend.address(), "http://127.0.0.1:9090");
     /// # Ok::<(), Box<dyn std::error::Error>>(())

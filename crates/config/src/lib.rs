@@ -232,13 +232,13 @@ impl From<ConfigFile> for Config {
 impl Config {
     /// Parses and validates a TOML configuration.
     ///
-    /// Prefer [`Config::parse_all`]. A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`,
-    /// `[scrape]`, `[worst]`, `[peaks]` or `[rules.external_labels]`, so this discards those
-    /// sections, and logs a warning if `text` changes one of them.
+    /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`,
+    /// `[peaks]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
+    /// if `text` changes one of them.
     ///
     /// # Errors
-    /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
-    /// an invalid value.
+    /// See [`Config::parse_all`].
+    #[deprecated(note = "discards sections such as `[budget]`; use `Config::parse_all`")]
     pub fn parse(text: &str) -> Result<Config, ConfigError> {
         let (config, shared) = Config::parse_all(text)?;
         shared.discard();
@@ -249,15 +249,16 @@ impl Config {
     /// does not read the environment.
     ///
     /// # Errors
-    /// See [`Config::parse`].
+    /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
+    /// an invalid value.
     pub fn parse_all(text: &str) -> Result<(Config, SharedConfig), ConfigError> {
         let (config, shared) = ConfigFile::parse(text)?.split();
         config.check_all().map_err(|key_error| key_error.in_text(text))?;
         Ok((config, shared))
     }
 
-    /// Validates a configuration that was built in code, in the same way as [`Config::parse`]. This
-    /// does not read files or secrets.
+    /// Validates a configuration that was built in code, in the same way as [`Config::parse_all`].
+    /// This does not read files or secrets.
     ///
     /// # Errors
     /// Returns an error that names the key with an invalid value and what was expected.
@@ -299,15 +300,12 @@ impl Config {
 
     /// Loads the configuration file at `path` and applies overrides from the environment.
     ///
-    /// Relative paths in the file are resolved against its directory first, and then against the
-    /// working directory.
-    ///
-    /// Prefer [`Config::load_all`]. Like [`Config::parse`], this discards some sections, and logs a
-    /// warning if the file changes one of them.
+    /// This discards the sections of [`SharedConfig`], and logs a warning if the file changes one
+    /// of them.
     ///
     /// # Errors
-    /// Returns an error if the file cannot be read, is larger than [`MAX_CONFIG_BYTES`], or is
-    /// invalid (see [`Config::parse_with`]).
+    /// See [`Config::load_all`].
+    #[deprecated(note = "discards sections such as `[budget]`; use `Config::load_all`")]
     pub fn load(path: impl AsRef<Path>) -> Result<Config, ConfigError> {
         let (config, shared) = Config::load_all(Some(path.as_ref()))?;
         shared.discard();
@@ -343,6 +341,9 @@ impl Config {
     /// unset. Variables with another prefix are ignored, as are those that Kubernetes sets for a
     /// service named `tachometer` (see [`service_variables`]).
     ///
+    /// This discards the sections of [`SharedConfig`], and logs a warning if one of them is
+    /// changed. [`Config::load_all`] returns them.
+    ///
     /// ```
     /// use tachometer::config::Config;
     /// let environment = [("TACHOMETER_ENGINE_INTERVAL", "250ms"), ("PATH", "/bin")];
@@ -353,8 +354,8 @@ impl Config {
     /// ```
     ///
     /// # Errors
-    /// Returns the errors of [`Config::parse`], or an error that names the variable if it matches
-    /// no key or has an invalid value.
+    /// Returns the errors of [`Config::parse_all`], or an error that names the variable if it
+    /// matches no key or has an invalid value.
     pub fn parse_with<K: Into<OsString>, V: Into<OsString>>(
         text: &str,
         environment: impl IntoIterator<Item = (K, V)>,

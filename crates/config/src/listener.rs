@@ -154,7 +154,7 @@ impl ListenerConfig {
     /// ```
     /// use tachometer::config::Config;
     /// use tachometer::{Engine, Registry};
-    /// let config = Config::parse(
+    /// let (config, _shared) = Config::parse_all(
     ///     r#"
     ///     [listener]
     ///     address = "127.0.0.1:0"

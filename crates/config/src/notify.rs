@@ -165,7 +165,7 @@ impl Config {
     ///
     /// ```
     /// use tachometer::{Engine, Registry, config::Config};
-    /// let config = Config::parse("[notify.am]\ntype = \"alertmanager\"\nurls = [\"http://127.0.0.1:9093\"]")?;
+    /// let (config, _shared) = Config::parse_all("[notify.am]\ntype = \"alertmanager\"\nurls = [\"http://127.0.0.1:9093\"]")?;
     /// let engine = Engine::builder().registry(&Registry::new()).start()?;
     /// let notifier = config.notifier(&engine)?.expect("there is a handler").start()?;
     /// assert_eq!(notifier.status().len(), 1);

@@ -22,7 +22,7 @@ impl Config {
     /// ```
     /// use tachometer::config::Config;
     /// use tachometer::{Engine, Registry};
-    /// let config = Config::parse(
+    /// let (config, _shared) = Config::parse_all(
     ///     r#"
     ///     [targets.gateway]
     ///     type = "pushgateway"

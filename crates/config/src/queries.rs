@@ -31,7 +31,7 @@ impl QueriesConfig {
     /// applies overrides from the environment.
     ///
     /// # Errors
-    /// See [`Config::load`].
+    /// See [`Config::load_all`].
     pub fn load(path: Option<&Path>) -> Result<QueriesConfig, ConfigError> {
         Config::load_all(path).map(|(_, shared)| shared.queries)
     }

@@ -157,7 +157,7 @@ impl Config {
     ///
     /// ```
     /// use tachometer::{Engine, ManualClock, Registry, config::Config};
-    /// let config = Config::parse("[alerts]\nconsensus = \"raft\"\nmax_block_time = \"250ms\"")?;
+    /// let (config, _shared) = Config::parse_all("[alerts]\nconsensus = \"raft\"\nmax_block_time = \"250ms\"")?;
     /// let (registry, clock) = (Registry::new(), ManualClock::at(std::time::Duration::ZERO));
     /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     /// let history = config.history.start(&engine)?.expect("the history is enabled");

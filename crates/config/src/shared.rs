@@ -141,8 +141,13 @@ impl Config {
     /// Loads all sections from the file at `path`, or uses the defaults if `path` is `None`, and
     /// applies overrides from the environment.
     ///
+    /// Relative paths in the file are resolved against its directory first, and then against the
+    /// working directory.
+    ///
     /// # Errors
-    /// See [`Config::load`].
+    /// Returns an error if the file cannot be read, is larger than
+    /// [`MAX_CONFIG_BYTES`](tachometer_support::limits::MAX_CONFIG_BYTES), or is invalid (see
+    /// [`Config::parse_with`]).
     pub fn load_all(path: Option<&Path>) -> Result<(Config, SharedConfig), ConfigError> {
         Config::load_with(path, None).map(|(_, (config, shared, _))| (config, shared))
     }

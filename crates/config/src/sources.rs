@@ -202,7 +202,7 @@ impl SourceConfig {
     /// ```
     /// use tachometer::config::Config;
     /// use tachometer::source::Source;
-    /// let config = Config::parse("[sources.host]\ntype = \"host\"\nnode_id = \"n1\"")?;
+    /// let (config, _shared) = Config::parse_all("[sources.host]\ntype = \"host\"\nnode_id = \"n1\"")?;
     /// let (source, _settings) = config.sources["host"].source("host")?;
     /// assert_eq!(source.name(), "host");
     /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -299,7 +299,7 @@ impl Config {
     ///
     /// ```
     /// use tachometer::{Engine, Registry, config::Config};
-    /// let config = Config::parse("[sources.host]\ntype = \"host\"\nnode_id = \"n1\"")?;
+    /// let (config, _shared) = Config::parse_all("[sources.host]\ntype = \"host\"\nnode_id = \"n1\"")?;
     /// let engine = Engine::builder().registry(&Registry::new()).start()?;
     /// let sources = config.sources()?.expect("there is a source").start(&engine)?;
     /// assert_eq!(sources.names(), ["host"]);

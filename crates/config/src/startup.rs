@@ -30,7 +30,8 @@ impl Config {
     /// `address` is used for the listener if neither the file nor the environment sets one.
     ///
     /// # Errors
-    /// Returns the errors of [`Config::load`] and [`Config::check_for_startup`], with line numbers.
+    /// Returns the errors of [`Config::load_all`] and [`Config::check_for_startup`], with line
+    /// numbers.
     pub fn load_checked(
         path: Option<&Path>,
         address: Option<&str>,

@@ -52,14 +52,14 @@ fn the_example_has_every_key_and_no_other() {
     // The example shows both kinds of credentials for the backend, of which a file may set one.
     for unset in [&["backend_token"][..], &["backend_user", "backend_password"]] {
         let lines = text.lines().filter(|line| !unset.iter().any(|key| line.starts_with(key)));
-        Config::parse(&lines.collect::<Vec<_>>().join("\n")).unwrap();
+        Config::parse_all(&lines.collect::<Vec<_>>().join("\n")).unwrap();
     }
 }
 
 #[test]
 fn the_example_has_every_default() {
-    assert_eq!(Config::parse(EXAMPLE).unwrap(), Config::default());
-    assert_eq!(Config::parse("").unwrap(), Config::default());
+    assert_eq!(Config::parse_all(EXAMPLE).unwrap().0, Config::default());
+    assert_eq!(Config::parse_all("").unwrap().0, Config::default());
     // Where a key has a default, the example uses it, even in commented-out lines.
     let text = uncommented_example();
     let example = ConfigFile::parse(&text).unwrap().split().0;

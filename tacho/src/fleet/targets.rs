@@ -137,7 +137,8 @@ mod tests {
 
     #[test]
     fn duplicate_names_are_rejected() {
-        let config = Config::parse("[sources.n1]\ntype = \"page\"\nurl = \"http://b:1/\"").unwrap();
+        let (config, _) =
+            Config::parse_all("[sources.n1]\ntype = \"page\"\nurl = \"http://b:1/\"").unwrap();
         let targets = ["n1=a:1".parse().unwrap()];
         let error = merge(&targets, &config, Duration::from_secs(5)).unwrap_err();
         assert!(error.to_string().contains("\"n1\""), "{error}");

@@ -176,7 +176,7 @@ impl Watcher {
         let text = match read_file(&file, MAX_CONFIG_BYTES) {
             Ok(text) => text,
             // Treat an oversized file as a change to contents that no valid configuration has.
-            // `Config::load` then reports the size error, and later ticks see no further change.
+            // `Config::load_all` then reports the size error, and later ticks see no change.
             Err(error) if error.kind() == ErrorKind::FileTooLarge => vec![0],
             Err(_) => return,
         };
@@ -185,7 +185,9 @@ impl Watcher {
         }
         self.config_text = Some(text);
         let context = &mut self.context;
-        let result = Config::load(&file).map_err(anyhow::Error::from).and_then(|config| {
+        // Only the sources are reloaded. The process-wide sections were applied at startup.
+        let loaded = Config::load_all(Some(&file)).map_err(anyhow::Error::from);
+        let result = loaded.and_then(|(config, _)| {
             let wanted = targets::merge(&context.targets, &config, context.interval)?;
             let recorder = &context.recorder;
             let with_type_check = |source| recorder.with_type_check(source);

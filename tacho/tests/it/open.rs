@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use crate::common::command::{output, tacho};
 use serde_json::Value;
 use tachometer::catalogue::raft::RaftMetrics;
-use tachometer::config::{Config, SharedConfig};
+use tachometer::config::Config;
 use tachometer::health::{CheckOutcome, Health};
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::{
@@ -309,7 +309,8 @@ fn run_and_open(leader: f64, builder: MonitorBuilder) -> (Running, String, Strin
     raft.running.set(1.0);
     raft.current_leader.set(leader);
     let text = format!("push.flush_within = '2m'\nhistory.directory = {:?}", folder.path());
-    let builder = builder.config(Config::parse(&text).expect("settings"), SharedConfig::default());
+    let (config, shared) = Config::parse_all(&text).expect("settings");
+    let builder = builder.config(config, shared);
     let monitor = builder.registry(&registry).manual(&clock).start_without_listener();
     let monitor = monitor.expect("the monitor starts");
     for _ in 0..60 {

@@ -41,7 +41,7 @@ fn the_configured_budget_applies_to_running_components() {
         std::fs::write(&path, "[budget]\nmemory = \"much\"\n").unwrap();
         let error = BudgetConfig::load(Some(&path)).unwrap_err().to_string();
         assert!(error.contains("budget.toml") && error.contains("line 2"), "{error}");
-        let error = Config::parse("[budget]\nprocesor = 1").unwrap_err().to_string();
+        let error = Config::parse_all("[budget]\nprocesor = 1").unwrap_err().to_string();
         assert!(error.contains("line 2") && error.contains("`processor`"), "{error}");
     });
 }

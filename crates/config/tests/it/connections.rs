@@ -14,7 +14,7 @@ const SECTIONS: [(&str, &str); 4] = [
 
 fn startup_error(text: &str) -> String {
     let checked =
-        Config::parse(text).and_then(|config| config.check_for_startup(&Default::default()));
+        Config::parse_all(text).and_then(|(config, shared)| config.check_for_startup(&shared));
     checked.unwrap_err().to_string()
 }
 
@@ -35,9 +35,9 @@ fn every_section_applies_its_credentials_certificate_and_proxy() {
         let error = startup_error(&section_with(&["proxy = 'socks5://u:hunter2@proxy:1080'"]));
         assert!(error.contains("only http:// proxies") && !error.contains("hunter2"), "{error}");
 
-        let config = Config::parse(&pair).unwrap();
+        let (config, _) = Config::parse_all(&pair).unwrap();
         let serialized = toml::to_string(&config).unwrap();
-        assert_eq!(Config::parse(&serialized).unwrap(), config);
+        assert_eq!(Config::parse_all(&serialized).unwrap().0, config);
     }
     let both = "backend_user = 'u'\nbackend_password = 'p'\nbackend_token = 't'";
     let error = startup_error(&format!("{}\n{both}", SECTIONS[3].0));
@@ -45,7 +45,7 @@ fn every_section_applies_its_credentials_certificate_and_proxy() {
                     `backend_password`, `backend_token`, or an Authorization header";
     assert!(error.ends_with(expected), "{error}");
     let token_and_header = "backend_token = 't'\nbackend_headers = { Authorization = 'Bearer t' }";
-    let config = Config::parse(&format!("{}\n{token_and_header}", SECTIONS[3].0)).unwrap();
+    let (config, _) = Config::parse_all(&format!("{}\n{token_and_header}", SECTIONS[3].0)).unwrap();
     assert!(config.history.backend().unwrap().is_some());
     let error = startup_error("[sources.s]\ntype = 'host'\nproxy = 'proxy:3128'");
     assert!(error.contains("no `url`"), "{error}");
@@ -65,7 +65,7 @@ fn a_source_uses_its_proxy_and_rereads_its_token() {
         "[sources.s]\ntype = 'page'\nurl = 'http://a.invalid/metrics'\nproxy = '{}'\nbearer_token.file = {token:?}",
         proxy.address
     );
-    let (mut source, _) = Config::parse(&text).unwrap().sources["s"].source("s").unwrap();
+    let (mut source, _) = Config::parse_all(&text).unwrap().0.sources["s"].source("s").unwrap();
     let mut limits = PollLimits::default();
     limits.time = test_support::loopback::PATIENCE;
     for (index, secret) in ["one", "two"].into_iter().enumerate() {

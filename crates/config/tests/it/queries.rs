@@ -16,11 +16,10 @@ fn rules_and_listeners_use_the_configured_limits() {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("queries.toml");
         let text = "[queries]\nmax_bytes = 1_000_000\nmax_samples = 10_000\ntime_limit = \"7s\"\n";
         std::fs::write(&path, text).unwrap();
-        Config::load(&path).unwrap();
         QueriesConfig::load(Some(&path)).unwrap().apply();
         let settings = Settings::default();
         assert_eq!((settings.max_samples, settings.time_limit), (10_000, Duration::from_secs(7)));
-        let error = Config::parse("[queries]\nmax_bites = 1").unwrap_err().to_string();
+        let error = Config::parse_all("[queries]\nmax_bites = 1").unwrap_err().to_string();
         assert!(error.contains("line 2") && error.contains("`max_bytes`"), "{error}");
 
         // Each series needs a few hundred bytes, so 5,000 of them exceed the limit.

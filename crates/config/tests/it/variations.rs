@@ -9,7 +9,7 @@ use tachometer::config::{Config, Secret, parse_size};
 fn sizes_and_durations_have_units() {
     let text = "[history]\nmax_bytes = \"256MiB\"\ndisk_bytes = \"1.5 GB\"\n[engine]\ninterval = \"1m30s\"\n\
                 [sources.a]\ntype = \"page\"\nurl = \"http://127.0.0.1:1/\"\nmax_bytes = \"64 kb\"\n";
-    let config = Config::parse(text).unwrap();
+    let (config, _) = Config::parse_all(text).unwrap();
     assert_eq!((config.history.max_bytes, config.history.disk_bytes), (256 << 20, 1_500_000_000));
     assert_eq!(config.engine.interval.0, Duration::from_secs(90));
     assert_eq!(config.sources["a"].max_bytes, Some(64_000));
@@ -23,7 +23,7 @@ fn sizes_and_durations_have_units() {
         let error = parse_size(text).unwrap_err();
         assert!(error.contains(expected), "{text}: {error}");
     }
-    let error = Config::parse("[engine]\ninterval = \"5M\"\n").unwrap_err().to_string();
+    let error = Config::parse_all("[engine]\ninterval = \"5M\"\n").unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("minutes or months"), "{error}");
 }
 
@@ -79,10 +79,11 @@ fn files_are_read_in_any_supported_encoding() {
         assert_eq!(config.listener.bearer_tokens[0].reveal().as_deref(), Ok("hunter2"));
     }
     fs::write(&file, b"[engine]\nlabels = { city = \"Z\xfcrich\" }\n").unwrap();
-    let error = Config::load(&file).unwrap_err().to_string();
+    let error = Config::load_all(Some(&file)).unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("save the file as UTF-8"), "{error}");
     // Word processors substitute typographic quotes and spaces.
-    let error = Config::parse("[engine]\ninterval = \u{201c}1s\u{201d}\n").unwrap_err().to_string();
+    let error =
+        Config::parse_all("[engine]\ninterval = \u{201c}1s\u{201d}\n").unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("replace it with ASCII"), "{error}");
     fs::write(directory.join("rules/1.yml"), "groups:\n- name:\u{a0}g\n  rules: []\n").unwrap();
     fs::write(&file, text).unwrap();
@@ -108,7 +109,7 @@ fn relative_paths_resolve_against_the_configuration_directory_first() {
     let groups = |files: &str| {
         let file = directory.join("conf/settings.toml");
         fs::write(&file, format!("[rules]\nfiles = [{files}]\n")).unwrap();
-        let files = Config::load(&file).unwrap().rules.load();
+        let files = Config::load_all(Some(&file)).unwrap().0.rules.load();
         files.map(|all| all.iter().map(|one| one.groups()[0].name().to_owned()).collect::<Vec<_>>())
     };
     assert_eq!(groups("\"one.yml\"").unwrap(), ["one"]);
@@ -130,6 +131,6 @@ fn trailing_newlines_are_trimmed_from_secrets() {
 
 #[test]
 fn a_prefix_may_end_in_a_slash() {
-    let config = Config::parse("[listener]\nprefix = \"/internal/\"\n").unwrap();
+    let (config, _) = Config::parse_all("[listener]\nprefix = \"/internal/\"\n").unwrap();
     assert!(config.description().contains("127.0.0.1:9464/internal/metrics;"));
 }

@@ -144,6 +144,7 @@ fn config_check_describes_the_process_wide_sections() {
 }
 
 #[test]
+#[allow(deprecated, reason = "tests the deprecated functions")]
 fn loading_only_a_config_reports_the_sections_that_it_discards() {
     let Some(log) = stderr_of(|| {
         let file = config_file("discarded", "formats.created = false");
