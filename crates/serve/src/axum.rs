@@ -23,6 +23,9 @@ use tachometer_support::limits::MAX_HTTP_FORM_BYTES;
 /// [`ListenerBuilder::router`] and [`merge`](axum::Router::merge) the result. Do not use `nest`,
 /// which strips the prefix from the path.
 ///
+/// Unless the endpoints must be part of your own server, prefer `tachometer::start`, which runs a
+/// listener and the other components.
+///
 /// ```
 /// use tachometer::{Engine, Registry, serve};
 /// let engine = Engine::builder().registry(&Registry::new()).start()?;
@@ -45,6 +48,9 @@ impl ListenerBuilder {
     ///
     /// Connection settings (limits, the allow list and TLS) do not apply. Configure them in the
     /// application's server.
+    ///
+    /// Unless the endpoints must be part of your own server, prefer `tachometer::start`, which runs
+    /// a listener and the other components.
     ///
     /// # Errors
     ///

@@ -23,6 +23,9 @@ use tachometer_support::sync::Mutex;
 /// microseconds to milliseconds. In an async runtime, call it where blocking is allowed. Concurrent
 /// calls share snapshots and encoded responses.
 ///
+/// Unless the endpoints must be part of your own server, prefer `tachometer::start`, which runs a
+/// listener and the other components.
+///
 /// ```
 /// use tachometer::{Engine, Registry, serve::Responder};
 /// let registry = Registry::new();

@@ -59,6 +59,8 @@ impl Registry {
 
     /// Registers a counter with no unit and no additional labels.
     ///
+    /// Prefer a `static`, or [`Registry::metric`], which can also set a unit and labels.
+    ///
     /// # Errors
     /// Returns an error if the name is invalid or already registered with a different definition,
     /// or if there are too many series.
@@ -68,6 +70,8 @@ impl Registry {
 
     /// Registers an up-down counter with no unit and no additional labels.
     ///
+    /// Prefer a `static`, or [`Registry::metric`], which can also set a unit and labels.
+    ///
     /// # Errors
     /// See [`Registry::counter`].
     pub fn up_down_counter(&self, name: &str, help: &str) -> Result<UpDownCounter, Error> {
@@ -75,6 +79,8 @@ impl Registry {
     }
 
     /// Registers a gauge with no unit and no additional labels.
+    ///
+    /// Prefer a `static`, or [`Registry::metric`], which can also set a unit and labels.
     ///
     /// # Errors
     /// See [`Registry::counter`].
@@ -84,6 +90,8 @@ impl Registry {
 
     /// Registers an info metric, whose `labels` describe the program and whose value is 1. It
     /// exists for as long as the registry does. The name must end in `_info`.
+    ///
+    /// Prefer [`Registry::metric`] with [`MetricBuilder::info`], which this method calls.
     ///
     /// ```
     /// use tachometer::Registry;
@@ -106,6 +114,8 @@ impl Registry {
 
     /// Registers a state set with no additional labels.
     ///
+    /// Prefer [`Registry::metric`], which can also add labels.
+    ///
     /// # Errors
     /// Returns the errors of [`Registry::counter`], or an error if the name is not also a valid
     /// label name.
@@ -114,6 +124,8 @@ impl Registry {
     }
 
     /// Registers a histogram with no unit and no additional labels.
+    ///
+    /// Prefer a `static`, or [`Registry::metric`], which can also set a unit and labels.
     ///
     /// # Errors
     /// See [`Registry::counter`].
@@ -139,6 +151,8 @@ impl MetricBuilder<'_> {
 
     /// Names the labels of a family whose values are only known at run time, for
     /// [`MetricBuilder::keyed_family`].
+    ///
+    /// Prefer [`MetricBuilder::family`], which takes the label names and registers the family.
     pub fn keys<const N: usize>(mut self, keys: [&str; N]) -> Self {
         self.keys = keys.map(str::to_owned).into();
         self
@@ -294,6 +308,8 @@ impl MetricBuilder<'_> {
     }
 
     /// Like [`MetricBuilder::family`], but uses the label names from [`MetricBuilder::keys`].
+    ///
+    /// Prefer [`MetricBuilder::family`], which checks the number of labels at compile time.
     ///
     /// # Errors
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the number of keys is not

@@ -96,6 +96,9 @@ impl Registry {
     /// enum family or state set. Returns `false` if there is no such series, or if it belongs to a
     /// `static` handle or was read from another program.
     ///
+    /// To remove all metrics of a component, prefer to register them through a scope and
+    /// [unregister the scope](Registry::unregister).
+    ///
     /// ```
     /// use tachometer::Registry;
     /// let registry = Registry::new();

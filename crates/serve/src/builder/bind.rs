@@ -45,6 +45,9 @@ impl ListenerBuilder {
     /// A stale socket left by an earlier process is replaced, but no other file is. The socket file
     /// is removed when the listener stops.
     ///
+    /// Most applications call `tachometer::start("unix:/run/node.sock")` instead, which also starts
+    /// the other components.
+    ///
     /// # Errors
     ///
     /// Returns the same errors as [`ListenerBuilder::bind`]. In particular, it fails if another
@@ -73,6 +76,9 @@ impl ListenerBuilder {
 
     /// Builds a [`Responder`], which handles requests for an existing HTTP server instead of
     /// opening a socket.
+    ///
+    /// Unless the endpoints must be part of your own server, prefer `tachometer::start`, which runs
+    /// a listener and the other components.
     ///
     /// # Errors
     ///

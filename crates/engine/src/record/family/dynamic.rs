@@ -185,6 +185,9 @@ impl<M: Metric, const N: usize> Family<M, N> {
     ///
     /// Using a removed series again restores it, as described for [`Family::member`]. This method
     /// does nothing if the family has no label named `label`.
+    ///
+    /// If label values come and go, prefer [`Family::expire_after`], which removes idle series
+    /// automatically.
     pub fn forget(&self, label: &str, value: &str) {
         self.declared.members().forget(label, value);
     }
@@ -196,6 +199,9 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// final value appears in one more snapshot, and its handles are detached. It immediately stops
     /// counting towards the family's limit, and using the same values again starts a new series
     /// from zero.
+    ///
+    /// If label values come and go, prefer [`Family::expire_after`], which removes idle series
+    /// automatically.
     ///
     /// ```
     /// use std::time::Duration;
@@ -215,6 +221,9 @@ impl<M: Metric, const N: usize> Family<M, N> {
 
     /// [Removes](Family::remove) every series except the overflow series. The family stays
     /// registered.
+    ///
+    /// Prefer [`Family::expire_after`] to remove idle series, or [unregister the
+    /// scope](crate::Registry::unregister) of a component that goes away.
     pub fn clear(&self) {
         self.declared.members().clear();
     }

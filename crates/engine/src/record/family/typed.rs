@@ -134,17 +134,26 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
 
     /// Removes all series whose label `label` is exported as `value`; see
     /// [`Family::forget`](crate::Family::forget).
+    ///
+    /// If label values come and go, prefer [`TypedFamily::expire_after`], which removes idle series
+    /// automatically.
     pub fn forget(&self, label: &str, value: &str) {
         self.declared.members().forget(label, value);
     }
 
     /// Removes a series, and returns whether it existed; see
     /// [`Family::remove`](crate::Family::remove).
+    ///
+    /// If label values come and go, prefer [`TypedFamily::expire_after`], which removes idle series
+    /// automatically.
     pub fn remove(&self, values: L::Values<'_>) -> bool {
         L::with_packed(values, |values| self.declared.members().remove(values))
     }
 
     /// Removes every series except the overflow series. The family stays registered.
+    ///
+    /// Prefer [`TypedFamily::expire_after`] to remove idle series, or [unregister the
+    /// scope](crate::Registry::unregister) of a component that goes away.
     pub fn clear(&self) {
         self.declared.members().clear();
     }

@@ -102,18 +102,27 @@ impl<M: FloatMetric> FloatFamily<M> {
     ///
     /// The next snapshot shows its final value. Its handles keep working, but are not exported
     /// after that.
+    ///
+    /// If label values come and go, prefer [`expire_after`](crate::MetricBuilder::expire_after),
+    /// which removes idle series automatically.
     pub fn remove(&self, values: &[impl AsRef<str>]) -> bool {
         with_packed(values, |values| self.members.remove(values))
     }
 
     /// Removes all series whose label `label` has the value `value`; see
     /// [`Family::forget`](crate::Family::forget).
+    ///
+    /// If label values come and go, prefer [`expire_after`](crate::MetricBuilder::expire_after),
+    /// which removes idle series automatically.
     pub fn forget(&self, label: &str, value: &str) {
         self.members.forget(label, value);
     }
 
     /// [Removes](FloatFamily::remove) every series except the overflow series. The family stays
     /// registered.
+    ///
+    /// Prefer [`expire_after`](crate::MetricBuilder::expire_after) to remove idle series, or
+    /// [unregister the scope](crate::Registry::unregister) of a component that goes away.
     pub fn clear(&self) {
         self.members.clear();
     }
