@@ -10,7 +10,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
     /// `body` returned.
-    Well,
+    Returned,
     /// `body` panicked. The message is on standard error.
     Panicked,
     /// It was killed by a signal, or ended in another way.
@@ -47,7 +47,7 @@ fn wait(pid: libc::pid_t) -> End {
                 unsafe { libc::waitpid(pid, &mut status, 0) };
                 return End::Hung;
             }
-            _ if libc::WIFEXITED(status) && libc::WEXITSTATUS(status) == 0 => return End::Well,
+            _ if libc::WIFEXITED(status) && libc::WEXITSTATUS(status) == 0 => return End::Returned,
             _ if libc::WIFEXITED(status) && libc::WEXITSTATUS(status) == 1 => return End::Panicked,
             _ => return End::Otherwise(status),
         }

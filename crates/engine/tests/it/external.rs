@@ -382,6 +382,6 @@ fn a_child_can_publish_after_a_fork_that_raced_with_a_publisher() {
             is_done.store(true, Ordering::Relaxed);
             ends
         });
-        assert!(ends.iter().all(|end| *end == End::Well), "{ends:?}");
+        assert!(ends.iter().all(|end| *end == End::Returned), "{ends:?}");
     });
 }

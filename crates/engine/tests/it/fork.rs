@@ -99,7 +99,7 @@ fn a_child_starts_from_zero_and_does_not_affect_its_parent() {
             assert_eq!(last.counter("count_total").unwrap(), 24);
             assert_eq!(last.counter("fresh_total").unwrap(), 9);
         });
-        assert_eq!(end, End::Well);
+        assert_eq!(end, End::Returned);
         metrics.check(&engine.refresh(), 50, 1 << 30);
         metrics.record(0, 0);
         metrics.gauge.set(50.0);
@@ -126,10 +126,10 @@ fn a_child_of_a_child_starts_from_zero_again() {
                 metrics.check(&manual_engine(&metrics.registry).refresh(), 5, 30);
                 assert!(!child_engine.is_running() && !engine.is_running());
             });
-            assert_eq!(end, End::Well);
+            assert_eq!(end, End::Returned);
             metrics.check(&child_engine.refresh(), 4, 20);
         });
-        assert_eq!(end, End::Well);
+        assert_eq!(end, End::Returned);
         metrics.check(&engine.refresh(), 3, 10);
     });
 }
@@ -158,7 +158,7 @@ fn an_inherited_engine_never_blocks() {
             let child_engine = manual_engine(&metrics.registry);
             metrics.check(&child_engine.refresh(), 1, 10);
         });
-        assert_eq!(end, End::Well);
+        assert_eq!(end, End::Returned);
         let engine = engine.expect("only the child took it");
         assert!(engine.is_running());
         metrics.check(&engine.stop(), 5, 10);
@@ -187,7 +187,7 @@ fn a_group_can_be_open_across_a_fork() {
                 assert!(now.histogram("values").unwrap().is_empty());
             }
         });
-        assert_eq!(end, End::Well);
+        assert_eq!(end, End::Returned);
         open.take().expect("only the child took it").add(&metrics.counter, 2);
         let now = manual_engine(&metrics.registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 3);
@@ -231,13 +231,13 @@ fn forking_is_safe_during_updates_and_cuts() {
             });
             for _ in 0..FORKS {
                 outcomes.push(in_child(|| check_child_of_busy_parent(&metrics, &engine)));
-                if outcomes.last() != Some(&End::Well) {
+                if outcomes.last() != Some(&End::Returned) {
                     break;
                 }
             }
             should_stop.store(true, Ordering::Relaxed);
         });
-        assert_eq!(outcomes, [End::Well; FORKS as usize]);
+        assert_eq!(outcomes, [End::Returned; FORKS as usize]);
         let last = engine.stop();
         let recorded = recorded.into_inner();
         assert_eq!(last.counter("count_total").unwrap(), 2 * recorded);
@@ -267,13 +267,13 @@ fn forking_is_safe_while_collectors_are_read() {
                 metrics.registry.counter("fresh_total", "Of the child.").unwrap().inc();
             };
             let mut outcomes = Vec::new();
-            while outcomes.len() < 50 && outcomes.last().is_none_or(|last| *last == End::Well) {
+            while outcomes.len() < 50 && outcomes.last().is_none_or(|last| *last == End::Returned) {
                 outcomes.push(in_child(child));
             }
             should_stop.store(true, Ordering::Relaxed);
             outcomes
         });
-        assert_eq!(outcomes, [End::Well; 50]);
+        assert_eq!(outcomes, [End::Returned; 50]);
     });
 }
 
@@ -293,7 +293,7 @@ fn a_group_without_a_shard_can_be_open_across_a_fork() {
             assert!(now.is_complete(), "the group was closed");
             assert_eq!(now.counter("count_total").unwrap(), 10);
         });
-        assert_eq!(end, End::Well);
+        assert_eq!(end, End::Returned);
         open.take().expect("only the child took it").add(&metrics.counter, 2);
         let now = manual_engine(&metrics.registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 2);
@@ -319,7 +319,7 @@ fn a_child_does_not_inherit_request_memory() {
             drop(child_room);
             assert_eq!(bytes(), 0);
         });
-        assert_eq!(end, End::Well);
+        assert_eq!(end, End::Returned);
         assert_eq!(bytes(), 1 << 20);
         drop(parent_reservation);
         assert_eq!(bytes(), 0);
@@ -345,13 +345,14 @@ fn forking_is_safe_while_the_budget_is_locked() {
                 assert_eq!((Memory::now().limit, Processor::now().budget), (8 << 20, Some(0.5)));
             };
             let mut outcomes = Vec::new();
-            while outcomes.len() < 200 && outcomes.last().is_none_or(|last| *last == End::Well) {
+            while outcomes.len() < 200 && outcomes.last().is_none_or(|last| *last == End::Returned)
+            {
                 outcomes.push(in_child(child));
             }
             stop.store(true, Ordering::Relaxed);
             outcomes
         });
-        assert_eq!(outcomes, [End::Well; 200]);
+        assert_eq!(outcomes, [End::Returned; 200]);
     });
 }
 
@@ -413,7 +414,7 @@ fn forking_is_safe_during_stop_and_wait_for() {
                 metrics.record(2, 10);
                 assert_eq!(metrics.counter.clone().inc(), ());
             });
-            assert_eq!(forked, End::Well);
+            assert_eq!(forked, End::Returned);
             drop((resume, release_predicate));
         });
         assert_eq!(engine.snapshot().generation(), 1);
@@ -439,6 +440,6 @@ fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
             assert_eq!((totals.number(&gauge), totals.number(&counter)), (-7.0, 0.0));
             assert_eq!((gauge.bits() as i64, counter.bits()), (-7, 0));
         });
-        assert_eq!(end, End::Well);
+        assert_eq!(end, End::Returned);
     });
 }

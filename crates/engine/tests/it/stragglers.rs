@@ -146,7 +146,7 @@ fn a_forked_child_reports_its_own_thread_id() {
             let reported = std::thread::spawn(read_stragglers).join().unwrap();
             assert_eq!((reported.len(), reported[0].thread), (1, thread_id()));
         });
-        assert_eq!(end, End::Well);
+        assert_eq!(end, End::Returned);
     });
 }
 

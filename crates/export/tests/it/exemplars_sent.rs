@@ -11,7 +11,7 @@ use tachometer::{
 use test_support::http::client::Client;
 use test_support::loopback;
 use test_support::manual_engine_with_clock;
-use test_support::prometheus::page::Page;
+use test_support::prometheus::scrape_target::ScrapeTarget;
 use test_support::prometheus::server::Prometheus;
 use test_support::protobuf;
 use test_support::protobuf::{Request, Series};
@@ -310,8 +310,8 @@ fn prometheus_scrapes_exemplars_from_protobuf() {
     let all = now.select("wait_seconds", &[]).flat_map(|series| series.exemplars());
     let expected: Vec<_> = all.map(|&exemplar| (exemplar, 0)).collect();
     assert_eq!(expected.len(), 4);
-    let page = Page::of(ProtobufEncoder::new(), move || engine.snapshot());
-    let prometheus = Prometheus::with(Some(page.address), &[FEATURE_FLAG]);
+    let scrape_target = ScrapeTarget::start(ProtobufEncoder::new(), move || engine.snapshot());
+    let prometheus = Prometheus::with(Some(scrape_target.address), &[FEATURE_FLAG]);
     let body = wait_for(prometheus.address(), "wait_seconds", &expected);
     assert_eq!(body.matches("span_id").count(), 4, "{body}");
     prometheus.wait_for("sum(histogram_count(wait_seconds))", 4.0);

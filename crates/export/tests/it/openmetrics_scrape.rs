@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use tachometer::{Engine, Exemplar, OpenMetricsEncoder, Registry, StateSet, Unit, labels};
 use test_support::loopback::wait;
-use test_support::prometheus::page::Page;
+use test_support::prometheus::scrape_target::ScrapeTarget;
 use test_support::prometheus::server::Prometheus;
 use test_support::servers;
 
@@ -58,8 +58,8 @@ fn prometheus_stores_values_and_exemplars() {
     }
     let engine = Arc::new(Engine::builder().registry(&registry).start().unwrap());
     let scraped = engine.clone();
-    let page = Page::of(OpenMetricsEncoder::new(), move || scraped.refresh());
-    let prometheus = Prometheus::scraping(page.address);
+    let scrape_target = ScrapeTarget::start(OpenMetricsEncoder::new(), move || scraped.refresh());
+    let prometheus = Prometheus::scraping(scrape_target.address);
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("requests_total", 42.0);
     prometheus.wait_for("commits", 7.0);

@@ -8,7 +8,7 @@ use tachometer::{
     Buckets, Encoder as _, Engine, Family as MetricFamily, Histogram, HistogramSnapshot,
     ManualClock, Precision, ProtobufEncoder, Registry, Snapshot, Unit, Value,
 };
-use test_support::prometheus::page::Page;
+use test_support::prometheus::scrape_target::ScrapeTarget;
 use test_support::prometheus::server::Prometheus;
 use test_support::protobuf;
 use test_support::protobuf::{Family, families};
@@ -250,9 +250,9 @@ fn a_single_value_lands_in_the_right_bucket_at_any_magnitude() {
 fn prometheus_stores_native_histograms_at_full_precision() {
     let snapshot = manual_engine(&registry()).refresh();
     let scraped = snapshot.clone();
-    let page = Page::of(ProtobufEncoder::new(), move || scraped.clone());
+    let scrape_target = ScrapeTarget::start(ProtobufEncoder::new(), move || scraped.clone());
     let feature = "--enable-feature=native-histograms,exemplar-storage";
-    let prometheus = Prometheus::with(Some(page.address), &[feature]);
+    let prometheus = Prometheus::with(Some(scrape_target.address), &[feature]);
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("busy_seconds_total", 1.5);
     prometheus.wait_for("lag_entries", -17.0);

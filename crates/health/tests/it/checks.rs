@@ -298,7 +298,7 @@ fn forked_child_reports_failing_and_does_not_block() {
         // Dropping must not wait for the parent's threads.
         drop((health, engine));
     });
-    assert_eq!(child, End::Well);
+    assert_eq!(child, End::Returned);
     let (health, _engine) = inherited.take().unwrap();
     assert_eq!(component_of(&health.report(), "a").checks[1].state, Some(Healthy));
 }

@@ -13,7 +13,7 @@ use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer::{Encoder, Registry, Sink, Snapshot};
 use test_support::loopback::wait;
 use test_support::manual_engine;
-use test_support::prometheus::page::Page;
+use test_support::prometheus::scrape_target::ScrapeTarget;
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::memory::{Memory, Stored};
 use test_support::servers::encoded;
@@ -121,8 +121,8 @@ type Recorded = BTreeSet<(i64, Labels, u64)>;
 #[ignore = "needs Prometheus"]
 fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
     let engine = manual_engine(&Registry::new());
-    let page = Page::of(Script(0), move || engine.refresh());
-    let prometheus = Prometheus::with_rules(page.address, "", RULES);
+    let scrape_target = ScrapeTarget::start(Script(0), move || engine.refresh());
+    let prometheus = Prometheus::with_rules(scrape_target.address, "", RULES);
     // Wait until the script has ended and the last alerts have had time to fire.
     let last = "count_over_time(level{peer=\"a\"}[5m] offset 2s)";
     wait(|| match prometheus.query(last) {

@@ -1,5 +1,5 @@
 //! A real Prometheus server, and targets for it to scrape.
 
-pub mod page;
 pub mod panels;
+pub mod scrape_target;
 pub mod server;

@@ -8,17 +8,17 @@ use std::thread::JoinHandle;
 use tachometer::{Encoder, Snapshot};
 
 /// Responds to every request with the next snapshot, encoded by `encoder`, until it is dropped.
-pub struct Page {
+pub struct ScrapeTarget {
     pub address: SocketAddr,
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Page {
-    pub fn of(
+impl ScrapeTarget {
+    pub fn start(
         mut encoder: impl Encoder + 'static,
         mut next: impl FnMut() -> Arc<Snapshot> + Send + 'static,
-    ) -> Page {
+    ) -> ScrapeTarget {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let stop = Arc::new(AtomicBool::new(false));
@@ -32,11 +32,11 @@ impl Page {
                 let _ = stream.and_then(|stream| answer(stream, &mut encoder, &mut next));
             }
         });
-        Page { address, stop, thread: Some(thread) }
+        ScrapeTarget { address, stop, thread: Some(thread) }
     }
 }
 
-impl Drop for Page {
+impl Drop for ScrapeTarget {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         let _ = TcpStream::connect(self.address);
