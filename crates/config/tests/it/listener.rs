@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 use tachometer::config::Config;
 use tachometer::{Engine, Listener, ManualClock, Registry};
-use test_support::http::client::{Answer, Client, get};
+use test_support::http::client::{Client, Response, get};
 use test_support::http::tools;
 use test_support::prometheus::server;
 
@@ -27,7 +27,7 @@ fn listen(engine: &Engine, settings: &str) -> (Listener, SocketAddr) {
     (listener, address)
 }
 
-fn get_with(address: SocketAddr, path: &str, header: &str) -> Answer {
+fn get_with(address: SocketAddr, path: &str, header: &str) -> Response {
     let mut client = Client::connect(address);
     client.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n{header}\r\n"));
     client.answer()

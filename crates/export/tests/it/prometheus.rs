@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use tachometer::{
     Counter, Encoder, Engine, Histogram, Listener, OpenMetricsEncoder, Registry, Unit,
 };
-use test_support::http::client::{Answer, get};
+use test_support::http::client::{Response, get};
 use test_support::http::tools;
 use test_support::prometheus::server::Prometheus;
 
@@ -35,7 +35,7 @@ fn node() -> Node {
 }
 
 impl Node {
-    fn page(&self) -> Answer {
+    fn page(&self) -> Response {
         get(self.listener.local_addr(), "/metrics")
     }
 
@@ -50,7 +50,7 @@ impl Node {
 }
 
 /// Returns the upper bound and cumulative count of each latency bucket in a scrape response.
-fn buckets(page: &Answer) -> Vec<(f64, f64)> {
+fn buckets(page: &Response) -> Vec<(f64, f64)> {
     let lines =
         page.body.lines().filter_map(|l| l.strip_prefix("raft_commit_latency_seconds_bucket{"));
     lines

@@ -8,12 +8,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::health::{CheckOutcome, HealthBuilder, HealthState};
 use tachometer::{Engine, Health, Listener, ManualClock, Registry};
-use test_support::http::client::{Answer, Client, get};
+use test_support::http::client::{Client, Response, get};
 use test_support::manual_engine_with_clock;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-fn parse_json(response: &Answer) -> Value {
+fn parse_json(response: &Response) -> Value {
     assert_eq!(response.header("Content-Type"), Some("application/json"));
     serde_json::from_str(&response.body)
         .unwrap_or_else(|error| panic!("{error}: {}", response.body))

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer::limits::HTTP_IDLE_TIMEOUT;
 use tachometer::serve::{Address, Network};
 use tachometer::{Engine, Error, Listener, ListenerBuilder, ManualClock, Registry};
-use test_support::http::client::{Answer, Client, get};
+use test_support::http::client::{Client, Response, get};
 use test_support::http::tools;
 
 fn engine() -> Engine {
@@ -25,7 +25,7 @@ fn bind(engine: &Engine, builder: ListenerBuilder) -> (Listener, SocketAddr) {
     (listener, address)
 }
 
-fn get_with(address: SocketAddr, path: &str, header: &str) -> Answer {
+fn get_with(address: SocketAddr, path: &str, header: &str) -> Response {
     let mut client = Client::connect(address);
     client.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n{header}\r\n"));
     client.answer()

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 use tachometer::{Engine, Listener, ManualClock, Registry, serve};
-use test_support::http::client::{Answer, Client, get};
+use test_support::http::client::{Client, Response, get};
 use tokio::runtime::Runtime;
 
 fn engine() -> (Registry, Engine) {
@@ -25,7 +25,12 @@ fn start_server(router: axum::Router) -> (Runtime, SocketAddr) {
     (runtime, address)
 }
 
-fn send_request(address: SocketAddr, method: &str, path: &str, headers: &str) -> (Answer, Vec<u8>) {
+fn send_request(
+    address: SocketAddr,
+    method: &str,
+    path: &str,
+    headers: &str,
+) -> (Response, Vec<u8>) {
     let mut client = Client::connect(address);
     client.send(format!("{method} {path} HTTP/1.1\r\nHost: test\r\n{headers}\r\n"));
     if method == "HEAD" { (client.bare_answer(), Vec::new()) } else { client.answer_bytes() }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tachometer::limits::MAX_HTTP_FILTERS;
 use tachometer::serve::Responder;
 use tachometer::{Engine, Listener, ManualClock, Registry, TextEncoder};
-use test_support::http::client::{Answer, Client};
+use test_support::http::client::{Client, Response};
 
 struct Fixture {
     registry: Registry,
@@ -29,7 +29,7 @@ fn fixture() -> Fixture {
 }
 
 impl Fixture {
-    fn get(&self, path: &str, headers: &str) -> (Answer, Vec<u8>) {
+    fn get(&self, path: &str, headers: &str) -> (Response, Vec<u8>) {
         let mut client = Client::connect(self.listener.local_addr());
         client.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n{headers}\r\n"));
         client.answer_bytes()
@@ -42,7 +42,7 @@ impl Fixture {
     }
 }
 
-fn decompress(response: &Answer, bytes: &[u8]) -> Vec<u8> {
+fn decompress(response: &Response, bytes: &[u8]) -> Vec<u8> {
     let mut plain = Vec::new();
     match response.header("Content-Encoding") {
         None => plain.extend_from_slice(bytes),
@@ -187,7 +187,7 @@ fn refresh_0_serves_the_latest_snapshot_with_its_age() {
     let (cached, bytes) = fixture.get("/metrics?refresh=0", "");
     assert_eq!(cached.generation(), 1);
     assert!(!String::from_utf8(bytes).unwrap().contains("late_total"));
-    let age = |response: &Answer| -> f64 {
+    let age = |response: &Response| -> f64 {
         response.header("X-Tachometer-Age-Seconds").unwrap().parse().unwrap()
     };
     assert!((30.0..40.0).contains(&age(&cached)), "{cached:?}");

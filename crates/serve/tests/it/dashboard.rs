@@ -13,7 +13,7 @@ use tachometer::serve::Responder;
 use tachometer::{
     Engine, Gauge, Histogram, History, Listener, ListenerBuilder, ManualClock, Registry, Unit,
 };
-use test_support::http::client::{Answer, Client, get};
+use test_support::http::client::{Client, Response, get};
 use test_support::loopback;
 use test_support::loopback::wait_until;
 
@@ -64,7 +64,7 @@ impl Fixture {
     }
 }
 
-fn json(response: &Answer) -> Value {
+fn json(response: &Response) -> Value {
     serde_json::from_str(&response.body).unwrap_or_else(|_| panic!("{response:?}"))
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::{Engine, Health, Listener, ManualClock, Registry, Snapshot};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::Subscriber;
-use test_support::http::client::{Answer, get};
+use test_support::http::client::{Response, get};
 use test_support::loopback::{wait, wait_until};
 
 /// Blocks the engine's next snapshot until it is dropped.
@@ -72,7 +72,7 @@ fn late_aggregator_is_unhealthy_until_it_recovers() {
     let engine = Engine::builder().registry(&registry).interval(interval).start().unwrap();
     let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
     let address = listener.local_addr();
-    let wait_for = |condition: &dyn Fn(&Answer) -> bool| {
+    let wait_for = |condition: &dyn Fn(&Response) -> bool| {
         wait(|| match get(address, "/health/ready") {
             response if condition(&response) => Ok(response),
             response => Err(format!("{response:?}")),

@@ -14,13 +14,13 @@ pub struct Client {
 }
 
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct Response {
     pub status: u16,
     pub head: String,
     pub body: String,
 }
 
-impl Answer {
+impl Response {
     pub fn header(&self, name: &str) -> Option<&str> {
         let mut lines = self.head.lines().skip(1).filter_map(|line| line.split_once(": "));
         lines.find(|(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, value)| value)
@@ -55,13 +55,13 @@ impl Client {
     }
 
     /// Sends a GET request on this connection and reads the response.
-    pub fn get(&mut self, path: &str) -> Answer {
+    pub fn get(&mut self, path: &str) -> Response {
         self.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n\r\n"));
         self.answer()
     }
 
     /// Sends a GET request and reads until the connection closes, for servers that send no length.
-    pub fn get_once(&mut self, path: &str) -> Answer {
+    pub fn get_once(&mut self, path: &str) -> Response {
         self.send(format!("GET {path} HTTP/1.0\r\nHost: test\r\n\r\n"));
         let mut answer = self.bare_answer();
         while self.read() {}
@@ -70,12 +70,12 @@ impl Client {
     }
 
     /// Reads the next response.
-    pub fn answer(&mut self) -> Answer {
+    pub fn answer(&mut self) -> Response {
         self.answer_if_whole().expect("the connection ended within the answer")
     }
 
     /// Reads the next response, or returns `None` if the connection closes before it is complete.
-    pub fn answer_if_whole(&mut self) -> Option<Answer> {
+    pub fn answer_if_whole(&mut self) -> Option<Response> {
         let mut answer = self.next_head()?;
         let len = answer.header("Content-Length").expect("a length").parse().unwrap();
         while self.unread.len() < len {
@@ -86,7 +86,7 @@ impl Client {
     }
 
     /// Reads the next response, whose body may be binary.
-    pub fn answer_bytes(&mut self) -> (Answer, Vec<u8>) {
+    pub fn answer_bytes(&mut self) -> (Response, Vec<u8>) {
         let answer = self.bare_answer();
         let len = answer.header("Content-Length").expect("a length").parse().unwrap();
         while self.unread.len() < len {
@@ -96,11 +96,11 @@ impl Client {
     }
 
     /// Reads the next response without a body, as for a `HEAD` request.
-    pub fn bare_answer(&mut self) -> Answer {
+    pub fn bare_answer(&mut self) -> Response {
         self.next_head().expect("the connection ended within the head")
     }
 
-    fn next_head(&mut self) -> Option<Answer> {
+    fn next_head(&mut self) -> Option<Response> {
         let end = loop {
             match self.unread.windows(4).position(|w| w == b"\r\n\r\n") {
                 Some(at) => break at + 4,
@@ -108,7 +108,7 @@ impl Client {
             }
         };
         let head = String::from_utf8(self.unread.drain(..end).collect()).unwrap();
-        Some(Answer { status: head[9..12].parse().unwrap(), head, body: String::new() })
+        Some(Response { status: head[9..12].parse().unwrap(), head, body: String::new() })
     }
 
     /// Waits for the first bytes of a response.
@@ -153,6 +153,6 @@ impl Client {
 }
 
 /// Sends a GET request on a new connection.
-pub fn get(address: SocketAddr, path: &str) -> Answer {
+pub fn get(address: SocketAddr, path: &str) -> Response {
     Client::connect(address).get(path)
 }

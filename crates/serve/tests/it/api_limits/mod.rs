@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer::query::{Settings, Source};
 use tachometer::{Engine, Listener, ManualClock, Registry};
-use test_support::http::client::Answer;
+use test_support::http::client::Response;
 use test_support::promql::memory::Memory;
 
 /// The time of the engine's clock and of the last sample, in seconds since the Unix epoch.
@@ -40,7 +40,7 @@ fn serve(source: impl Source + 'static, settings: Settings) -> (Engine, Listener
 }
 
 /// Returns the status and the `errorType` of a response.
-fn error_kind(response: &Answer) -> (u16, String) {
+fn error_kind(response: &Response) -> (u16, String) {
     let body: Value = serde_json::from_str(&response.body).unwrap();
     (response.status, body["errorType"].as_str().unwrap_or_default().to_owned())
 }

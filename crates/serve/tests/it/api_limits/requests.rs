@@ -7,12 +7,12 @@ use tachometer::limits::MAX_HTTP_FORM_BYTES;
 use tachometer::query::Settings;
 use tachometer::serve::Responder;
 use tachometer::{Listener, ListenerBuilder};
-use test_support::http::client::{Answer, Client, get};
+use test_support::http::client::{Client, Response, get};
 
 #[test]
 fn forms_can_be_fragmented_and_pipelined() {
     let (_engine, _listener, address) = serve(memory_source(), Settings::default());
-    let value = |response: &Answer| {
+    let value = |response: &Response| {
         let body: Value = serde_json::from_str(&response.body).unwrap();
         body["data"]["result"][1].as_str().map(str::to_owned)
     };

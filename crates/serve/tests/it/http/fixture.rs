@@ -5,7 +5,7 @@ use std::time::Duration;
 use tachometer::limits::HTTP_IDLE_TIMEOUT;
 use tachometer::{Counter, Engine, Listener, ListenerBuilder, ManualClock, Registry};
 use tachometer_support::sync::{Mutex, MutexGuard};
-use test_support::http::client::{Answer, Client, get};
+use test_support::http::client::{Client, Response, get};
 
 /// A scrape request that keeps the connection open.
 pub const SCRAPE: &str = "GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n";
@@ -54,7 +54,7 @@ impl Fixture {
         Client::connect(self.address())
     }
 
-    pub fn scrape(&self) -> Answer {
+    pub fn scrape(&self) -> Response {
         let response = get(self.address(), "/metrics");
         assert_eq!(response.status, 200, "{response:?}");
         response
