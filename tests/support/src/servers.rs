@@ -27,7 +27,7 @@ impl Running {
         let is_ready = || {
             addresses.iter().all(|address| TcpStream::connect(address).is_ok())
                 && (path.is_empty()
-                    || ask(addresses[0], "GET", path, "", b"")
+                    || http_request(addresses[0], "GET", path, "", b"")
                         .is_ok_and(|(status, _)| status == 200))
         };
         wait(|| {
@@ -118,8 +118,14 @@ impl Server {
     }
 
     /// Sends a request and returns the status and body of the response.
-    pub fn ask(&self, method: &str, path: &str, headers: &str, body: &[u8]) -> (u16, String) {
-        ask(self.address, method, path, headers, body).unwrap()
+    pub fn http_request(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &str,
+        body: &[u8],
+    ) -> (u16, String) {
+        http_request(self.address, method, path, headers, body).unwrap()
     }
 }
 
@@ -146,7 +152,7 @@ pub fn victoria_metrics() -> Server {
 }
 
 /// Sends a request on a new connection, and returns the status and body of the response.
-pub fn ask(
+pub fn http_request(
     address: SocketAddr,
     method: &str,
     path: &str,

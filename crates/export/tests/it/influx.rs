@@ -209,7 +209,7 @@ fn influxd_command(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> 
 fn stored(influx: &Server, measurement: &str) -> (Stored, BTreeSet<i64>) {
     let query = encoded(&format!("SELECT * FROM {measurement} GROUP BY *"));
     let path = format!("/query?db=test&epoch=ns&q={query}");
-    let (status, body) = influx.ask("GET", &path, "", b"");
+    let (status, body) = influx.http_request("GET", &path, "", b"");
     assert_eq!(status, 200, "{body}");
     let response: Json = serde_json::from_str(&body).unwrap();
     let (mut stored, mut times) = (Stored::new(), BTreeSet::new());
@@ -243,8 +243,8 @@ fn influxdb_stores_what_was_recorded() {
     let body = InfluxEncoder::new().to_vec(&snapshot);
     let influx = Server::start("influxd", 2, influxd_command);
     let create = format!("/query?q={}", encoded("CREATE DATABASE test"));
-    assert_eq!(influx.ask("POST", &create, "", b"").0, 200);
-    let (status, response_body) = influx.ask("POST", "/write?db=test", "", &body);
+    assert_eq!(influx.http_request("POST", &create, "", b"").0, 200);
+    let (status, response_body) = influx.http_request("POST", "/write?db=test", "", &body);
     assert_eq!((status, &*response_body), (204, ""), "{}", String::from_utf8_lossy(&body));
     let (first, times) = stored(&influx, "/.*/");
     assert_eq!(times, BTreeSet::from([1_700_000_000_000_000_000]));
@@ -261,7 +261,8 @@ fn influxdb_stores_what_was_recorded() {
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(&InfluxEncoder::new().with_buckets(true).to_vec(&snapshot)).unwrap();
     let compressed = gzip.finish().unwrap();
-    let response = influx.ask("POST", "/write?db=test", "Content-Encoding: gzip\r\n", &compressed);
+    let response =
+        influx.http_request("POST", "/write?db=test", "Content-Encoding: gzip\r\n", &compressed);
     assert_eq!(response, (204, String::new()));
     let (second, _) = stored(&influx, "/.*/");
     assert_eq!(second.len(), first.len());
@@ -283,7 +284,7 @@ fn victoria_metrics_accepts_both_write_paths() {
         // A sentinel line, whose arrival shows that all lines are stored.
         let time = snapshot.unix_time().as_nanos();
         body.extend_from_slice(format!("zz_last value=1 {time}\n").as_bytes());
-        let (status, response_body) = victoria.ask("POST", path, "", &body);
+        let (status, response_body) = victoria.http_request("POST", path, "", &body);
         assert_eq!(status, 204, "{response_body}");
         let db = path.rsplit('=').next().unwrap();
         let stored = wait_for("the last line", || {
@@ -298,9 +299,9 @@ fn victoria_metrics_accepts_both_write_paths() {
 /// Returns everything that was written to `db`.
 fn export_database(victoria: &Server, db: &str) -> Stored {
     let selector = encoded(&format!("{{db=\"{db}\"}}"));
-    let (_, _) = victoria.ask("GET", "/internal/force_flush", "", b"");
+    let (_, _) = victoria.http_request("GET", "/internal/force_flush", "", b"");
     let (status, body) =
-        victoria.ask("GET", &format!("/api/v1/export?match[]={selector}"), "", b"");
+        victoria.http_request("GET", &format!("/api/v1/export?match[]={selector}"), "", b"");
     assert_eq!(status, 200, "{body}");
     let mut stored = Stored::new();
     for line in body.lines() {

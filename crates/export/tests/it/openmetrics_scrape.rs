@@ -13,7 +13,7 @@ labels! { enum Role("role") { Follower = "follower", Leader = "leader" } }
 fn wait_for_exemplars(prometheus: &Prometheus, query: &str, expected: &[Exemplar]) -> String {
     let path = format!("/api/v1/query_exemplars?query={query}&start=0&end=4102444800");
     wait(|| {
-        let (_, body) = servers::ask(prometheus.address(), "GET", &path, "", b"").unwrap();
+        let (_, body) = servers::http_request(prometheus.address(), "GET", &path, "", b"").unwrap();
         match expected.iter().find(|exemplar| !contains_exemplar(&body, exemplar)) {
             None => Ok(body),
             Some(missing) => Err(format!("{missing:?} is not in {body}")),

@@ -36,7 +36,7 @@ fn every_host_panel_query_returns_data() {
     assert!(pending.len() > 20, "{} queries", pending.len());
     let names: Vec<_> = NOT_IN_PROC.iter().map(|(name, _)| *name).chain(["ALERTS"]).collect();
     let expected_empty = pending.with(&names);
-    wait(|| match pending.ask(prometheus.address()) {
+    wait(|| match pending.poll(prometheus.address()) {
         empty if *empty == expected_empty => Ok(()),
         empty => {
             let [missing, unexpected] =

@@ -77,7 +77,7 @@ impl Encoder for Script {
 fn samples(prometheus: &Prometheus, selector: &str) -> BTreeMap<Labels, Vec<(i64, f64)>> {
     let path = format!("/api/v1/query?query={}", encoded(&format!("{selector}[5m]")));
     let (status, body) =
-        test_support::servers::ask(prometheus.address(), "GET", &path, "", b"").unwrap();
+        test_support::servers::http_request(prometheus.address(), "GET", &path, "", b"").unwrap();
     assert_eq!(status, 200, "{body}");
     let answer: Value = serde_json::from_str(&body).unwrap();
     let series = answer["data"]["result"].as_array().unwrap().iter().map(|series| {

@@ -12,7 +12,7 @@ use test_support::prometheus::server::Prometheus;
 use test_support::promql::data;
 use test_support::promql::data::{SPAN, START};
 use test_support::promql::remote;
-use test_support::servers::{ask, encoded};
+use test_support::servers::{encoded, http_request};
 
 const FEATURES: &str =
     "--enable-feature=native-histograms,promql-at-modifier,promql-negative-offset";
@@ -51,13 +51,14 @@ impl ServerPair {
     fn assert_same(&self, path: &str, form: &str) -> (u16, Value) {
         let target = format!("{path}?{form}");
         let [ours, theirs] =
-            self.addresses().map(|address| ask(address, "GET", &target, "", b"").unwrap());
+            self.addresses().map(|address| http_request(address, "GET", &target, "", b"").unwrap());
         let response = assert_equivalent(&target, &ours, &theirs);
         let post_endpoints =
             ["query", "query_range", "query_exemplars", "format_query", "series", "labels"];
         if post_endpoints.iter().any(|end| path.ends_with(end)) {
             let posted =
-                ask(self.addresses()[0], "POST", path, FORM_HEADER, form.as_bytes()).unwrap();
+                http_request(self.addresses()[0], "POST", path, FORM_HEADER, form.as_bytes())
+                    .unwrap();
             assert_eq!(posted, ours, "POST {target}");
         }
         (ours.0, response)
@@ -207,7 +208,8 @@ fn series_and_labels_match_prometheus() {
         assert_eq!(servers.assert_same("/api/v1/metadata", form).0, 200);
     }
     let [ours, theirs] = servers.addresses().map(|address| {
-        let (status, body) = ask(address, "GET", "/api/v1/status/buildinfo", "", b"").unwrap();
+        let (status, body) =
+            http_request(address, "GET", "/api/v1/status/buildinfo", "", b"").unwrap();
         assert_eq!(status, 200, "{body}");
         serde_json::from_str::<Value>(&body).unwrap()
     });
@@ -345,7 +347,8 @@ fn aggregated_statistics_match_prometheus() {
     let servers = ServerPair::new();
     let exposition = |parameters: &str| {
         let path = format!("/metrics/aggregated?{parameters}");
-        let (status, exposition) = ask(servers.addresses()[0], "GET", &path, "", b"").unwrap();
+        let (status, exposition) =
+            http_request(servers.addresses()[0], "GET", &path, "", b"").unwrap();
         assert_eq!(status, 200, "{exposition}");
         exposition
     };
@@ -422,7 +425,7 @@ fn aggregated_statistics_match_prometheus() {
     );
     for bad in ["window=0", "window=x", "by=a-b", "time=x", "window=%zz"] {
         let path = format!("/metrics/aggregated?{bad}");
-        let (status, body) = ask(servers.addresses()[0], "GET", &path, "", b"").unwrap();
+        let (status, body) = http_request(servers.addresses()[0], "GET", &path, "", b"").unwrap();
         assert!(status == 400 && body.contains("bad_data"), "{bad}: {status} {body}");
     }
     // promtool must be able to parse the output. Exit code 3 only reports naming lints.

@@ -61,7 +61,7 @@ fn cluster(folder: &Path, prometheus: &Server) -> Cluster {
 
 /// Returns the number of requests that Prometheus has served on `handler`.
 fn request_count(prometheus: &Server, handler: &str) -> f64 {
-    let (_, body) = prometheus.ask("GET", "/metrics", "", b"");
+    let (_, body) = prometheus.http_request("GET", "/metrics", "", b"");
     let count = |line: &str| {
         let line = line.strip_prefix("prometheus_http_requests_total{")?;
         let (labels, value) = line.split_once("} ")?;

@@ -79,7 +79,7 @@ async fn wait_for_panel_data(server: SocketAddr, bundles: &[Bundle], silent: Exc
     for (name, reason) in silent {
         assert!(wanted.iter().any(|query| query.contains(name)), "{name} is on no panel: {reason}");
     }
-    until("every panel has data", async || match open.ask(server) {
+    until("every panel has data", async || match open.poll(server) {
         remaining if *remaining == wanted => Ok(()),
         remaining => {
             let [without_data, with_data] =

@@ -20,7 +20,7 @@ pub fn queries(dashboard: &Value, window: &str) -> Vec<String> {
 }
 
 /// Sends a GET request and parses the response as JSON.
-pub fn ask(address: SocketAddr, path: &str) -> Option<Value> {
+pub fn get_json(address: SocketAddr, path: &str) -> Option<Value> {
     let mut stream = TcpStream::connect(address).ok()?;
     write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n").ok()?;
     let mut answer = String::new();
@@ -31,7 +31,8 @@ pub fn ask(address: SocketAddr, path: &str) -> Option<Value> {
 /// Returns the series of an instant query.
 pub fn results(address: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
     let encoded: String = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
-    let mut answer = ask(address, &format!("/api/v1/query?query={encoded}")).ok_or("no answer")?;
+    let mut answer =
+        get_json(address, &format!("/api/v1/query?query={encoded}")).ok_or("no answer")?;
     match answer["data"]["result"].take() {
         Value::Array(series) => Ok(series),
         _ => Err(answer.to_string()),
@@ -59,7 +60,7 @@ impl Open {
     }
 
     /// Runs the remaining queries and keeps those that are still empty. Panics if one is rejected.
-    pub fn ask(&mut self, address: SocketAddr) -> &BTreeSet<String> {
+    pub fn poll(&mut self, address: SocketAddr) -> &BTreeSet<String> {
         self.0.retain(|query| match results(address, query) {
             Ok(series) => series.is_empty(),
             Err(error) if error == "no answer" => true,

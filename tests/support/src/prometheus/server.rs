@@ -8,7 +8,7 @@ use std::process::Command;
 /// Returns the value of a query with a single series, or `None` if the result is empty.
 pub fn query(address: SocketAddr, query: &str) -> Option<f64> {
     let path = format!("/api/v1/query?query={}", encoded(query));
-    let (status, body) = servers::ask(address, "GET", &path, "", b"").unwrap();
+    let (status, body) = servers::http_request(address, "GET", &path, "", b"").unwrap();
     assert_eq!(status, 200, "{query}: {body}");
     let mut values = body.split("\"value\":[").skip(1);
     // `1700000000.123,"42"]}`

@@ -26,7 +26,7 @@ impl Drop for Real {
 
 /// Sends a GET request and returns the body of its successful response.
 pub fn get(address: SocketAddr, path: &str) -> String {
-    let (status, body) = servers::ask(address, "GET", path, "", b"").unwrap();
+    let (status, body) = servers::http_request(address, "GET", path, "", b"").unwrap();
     assert!(matches!(status, 200 | 204), "{path}: {status} {body}");
     body
 }

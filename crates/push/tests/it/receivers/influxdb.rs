@@ -27,7 +27,7 @@ fn influxdb_stores_the_recorded_values() {
         let server = Real::start("influxd", &arguments, address, "/query?q=SHOW%20DATABASES");
         // This does nothing if the database exists.
         let create = format!("/query?q={}", servers::encoded("CREATE DATABASE \"a&b\""));
-        assert_eq!(servers::ask(address, "POST", &create, "", b"").unwrap().0, 200);
+        assert_eq!(servers::http_request(address, "POST", &create, "", b"").unwrap().0, 200);
         server
     };
     let field = |field: &str, name: &str, peer: &str| -> Samples {

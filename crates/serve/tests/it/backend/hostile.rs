@@ -205,9 +205,14 @@ fn forwards_only_standard_and_configured_parameters() {
     let long = "1".repeat(MAX_QUERY_BYTES + 1);
     let head = "Content-Type: application/x-www-form-urlencoded\r\n";
     let body = format!("query={long}");
-    let (status, raw) =
-        crate::backend::ask(proxy.address(), "POST", "/api/v1/query", head, body.as_bytes())
-            .unwrap();
+    let (status, raw) = crate::backend::http_request(
+        proxy.address(),
+        "POST",
+        "/api/v1/query",
+        head,
+        body.as_bytes(),
+    )
+    .unwrap();
     assert!(status == 400 && raw.contains("the query exceeds"), "{raw}");
     for target in [
         "query?query=1&time=x",

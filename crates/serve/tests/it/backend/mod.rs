@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::net::SocketAddr;
 use tachometer::backend::BackendBuilder;
 use tachometer::{Backend, Engine, Listener, ManualClock, Registry};
-use test_support::servers::{ask, encoded};
+use test_support::servers::{encoded, http_request};
 
 const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
@@ -43,7 +43,7 @@ impl Proxy {
     }
 
     fn get(&self, target: &str) -> (u16, String) {
-        ask(self.address(), "GET", target, "", b"").unwrap()
+        http_request(self.address(), "GET", target, "", b"").unwrap()
     }
 
     /// Returns the number of backend calls with this outcome.
@@ -83,12 +83,13 @@ fn assert_same(
         (status, response)
     };
     let ours = parse_response(proxy.get(&target));
-    let theirs = parse_response(ask(backend, "GET", &target, "", b"").unwrap());
+    let theirs = parse_response(http_request(backend, "GET", &target, "", b"").unwrap());
     assert_eq!(ours, theirs, "{target}");
     if ["query", "query_range", "series", "labels"].contains(&path) {
         let path = format!("/api/v1/{path}");
         let posted = parse_response(
-            ask(proxy.address(), "POST", &path, FORM_HEADER, parameters.as_bytes()).unwrap(),
+            http_request(proxy.address(), "POST", &path, FORM_HEADER, parameters.as_bytes())
+                .unwrap(),
         );
         assert_eq!(posted, ours, "POST {target}");
     }

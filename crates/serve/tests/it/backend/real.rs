@@ -14,7 +14,7 @@ use test_support::prometheus::server::Prometheus;
 use test_support::promql::data;
 use test_support::promql::remote;
 use test_support::push::steps::{Steps, delivered, eager};
-use test_support::servers::{self, ask};
+use test_support::servers::{self, http_request};
 
 pub const RECEIVER_FLAGS: [&str; 2] =
     ["--web.enable-remote-write-receiver", "--enable-feature=native-histograms"];
@@ -101,7 +101,8 @@ fn prometheus_responses_pass_through_unchanged() {
         // The listener has its own error messages, so compare only the status and error type.
         let target = format!("/api/v1/{path}?{}", crate::backend::form(form));
         let (status, body) = proxy.get(&target);
-        let (theirs, their_body) = ask(prometheus.address(), "GET", &target, "", b"").unwrap();
+        let (theirs, their_body) =
+            http_request(prometheus.address(), "GET", &target, "", b"").unwrap();
         let [our_json, their_json]: [Value; 2] =
             [&body, &their_body].map(|text| serde_json::from_str(text).unwrap());
         assert_eq!((status, theirs), (expected, expected), "{target}: {body} {their_body}");
@@ -124,13 +125,14 @@ fn victoria_metrics_responses_pass_through_unchanged() {
             ("query", "count_over_time(raft_commits_total[1m])"),
             ("time", &now),
         ]);
-        let (_, body) = ask(address, "GET", &format!("/api/v1/query?{form}"), "", b"").unwrap();
+        let (_, body) =
+            http_request(address, "GET", &format!("/api/v1/query?{form}"), "", b"").unwrap();
         let response: Value = serde_json::from_str(&body).unwrap();
         response["data"]["result"][0]["value"][1].as_str().map(str::to_owned)
     };
     // Samples become queryable shortly after they are ingested.
     servers::wait_for("the samples", || {
-        victoria.ask("GET", "/internal/force_flush", "", b"");
+        victoria.http_request("GET", "/internal/force_flush", "", b"");
         (count(victoria.address).as_deref() == Some("40")).then_some(())
     });
     let assert_same =
@@ -210,7 +212,7 @@ fn fetched_samples_match_a_local_source() {
         let target = format!("/metrics/aggregated?time={}{parameters}", at / 1000);
         let (status, theirs) = proxy.get(&target);
         assert_eq!(status, 200, "{theirs}");
-        let (_, ours) = ask(listener.local_addr(), "GET", &target, "", b"").unwrap();
+        let (_, ours) = http_request(listener.local_addr(), "GET", &target, "", b"").unwrap();
         let (ours, theirs): (Vec<_>, Vec<_>) = (ours.lines().collect(), theirs.lines().collect());
         assert!(ours.len() > 100 && ours.len() == theirs.len(), "{} {}", ours.len(), theirs.len());
         for (ours, theirs) in ours.into_iter().zip(theirs) {

@@ -105,7 +105,7 @@ fn now_ms() -> i64 {
 fn firing_times(prometheus: &Prometheus, alert: &str) -> BTreeSet<i64> {
     let query = format!("ALERTS{{alertname=\"{alert}\",alertstate=\"firing\"}}[5m]");
     let path = format!("/api/v1/query?query={}", servers::encoded(&query));
-    let (_, body) = servers::ask(prometheus.address(), "GET", &path, "", b"").unwrap();
+    let (_, body) = servers::http_request(prometheus.address(), "GET", &path, "", b"").unwrap();
     let response: Value = serde_json::from_str(&body).unwrap();
     let series = response["data"]["result"].as_array().unwrap_or_else(|| panic!("{body}"));
     let samples = series.iter().flat_map(|series| series["values"].as_array().unwrap());

@@ -7,7 +7,7 @@ use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, History, Listener, Registry};
 use test_support::loopback::wait;
 use test_support::prometheus::server::Prometheus;
-use test_support::servers::ask;
+use test_support::servers::http_request;
 
 /// Rules that use every field, with deliberately badly formatted expressions.
 const RULES: &str = r#"
@@ -71,7 +71,7 @@ impl ServerPair {
     /// Waits until both servers give the same response, and returns it.
     fn assert_same(&self, path: &str) -> Value {
         let get = |address: SocketAddr| {
-            let (status, body) = ask(address, "GET", path, "", b"").unwrap();
+            let (status, body) = http_request(address, "GET", path, "", b"").unwrap();
             let mut response: Value = serde_json::from_str(&body).unwrap();
             normalize(&mut response, "");
             (status, response)
@@ -140,7 +140,7 @@ fn rules_and_alerts_match_prometheus() {
     servers.registry.gauge("falling", "It falls.").unwrap().set(0.0);
     wait(|| {
         let (_, body) =
-            ask(servers.listener.local_addr(), "GET", "/api/v1/alerts", "", b"").unwrap();
+            http_request(servers.listener.local_addr(), "GET", "/api/v1/alerts", "", b"").unwrap();
         body.contains("keepFiringSince").then_some(()).ok_or(body)
     });
     for path in [
@@ -163,7 +163,7 @@ fn rules_and_alerts_match_prometheus() {
         }
     }
     let posted = [servers.listener.local_addr(), servers.prometheus.address()]
-        .map(|address| ask(address, "POST", "/api/v1/rules", "", b"").unwrap().0);
+        .map(|address| http_request(address, "POST", "/api/v1/rules", "", b"").unwrap().0);
     assert_eq!(posted, [405, 405]);
     // These filters follow Prometheus 3.
     for (path, groups, rules) in [
@@ -174,7 +174,7 @@ fn rules_and_alerts_match_prometheus() {
         ("rules?file[]=none", 0, 0),
     ] {
         let path = format!("/api/v1/{path}");
-        let (_, body) = ask(servers.listener.local_addr(), "GET", &path, "", b"").unwrap();
+        let (_, body) = http_request(servers.listener.local_addr(), "GET", &path, "", b"").unwrap();
         let response: Value = serde_json::from_str(&body).unwrap();
         let listed = response["data"]["groups"].as_array().unwrap();
         let count: usize =
@@ -183,6 +183,7 @@ fn rules_and_alerts_match_prometheus() {
     }
     // Without a source, the query API is not served.
     let query =
-        ask(servers.listener.local_addr(), "GET", "/api/v1/query?query=1", "", b"").unwrap();
+        http_request(servers.listener.local_addr(), "GET", "/api/v1/query?query=1", "", b"")
+            .unwrap();
     assert_eq!(query.0, 404);
 }

@@ -74,8 +74,10 @@ fn router_streams_events() {
     let mut reconnected = open("Last-Event-ID: x\r\n");
     assert_eq!(reconnected.next().kind, "missed");
     assert_eq!(reconnected.next().data["to"], "pending");
-    let post = test_support::servers::ask(address, "POST", "/in/api/v1/events", "", b"").unwrap();
+    let post =
+        test_support::servers::http_request(address, "POST", "/in/api/v1/events", "", b"").unwrap();
     assert_eq!(post.0, 405);
-    let rules = test_support::servers::ask(address, "GET", "/in/api/v1/rules", "", b"").unwrap();
+    let rules =
+        test_support::servers::http_request(address, "GET", "/in/api/v1/rules", "", b"").unwrap();
     assert!(rules.0 == 200 && rules.1.contains("\"name\":\"High\""), "{}", rules.1);
 }

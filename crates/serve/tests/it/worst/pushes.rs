@@ -10,7 +10,7 @@ use test_support::loopback::wait_until;
 use test_support::prometheus::server::Prometheus;
 use test_support::push::fake::FakeServer;
 use test_support::push::steps::eager;
-use test_support::servers::{ask, encoded};
+use test_support::servers::{encoded, http_request};
 
 /// The time between steps, in seconds.
 const INTERVAL: u64 = 15;
@@ -111,7 +111,7 @@ fn prometheus_computes_the_true_totals_and_rates() {
         let query = encoded(query);
         let path =
             format!("/api/v1/query_range?query={query}&start={start}&end={end}&step={INTERVAL}");
-        let (_, body) = ask(prometheus.address(), "GET", &path, "", b"").unwrap();
+        let (_, body) = http_request(prometheus.address(), "GET", &path, "", b"").unwrap();
         let body: serde_json::Value = serde_json::from_str(&body).unwrap();
         let values = body["data"]["result"][0]["values"].as_array().expect(&query);
         assert_eq!(values.len() as u64, STEPS - 10);
