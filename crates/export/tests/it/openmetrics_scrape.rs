@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use tachometer::{Engine, Exemplar, OpenMetricsEncoder, Registry, StateSet, Unit, labels};
 use test_support::loopback::wait;
-use test_support::prometheus::page::Page;
+use test_support::prometheus::scrape_target::ScrapeTarget;
 use test_support::prometheus::server::Prometheus;
 use test_support::servers;
 
@@ -13,7 +13,7 @@ labels! { enum Role("role") { Follower = "follower", Leader = "leader" } }
 fn wait_for_exemplars(prometheus: &Prometheus, query: &str, expected: &[Exemplar]) -> String {
     let path = format!("/api/v1/query_exemplars?query={query}&start=0&end=4102444800");
     wait(|| {
-        let (_, body) = servers::ask(prometheus.address(), "GET", &path, "", b"").unwrap();
+        let (_, body) = servers::http_request(prometheus.address(), "GET", &path, "", b"").unwrap();
         match expected.iter().find(|exemplar| !contains_exemplar(&body, exemplar)) {
             None => Ok(body),
             Some(missing) => Err(format!("{missing:?} is not in {body}")),
@@ -58,8 +58,8 @@ fn prometheus_stores_values_and_exemplars() {
     }
     let engine = Arc::new(Engine::builder().registry(&registry).start().unwrap());
     let scraped = engine.clone();
-    let page = Page::of(OpenMetricsEncoder::new(), move || scraped.refresh());
-    let prometheus = Prometheus::scraping(page.address);
+    let scrape_target = ScrapeTarget::start(OpenMetricsEncoder::new(), move || scraped.refresh());
+    let prometheus = Prometheus::scraping(scrape_target.address);
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("requests_total", 42.0);
     prometheus.wait_for("commits", 7.0);
