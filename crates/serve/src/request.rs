@@ -149,7 +149,8 @@ pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
     let is_http_10 = request.version == Some(0);
     let mut keep_alive = !is_http_10;
     let mut host_headers = 0;
-    let (mut chunked, mut content_length) = (false, Ok(0));
+    let mut chunked = false;
+    let mut content_length: Option<Result<usize, ()>> = None;
     for header in request.headers.iter() {
         let is_named = |name: &str| header.name.eq_ignore_ascii_case(name);
         if is_named("host") {
@@ -166,12 +167,13 @@ pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
             // An overflowing length counts as too large. Conflicting lengths are invalid.
             let parsed =
                 if is_numeric { Ok(value.parse::<usize>().unwrap_or(usize::MAX)) } else { Err(()) };
-            content_length =
-                if content_length == Ok(0) || content_length == parsed { parsed } else { Err(()) };
+            let conflicts = content_length.is_some_and(|earlier| earlier != parsed);
+            content_length = Some(if conflicts { Err(()) } else { parsed });
         } else if is_named("transfer-encoding") {
             chunked = true;
         }
     }
+    let content_length = content_length.unwrap_or(Ok(0));
     if host_headers > 1 || (host_headers == 0 && !is_http_10) {
         return Parsed::Refused(
             Code::BadRequest,

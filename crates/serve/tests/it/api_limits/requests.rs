@@ -47,6 +47,9 @@ fn forms_can_be_fragmented_and_pipelined() {
     for (request, expected) in [
         (post_request("Transfer-Encoding: chunked\r\n", ""), 411),
         (post_request("Content-Length: 3\r\n", "query=1"), 400),
+        (post_request("Content-Length: 7\r\n", "query=1"), 200),
+        // `Content-Length: 0`, followed by `Content-Length: 7`.
+        (post_request("Content-Length: 7\r\n", "") + "query=1", 400),
         (post_request("", "query=1").replace("-urlencoded", "-other"), 400),
         (post_request("", "query=1").replace("/query ", "/metadata "), 405),
         (post_request("", "query=1").replace("POST", "PUT"), 405),
