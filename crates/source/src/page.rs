@@ -10,7 +10,8 @@ use tachometer_net::settings::Settings;
 ///
 /// The format is negotiated with the server. Another tachometer engine responds with its JSON
 /// format, which preserves histograms exactly. Other servers can choose protobuf with native
-/// histograms, OpenMetrics or text.
+/// histograms, OpenMetrics or text. If a JSON response is not a valid snapshot, the source falls
+/// back to the other formats, and tries JSON again 20 polls later.
 ///
 /// ```no_run
 /// use tachometer::source::{PageSource, PollSettings, Sources};
@@ -28,8 +29,8 @@ pub struct PageSource {
     name: String,
     client: Client,
     formats: Vec<PageFormat>,
-    /// Whether the server has responded with JSON that is not a tachometer snapshot.
-    skip_json: bool,
+    /// The number of polls until JSON is requested again. Zero if it is being requested.
+    polls_until_json: u32,
 }
 
 /// A builder for a [`PageSource`].
@@ -45,6 +46,10 @@ pub struct PageSourceBuilder {
 /// The default formats to request, in order of preference.
 const FORMATS: [PageFormat; 4] =
     [PageFormat::Json, PageFormat::Protobuf, PageFormat::OpenMetrics, PageFormat::Text];
+
+/// How many polls after an invalid JSON response JSON is requested again. A server that always
+/// responds with unrelated JSON receives one extra request in this many polls.
+const JSON_RETRY_POLLS: u32 = 20;
 
 impl PageSource {
     /// Creates a source that scrapes `url` without credentials.
@@ -67,7 +72,8 @@ impl PageSource {
 
     /// Returns the `Accept` header, with a decreasing weight for each format.
     fn accept(&self) -> String {
-        let formats = self.formats.iter().filter(|&&f| !(self.skip_json && f == PageFormat::Json));
+        let skip_json = self.polls_until_json > 0;
+        let formats = self.formats.iter().filter(|&&f| !(skip_json && f == PageFormat::Json));
         let weighted = formats.enumerate().map(|(at, format)| {
             format!("{};q=0.{}", format.media_type(), 9_usize.saturating_sub(at).max(1))
         });
@@ -107,7 +113,7 @@ impl PageSourceBuilder {
             return Err(Error::InvalidSetting { setting: "formats", reason });
         }
         let client = http::client(&self.url, &self.http)?;
-        Ok(PageSource { name: self.name, client, formats: self.formats, skip_json: false })
+        Ok(PageSource { name: self.name, client, formats: self.formats, polls_until_json: 0 })
     }
 }
 
@@ -118,15 +124,16 @@ impl Source for PageSource {
 
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let start = std::time::Instant::now();
+        self.polls_until_json = self.polls_until_json.saturating_sub(1);
         let response = http::get(&self.client, &self.accept(), limits)?;
         let result = self.read(&response, limits);
         let is_json = PageFormat::of_content_type(&response.content_type) == Some(PageFormat::Json);
         let has_other_formats = self.formats.iter().any(|format| *format != PageFormat::Json);
-        if result.is_ok() || !is_json || !has_other_formats || self.skip_json {
+        if result.is_ok() || !is_json || !has_other_formats || self.polls_until_json > 0 {
             return result;
         }
-        // The JSON is not a tachometer snapshot. Retry, and stop requesting JSON from this server.
-        self.skip_json = true;
+        // The JSON is not a tachometer snapshot. Retry, and stop requesting JSON for a while.
+        self.polls_until_json = JSON_RETRY_POLLS;
         let remaining = PollLimits { time: limits.time.saturating_sub(start.elapsed()), ..*limits };
         let response = http::get(&self.client, &self.accept(), &remaining)?;
         self.read(&response, limits)

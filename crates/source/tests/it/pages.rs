@@ -118,6 +118,24 @@ fn unrelated_json_falls_back_to_another_format() {
 }
 
 #[test]
+fn json_is_requested_again_20_polls_after_an_invalid_response() {
+    let fake = FakeServer::answering("127.0.0.1:0", |at, stream| match at {
+        0 => say(stream, &response("application/json", "{")),
+        _ => say(stream, &response("text/plain", "up 1\n")),
+    });
+    let mut source = PageSource::new("s", format!("http://{}/metrics", fake.address)).unwrap();
+    for _ in 0..22 {
+        source.poll(&PollLimits::default()).unwrap();
+    }
+    let requests = fake.requests();
+    let with_json: Vec<usize> = (0..requests.len())
+        .filter(|&at| requests[at].header("accept").unwrap().contains("json"))
+        .collect();
+    // The first poll makes two requests.
+    assert_eq!(with_json, [0, 21, 22]);
+}
+
+#[test]
 fn json_source_applies_its_mapping() {
     let body = r#"{"packets":{"processed":1200,"dropped":"3"},"connections":[1,2],
         "latency":{"count":4,"sum":0.5,"buckets":{"0.1":1,"+Inf":4}}}"#;
