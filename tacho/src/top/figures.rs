@@ -25,18 +25,28 @@ pub fn value(value: f64, unit: &str) -> String {
         return text.to_owned();
     }
     match unit {
-        "seconds" => match Duration::try_from_secs_f64(value.abs()) {
-            Ok(duration) if value != 0.0 && duration < Duration::from_secs(600) => {
-                format!("{}{}", if value < 0.0 { "-" } else { "" }, format_duration(duration))
-            }
-            Ok(duration) if value != 0.0 => seconds(duration),
-            _ => "0 s".to_owned(),
-        },
+        "seconds" => signed_seconds(value),
         "bytes" => scaled(value, 1024.0, &BINARY),
         "bytes_per_second" => scaled(value, 1024.0, &BINARY) + "/s",
         "ratio" => format!("{:.1} %", value * 100.0),
         "per_second" => scaled(value, 1000.0, &THOUSANDS) + "/s",
         _ => scaled(value, 1000.0, &THOUSANDS),
+    }
+}
+
+/// Formats a finite number of seconds, which may be negative.
+fn signed_seconds(value: f64) -> String {
+    if value == 0.0 {
+        return "0 s".to_owned();
+    }
+    let sign = if value < 0.0 { "-" } else { "" };
+    match Duration::try_from_secs_f64(value.abs()) {
+        Ok(duration) if duration < Duration::from_secs(600) => {
+            format!("{sign}{}", format_duration(duration))
+        }
+        Ok(duration) => format!("{sign}{}", seconds(duration)),
+        // The value is too large for a `Duration`.
+        Err(_) => format!("{value:.2e} s"),
     }
 }
 

@@ -212,6 +212,8 @@ fn figures_have_their_unit() {
     let format_value = figures::value;
     assert_eq!(format_value(0.000_412, "seconds"), "412 µs");
     assert_eq!(format_value(90_061.5, "seconds"), "1day 1h 1m 1s");
+    assert_eq!(format_value(-600.0, "seconds"), "-10m");
+    assert_eq!(format_value(-1e30, "seconds"), "-1.00e30 s");
     assert_eq!(
         (format_value(1536.0, "bytes"), format_value(12.0, "bytes")),
         ("1.50 KiB".into(), "12 B".into())
@@ -228,6 +230,13 @@ fn figures_have_their_unit() {
         ),
         ("3".into(), "-0.50".into(), "NaN".into())
     );
+}
+
+#[test]
+fn a_reported_time_that_is_out_of_range_is_ignored() {
+    let health = Health { generated_at: Some(1e19), ..Health::default() };
+    assert!(health.now() < Duration::from_secs(100_000_000_000));
+    assert_eq!(health.ended(), None);
 }
 
 #[test]

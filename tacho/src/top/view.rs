@@ -9,6 +9,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// An engine with a manual clock that lags real time by more than this is shown as a history that
 /// has ended (see `tacho open`), rather than as a live process.
 const MAX_LIVE_LAG: Duration = Duration::from_secs(3);
+/// The end of the year 9999, since the Unix epoch. A later reported time is ignored, because it
+/// cannot be formatted and may overflow a `SystemTime`.
+const MAX_REPORTED_TIME: Duration = Duration::from_secs(253_402_300_799);
 
 /// The result of one poll.
 #[derive(Clone, Debug, Default)]
@@ -87,9 +90,10 @@ impl View {
 }
 
 impl Health {
-    /// Returns the process's current time.
+    /// Returns the process's current time, or the local time if it reported no valid one.
     pub fn now(&self) -> Duration {
         let reported = self.generated_at.and_then(|at| Duration::try_from_secs_f64(at).ok());
+        let reported = reported.filter(|&at| at <= MAX_REPORTED_TIME);
         reported.unwrap_or_else(|| SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
     }
 
