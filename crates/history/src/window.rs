@@ -285,7 +285,7 @@ impl Window {
 fn wrong_type(name: &str, actual: &str, wanted: &str) -> Error {
     Error::NoSuchSeries {
         asked: format!("{name} of type {wanted}"),
-        advice: format!("{name} is a {actual}"),
+        advice: format!("{name} is of type {actual}"),
     }
 }
 

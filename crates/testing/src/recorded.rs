@@ -265,7 +265,7 @@ impl Recorded {
         match self.later.select(name, &[]).next().map(|series| series.definition.kind) {
             Some(other) if !has_same_assertions(other, kind) => {
                 format!(
-                    "{selector} was requested as a {}, but it is a {}",
+                    "{selector} was requested as type {}, but it is of type {}",
                     kind.name(),
                     other.name()
                 )

@@ -119,7 +119,7 @@ fn series_get_the_labels_of_their_engine_and_scopes() {
     let labels = [("peer", "p"), ("shard", "3"), ("node", "n-1"), ("cluster", "c")];
     assert_eq!(now.counter_with("by_peer_total", &labels).unwrap(), 4);
     let error = now.gauge("count_total").unwrap_err().to_string();
-    assert!(error.contains("count_total is a counter"), "{error}");
+    assert!(error.contains("count_total is of type counter"), "{error}");
     let error = now.counter("no_such_total").unwrap_err().to_string();
     assert!(error.contains("no_such_total") && error.contains("check the name"), "{error}");
     for series in now.series() {

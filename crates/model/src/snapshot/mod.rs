@@ -312,7 +312,7 @@ impl Snapshot {
                 refused.map(|(_, reason)| format!("the metric is refused: {reason}")).unwrap_or_default()
             }
             Some(series) if !is_read_as(series.definition.kind, kind) => {
-                format!("{name} is a {}", series.definition.kind.name())
+                format!("{name} is of type {}", series.definition.kind.name())
             }
             Some(_) => "the metric exists, but none of its series has these labels".to_owned(),
             None => {

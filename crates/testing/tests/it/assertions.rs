@@ -73,7 +73,7 @@ fn missing_series_suggests_the_closest_name() {
     let prefix = "there is no commits_total{node=\"n3\"}: the metric exists, but none of its series has these labels. Available series:\n  commits_total{node=\"n1\"}";
     assert!(message.starts_with(prefix), "{message}");
     let message = panic_message(|| recorded.assert_gauge("commits_total", &[], 5.0));
-    assert_eq!(message, "commits_total was requested as a gauge, but it is a counter");
+    assert_eq!(message, "commits_total was requested as type gauge, but it is of type counter");
     let message = panic_message(|| recorded.assert_only_changed(&[("zzz", &[])]));
     assert!(
         message.starts_with("there is no zzz: no metric has a similar name. Available series:\n"),

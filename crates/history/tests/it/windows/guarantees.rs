@@ -77,7 +77,7 @@ fn a_missing_series_is_a_descriptive_error() {
     assert_eq!(window.increase(), Ok(1), "history began with the engine");
     for wrong in [window.count().map(drop), window.sum().map(drop), window.delta().map(drop)] {
         let Err(Error::NoSuchSeries { advice, .. }) = wrong else { panic!("{wrong:?}") };
-        assert_eq!(advice, "work_total is a counter");
+        assert_eq!(advice, "work_total is of type counter");
     }
 }
 
