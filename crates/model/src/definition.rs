@@ -270,7 +270,7 @@ impl Buckets {
 /// The precision of a histogram in significant decimal figures, as in HdrHistogram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Precision {
-    /// A bucket's width is at most 6.25 % of its values. A thread's buffer needs 192 bytes for each
+    /// A bucket's width is at most 6.25 % of its values. A thread's buffer needs 128 bytes for each
     /// power-of-two range in use.
     One,
     /// A bucket's width is at most 0.8 % of its values. A thread's buffer needs about 1 KiB for
