@@ -129,7 +129,7 @@ bundle! {
             "1 - rate(hotstuff_messages_lost_total[1m]) \
              / (sum without (kind, peer) (rate(hotstuff_messages_sent_total[1m])) > 0)",
             unit(Unit::Ratio)
-            => asks("Do messages arrive?"), titled("Messages lost"),
+            => asks("Do messages arrive?"), titled("Message loss ratio"),
                alert(Alert::when_beyond("HotStuffMessageLoss", "1 - hotstuff_message_delivery_ratio", Bound::Above(0.05))
                    .hold(Duration::from_secs(15))
                    .component("network")
