@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tachometer_net::url::percent_encode;
 use tachometer_query::Labels;
 use tachometer_rules::status::{groups, millis};
-use tachometer_rules::{Alert, AlertState, Evaluation, Rules};
+use tachometer_rules::{Alert, AlertState, Evaluation, Rules, Transition};
 
 /// The notifications that the handlers need.
 #[derive(Clone, Debug, Default)]
@@ -312,14 +312,34 @@ fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> impl Iterator<Item
     let transitions = evaluation.transitions.iter();
     transitions.filter(move |change| is_pending_change(change.to) && !change.is_silenced).map(
         |change| {
-            let file =
-                groups(rules).iter().find(|group_state| group_state.group.name() == change.group);
-            let file = file.map_or(String::new(), |group_state| group_state.file.clone());
+            let file = file_of(change, rules);
             let (group, rule) = (change.group.clone(), change.rule.clone());
             let rule_id = RuleId { file, group, occurrence: 0, rule };
             rule_id.notice(change.time_ms, change.from, &change.alert)
         },
     )
+}
+
+/// Returns the file of the rule whose alert became pending or inactive, or an empty string if its
+/// group no longer exists.
+///
+/// A transition does not name its file, and several files can have a group of the same name. This
+/// prefers a group that has the rule, and then one whose alerts reflect the change.
+fn file_of(change: &Transition, rules: &Rules) -> String {
+    let candidates = groups(rules).iter().filter(|state| state.group.name() == change.group);
+    let best = candidates.min_by_key(|group_state| {
+        let (mut has_rule, mut has_alert) = (false, false);
+        for (rule, state) in group_state.group.rules().iter().zip(&group_state.rules) {
+            if rule.name() == change.rule {
+                has_rule = true;
+                has_alert |= state.alerts.contains_key(&change.alert.labels);
+            }
+        }
+        // A rule discards an alert that becomes inactive.
+        let should_have_alert = change.to == AlertState::Pending;
+        (!has_rule, has_alert != should_have_alert)
+    });
+    best.map(|group_state| group_state.file.clone()).unwrap_or_default()
 }
 
 /// Returns the link to a rule's expression, in the format of Prometheus's graph page.

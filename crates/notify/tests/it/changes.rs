@@ -3,10 +3,10 @@
 
 use crate::node::{Node, RULES, Received, node, recording_callback, rules};
 use serde_json::Value;
-use tachometer::notify::{Alertmanager, Notifier};
+use tachometer::notify::{Alertmanager, Callback, Notice, Notifier};
 use tachometer::query::{MatchOp, Matcher};
 use tachometer::rules::AlertState::{self, Firing, Inactive, Pending, Resolved};
-use tachometer::rules::{RuleSettings, Silence};
+use tachometer::rules::{RuleFile, RuleSettings, Rules, Silence};
 use test_support::loopback::PATIENCE;
 use test_support::push::fake::FakeServer;
 
@@ -66,6 +66,26 @@ fn pending_alerts_are_reported_only_on_request() {
     assert_eq!(flush(&notifier, &received), owned(&[("a", Firing), ("a", Resolved)]));
     let expected = [Pending, Inactive, Pending, Firing, Resolved].map(|state| ("a", state));
     assert_eq!(flush(&notifier, &received_with_pending), owned(&expected));
+}
+
+#[test]
+fn pending_notices_name_the_right_file_when_groups_share_a_name() {
+    let other = "groups:\n- name: raft\n  rules:\n  - {alert: Other, expr: leader > 7}\n";
+    let held = RULES.replace("expr:", "for: 2s\n    expr:");
+    let files =
+        [RuleFile::parse("other.yml", other).unwrap(), RuleFile::parse("raft.yml", &held).unwrap()];
+    let mut node = node();
+    node.rules = Rules::new(files, RuleSettings::default());
+    let received = Received::default();
+    let sink = received.clone();
+    let callback = Callback::new(move |notice: &Notice| {
+        sink.lock().unwrap().push((notice.file.clone(), notice.to));
+    });
+    let notifier = node.notifier().handler("mine", callback.pending(true)).start().unwrap();
+    node.step(&notifier, &["a"]);
+    node.step(&notifier, &[]);
+    let expected = [("raft.yml", Pending), ("raft.yml", Inactive)];
+    assert_eq!(flush(&notifier, &received), owned(&expected));
 }
 
 #[test]
