@@ -139,11 +139,13 @@ impl Registry {
 /// Records that a history stores this registry's series, so that sources publish the time of each
 /// scrape.
 pub fn request_scrape_times(registry: &Registry) {
+    let _setup = locks::setup();
     registry.inner.lock().has_history = true;
 }
 
 /// Returns `true` if [`request_scrape_times`] was called.
 pub fn needs_scrape_times(registry: &Registry) -> bool {
+    let _setup = locks::setup();
     registry.inner.lock().has_history
 }
 
