@@ -111,7 +111,7 @@ pub(crate) type Labels = Vec<(String, String)>;
 
 /// How many cache entries a series may take on average. One series can have several entries, which
 /// differ in label order or in labels with empty values.
-const CACHE_ENTRIES_PER_SERIES: usize = 8;
+pub(crate) const CACHE_ENTRIES_PER_SERIES: usize = 8;
 
 #[derive(Clone, Debug)]
 struct MetricInfo {

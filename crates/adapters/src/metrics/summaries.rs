@@ -3,16 +3,12 @@
 use super::PrometheusCompat;
 use super::key::{AnyKey, Key};
 use crate::cache::Cache;
-use crate::names::Names;
+use crate::names::{CACHE_ENTRIES_PER_SERIES, Names};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::adapter::{Summaries, has_expired};
 use tachometer_engine::{Counter, Kind, Summary};
 use tachometer_support::sync::Mutex;
-
-/// How many cached keys each series may have on average. One series can have several keys, which
-/// differ in label order or in labels with empty values.
-const CACHE_ENTRIES_PER_SERIES: usize = 8;
 
 #[derive(Debug)]
 pub(super) struct CompatSummaries {
