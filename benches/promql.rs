@@ -203,7 +203,7 @@ fn dashboard(c: &mut Criterion) {
     let parse = |text: &String| Query::parse(text).expect(text);
     let queries: Vec<Query> = texts.iter().map(parse).collect();
     let evaluate = |query: &Query| black_box(query.instant(&history, end, &settings).is_ok());
-    let name = format!("a tick of the live page, {} expressions", texts.len());
+    let name = format!("one dashboard refresh, {} expressions", texts.len());
     c.bench_function(&name, |b| b.iter(|| queries.iter().filter(|query| evaluate(query)).count()));
     let name = format!("{name}, read each time");
     c.bench_function(&name, |b| {

@@ -22,7 +22,7 @@ pub struct AnnouncedSlot;
 
 impl Rival for AnnouncedSlot {
     fn name(&self) -> &'static str {
-        "limit: announced slot"
+        "limit: critical-section slot"
     }
 
     fn crates(&self) -> &'static [&'static str] {

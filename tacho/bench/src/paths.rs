@@ -6,7 +6,7 @@
 //! Counters, groups and timers have two baselines. The row `NAME` compares with a hand-written
 //! update that supports consistent snapshots (see `lower_bound`). The row `NAME_plain` compares
 //! with an update that is not synchronized with a reader, so its ratio includes the cost of
-//! consistency. In the names of baselines, "announced" means inside a critical section.
+//! consistency.
 
 use std::cell::Cell;
 use std::hint::black_box;
@@ -114,7 +114,7 @@ fn counter_same(rounds: u32, registry: &Registry) -> Row {
     let counters = counters(registry);
     let pair = Pair {
         path: "counter_same",
-        baseline: "an announced slot, by hand",
+        baseline: "a hand-written add in a critical section",
         limit: 1.2,
         calls: CALLS,
     };
@@ -254,7 +254,7 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
     let (four, latencies) = (&counters[..4], latencies());
     let pair = Pair {
         path: "group_4_counters_1_histogram",
-        baseline: "five announced cells, by hand",
+        baseline: "five hand-written updates in a critical section",
         // A group does more than the baseline: other updates on its thread join it, and its
         // histogram allocates buckets on demand.
         limit: 2.0,
