@@ -61,8 +61,8 @@
 //! - `ln` and `log10` are correct for subnormal numbers.
 //! - Date and time functions return NaN for NaN, for infinity and for times beyond 100,000 years.
 //! - String literals can be enclosed in parentheses.
-//! - Labels are dropped by the operation that removes them, as in Prometheus without the
-//!   `promql-delayed-name-removal` flag.
+//! - An operation that drops the metric name does so immediately, as Prometheus does by default.
+//!   The `promql-delayed-name-removal` flag is not supported.
 //! - `ignoring` and `without` exclude `__type__` and `__unit__`, like the metric name.
 //! - Start timestamps and the counter reset hints of histograms are not stored, so there are no
 //!   warnings about conflicting hints.

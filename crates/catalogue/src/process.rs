@@ -1,7 +1,7 @@
 //! CPU, memory, file and I/O metrics for a process. The names are those that the Prometheus client
 //! libraries use.
 //!
-//! `facade::process` (feature `process`) records those that are available in `/proc`. An
+//! `facade::process` (feature `process`) records the metrics that `/proc` provides. An
 //! application with another data source can register the bundle itself.
 
 use std::time::Duration;

@@ -49,7 +49,7 @@ impl Fixture {
 }
 
 /// Fills a store with short-lived series, and `gauge_count` permanent gauges that keep changing.
-fn fill_store(max_bytes: usize, count: u64, gauge_count: usize) -> Store {
+fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Store {
     let fixture = Fixture::new();
     let counters: Family<Counter, 1> = fixture.expiring("work_total", 7).family(["key"]).unwrap();
     let sizes: Family<Histogram, 1> = fixture.expiring("size", 7).family(["key"]).unwrap();
@@ -57,8 +57,8 @@ fn fill_store(max_bytes: usize, count: u64, gauge_count: usize) -> Store {
     let gauge = |index: usize| fixture.metric("level", index).gauge().unwrap();
     let moving: Vec<Gauge> = (0..gauge_count).map(gauge).collect();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], max_bytes);
-    let (mut dropped, mut last) = (0, 0);
-    for index in 0..count {
+    let (mut chunk_drops, mut previous_chunks) = (0, 0);
+    for index in 0..snapshot_count {
         let key = format!("{}", index * 7 / 100 % 9);
         counters.at([&key]).add(index * index % 1_009);
         for more in 0..index % 4 {
@@ -69,10 +69,10 @@ fn fill_store(max_bytes: usize, count: u64, gauge_count: usize) -> Store {
         }
         fixture.append(&mut store);
         assert!(store.bytes() <= max_bytes, "{} of {max_bytes} bytes", store.bytes());
-        dropped += u64::from(store.chunks < last);
-        last = store.chunks;
+        chunk_drops += u64::from(store.chunks < previous_chunks);
+        previous_chunks = store.chunks;
     }
-    assert!(dropped == 0 || store.counts.expired + store.counts.displaced > 0);
+    assert!(chunk_drops == 0 || store.counts.expired + store.counts.displaced > 0);
     store
 }
 
@@ -181,9 +181,9 @@ fn held_histograms_are_read_like_flushed_ones() {
             late.at(["a"]).inc();
         }
         let snapshot = fixture.append(&mut store);
-        let sizes =
+        let histogram_at =
             |index: usize| snapshot.histogram_with("size", &[("at", &index.to_string())]).ok();
-        snapshots.push((store.axis.last().unwrap(), (0..10).map(sizes).collect::<Vec<_>>()));
+        snapshots.push((store.axis.last().unwrap(), (0..10).map(histogram_at).collect::<Vec<_>>()));
         let holds = store.tiers[1].staged.held_ids().next().is_some();
         staged_snapshots += u64::from(holds);
         if !holds && step % 29 != 0 {
@@ -222,9 +222,9 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
             }
         }
         fixture.append(&mut store);
-        let part = store.packing.iter().any(|packing| packing.is_in_progress());
-        partial_snapshots += u64::from(part);
-        if part && partial_snapshots % 5 == 0 || step == 699 {
+        let is_partial = store.packing.iter().any(|packing| packing.is_in_progress());
+        partial_snapshots += u64::from(is_partial);
+        if is_partial && partial_snapshots % 5 == 0 || step == 699 {
             let rows = store.rows(0, i64::MAX);
             for series in store.series.iter().flatten().filter(|series| series.key.is_histogram()) {
                 let reading = store.read(series, &rows).expect("the series is stored");
@@ -354,7 +354,7 @@ fn a_series_has_columns_only_while_a_tier_retains_a_change() {
 /// Only closed blocks can be dropped, so a large open block of a coarser tier would displace the
 /// rows of the finest tier, which are loaded later.
 #[test]
-fn loading_closes_a_block_that_its_last_changes_fill() {
+fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     let path = std::env::temp_dir().join(format!("tachometer-history-full-{}", std::process::id()));
     let (fixture, seconds) = (Fixture::new(), Duration::from_secs);
     let gauges: Vec<Gauge> =
@@ -363,8 +363,8 @@ fn loading_closes_a_block_that_its_last_changes_fill() {
     let builder = builder.tier(seconds(1), seconds(600)).tier(seconds(2), seconds(3_600));
     let history = builder.clone().start(&fixture.engine).unwrap();
     let mut random = test_support::random::Random::new(1);
-    // The changes of the last rows are still pending when the tier ends. With them, the block
-    // exceeds 1 MiB.
+    // When the loader has read the whole tier, the changes of its last rows are still pending.
+    // Flushing them makes the block exceed 1 MiB.
     for _ in 0..63 {
         gauges.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
         fixture.clock.advance(seconds(2));

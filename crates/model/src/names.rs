@@ -20,7 +20,7 @@ fn check_name(name: &str, what: &str, is_extra_char: impl Fn(char) -> bool) -> R
     let is_valid = |(i, c): (usize, char)| {
         c == '_' || c.is_ascii_alphabetic() || is_extra_char(c) || (i > 0 && c.is_ascii_digit())
     };
-    match name.char_indices().find(|&at| !is_valid(at)) {
+    match name.char_indices().find(|&indexed_char| !is_valid(indexed_char)) {
         Some((at, c)) => invalid_name(format!(
             "invalid character {c:?} at byte {at}; a {what} name may contain only ASCII letters, \
              digits and '_', and must not start with a digit"

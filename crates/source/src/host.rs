@@ -128,14 +128,14 @@ impl Source for HostSource {
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let mut samples = Samples::new();
         let node = self.node_id.clone();
-        let number = |value, direction: Option<&'static str>| {
+        let sample = |value, direction: Option<&'static str>| {
             let node = node.iter().map(|node| ("node_id", &**node));
             Sample::number(node.chain(direction.map(|direction| ("direction", direction))), value)
         };
         let mut gauge = |name: &str, help: &str, value: Option<f64>| {
             if let Some(value) = value {
                 let family = samples.family(name, SampleKind::Gauge, help);
-                family.series.push(number(value, None));
+                family.series.push(sample(value, None));
             }
         };
         // Only `stat` is required. If it is missing, `root` is not a procfs.
@@ -155,8 +155,8 @@ impl Source for HostSource {
         if let Some([received, sent]) = devices.and_then(|text| self.traffic.update(&text)) {
             let help = "Bytes transferred by all network interfaces except loopback, by direction.";
             let family = samples.family("node_network_io_bytes_total", SampleKind::Counter, help);
-            family.series.push(number(received, Some(Flow::VALUES[Flow::Received.index()])));
-            family.series.push(number(sent, Some(Flow::VALUES[Flow::Sent.index()])));
+            family.series.push(sample(received, Some(Flow::VALUES[Flow::Received.index()])));
+            family.series.push(sample(sent, Some(Flow::VALUES[Flow::Sent.index()])));
         }
         Ok(samples)
     }

@@ -27,24 +27,24 @@ pub struct ScheduledOperation {
 }
 
 impl Schedule {
-    /// Creates the schedule for client `number` of `clients`. `rate` is the total number of
-    /// operations per second across all clients.
+    /// Creates the schedule for one client. `clients` is the number of clients, and `rate` is their
+    /// combined number of operations per second.
     pub fn new(
         seed: u64,
-        number: u64,
+        client_index: u64,
         clients: u32,
         rate: Option<f64>,
         payloads: Values,
     ) -> Result<Self, tachometer::Error> {
         let load = match rate {
             Some(rate) => {
-                let client_seed = Random::stream(seed, "client", number).next_u64();
+                let client_seed = Random::stream(seed, "client", client_index).next_u64();
                 let arrivals = Arrivals::poisson(rate / f64::from(clients.max(1)))?;
                 Load::Open(Box::new(OpenLoop::new(client_seed, arrivals, payloads)))
             }
             None => {
                 let load = ClosedLoop::new(seed, Values::fixed(0), payloads);
-                Load::Closed(Box::new(load.client(number)))
+                Load::Closed(Box::new(load.client(client_index)))
             }
         };
         Ok(Self { started_at: Instant::now(), load })

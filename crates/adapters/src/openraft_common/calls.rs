@@ -11,6 +11,9 @@ use tachometer_catalogue::raft::{Direction, Outcome, RaftMetrics, Rpc, RpcError}
 use tachometer_engine::{Counter, Stamp};
 
 /// The metrics of a connection to one peer. It keeps the peer's series registered.
+///
+/// `K` is the application's implementation of `Contents`, which describes its entries, snapshots
+/// and errors.
 pub(crate) struct Connection<Id, K> {
     pub state: Arc<ProbeState<Id, K>>,
     member: Arc<Member>,
@@ -130,6 +133,7 @@ pub(crate) struct Call<'a, Id, K> {
 }
 
 impl<'a, Id, K> Call<'a, Id, K> {
+    /// Returns the application's implementation of `Contents`.
     pub fn contents(&self) -> &'a K {
         &self.connection.state.contents
     }

@@ -1,9 +1,9 @@
-//! Decides on which thread a node's metrics are read.
+//! Decides which thread copies the state that an openraft node reports into the node's gauges.
 //!
-//! Normally, the thread that takes a snapshot reads the metrics just before it. In a
+//! Normally, a thread updates the gauges just before it takes a snapshot of the registry. In a
 //! single-threaded build of openraft, node IDs need not be `Send` or `Sync`, so only the node's own
-//! thread may read them. It does so before each snapshot that it takes, and in a task that runs
-//! every [`POLL_INTERVAL`] for snapshots taken on other threads.
+//! thread may read the state. That thread updates the gauges before each snapshot that it takes,
+//! and also every [`POLL_INTERVAL`], for snapshots taken on other threads.
 //!
 //! `cfg` cannot test a dependency's features, so the build mode is detected through trait bounds.
 //! Each adapter passes its updater as a trait object with openraft's `OptionalSend + OptionalSync`,
@@ -56,17 +56,17 @@ impl FollowedNode {
         // The closure passed to `start` owns the token, so the token is dropped when the node is no
         // longer followed. That ends the task.
         let token = Arc::new(());
-        let (is_followed, weak) = (Arc::downgrade(&token), Arc::downgrade(&updater));
+        let (weak_token, weak_updater) = (Arc::downgrade(&token), Arc::downgrade(&updater));
         LOCAL.with_borrow_mut(|local| {
             local.retain(|(token, _)| token.strong_count() > 0);
-            let update = move || weak.upgrade().is_none_or(|update| update());
-            local.push((is_followed.clone(), Rc::new(update)));
+            let update = move || weak_updater.upgrade().is_none_or(|update| update());
+            local.push((weak_token.clone(), Rc::new(update)));
         });
         self.start(Box::new(move || find_local(&token).is_none_or(|update| update())));
         let followed = self.clone();
         async move {
             let _owned = updater;
-            while is_followed.strong_count() > 0 {
+            while weak_token.strong_count() > 0 {
                 followed.update();
                 sleep(POLL_INTERVAL).await;
             }

@@ -1,5 +1,5 @@
-//! Observable instruments. Their series are published before each snapshot, which contains only the
-//! latest observations, as with the OpenTelemetry SDK.
+//! Observable instruments, whose callbacks run before each snapshot. As in the OpenTelemetry SDK,
+//! only the series that the callbacks observed in that run are exported.
 //!
 //! Building an instrument again adds its callbacks to the existing one. If several observe the same
 //! attributes, the newest wins.
@@ -68,7 +68,7 @@ impl ObservableInstrument {
     ) {
         let Some(registry) = names.registry.upgrade() else { return };
         let key = format!("{} {}", kind.name(), names.key(&name));
-        let observed = attached(&registry, &key, || ObservableInstrument {
+        let instrument = attached(&registry, &key, || ObservableInstrument {
             names: names.clone(),
             kind,
             name,
@@ -79,13 +79,13 @@ impl ObservableInstrument {
             table: Mutex::new(Table::new(&registry, Origin::Observed)),
         });
         for callback in callbacks {
-            observed.add(Box::new(move |observed, position| {
-                callback(&Observer { observed, position, to_f64 });
+            instrument.add(Box::new(move |instrument, position| {
+                callback(&Observer { instrument, position, to_f64 });
             }));
         }
-        observed
+        instrument
             .registered
-            .call_once(|| _ = add_weak_collector(&registry, &observed, Self::collect));
+            .call_once(|| _ = add_weak_collector(&registry, &instrument, Self::collect));
     }
 
     fn add(&self, callback: AnyCallback) {
@@ -162,14 +162,14 @@ impl ObservableInstrument {
 
 /// The observer that is passed to one callback.
 struct Observer<'a, T> {
-    observed: &'a ObservableInstrument,
+    instrument: &'a ObservableInstrument,
     position: usize,
     to_f64: fn(T) -> f64,
 }
 
 impl<T> AsyncInstrument<T> for Observer<'_, T> {
     fn observe(&self, value: T, attributes: &[KeyValue]) {
-        let ObservableInstrument { names, kind, observations, .. } = self.observed;
+        let ObservableInstrument { names, kind, observations, .. } = self.instrument;
         let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
         let keys = attributes.iter().map(|pair| pair.key.as_str());
         let labels = names.labels(*kind, keys.zip(values.iter().map(|value| &**value)));

@@ -72,7 +72,8 @@ scalar_field!(Histogram, histogram);
 
 impl<S: LabelEnum> BundleField for StateSet<S> {
     const KIND: Kind = Kind::StateSet;
-    /// The label has the name of the metric, which the declaration fills in later.
+    /// A state set has one label, which is named after the metric. The name is left empty here, and
+    /// the declaration fills it in later.
     fn labels(_: &[String]) -> Vec<Label> {
         vec![Label { name: String::new(), values: Some(S::VALUES) }]
     }
@@ -145,7 +146,7 @@ pub struct Field {
     pub comment: &'static str,
     /// Applies the settings of the declaration.
     pub configure: for<'a> fn(MetricBuilder<'a>) -> MetricBuilder<'a>,
-    /// An instance of [`field`].
+    /// The function [`field`], instantiated for this field's type.
     pub register: fn(MetricBuilder<'_>) -> Result<Box<dyn Any>, Error>,
 }
 
@@ -211,7 +212,7 @@ impl Fields {
 ///   [`MetricBuilder`](crate::MetricBuilder).
 /// - After `=>`, methods of [`declare::Series`](crate::declare::Series) declare the question that
 ///   the metric answers, its panel and its alerts.
-/// - A string and a colon before a field start a section.
+/// - A heading such as `"Memory":` before a field starts a new section of the bundle's dashboard.
 /// - A field can have `#[cfg(…)]` after its doc comment.
 /// - A `derived` block after the struct declares series that recording rules compute from other
 ///   series.
@@ -261,13 +262,13 @@ macro_rules! bundle {
         $($($section:literal:)?
           $(#[doc = $help:literal])+
           $(#[cfg($($cfg:tt)+)])*
-          $field_vis:vis $field:ident: $type:ty = $name:literal $(, $set:ident($($value:expr),*))*
-          $(=> $($setter:ident($($argument:expr),* $(,)?)),+)?;)+
+          $field_vis:vis $field:ident: $type:ty = $name:literal $(, $setting:ident($($value:expr),*))*
+          $(=> $($method:ident($($argument:expr),* $(,)?)),+)?;)+
     }
     $(derived {
         $($($derived_section:literal:)?
           $(#[doc = $derived_help:literal])+
-          $derived_name:literal = $expression:expr $(, $derived_set:ident($($derived_value:expr),*))*
+          $derived_name:literal = $expression:expr $(, $derived_setting:ident($($derived_value:expr),*))*
           $(=> $($derived_method:ident($($derived_argument:expr),* $(,)?)),+)?;)+
     })?) => {
         $(#[doc = $about])*
@@ -320,8 +321,8 @@ macro_rules! bundle {
                     name: $name,
                     comment: concat!($($help),+),
                     configure: |metric| {
-                        $(let metric = $crate::bundle!(@configure metric, $set($($value),*));)*
-                        $($(let metric = $crate::bundle!(@configure metric, $setter($($argument),*));)+)?
+                        $(let metric = $crate::bundle!(@configure metric, $setting($($value),*));)*
+                        $($(let metric = $crate::bundle!(@configure metric, $method($($argument),*));)+)?
                         metric
                     },
                     register: $crate::declare::field::<$type>,
@@ -352,14 +353,14 @@ macro_rules! bundle {
                 series.push(
                     $crate::declare::Series::recorded($name, concat!($($help),+))
                         $(.in_section($section))?
-                        $(.$set($($value),*))*
+                        $(.$setting($($value),*))*
                         .of(<$type as $crate::BundleField>::KIND, <$type as $crate::BundleField>::labels)
-                        $($(.$setter($($argument),*))+)?
+                        $($(.$method($($argument),*))+)?
                 );)+
                 $($(series.push(
                     $crate::declare::Series::derived($derived_name, concat!($($derived_help),+), $expression)
                         $(.in_section($derived_section))?
-                        $(.$derived_set($($derived_value),*))*
+                        $(.$derived_setting($($derived_value),*))*
                         $($(.$derived_method($($derived_argument),*))+)?
                 );)+)?
                 $crate::declare::Bundle::new(

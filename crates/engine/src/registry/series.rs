@@ -15,8 +15,8 @@ pub(super) struct Series {
     key: u32,
     /// Its index among the series of `registration`. Three bytes keep this type at two words.
     index: [u8; 3],
-    /// Equal to the epoch of the tables if the series was registered after the latest layout was
-    /// started.
+    /// Lets a layout build skip the series that were registered after it began. Each build
+    /// increments the registry's epoch, and only those newer series have the new value here.
     pub(super) epoch: u8,
 }
 
@@ -60,8 +60,10 @@ impl Series {
         matches!(self.source(), ValueSource::External(..))
     }
 
-    /// Returns the source to use in a layout. If `has_durations` is set, a histogram exports its
-    /// pair of slots.
+    /// Returns the source to use in a layout.
+    ///
+    /// A histogram in a unit such as seconds has two slots, one for integers and one for durations.
+    /// If the metric has recorded a duration (`has_durations`), the source is the sum of both.
     pub(super) fn layout_source(&self, has_durations: bool) -> ValueSource {
         match self.source() {
             ValueSource::Histogram(slot) if has_durations => ValueSource::Pair(slot),

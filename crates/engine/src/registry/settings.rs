@@ -29,7 +29,7 @@ use tachometer_model::{Buckets, Precision};
 pub struct RegistrySettings {
     precision: Precision,
     /// The precision for each name pattern, in the order in which the patterns were given.
-    by_name: Vec<(String, Precision)>,
+    precisions: Vec<(String, Precision)>,
     /// The exported bounds for each name pattern.
     pub(super) buckets: Vec<(String, Buckets)>,
     pub(super) family_limit: usize,
@@ -47,7 +47,7 @@ impl RegistrySettings {
     pub const fn new() -> Self {
         RegistrySettings {
             precision: Precision::Two,
-            by_name: Vec::new(),
+            precisions: Vec::new(),
             buckets: Vec::new(),
             family_limit: DEFAULT_FAMILY_LIMIT,
         }
@@ -66,8 +66,8 @@ impl RegistrySettings {
     /// given twice, the later setting applies.
     pub fn precision_of(mut self, pattern: impl Into<String>, precision: Precision) -> Self {
         let pattern = pattern.into();
-        self.by_name.retain(|(other, _)| *other != pattern);
-        self.by_name.push((pattern, precision));
+        self.precisions.retain(|(other, _)| *other != pattern);
+        self.precisions.push((pattern, precision));
         self
     }
 
@@ -93,7 +93,7 @@ impl RegistrySettings {
     /// # Errors
     /// Returns an error if a pattern is invalid or the series limit is out of range.
     pub(crate) fn check(&self) -> Result<(), Error> {
-        self.by_name.iter().try_for_each(|(pattern, _)| check_pattern(pattern))?;
+        self.precisions.iter().try_for_each(|(pattern, _)| check_pattern(pattern))?;
         for (pattern, buckets) in &self.buckets {
             check_pattern(pattern)?;
             tachometer_model::definition::check_buckets(*buckets, pattern)?;
@@ -107,7 +107,7 @@ impl RegistrySettings {
     }
 
     pub(super) fn precision_for(&self, name: &str, explicit: Option<Precision>) -> Precision {
-        narrowest(&self.by_name, name).or(explicit).unwrap_or(self.precision)
+        narrowest(&self.precisions, name).or(explicit).unwrap_or(self.precision)
     }
 }
 
@@ -146,7 +146,8 @@ pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
     }
 }
 
-/// Attributes the error of a name or a pattern to `setting`.
+/// Returns a function that converts the error for an invalid name or pattern into an
+/// `Error::InvalidSetting` for `setting`.
 pub(crate) fn in_setting(setting: &'static str) -> impl Fn(Error) -> Error {
     move |error| match error {
         Error::InvalidSetting { reason, .. } => Error::InvalidSetting { setting, reason },

@@ -1,12 +1,16 @@
 //! Selects the worst groups, with hysteresis.
 //!
+//! A *group* is one value of the label that [`Worst`] names, such as one queue among thousands.
+//! Groups are ranked by their most urgent alert, and then by a score computed from a metric.
+//!
 //! A selected group is compared by the worst rank that it had within the hold time, and any other
 //! group by its current rank. A group replaces a selected one only if it is clearly worse (see
 //! `MARGIN`). Within the hold time, each newly selected group therefore ranks clearly worse than
 //! the group that it replaces.
 //!
-//! The exception is a group with a firing alert, which is compared with the current alerts of the
-//! selected groups. Otherwise resolved alerts would hide the one group that has not recovered.
+//! There is one exception. When a candidate has a firing alert, the selected groups are ranked by
+//! the alerts that they have now, not by those within the hold time. Otherwise groups whose alerts
+//! have resolved would keep out a group that has not recovered.
 
 use super::amount::Amount;
 use super::rules::Rules;
@@ -46,8 +50,8 @@ struct Rank {
 impl Rank {
     fn is_clearly_worse_than(self, other: Rank) -> bool {
         match (self.score, other.score) {
-            (Some(own), Some(score)) if self.alert == other.alert && score.is_finite() => {
-                own > score + MARGIN * score.abs()
+            (Some(ours), Some(theirs)) if self.alert == other.alert && theirs.is_finite() => {
+                ours > theirs + MARGIN * theirs.abs()
             }
             _ => self > other,
         }
@@ -61,7 +65,7 @@ fn order<T: PartialOrd>(left: T, right: T) -> Ordering {
 /// The selected groups of one reader.
 #[derive(Debug)]
 pub(super) struct Ranking {
-    /// All groups, and the ID of the layout that they are from.
+    /// The ID of the latest layout, and all groups in that layout.
     groups: (u64, HashSet<String>),
     selected: BTreeMap<String, RecentMax<Rank>>,
     scores: Scores,
@@ -173,9 +177,10 @@ impl Ranking {
                         if is_firing { alerts.get(name).copied() } else { recent_rank.alert };
                     Some((Rank { alert, ..recent_rank }, name))
                 });
-                let best = selected_ranks.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
-                let best = best.filter(|best| rank.is_clearly_worse_than(best.0));
-                let Some(replaced) = best.map(|best| best.1.clone()) else { break };
+                let healthiest =
+                    selected_ranks.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
+                let outranked = healthiest.filter(|(other, _)| rank.is_clearly_worse_than(*other));
+                let Some(replaced) = outranked.map(|(_, name)| name.clone()) else { break };
                 self.selected.remove(&replaced);
             }
             self.selected.entry(group.clone()).or_default().advance(now, worst.hold, [rank]);
@@ -196,9 +201,9 @@ fn groups_of(layout: &Layout, rules: &Rules) -> HashSet<String> {
 #[derive(Debug, Default)]
 struct Scores {
     current: HashMap<String, f64>,
-    /// For a counter or histogram, the start of the next window and each group's value at that
-    /// time.
+    /// For a counter or histogram, the start of the window that is being measured.
     start: Option<Duration>,
+    /// Each group's cumulative value at `start`.
     totals: HashMap<String, Amount>,
 }
 

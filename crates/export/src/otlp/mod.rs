@@ -274,9 +274,9 @@ impl OtlpEncoder {
     /// let requests = registry.counter("requests_total", "Requests.")?;
     /// let engine = Engine::builder().registry(&registry).own_metrics(false).start()?;
     /// let mut encoder = OtlpEncoder::json().temporality(Temporality::Delta);
-    /// let mut send = |taken: bool| {
+    /// let mut send = |is_delivered: bool| {
     ///     let body = String::from_utf8(encoder.to_vec(&engine.refresh())).expect("JSON is text");
-    ///     if taken {
+    ///     if is_delivered {
     ///         encoder.commit();
     ///     }
     ///     body

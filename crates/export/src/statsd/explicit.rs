@@ -1,5 +1,5 @@
-//! Writes the increase of a float histogram as the counters `_bucket`, `_sum` and `_count`, which
-//! do not depend on the individual observations.
+//! Writes the increase of a float histogram as the counters `_bucket`, `_sum` and `_count`. These
+//! are available even if the individual observations are not known.
 
 use super::{Dialect, Line};
 use crate::number;

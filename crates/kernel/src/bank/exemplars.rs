@@ -1,8 +1,8 @@
 //! The last exemplar that a thread recorded in each power-of-two range of a histogram's values.
 //!
-//! The exemplars form a linked list that begins in the histogram's head. The cut reads them only
-//! when it drains a bank, so it never sees a partly written exemplar. Shared banks store no
-//! exemplars.
+//! Each histogram has a header in the bank's pool, called its *head*, which points to a linked list
+//! of its exemplars. The cut reads them only when it drains a bank, so it never sees a partly
+//! written exemplar. Shared banks store no exemplars.
 
 use super::pool::{EXEMPLARS, Pool, follow};
 use crate::storage::Cells;

@@ -1,8 +1,9 @@
 //! The fast paths, which are inlined into the application.
 //!
-//! Each takes a slot, and returns `false` without an effect unless the slot is below the bank's
-//! gate. So one comparison rules out a handle that is not registered, a thread without a shard, an
-//! open group, an interrupted update, and a cut in progress.
+//! Each compares its slot with a *gate*, a limit stored in the bank. If the slot is below the gate,
+//! the update proceeds. Otherwise the function does nothing and returns `false`. This one
+//! comparison rules out a handle that is not registered, a thread without a shard, an open group,
+//! an interrupted update, and a cut in progress.
 
 use super::access::{Access, Target};
 use super::local::{LOCAL, current_bank, leave};
@@ -83,11 +84,17 @@ pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
     true
 }
 
-/// Like [`try_observe`], but the same update also records `whole`, the value as an integer, in the
-/// HDR histogram in the slot `detail`.
+/// Like [`try_observe`], but the same update also records `rounded`, the value as an integer, in
+/// the HDR histogram at `hdr_slot`.
 #[inline(always)]
-pub fn try_observe_in_detail(slot: u32, offset: u16, value: f64, detail: u32, whole: u64) -> bool {
-    let Some((bank, detail)) = enter::<HISTOGRAM_GATE>(detail) else { return false };
+pub fn try_observe_in_detail(
+    slot: u32,
+    offset: u16,
+    value: f64,
+    hdr_slot: u32,
+    rounded: u64,
+) -> bool {
+    let Some((bank, hdr_slot)) = enter::<HISTOGRAM_GATE>(hdr_slot) else { return false };
     let counter = u64::from(slot) + u64::from(offset);
     if !bank.gate_admits::<SCALAR_GATE>(counter) {
         leave(bank, 0);
@@ -95,7 +102,7 @@ pub fn try_observe_in_detail(slot: u32, offset: u16, value: f64, detail: u32, wh
     }
     scalars::add(bank, counter as usize, 1);
     scalars::add_float(bank, slot as usize, value);
-    record(bank, detail, whole, 1, 0);
+    record(bank, hdr_slot, rounded, 1, 0);
     true
 }
 

@@ -14,6 +14,8 @@ pub(crate) fn prepare_thread() -> Option<&'static Shard> {
         fork::install_handlers();
     }
     LOCAL.with(|local| {
+        // A thread that failed to get a shard normally waits some updates before it tries again.
+        // Reset that countdown, so that it tries now.
         if let Ownership::Wanted(_) = local.ownership.get() {
             local.ownership.set(Ownership::Wanted(0));
         }

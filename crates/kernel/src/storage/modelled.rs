@@ -1,5 +1,5 @@
-//! [`Cells`] under loom, whose atomics cannot be laid over bytes. Each word is an object, and every
-//! access is bounds-checked.
+//! The implementation of [`Cells`] for loom models. Raw memory cannot be cast to loom's atomics, so
+//! each word is a separately constructed `AtomicU64`. Every access is bounds-checked.
 //!
 //! The methods are documented in the native back end, `cells.rs`.
 
@@ -25,7 +25,8 @@ pub(crate) fn begin() {
 /// Keeps a value until the next execution begins.
 pub(crate) fn keep<T: 'static>(value: T) -> &'static mut T {
     let pointer = Box::into_raw(Box::new(value));
-    // SAFETY: the box is not used until it is dropped, when nothing of this execution is left.
+    // SAFETY: `KEPT` never accesses the value, except to drop it when the next execution begins.
+    // The returned reference is no longer in use by then.
     unsafe {
         KEPT.with_borrow_mut(|all| all.push(Box::from_raw(pointer)));
         &mut *pointer

@@ -7,7 +7,7 @@ use crate::duration;
 use crate::error::QueryError;
 use crate::plan::Op;
 
-type Seconds = Result<f64, QueryError>;
+type SecondsResult = Result<f64, QueryError>;
 
 impl Parser<'_> {
     /// Parses a duration in brackets, which must be at least a millisecond.
@@ -51,7 +51,7 @@ impl Parser<'_> {
     }
 
     /// Parses a duration expression whose operators have at least `min_precedence`.
-    fn duration_expression(&mut self, min_precedence: u8, depth: usize) -> Seconds {
+    fn duration_expression(&mut self, min_precedence: u8, depth: usize) -> SecondsResult {
         check_depth(depth)?;
         let mut value = if self.eat("-") {
             -self.duration_expression(POW_PRECEDENCE, depth + 1)?
@@ -91,7 +91,7 @@ impl Parser<'_> {
         Ok(value)
     }
 
-    fn duration_operand(&mut self, depth: usize) -> Seconds {
+    fn duration_operand(&mut self, depth: usize) -> SecondsResult {
         check_depth(depth)?;
         let token = self.token();
         if token.kind == Kind::Number {

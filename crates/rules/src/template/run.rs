@@ -70,7 +70,7 @@ pub(crate) fn run(template: &Template, data: &Data<'_>) -> Result<String, String
     ];
     let variables = variables.map(|(name, value)| (name.to_owned(), value)).to_vec();
     let mut run = Run { template, data, depth: 0, variables, out: String::new(), steps: 0 };
-    match run.items(&template.items, &Value::Root) {
+    match run.run_nested(&template.items, &Value::Root) {
         Ok(_) => Ok(run.out),
         Err(Failure { report_at, at, end, reason, within, is_call }) => {
             let before = template.text.get(..report_at).unwrap_or_default();
@@ -109,7 +109,8 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    fn items(&mut self, items: &[Item], dot: &Value) -> Result<Flow, Failure> {
+    /// Runs `items` one nesting level deeper.
+    fn run_nested(&mut self, items: &[Item], dot: &Value) -> Result<Flow, Failure> {
         self.depth += 1;
         let flow = self.run_items(items, dot);
         self.depth -= 1;
@@ -118,7 +119,7 @@ impl Run<'_> {
 
     fn run_items(&mut self, items: &[Item], dot: &Value) -> Result<Flow, Failure> {
         for item in items {
-            let depth = self.variables.len();
+            let outer_variable_count = self.variables.len();
             let flow = match item {
                 Item::Text(text) => self.print(text, 0)?,
                 Item::Print(pipe) => {
@@ -134,9 +135,9 @@ impl Run<'_> {
                     let value = self.pipe(pipe, dot)?;
                     let inner = if matches!(item, Item::With(..)) { &value } else { dot };
                     if value.is_true() {
-                        self.items(then, inner)?
+                        self.run_nested(then, inner)?
                     } else {
-                        self.items(otherwise, dot)?
+                        self.run_nested(otherwise, dot)?
                     }
                 }
                 Item::Range(pipe, body, otherwise) => self.range(pipe, body, otherwise, dot)?,
@@ -147,7 +148,7 @@ impl Run<'_> {
                 Item::Break => Flow::Break,
                 Item::Continue => Flow::Continue,
             };
-            self.variables.truncate(depth);
+            self.variables.truncate(outer_variable_count);
             if !matches!(flow, Flow::Next) {
                 return Ok(flow);
             }
@@ -173,7 +174,7 @@ impl Run<'_> {
         }
         let dot = self.pipe(pipe, dot)?;
         let outer = mem::replace(&mut self.variables, vec![(String::new(), dot.clone())]);
-        let result = self.items(items, &dot);
+        let result = self.run_nested(items, &dot);
         self.variables = outer;
         let within = |failure: Failure| {
             let within = failure.within.or_else(|| Some(name.to_owned()));
@@ -220,17 +221,17 @@ impl Run<'_> {
             }
         };
         if pairs.is_empty() {
-            return self.items(otherwise, dot);
+            return self.run_nested(otherwise, dot);
         }
-        let depth = self.variables.len();
+        let outer_variable_count = self.variables.len();
         for (key, item) in pairs {
             self.step(pipe.at, pipe.at)?;
             // The last variable gets the item, and a preceding one gets the key.
             for (name, value) in pipe.variables.iter().rev().zip([item.clone(), key]) {
                 self.set(name, value, pipe.declares);
             }
-            let flow = self.items(body, &item)?;
-            self.variables.truncate(depth);
+            let flow = self.run_nested(body, &item)?;
+            self.variables.truncate(outer_variable_count);
             if matches!(flow, Flow::Break) {
                 break;
             }
@@ -348,9 +349,9 @@ impl Run<'_> {
                 self.command(&Command { args, at: arg.at, end: arg.end }, None, dot)?
             }
             ArgKind::Pipe(pipe) => {
-                let depth = self.variables.len();
+                let outer_variable_count = self.variables.len();
                 let value = self.pipe(pipe, dot);
-                self.variables.truncate(depth);
+                self.variables.truncate(outer_variable_count);
                 value?
             }
         };

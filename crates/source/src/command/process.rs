@@ -116,8 +116,8 @@ fn wait_for_pipes(pipes: [Option<BorrowedFd<'_>>; 2], timeout: Duration) -> [boo
     let open = pipes.iter().flatten().map(|pipe| PollFd::from_borrowed_fd(*pipe, PollFlags::IN));
     let mut polled: Vec<PollFd<'_>> = open.collect();
     let any_ready = poll(&mut polled, Some(&timeout)).is_ok_and(|ready| ready > 0);
-    let mut polled = polled.iter().map(|fd| any_ready && !fd.revents().is_empty());
-    pipes.map(|pipe| pipe.is_some() && polled.next() == Some(true))
+    let mut readiness = polled.iter().map(|fd| any_ready && !fd.revents().is_empty());
+    pipes.map(|pipe| pipe.is_some() && readiness.next() == Some(true))
 }
 
 /// Waits for the child to exit. Returns `None` if the deadline passes first.

@@ -23,7 +23,8 @@ use crate::profiler::{enter_hook, profile_as_hook};
 /// A write fails if it is not acknowledged within this time.
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// An attempt times out after between one and two times this duration. See [`Client::attempt`].
+/// The minimum time before an attempt times out. The maximum is twice as long; see
+/// [`Client::attempt`].
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The delay before a retry.

@@ -33,14 +33,14 @@ fn a_preempted_thread_gets_more_time() {
 }
 
 #[test]
-fn only_a_group_is_guessed_to_be_blocked() {
+fn unknown_activity_counts_as_blocked_only_inside_a_group() {
     assert_eq!(guess_if_unknown(Activity::Unknown, true), Activity::Blocked);
     assert_eq!(guess_if_unknown(Activity::Unknown, false), Activity::Unknown);
     assert_eq!(guess_if_unknown(Activity::Runnable(HOUR), true), Activity::Runnable(HOUR));
 }
 
 #[test]
-fn a_stuck_thread_is_remembered_until_it_leaves() {
+fn a_stuck_thread_is_remembered_until_it_finishes_its_update() {
     let shards = Shards(AtomicPtr::new(std::ptr::null_mut()));
     let shard = shards.add(u32::MAX, crate::sizes::shard_plan(0), 1).unwrap();
     let (banks, mut waiter) = ([0, 1].map(|index| StampedBank { shard, index }), Waiter::new());
