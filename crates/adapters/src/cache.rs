@@ -1,4 +1,5 @@
-//! A concurrent map from a caller's key for a series to its handle. Lookups take no lock.
+//! A concurrent map in which an adapter finds the handle of a series by another library's key.
+//! Lookups take no lock.
 //!
 //! Every update looks up a handle, but only a new series changes the map. The map is therefore
 //! partitioned by the caller's hash, and each partition is an immutable map behind an atomic
@@ -21,7 +22,7 @@ use tachometer_support::sync::Mutex;
 const PARTITIONS: usize = 64;
 
 /// The hasher for callers without a hash of their own. A fixed seed is safe because the number of
-/// entries is bounded.
+/// entries is bounded, which limits the cost of deliberate collisions.
 pub(crate) const HASHER: foldhash::quality::FixedState =
     foldhash::quality::FixedState::with_seed(0x7461_6368_6F6D_6574);
 
@@ -160,10 +161,11 @@ impl<K: Clone, V: Clone> Cache<K, V> {
     fn update_partition(&self, hash: u64, change: impl FnOnce(&mut Partition<K, V>)) {
         let partition = self.partition(hash);
         let mut changed = Partition::clone(&partition.load());
-        let entries = |partition: &Partition<K, V>| partition.get(&hash).map_or(0, Vec::len);
-        let other_entries = self.len() - entries(&changed);
+        let count_with_hash =
+            |partition: &Partition<K, V>| partition.get(&hash).map_or(0, Vec::len);
+        let other_entries = self.len() - count_with_hash(&changed);
         change(&mut changed);
-        self.len.store(other_entries + entries(&changed), Ordering::Relaxed);
+        self.len.store(other_entries + count_with_hash(&changed), Ordering::Relaxed);
         partition.store(Arc::new(changed));
     }
 }

@@ -101,7 +101,7 @@ use tachometer_support::sync::Mutex;
 /// documentation](self).
 #[derive(Debug)]
 pub struct Recorder {
-    /// Unique in the process.
+    /// Distinguishes this recorder's entries in the thread-local tables, which all recorders share.
     id: u64,
     series: Arc<Series>,
 }
@@ -220,8 +220,8 @@ impl Recorder {
     pub fn idle_timeout(self, idle: Duration) -> Self {
         let registry = self.series.names.registry.upgrade();
         if let Some(registry) = registry.filter(|_| self.series.idle.set(idle).is_ok()) {
-            let series: Arc<dyn Sweep> = self.series.clone();
-            add_sweeper(&registry, Arc::downgrade(&series));
+            let sweeper: Arc<dyn Sweep> = self.series.clone();
+            add_sweeper(&registry, Arc::downgrade(&sweeper));
         }
         self
     }
@@ -237,13 +237,13 @@ impl Recorder {
     /// earlier call.
     #[inline]
     pub fn install(self) -> Result<(), Error> {
-        let shared = Recorder { id: self.id, series: self.series.clone() };
+        let for_0_25 = Recorder { id: self.id, series: self.series.clone() };
         metrics::set_global_recorder(self).map_err(|_| Error::InvalidSetting {
             setting: "recorder",
             reason: "the process already has a recorder; install only one, at the start of main()"
                 .to_owned(),
         })?;
-        if metrics_0_25::set_global_recorder(shared).is_err() {
+        if metrics_0_25::set_global_recorder(for_0_25).is_err() {
             log_message(
                 Level::Warn,
                 "`metrics` 0.25 already has another recorder, so only `metrics` 0.24 is recorded",
@@ -252,8 +252,9 @@ impl Recorder {
         Ok(())
     }
 
-    /// Returns the handle of `key`, or `None` if its name is registered with another type, or if it
-    /// is a histogram and `compat` is set.
+    /// Returns the handle of `key`. Returns `None` if the name is registered with another type, or
+    /// if `M` is `Histogram` and the recorder is in `prometheus_compat` mode, which does not use
+    /// that type.
     #[inline(always)]
     fn handle<M: ThreadCached<K>, K: Key>(
         &self,
@@ -290,8 +291,8 @@ impl Recorder {
     #[cold]
     fn refused(&self, kind: Kind, name: &str) -> Option<Arc<Refused>> {
         let names = &self.series.names;
-        let is_expected = kind != Kind::Histogram && names.is_duplicate_process_metric(name);
-        (!is_expected).then(|| Arc::new(Refused(names.refused.conflict.clone())))
+        let is_ignored = kind != Kind::Histogram && names.is_duplicate_process_metric(name);
+        (!is_ignored).then(|| Arc::new(Refused(names.refused.conflict.clone())))
     }
 }
 
@@ -307,9 +308,8 @@ impl Series {
             _ => None,
         };
         let mut by_series = store.by_series.lock();
-        if let Some(resolved) = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone)
-        {
-            return Some((resolved, false));
+        if let Some(handle) = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone) {
+            return Some((handle, false));
         }
         let canonical = (key.name().to_owned(), self.names.labels(M::KIND, key.labels()));
         if let Some(StoredHandle { handle: Some(handle), is_cached }) =
@@ -338,7 +338,8 @@ impl<M: NativeMetric> HandleStore<M> {
         HandleStore { cache: Cache::new(), by_series: Mutex::default() }
     }
 
-    /// Releases idle series, and drops those that have expired and have no other owner.
+    /// Advances the expiry of every series. The handle of an expired series is first removed from
+    /// `cache`. A later sweep drops it if nothing else owns it.
     fn sweep(&self, idle: Duration, generation: &Generation<'_>) {
         // The thread that holds the lock may be waiting for the current snapshot, so skip this
         // sweep instead of blocking.

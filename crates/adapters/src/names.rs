@@ -33,7 +33,7 @@ use tachometer_engine::{
 use tachometer_support::input::text::truncate;
 use tachometer_support::sync::Mutex;
 
-/// A type of metric that an adapter records in.
+/// One of tachometer's own metric types, into which an adapter records.
 pub(crate) trait NativeMetric: Sized + 'static {
     const KIND: Kind;
 
@@ -76,10 +76,10 @@ pub(crate) struct Names {
     pub(crate) registry: WeakRegistry,
     /// The labels of the registry's scope.
     scope: Labels,
-    /// The maximum number of series per metric, or [`UNSET`] to use the registry's setting.
+    /// The maximum number of series per metric, or [`UNSET_LIMIT`] to use the registry's setting.
     limit: AtomicUsize,
-    /// Whether names are sanitized by [`exporter_name`], so that names that then collide refer to
-    /// one metric.
+    /// Whether names are sanitized by [`exporter_name`]. If so, two names that are equal after
+    /// sanitizing refer to one metric.
     like_exporter: AtomicBool,
     /// Whether names are case-insensitive, as in OpenTelemetry.
     ignores_case: bool,
@@ -90,8 +90,9 @@ pub(crate) struct Names {
 }
 
 /// The value of `Names::limit` until a limit is set.
-const UNSET: usize = usize::MAX;
+const UNSET_LIMIT: usize = usize::MAX;
 
+/// The descriptions, metrics and series that an adapter knows.
 #[derive(Debug, Default)]
 struct Table {
     /// The bounds that were requested for histograms, in recorded units.
@@ -113,8 +114,10 @@ pub(crate) type Labels = Vec<(String, String)>;
 /// differ in label order or in labels with empty values.
 pub(crate) const CACHE_ENTRIES_PER_SERIES: usize = 8;
 
+/// How a metric is registered in the engine.
 #[derive(Clone, Debug)]
 struct MetricInfo {
+    /// The name under which the metric is exported.
     exported: String,
     help: String,
     kind: Kind,
@@ -135,6 +138,8 @@ pub(crate) struct ResolvedSeries<M> {
 }
 
 impl Names {
+    /// Creates the state of one adapter. `facade` is the adapter's name, such as `metrics` or
+    /// `opentelemetry`.
     pub(crate) fn new(registry: &Registry, facade: &str) -> Result<Names, Error> {
         let refused = |reason: &str| {
             let help = "Metrics or updates that an adapter could not record unchanged, by reason.";
@@ -148,7 +153,7 @@ impl Names {
         };
         let table = attached(registry, facade, Mutex::default);
         let scope = registry.constant_labels().to_vec();
-        let (registry, limit) = (registry.downgrade(), AtomicUsize::new(UNSET));
+        let (registry, limit) = (registry.downgrade(), AtomicUsize::new(UNSET_LIMIT));
         let ignores_case = facade == "opentelemetry";
         Ok(Names {
             registry,
@@ -163,12 +168,12 @@ impl Names {
 
     pub(crate) fn set_limit(&self, series: usize) {
         // Relaxed, here and where it is read: the number publishes nothing else.
-        self.limit.store(series.min(UNSET - 1), Ordering::Relaxed);
+        self.limit.store(series.min(UNSET_LIMIT - 1), Ordering::Relaxed);
     }
 
     pub(crate) fn limit(&self) -> usize {
         match self.limit.load(Ordering::Relaxed) {
-            UNSET => self
+            UNSET_LIMIT => self
                 .registry
                 .upgrade()
                 .map_or(DEFAULT_FAMILY_LIMIT, |registry| configured_family_limit(&registry)),
@@ -192,7 +197,7 @@ impl Names {
             && (resolved.is_new || entries < self.limit().saturating_mul(CACHE_ENTRIES_PER_SERIES))
     }
 
-    /// Returns the key of `name` in the tables.
+    /// Returns the key of `name` in the maps of `Table`.
     pub(crate) fn key(&self, name: &str) -> String {
         match name {
             _ if self.ignores_case => name.to_ascii_lowercase(),
@@ -248,7 +253,7 @@ impl Names {
     }
 
     /// Returns the series of `name` and `labels`, and creates it if it is new. Returns `None` if
-    /// the name has another type, or cannot be registered.
+    /// the name is registered with another type, or cannot be registered.
     pub(crate) fn series<'a, M: NativeMetric>(
         &self,
         name: &str,
@@ -293,8 +298,8 @@ impl Names {
         Some(ResolvedSeries { metric, measure, overflow, is_new })
     }
 
-    /// Returns the definition of a metric with external series, or `None` if the name has another
-    /// type.
+    /// Returns the definition of a metric whose values the adapter publishes itself instead of
+    /// recording them through handles. Returns `None` if the name is registered with another type.
     pub(crate) fn definition(&self, kind: Kind, name: &str) -> Option<Definition> {
         let (mut table, key) = (self.table.lock(), self.key(name));
         let info = table.find_or_derive(kind, name, &key)?;
@@ -335,7 +340,8 @@ impl Names {
 
 impl Table {
     /// Returns the stored information for a metric name, or derives it if the name is new. Returns
-    /// `None` if the name has another type.
+    /// `None` if the name is registered with another type. `raw` is the name in the other library,
+    /// and `key` is the result of `Names::key` for it.
     fn find_or_derive(&self, kind: Kind, raw: &str, key: &str) -> Option<MetricInfo> {
         match self.names.get(key) {
             Some(info) => (info.kind == kind).then(|| info.clone()),
@@ -345,8 +351,8 @@ impl Table {
 
     fn derive_info(&self, kind: Kind, raw: &str, key: &str) -> MetricInfo {
         // All kinds of histogram are described as `Kind::Histogram`.
-        let described = if is_histogram(kind) { Kind::Histogram } else { kind };
-        let description = self.described.get(&(described, key.to_owned())).cloned();
+        let described_kind = if is_histogram(kind) { Kind::Histogram } else { kind };
+        let description = self.described.get(&(described_kind, key.to_owned())).cloned();
         let (help, measure) = description.unwrap_or_default();
         let clean = clean_name(raw, true);
         let measure = measure.unwrap_or_else(|| Measure::from_name(raw, Measure::FRACTION));
@@ -377,8 +383,8 @@ impl Table {
     }
 }
 
-/// The buckets for `bounds` in recorded units. Negative bounds are left out, because no value can
-/// be below them.
+/// Converts `bounds` from recorded units to buckets in the exported unit. Negative bounds are left
+/// out, because no value can be below them.
 fn buckets_of(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
     let is_kept = |bound: &&f64| !(**bound < 0.0 || **bound == f64::INFINITY);
     let exported = |bound: &f64| {
@@ -394,7 +400,8 @@ fn buckets_of(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
     })
 }
 
-/// A metric name as `metrics-exporter-prometheus` sanitizes it: a leading digit is replaced too.
+/// Sanitizes a metric name as `metrics-exporter-prometheus` does. Unlike `clean_name`, this
+/// replaces a leading digit with an underscore.
 pub(crate) fn exporter_name(raw: &str) -> String {
     let mut name = clean_name(raw, true);
     if raw.starts_with(|first: char| first.is_ascii_digit()) {
@@ -418,6 +425,8 @@ fn without_unit(name: &str, unit: Unit) -> &str {
     }
 }
 
+/// Replaces each character that Prometheus does not allow with `_`, and prepends `_` to a name that
+/// is empty or starts with a digit. Colons are valid in metric names, but not in label names.
 fn clean_name(raw: &str, allow_colons: bool) -> String {
     let is_valid = |c: char| c.is_ascii_alphanumeric() || c == '_' || (allow_colons && c == ':');
     let mut clean: String = raw.chars().map(|c| if is_valid(c) { c } else { '_' }).collect();

@@ -36,10 +36,10 @@
 //!
 //! # Names and labels
 //!
-//! Attributes become labels, except for empty ones. Names and labels are sanitized in the same way
-//! as by the recorder for the `metrics` crate: `orders.placed` becomes `orders_placed`, and if two
-//! names then collide, the second gets a hash suffix. The meter's name does not become a label.
-//! Instrument names are case-insensitive, and instruments with the same name are one metric.
+//! Attributes become labels, except for empty ones. Names and labels are sanitized as in the
+//! recorder for the `metrics` crate: `orders.placed` becomes `orders_placed`, and if two names then
+//! collide, the second gets a hash suffix. The meter's name does not become a label. Instrument
+//! names are case-insensitive, and instruments with the same name are one metric.
 //!
 //! Series beyond the [limit](MeterProvider::limit) share the series `overflow="true"`.
 //! `tachometer_facade_refused_total{facade="opentelemetry"}` counts the updates that could not be
@@ -48,8 +48,8 @@
 //! # Building an instrument again
 //!
 //! Building an instrument again returns the same instrument, even through another meter or another
-//! provider with the same registry and scope. Building requires a lookup, so keep the instrument
-//! where speed matters.
+//! provider with the same registry and scope. Building requires a lookup, so on a hot path, build
+//! the instrument once and reuse it.
 //!
 //! Building an observable instrument again adds its callbacks. If several callbacks observe the
 //! same attributes, the newest wins. When an instrument has more than 64 callbacks, those whose
@@ -151,6 +151,7 @@ impl<M, T, F: Fn(&ResolvedSeries<M>, T, &Refused) + Copy + Send + Sync + 'static
 #[derive(Clone, Copy)]
 struct Sum;
 
+/// Implements `Record` for `Sum` on `$metric`. `$minimum` is the smallest value that is accepted.
 macro_rules! sum {
     ($metric:ident, $minimum:expr) => {
         impl Record<$metric, f64> for Sum {
@@ -196,6 +197,7 @@ fn record_float(resolved: &ResolvedSeries<Histogram>, value: f64, refused: &Refu
     }
 }
 
+/// Expands to a closure that sets a gauge to a value of type `$number`.
 macro_rules! set {
     ($number:ty) => {
         |resolved: &ResolvedSeries<Gauge>, value: $number, _: &Refused| {
@@ -204,7 +206,8 @@ macro_rules! set {
     };
 }
 
-/// One instrument with its series by their attributes.
+/// One instrument, with a cache that maps attributes to its series. `M` is the metric type, and `F`
+/// is the `Record` implementation that records a value in it.
 struct Instrument<M, F> {
     names: Arc<Names>,
     name: Cow<'static, str>,
@@ -216,7 +219,7 @@ struct Instrument<M, F> {
 
 impl<M: NativeMetric, F> Instrument<M, F> {
     /// Applies `read` to the series of `attributes`, which is created if it is new. Returns `None`
-    /// if the name has another type.
+    /// if the name is registered with another type.
     fn find<R>(
         &self,
         attributes: &[KeyValue],
@@ -286,7 +289,8 @@ impl<M: Send + Sync, T, F: Record<M, T>> api::BoundSyncInstrument<T> for Bound<M
     }
 }
 
-/// The bound series of an instrument whose name has another type. Every update is refused.
+/// The bound series of an instrument whose name is registered with another type. Every update is
+/// refused.
 #[cfg(feature = "opentelemetry-bound")]
 struct ConflictingBound(Arc<Names>);
 
@@ -297,7 +301,8 @@ impl<T> api::BoundSyncInstrument<T> for ConflictingBound {
     }
 }
 
-/// Returns the measure of a histogram with this UCUM unit.
+/// Returns the measure of a histogram with this unit. OpenTelemetry writes units in the notation of
+/// the Unified Code for Units of Measure (UCUM).
 fn measure(unit: &str) -> Option<Measure> {
     Some(match unit {
         "s" => Measure::time(1e9),
@@ -356,7 +361,8 @@ impl Instruments {
             if let Some(bounds) = &bounds {
                 names.set_bounds(&name, bounds, recorded);
             }
-            // Building an instrument by its name alone keeps an earlier description.
+            // If the instrument is built without a description or a unit, keep any earlier
+            // description.
             if help.is_some() || unit.is_some() || !names.is_described(M::KIND, &name) {
                 names.describe(M::KIND, &name, help.as_deref().unwrap_or_default(), Some(recorded));
             }
@@ -370,8 +376,9 @@ impl Instruments {
     }
 }
 
-/// Implements each method of the API, given its handle, its builder, the metric type and how values
-/// are recorded.
+/// Implements the methods for synchronous instruments. Each row gives the method, the API's handle
+/// and builder types, the metric type, the `Record` implementation, the fallback `Measure` and, for
+/// a histogram, the builder's field with the bounds.
 macro_rules! instruments {
     ($($name:ident: $handle:ident<$number:ty>, $builder:ident, $metric:ident, $record:expr, $measure:ident $(, $bounds:ident)?;)*) => { $(
         fn $name(&self, builder: $builder<'_, api::$handle<$number>>) -> api::$handle<$number> {

@@ -23,9 +23,9 @@
 //! | `process_disk_read_bytes_total`, `process_disk_written_bytes_total` | `io`; counts only I/O that reached a device |
 //! | `process_network_receive_bytes_total`, `process_network_transmit_bytes_total` | `net/netstat`; counts the IP traffic of the whole network namespace |
 //!
-//! Reading the files takes about as long as two snapshots, so the engine's periodic snapshots read
-//! them only every 15 seconds. A snapshot taken on request, such as for a scrape, always reads
-//! them. `net/netstat` is the slowest file and is read at most every 5 seconds.
+//! Reading the files takes about twice as long as taking a snapshot, so the engine's periodic
+//! snapshots read them only every 15 seconds. A snapshot taken on request, such as for a scrape,
+//! always reads them. `net/netstat` is the slowest file and is read at most every 5 seconds.
 //!
 //! A value that is missing or unreadable at registration has no series. If a later read fails, the
 //! affected gauges become NaN and the counters keep their values.
@@ -53,7 +53,8 @@ const MAX_FILE_BYTES: u64 = 1 << 20;
 const FILES_INTERVAL: Duration = Duration::from_secs(15);
 /// The minimum interval between reads of `net/netstat`, for all snapshots.
 const NETWORK_INTERVAL: Duration = Duration::from_secs(5);
-/// The difference between the wall clock and the monotonic clock that indicates a clock step.
+/// If the wall clock and the monotonic clock advance by amounts that differ by this much, the wall
+/// clock is assumed to have been set.
 const CLOCK_STEP: Duration = Duration::from_millis(500);
 
 /// Registers the metrics of this process. Registering them again in the same scope does nothing.
@@ -78,9 +79,9 @@ pub fn register(registry: &Registry) -> Result<(), Error> {
 pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let registered = attached(registry, "", RegisteredDirectories::default);
     let mut registered = registered.0.lock();
-    let process = Procfs::new(directory).identity();
+    let identity = Procfs::new(directory).identity();
     let is_same = |other: &PathBuf| {
-        other == directory || process.is_some() && Procfs::new(other).identity() == process
+        other == directory || identity.is_some() && Procfs::new(other).identity() == identity
     };
     if !registered.iter().any(is_same) {
         add_collector(registry, directory)?;
@@ -114,14 +115,16 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
         });
     }
     declare_bundle(registry, &declared);
-    let state = Mutex::new(ProcessSeries { source, process: std::process::id(), handles });
+    let state = Mutex::new(ProcessSeries { source, pid: std::process::id(), handles });
     registry.before_snapshots(move || {
         state.lock().update();
     });
     Ok(())
 }
 
+/// The series that one element of a `Reading` is recorded in.
 enum Handle {
+    /// The value was unavailable at registration, so it has no series.
     Absent,
     Gauge(Gauge),
     /// A counter and its current value.
@@ -131,7 +134,8 @@ enum Handle {
 struct ProcessSeries {
     source: Procfs,
     /// The ID of the process that last updated the series. It changes in a forked child.
-    process: u32,
+    pid: u32,
+    /// One for each element of a `Reading`, in the same order.
     handles: Vec<Handle>,
 }
 
@@ -142,8 +146,8 @@ type Reading = [(&'static str, Option<&'static str>, Option<f64>); 16];
 impl ProcessSeries {
     fn update(&mut self) {
         // In a forked child, both the kernel's statistics and the counters restart from zero.
-        let process = std::process::id();
-        let forked = std::mem::replace(&mut self.process, process) != process;
+        let pid = std::process::id();
+        let forked = std::mem::replace(&mut self.pid, pid) != pid;
         if forked {
             self.source.last = None;
         }
@@ -163,11 +167,13 @@ impl ProcessSeries {
     }
 }
 
+/// Reads the files of one process in procfs, and caches the slow readings.
 struct Procfs {
     directory: PathBuf,
     /// Whether `directory` belongs to this process.
     is_self: bool,
-    /// The boot time of the machine, and the wall and monotonic times at which it was read.
+    /// The boot time of the machine in seconds since the Unix epoch, and the wall and monotonic
+    /// times at which it was read.
     boot: Option<(f64, SystemTime, Instant)>,
     /// The last reading and its time.
     last: Option<(Reading, Instant)>,
@@ -205,6 +211,7 @@ impl Procfs {
 
     fn read(&mut self) -> Reading {
         let rusage = self.is_self.then(usage).flatten();
+        // `is_tick` is true during the engine's periodic snapshots.
         if let Some((mut reading, at)) = self.last
             && let Some(rusage) = rusage
             && is_tick()
@@ -240,10 +247,11 @@ impl Procfs {
         };
         let io = self.text("io");
         let disk = [number_after(&io, "read_bytes:"), number_after(&io, "write_bytes:")];
-        let pages =
+        let resident_pages =
             self.text("statm").split_whitespace().nth(1).and_then(|n| n.parse::<f64>().ok());
-        let network = self.network();
-        let limits = self.limits();
+        let [received, sent] = self.network();
+        let [max_files, max_address_space] = self.limits();
+        // Field 22 is the start time, in clock ticks since boot.
         let start = field(22).and_then(|started| Some(self.boot()? + started / ticks_per_second));
         let switches = "context_switches_total";
         let reading = [
@@ -258,20 +266,21 @@ impl Procfs {
             ("major_page_faults_total", None, field(12)),
             ("disk_read_bytes_total", None, disk[0]),
             ("disk_written_bytes_total", None, disk[1]),
-            ("network_receive_bytes_total", None, network[0]),
-            ("network_transmit_bytes_total", None, network[1]),
+            ("network_receive_bytes_total", None, received),
+            ("network_transmit_bytes_total", None, sent),
             ("threads", None, field(20)),
             ("start_time_seconds", None, start),
             ("virtual_memory_bytes", None, field(23)),
-            ("resident_memory_bytes", None, pages.map(|pages| pages * page_size() as f64)),
-            ("max_fds", None, limits[0]),
-            ("virtual_memory_max_bytes", None, limits[1]),
+            ("resident_memory_bytes", None, resident_pages.map(|pages| pages * page_size() as f64)),
+            ("max_fds", None, max_files),
+            ("virtual_memory_max_bytes", None, max_address_space),
             ("open_fds", None, self.open_files()),
         ];
         self.last = Some((reading, Instant::now()));
         reading
     }
 
+    /// Returns the bytes received and sent over the network.
     fn network(&mut self) -> [Option<f64>; 2] {
         let recent = self.network.filter(|(_, read)| read.elapsed() < NETWORK_INTERVAL);
         if let Some((octets, _)) = recent {
@@ -285,10 +294,10 @@ impl Procfs {
 
     /// Returns the boot time on the wall clock, which changes when that clock is set.
     fn boot(&mut self) -> Option<f64> {
-        let now = (SystemTime::now(), Instant::now());
+        let (wall_now, steady_now) = (SystemTime::now(), Instant::now());
         let was_clock_set = |(_, wall, steady): &(f64, SystemTime, Instant)| {
-            let passed = now.1.duration_since(*steady);
-            let wall_advanced_by = |by: Duration| now.0.duration_since(*wall + by).is_ok();
+            let passed = steady_now.duration_since(*steady);
+            let wall_advanced_by = |by: Duration| wall_now.duration_since(*wall + by).is_ok();
             wall_advanced_by(passed + CLOCK_STEP)
                 || !wall_advanced_by(passed.saturating_sub(CLOCK_STEP))
         };
@@ -297,7 +306,7 @@ impl Procfs {
             let from_directory = parse_boot_time(&self.text("../stat"));
             let boot =
                 from_directory.or_else(|| parse_boot_time(&fs::read_to_string("/proc/stat").ok()?));
-            self.boot = boot.map(|boot| (boot, now.0, now.1));
+            self.boot = boot.map(|boot| (boot, wall_now, steady_now));
         }
         self.boot.map(|(boot, ..)| boot)
     }

@@ -1,4 +1,4 @@
-//! Records the stable metrics of a tokio runtime.
+//! Records the metrics of a tokio runtime that are available without `tokio_unstable`.
 //!
 //! ```
 //! use std::time::Duration;

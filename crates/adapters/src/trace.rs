@@ -41,13 +41,14 @@ impl TraceContext {
         let (trace_id, span_id) =
             (parse_lowercase_hex(fields.next()?)?, parse_lowercase_hex(fields.next()?)?);
         let [flags] = parse_lowercase_hex(fields.next()?)?;
+        // The specification forbids version `ff`.
         let is_valid_version = version != 0xff && (version != 0 || fields.next().is_none());
         let context = TraceContext::new(trace_id, span_id)?;
         is_valid_version.then_some(TraceContext { sampled: flags & 1 == 1, ..context })
     }
 
-    /// Parses a trace ID of 32 hexadecimal digits and a span ID of 16, in either case, as found in
-    /// logs and span fields. Returns `None` if either ID is invalid.
+    /// Parses a trace ID of 32 hexadecimal digits and a span ID of 16, in upper or lower case, as
+    /// found in logs and span fields. Returns `None` if either ID is invalid.
     pub fn from_hex(trace_id: impl AsRef<[u8]>, span_id: impl AsRef<[u8]>) -> Option<TraceContext> {
         TraceContext::new(parse_hex(trace_id.as_ref())?, parse_hex(span_id.as_ref())?)
     }

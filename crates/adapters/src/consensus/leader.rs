@@ -10,6 +10,7 @@ const IN_SYNC_ENTRIES: u64 = 1_000;
 
 /// The state of a leader.
 pub(crate) struct Leader<'a> {
+    /// The append times of the leader's log entries.
     pub marks: &'a AppendHistory,
     pub last_index: u64,
     /// The last index of the leader's log at its election.
@@ -17,6 +18,7 @@ pub(crate) struct Leader<'a> {
     /// Whether the election was too recent for the leader to know its followers' progress.
     pub is_new: bool,
     pub is_voter: bool,
+    /// The highest index that a quorum has replicated.
     pub quorum_acked_index: u64,
 }
 
@@ -30,6 +32,7 @@ pub(crate) struct Follower<'a> {
 }
 
 impl Leader<'_> {
+    /// Sets the gauges of each follower, and those that summarize all followers.
     pub fn publish<'f>(
         &self,
         metrics: &RaftMetrics,
@@ -40,9 +43,9 @@ impl Leader<'_> {
             // A follower that has confirmed nothing is missing at least the entries appended since
             // the election. Older entries count as missing only if the election is no longer recent
             // and the follower has responded without confirming any, as a new member does.
-            let is_unknown = self.is_new || !peer.silence.has_answered();
+            let is_progress_unknown = self.is_new || !peer.silence.has_answered();
             let replicated =
-                matched.or(is_unknown.then_some(self.last_index_at_election)).unwrap_or(0);
+                matched.or(is_progress_unknown.then_some(self.last_index_at_election)).unwrap_or(0);
             let lag = self.last_index.saturating_sub(replicated);
             peer.publish_progress(matched, replicated + 1, lag, self.marks);
             largest_lag = largest_lag.max(lag);

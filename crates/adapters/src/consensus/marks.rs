@@ -1,14 +1,14 @@
 //! Tracks the append times and sizes of log entries in bounded memory.
 //!
 //! A *mark* summarizes consecutive entries, initially those appended within one millisecond. A Raft
-//! library only reports how many entries a follower lacks. The marks add the age of those entries,
-//! the size of the log, and the time from append to commit. When there are
-//! [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS) marks, neighbours are joined as long
-//! as the time that a mark spans stays a small fraction of its age. The age of an entry therefore
-//! has a small relative error, however old the log is.
+//! library only reports how many entries a follower lacks. The marks provide what it does not
+//! report: the age of those entries, the size of the log, and the time from append to commit. When
+//! there are [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS) marks, neighbours are joined
+//! as long as the time that a mark spans stays a small fraction of its age. The age of an entry
+//! therefore has a small relative error, however old the log is.
 //!
 //! Entries that were in the log when the process started are not read. Their age is measured from
-//! the start, and their size is the mean size of the entries appended since.
+//! startup, and their size is taken to be the mean size of the entries appended since then.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -20,7 +20,7 @@ use crate::limits::MAX_OPENRAFT_MARKS;
 const RESOLUTION_NS: u64 = 1_000_000;
 
 /// A joined mark spans at most `age / divisor`. The divisors are tried in order until enough marks
-/// are freed. The second suffices for a log that spans a year.
+/// are freed. The second divisor suffices for a log that spans a year.
 const AGE_DIVISORS: [u64; 2] = [16, 8];
 
 /// The maximum number of marks that remain after joining.
@@ -28,26 +28,28 @@ const MARKS_AFTER_JOINING: usize = MAX_OPENRAFT_MARKS * 7 / 8;
 
 /// The append times and sizes of one log's entries, as a list of marks.
 ///
-/// The fields that every append updates come first, so that they share a
-/// cache line.
+/// The fields that every append updates come first, so that they share a cache line.
 #[derive(Debug, Default)]
 #[repr(C)]
 pub(crate) struct AppendHistory {
     list: VecDeque<Mark>,
-    /// The number and the bytes of the entries appended since startup. Before the first append, the
-    /// bytes are the assumed size of one entry.
+    /// `(count, total bytes)` of the entries appended since startup. While the count is zero, the
+    /// second element is instead the assumed size of one entry.
     appended: (u64, u64),
     /// The entries that were in the log at startup, and the time of the start.
     preexisting: Option<(Range<u64>, Stamp)>,
     /// The last entry that was reported as committed.
     last_committed: u64,
-    /// The number of commits since the last timed commit.
+    /// The number of committed entries that no latency sample represents yet.
     untimed_commits: u64,
 }
 
+/// A summary of consecutive log entries.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Mark {
+    /// The log index of the first entry.
     first: u64,
+    /// The number of entries.
     entries: u64,
     bytes: u64,
     /// When the first and the last entry were appended.
@@ -67,7 +69,7 @@ impl Mark {
     }
 
     /// Merges `next` into this mark if `next` directly follows it and both together span at most
-    /// `span_ns`.
+    /// `span_ns`. Returns `true` if the marks were merged.
     #[inline(always)]
     fn join(&mut self, next: &Mark, span_ns: u64) -> bool {
         let can_join = self.end() == next.first && next.last_at.ns_since(self.first_at) <= span_ns;
@@ -82,8 +84,8 @@ impl Mark {
 
 impl AppendHistory {
     /// Called when a node starts with `entries` in its log. The marks from before a restart are
-    /// kept if they cover exactly those entries. Otherwise, each entry is assumed to have `bytes`
-    /// until an entry is appended.
+    /// kept if they cover exactly those entries. Otherwise, each entry is assumed to be `bytes`
+    /// long until an entry is appended.
     pub fn open(&mut self, entries: Range<u64>, bytes: u64, now: Stamp) {
         self.truncate(entries.end);
         if let Some(purged) = entries.start.checked_sub(1) {
@@ -96,11 +98,12 @@ impl AppendHistory {
         }
     }
 
-    /// Adds `entries` from index `first` on, with `bytes` in all, that were appended at `now`.
+    /// Adds `entries` entries that were appended at `now`. They start at index `first`, and their
+    /// total size is `bytes`.
     #[inline]
     pub fn append(&mut self, first: u64, entries: u64, bytes: u64, now: Stamp) {
-        let before = if self.appended.0 == 0 { 0 } else { self.appended.1 };
-        self.appended = (self.appended.0 + entries, before + bytes);
+        let bytes_before = if self.appended.0 == 0 { 0 } else { self.appended.1 };
+        self.appended = (self.appended.0 + entries, bytes_before + bytes);
         let mark = Mark { first, entries, bytes, first_at: now, last_at: now };
         if !self.list.back_mut().is_some_and(|last| last.join(&mark, RESOLUTION_NS - 1)) {
             self.push_mark(mark);
@@ -158,15 +161,15 @@ impl AppendHistory {
     /// Removes the entries up to and including index `upto`.
     pub fn purge(&mut self, upto: u64) {
         self.restrict_preexisting(upto + 1..u64::MAX);
-        while let Some(first) = self.list.front_mut() {
-            if first.first > upto {
+        while let Some(oldest) = self.list.front_mut() {
+            if oldest.first > upto {
                 break;
             }
-            if first.end() > upto + 1 {
-                let purged_entries = upto + 1 - first.first;
-                let bytes = first.bytes - first.prefix_bytes(purged_entries);
-                let (entries, first_at) = (first.entries - purged_entries, first.last_at);
-                *first = Mark { first: upto + 1, entries, bytes, first_at, ..*first };
+            if oldest.end() > upto + 1 {
+                let purged_entries = upto + 1 - oldest.first;
+                let bytes = oldest.bytes - oldest.prefix_bytes(purged_entries);
+                let (entries, first_at) = (oldest.entries - purged_entries, oldest.last_at);
+                *oldest = Mark { first: upto + 1, entries, bytes, first_at, ..*oldest };
                 break;
             }
             self.list.pop_front();
@@ -220,6 +223,8 @@ impl AppendHistory {
         }
         self.untimed_commits += upto - self.last_committed;
         self.last_committed = upto;
+        // The first entry of each mark is a sample, because its append time is exact. The untimed
+        // commits are divided evenly among the samples.
         let first = self.list.partition_point(|mark| mark.first < from);
         let committed_marks = self.list.range(first..).take_while(|mark| mark.first <= upto);
         let mut remaining = committed_marks.clone().count() as u64;

@@ -9,14 +9,18 @@ use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftMetrics};
 use tachometer_engine::{Gauge, Stamp};
 use tachometer_support::sync::Mutex;
 
+/// The series of one member, which can be this node.
 pub(crate) struct Member {
     state: Gauge,
+    /// 1 if the member is the leader, otherwise 0.
     leads: Gauge,
+    /// 1 if the member is a follower, otherwise 0.
     follows: Gauge,
     /// The metrics of calls to the member. Unset for this node itself.
     pub peer: std::sync::OnceLock<Peer>,
 }
 
+/// The series and the replication progress of a member other than this node.
 pub(crate) struct Peer {
     pub metrics: PeerMetrics,
     pub silence: Arc<Silence>,
@@ -28,6 +32,7 @@ pub(crate) struct Peer {
 /// The progress of a follower when the gauges were last set.
 #[derive(Default)]
 struct Progress {
+    /// The last entry that the follower had confirmed.
     matched: Option<u64>,
     /// The first entry that the follower was missing, and the time of its append. The time is kept
     /// here because a purge removes it from the marks.
@@ -44,7 +49,8 @@ impl Member {
         }
     }
 
-    /// The metrics of calls to the member, whose name is `name`.
+    /// Returns the metrics of calls to the member. The first call registers them with `name` as
+    /// their label value.
     pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString) -> &Peer {
         self.peer.get_or_init(|| Peer {
             metrics: metrics.peer(&name.to_string()),
@@ -105,8 +111,8 @@ impl Peer {
         self.metrics.lag_seconds.set(age.as_secs_f64());
     }
 
-    /// Sets the time of the peer's last response, given the time since the Unix epoch. Called
-    /// before each snapshot.
+    /// Sets the time of the peer's last response. `now` is the current time since the Unix epoch.
+    /// Called before each metrics snapshot.
     pub fn publish_last_response(&self, now: Duration) {
         let is_led = self.is_led.load(Ordering::Relaxed);
         let at = if is_led { now.saturating_sub(self.silence.duration()) } else { Duration::ZERO };

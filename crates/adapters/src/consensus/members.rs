@@ -8,11 +8,12 @@ use tachometer_engine::Counter;
 use tachometer_engine::adapter::wall_time;
 use tachometer_support::sync::{Mutex, RwLock};
 
+/// The members of one Raft group that this node knows.
 pub(crate) struct Members<Id> {
     /// A list, because a group has few members.
     list: RwLock<Vec<(Id, Arc<Member>)>>,
-    /// The sender of the last append-entries request, and the counter of its requests. It is locked
-    /// before `list`.
+    /// The sender of the last append-entries request, and the counter of its requests. Code that
+    /// needs both locks takes this one before `list`.
     last_sender: Mutex<Option<(Id, Counter)>>,
 }
 
@@ -60,8 +61,8 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         self.list.read().clone()
     }
 
-    /// Sets the time of each follower's last response. Called before each snapshot, because that
-    /// time also advances while the node is idle.
+    /// Sets the time of each follower's last response. Called before each metrics snapshot, because
+    /// the exported time excludes idle periods and so advances even while the node is idle.
     pub fn publish_last_responses(&self) {
         let (now, members) = (wall_time(), self.list.read());
         let peers = members.iter().filter_map(|(_, member)| member.peer.get());
@@ -73,8 +74,10 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
     /// Removes members that have left and have no open connection. A connected peer is kept,
     /// because a connection can be opened before the peer appears in the membership.
     pub fn retain(&self, is_member: impl Fn(&Id) -> bool) {
+        // An open connection holds a reference to its member.
         let has_left = |(id, member): &(_, _)| !is_member(id) && Arc::strong_count(member) == 1;
-        // Hooks read the list, so it is only locked for writing if needed.
+        // A write lock would block the threads that are recording, so take it only if a member has
+        // left.
         let members = self.list.read();
         if members.iter().any(has_left) {
             drop(members);

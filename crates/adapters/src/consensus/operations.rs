@@ -1,4 +1,5 @@
-//! The operations that a node has in progress, and the gauges that show them in each snapshot.
+//! The operations that a node has in progress, and the gauges that show them in each metrics
+//! snapshot.
 
 use std::sync::Arc;
 use tachometer_catalogue::raft::{RaftOperationMetrics, WriteStage};
@@ -15,6 +16,7 @@ pub(crate) const APPLY: &str = "apply";
 pub(crate) const SNAPSHOT_INSTALL: &str = "snapshot_install";
 pub(crate) const READY: &str = "ready";
 
+/// The metrics of a node's operations in progress, for `N` kinds of operation.
 pub(crate) struct NodeOperations<const N: usize> {
     metrics: RaftOperationMetrics,
     kinds: Arc<[Kind; N]>,
@@ -29,8 +31,8 @@ struct Kind {
 }
 
 impl<const N: usize> NodeOperations<N> {
-    /// Registers the series of the operations `names`, and returns a tracker for each. Probes in
-    /// the same scope share them.
+    /// Registers the series of the operations `names`, and returns a tracker for each. All callers
+    /// that use the same registry scope share the trackers.
     pub fn register(
         registry: &Registry,
         names: [&str; N],

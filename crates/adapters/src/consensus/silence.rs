@@ -1,17 +1,17 @@
 //! Measures how long a leader has waited for a response from one follower.
 //!
 //! The waiting time is the time since the last response, minus periods in which the leader sent no
-//! requests, because its group was idle or the leader itself hung. The adapter reports when the
-//! leader is still waiting, and the time after the last such report counts for at most [`GRACE`].
-//! If requests have no timeout, the adapter also reports open requests, whose whole duration
-//! counts.
+//! requests, because its group was idle or the leader itself hung. Each tick of the leader and each
+//! failed call is a report that the leader is still waiting. Of the time after the last report, at
+//! most [`GRACE`] counts. If requests have no timeout, the adapter also reports open requests,
+//! whose whole duration counts.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_engine::Stamp;
 
-/// How much of the time after a response, a tick or a failed call counts as waiting. It is TiKV's
-/// tick interval, and longer than that of most applications.
+/// How much of the time after a response, a tick or a failed call counts as waiting. The value
+/// equals TiKV's tick interval, which is longer than the tick interval of most applications.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// Responses closer to each other than this count as one.
@@ -25,6 +25,7 @@ const NO_REQUEST: u64 = u64::MAX;
 pub(crate) struct Silence {
     /// The time at which `waited_ns` was last updated, as the bits of a [`Stamp`].
     counted_at: AtomicU64,
+    /// The waiting time from the last response until `counted_at`.
     waited_ns: AtomicU64,
     /// When the first open request since the last response or failure was sent, as the bits of a
     /// [`Stamp`], or [`NO_REQUEST`].
@@ -57,8 +58,8 @@ impl Silence {
     /// usually avoids the clock read and the stores.
     #[inline]
     pub fn answered_call(&self, started: Stamp) {
-        let is_current = self.has_answered() && self.waited_ns.load(Relaxed) == 0;
-        if !is_current || started.ns_since(self.counted_at()) > RESOLUTION_NS {
+        let is_already_reset = self.has_answered() && self.waited_ns.load(Relaxed) == 0;
+        if !is_already_reset || started.ns_since(self.counted_at()) > RESOLUTION_NS {
             self.answered();
         } else {
             self.close_request();

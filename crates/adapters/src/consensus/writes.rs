@@ -11,7 +11,7 @@ use tachometer_engine::{StageTimer, Stamp};
 /// The maximum number of batches of one node.
 const MAX_BATCHES: usize = 4_096;
 
-/// The capacity that a node keeps while it has no batches.
+/// The capacity to which the list of batches shrinks when it is cleared.
 const IDLE_CAPACITY: usize = 16;
 
 /// Consecutive entries that were appended together.
@@ -20,13 +20,15 @@ pub(crate) struct Batch {
     indexes: Range<u64>,
     /// The sequence number of the append. Appends become durable in this order.
     number: u64,
-    /// The number of entries in the batch whose client writes have ended.
+    /// The number of entries in the batch whose client writes have ended and called
+    /// `Batches::claim`.
     claimed: u64,
     /// The time of the batch's first proposal, or the time of the append if that is unknown.
     proposed: Stamp,
     appended: Stamp,
     /// The value of [`Batches::log_ticks`] when the batch was appended.
     log_ticks: u64,
+    // When the entries became durable, were committed and were applied. Each is `None` until then.
     durable: Option<Stamp>,
     committed: Option<Stamp>,
     applied: Option<Stamp>,
@@ -75,8 +77,8 @@ pub(crate) struct Batches {
 }
 
 impl Batches {
-    /// Adds the entries of the append `number`, which began at `appended`. They replace any with
-    /// the same or higher indexes.
+    /// Adds the entries of the append `number`, which began at `appended`. They replace any earlier
+    /// entries from `indexes.start` on.
     pub fn append(&mut self, number: u64, indexes: Range<u64>, proposed: Stamp, appended: Stamp) {
         while self.list.back().is_some_and(|last| last.indexes.start >= indexes.start) {
             self.list.pop_back();
@@ -111,8 +113,8 @@ impl Batches {
         }
     }
 
-    /// Returns the total time of finished log writes, in ticks. Time in which several overlap
-    /// counts once.
+    /// Returns the total time of finished log writes, in ticks. Time during which several writes
+    /// overlap counts once.
     pub fn log_ticks(&self) -> u64 {
         self.log_ticks
     }
@@ -172,8 +174,8 @@ impl Batches {
         }
     }
 
-    /// Returns the batch of the entry `index`, whose write has ended. Forgets the batch after its
-    /// last write.
+    /// Returns the batch of the entry `index`, whose write has ended. Removes the batch once all of
+    /// its entries have been claimed.
     pub fn claim(&mut self, index: u64) -> Option<Batch> {
         let at = self.list.partition_point(|batch| batch.indexes.end <= index);
         let batch = self.list.get_mut(at).filter(|batch| batch.indexes.contains(&index))?;
@@ -216,6 +218,7 @@ mod tests {
         Stamp::from_bits(ticks)
     }
 
+    /// Returns when the batch was appended, durable, committed and applied, in ticks.
     fn times(batch: Option<Batch>) -> [Option<u64>; 4] {
         let Batch { appended, durable, committed, applied, .. } = batch.unwrap();
         [Some(appended), durable, committed, applied].map(|time| time.map(Stamp::to_bits))

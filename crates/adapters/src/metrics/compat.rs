@@ -24,10 +24,10 @@ use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 ///
 /// - Names are only sanitized. Units change neither names nor values.
 /// - A histogram is a [summary](tachometer_engine::Summary), with the quantiles 0, 0.5, 0.9, 0.95,
-///   0.99, 0.999 and 1 over one minute. They are 0 while that window is empty. If the metric's name
-///   already ends in `sum` or `count`, that suffix is not added again.
+///   0.99, 0.999 and 1 over one minute. The quantiles are 0 while that window is empty. If the
+///   metric's name already ends in `sum` or `count`, that suffix is not added again.
 /// - A histogram that has buckets is a [float histogram](tachometer_engine::FloatHistogram), with
-///   exact counts at their bounds.
+///   exact counts at the bucket bounds.
 /// - Values can be negative or of any size. NaN and infinite values are rejected.
 ///
 /// Label names, series limits and rejected updates are as in the [default mode](super), and a
@@ -39,7 +39,7 @@ use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 pub struct PrometheusCompat {
     pub(super) summaries: SummarySettings,
     buckets: Option<Arc<[f64]>>,
-    by_name: BTreeMap<Matcher, Arc<[f64]>>,
+    buckets_by_matcher: BTreeMap<Matcher, Arc<[f64]>>,
 }
 
 /// Selects metrics by name. If several match, a full name wins over a prefix and a prefix over a
@@ -68,7 +68,7 @@ impl PrometheusCompat {
         self
     }
 
-    /// Exports the histograms that match with these bounds, like the exporter's
+    /// Sets the bucket bounds of the histograms that `matcher` selects, like the exporter's
     /// `set_buckets_for_metric`. The registry's
     /// [`buckets_of`](tachometer_engine::RegistrySettings::buckets_of) takes precedence.
     pub fn buckets_for(mut self, mut matcher: Matcher, bounds: &[f64]) -> Self {
@@ -76,7 +76,7 @@ impl PrometheusCompat {
         if !text.is_empty() {
             *text = exporter_name(text);
         }
-        self.by_name.insert(matcher, without_infinity(bounds));
+        self.buckets_by_matcher.insert(matcher, without_infinity(bounds));
         self
     }
 
@@ -86,9 +86,9 @@ impl PrometheusCompat {
     }
 
     pub(super) fn check(&self) -> Result<(), Error> {
-        for bounds in self.by_name.values().chain(&self.buckets) {
-            let is_valid = bounds.iter().all(|bound| bound.is_finite());
-            if bounds.is_empty() || !is_valid || !bounds.is_sorted_by(|a, b| a < b) {
+        for bounds in self.buckets_by_matcher.values().chain(&self.buckets) {
+            let is_finite = bounds.iter().all(|bound| bound.is_finite());
+            if bounds.is_empty() || !is_finite || !bounds.is_sorted_by(|a, b| a < b) {
                 let reason = format!("{bounds:?} is not a list of finite, ascending numbers");
                 return Err(Error::InvalidSetting { setting: "buckets", reason });
             }
@@ -108,7 +108,7 @@ impl PrometheusCompat {
         if let Some(buckets) = configured_buckets(registry, name) {
             return Some(buckets.bounds(Unit::None));
         }
-        let matching = self.by_name.iter().find(|(matcher, _)| match matcher {
+        let matching = self.buckets_by_matcher.iter().find(|(matcher, _)| match matcher {
             Matcher::Full(full) => name == full,
             Matcher::Prefix(prefix) => name.starts_with(prefix),
             Matcher::Suffix(suffix) => name.ends_with(suffix),

@@ -2,9 +2,10 @@
 //! series is idle, and acquired again by the next update.
 //!
 //! With an [idle timeout](super::Recorder::idle_timeout) a series expires in two steps (see
-//! [`Idle`]): first the [`Lease`] of its slot is revoked, then the series is unregistered. If an
-//! update finds the lease revoked, it restores the series before recording, either with the same
-//! slot or with a new one that starts at zero, so no update is lost. Gauges do not expire.
+//! [`Idle`]): first the [`Lease`], which permits the handle to write to its slot, is revoked, and
+//! then the series is unregistered. If an update finds the lease revoked, it restores the series
+//! before recording, either with the same slot or with a new one that starts at zero, so no update
+//! is lost. Gauges do not expire.
 
 use super::super::names::{Measure, Names, NativeMetric, ResolvedSeries};
 use super::key::AnyKey;
@@ -25,6 +26,7 @@ pub(super) struct Handle<M> {
     lease: Lease,
     /// The buckets of a float histogram. `None` for other types.
     buckets: Option<Box<LeasedBuckets>>,
+    /// How a histogram converts its values to integers.
     measure: Measure,
     /// The largest value that was passed to a counter's `absolute`.
     absolute: AtomicU64,
@@ -62,7 +64,8 @@ impl<M: NativeMetric> Handle<M> {
         }
     }
 
-    /// Records an update, and first restores the series if it has expired.
+    /// Records an update by calling `record`, which returns `false` if the lease is revoked. In
+    /// that case, restores the series and tries again.
     fn record_or_restore(&self, record: impl Fn() -> bool) {
         while !record() {
             if !self.restore() {
@@ -71,7 +74,7 @@ impl<M: NativeMetric> Handle<M> {
         }
     }
 
-    /// Restores the series. Returns `false` if its name now has another type.
+    /// Restores the series. Returns `false` if its name is now registered with another type.
     fn restore(&self) -> bool {
         let mut registration = self.registration.lock();
         if registration.slot.is_none() {
@@ -160,6 +163,7 @@ impl Handle<Counter> {
         self.record_or_restore(|| self.lease.add(n));
     }
 
+    /// Implements `absolute`: adds the amount by which `value` exceeds the largest value so far.
     pub(super) fn raise_to(&self, value: u64) {
         // Relaxed: the value publishes nothing else, and each thread adds only the increase that
         // its own `fetch_max` made.

@@ -15,6 +15,7 @@ pub(super) trait Key: Clone + PartialEq + 'static {
     /// Returns the key inside `any` if it is of this version.
     fn from_any(any: &AnyKey) -> Option<&Self>;
 
+    /// Whether `any` is of this version and equal to this key.
     fn matches(&self, any: &AnyKey) -> bool {
         Self::from_any(any) == Some(self)
     }
@@ -49,6 +50,7 @@ impl AnyKey {
     }
 }
 
+/// Implements `Key` for the key type of the crate `$metrics`.
 macro_rules! key {
     ($metrics:ident $variant:ident, $is_identical:expr) => {
         impl Key for $metrics::Key {
@@ -85,8 +87,8 @@ macro_rules! key {
     };
 }
 key!(metrics V24, have_same_addresses);
-// In this version, getting the address of the labels can allocate, and `==` compares that address
-// first anyway.
+// For 0.25, compare only the addresses of the keys themselves. Getting the address of the labels
+// can allocate in that version, and its `==` compares that address first anyway.
 key!(metrics_0_25 V25, std::ptr::eq);
 
 #[inline(always)]

@@ -18,9 +18,11 @@ pub(super) struct CompatSummaries {
     cached: Mutex<Vec<(AnyKey, Arc<Handle>, bool)>>,
 }
 
+/// The handle that `histogram!` returns for a summary.
 #[derive(Debug)]
 pub(super) struct Handle {
     series: Summary,
+    /// Counts the values that the summary rejects.
     refused: Counter,
 }
 
@@ -63,6 +65,7 @@ impl CompatSummaries {
         let labels = names.labels(Kind::Summary, labels);
         let help = names.help(Kind::Histogram, key.name());
         let settings = self.settings.summaries.clone();
+        // `true` makes the summaries behave like those of `metrics-exporter-prometheus`.
         let family = Summaries::register(&registry, &name, &help, settings, true, idle).ok()?;
         let handle = |series| Arc::new(Handle { series, refused: names.refused.value.clone() });
         let Some((series, is_new)) = family.series(labels, names.limit()).ok()? else {
@@ -71,6 +74,8 @@ impl CompatSummaries {
             return family.series(overflow, usize::MAX).ok()?.map(|(series, _)| handle(series));
         };
         let handle = handle(series);
+        // Several keys can name one series. Always cache the key that created the series, but limit
+        // the number of other keys.
         let series_count = || cached.iter().filter(|(.., is_new)| *is_new).count();
         if is_new || cached.len() < (series_count() + 1) * CACHE_ENTRIES_PER_SERIES {
             let key = key.retained().into_any();

@@ -4,7 +4,7 @@
 //! Every update through a macro looks up its handle. The table caches recent handles by the hash in
 //! the key. A key in a `static` is recognized by its address, others by their text. Handles are
 //! held weakly: a table keeps neither series nor recorder alive, and a dropped handle counts as a
-//! miss. The recorder's ID is part of the key, so that several recorders can share the table.
+//! miss. Each entry also stores its recorder's ID, so that several recorders can share the table.
 
 use super::handle::Handle;
 use super::key::Key;
@@ -86,32 +86,33 @@ impl<M, K: Key> Table<M, K> {
         self.entries.get(at ^ 1)?.as_ref().filter(matches)?.handle.upgrade()
     }
 
-    /// Adds an entry. If both of its slots are taken, the table grows, or at its maximum size the
-    /// entry in the first slot is evicted.
+    /// Adds an entry. If both of its slots are taken, the table grows. If the table already has its
+    /// maximum size, the entry in the first slot is evicted instead.
     fn insert(&mut self, entry: CachedHandle<M, K>) {
         if self.entries.is_empty() {
             self.entries.resize_with(INITIAL_SIZE, || None);
         }
         loop {
             let at = first_slot(&entry.key, self.entries.len());
-            let is_free = |at: &usize| match &self.entries[*at] {
+            let is_usable = |at: &usize| match &self.entries[*at] {
                 Some(occupant) => {
-                    let same = occupant.recorder == entry.recorder
+                    let is_same_key = occupant.recorder == entry.recorder
                         && keys_equal(&occupant.key, &entry.key);
-                    same || occupant.handle.strong_count() == 0
+                    is_same_key || occupant.handle.strong_count() == 0
                 }
                 None => true,
             };
             let is_full = self.entries.len() >= METRICS_THREAD_HANDLES;
-            match [at, at ^ 1].into_iter().find(is_free) {
-                Some(free) => return self.entries[free] = Some(entry),
+            match [at, at ^ 1].into_iter().find(is_usable) {
+                Some(slot) => return self.entries[slot] = Some(entry),
                 None if is_full => return self.entries[at] = Some(entry),
                 None => self.grow(),
             }
         }
     }
 
-    /// Doubles the table. An entry that finds no slot is added again when it is next used.
+    /// Doubles the table. If entries collide in the new table, one is dropped, and is added again
+    /// when it is next used.
     fn grow(&mut self) {
         let mut larger = Vec::new();
         larger.resize_with(2 * self.entries.len(), || None);

@@ -22,8 +22,8 @@ macro_rules! recorder_methods {
             match self.handle(&self.series.$store_field, key) {
                 Some(handle) => api::$metric::from_arc(handle),
                 None => {
-                    $(if let Some(other) = $fallback(self, key) {
-                        return other;
+                    $(if let Some(fallback_handle) = $fallback(self, key) {
+                        return fallback_handle;
                     })?
                     match self.refused(Kind::$metric, key.name()) {
                         Some(refused) => api::$metric::from_arc(refused),
@@ -52,6 +52,7 @@ macro_rules! impl_histogram_fn {
     )* };
 }
 
+/// Implements the handle traits for `Refused`, so that every method counts one refused update.
 macro_rules! impl_refused {
     ($($trait:ident: $($method:ident($number:ty))*;)*) => { $(
         impl api::$trait for Refused {

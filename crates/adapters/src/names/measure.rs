@@ -17,12 +17,13 @@ impl Measure {
     /// For fractional values up to 18 billion.
     pub(crate) const FRACTION: Measure = Measure { unit: Unit::Billionths, scale: 1e9 };
 
-    /// For durations whose unit is `nanoseconds` long.
+    /// For durations. `nanoseconds` is the length of the caller's unit, such as 1e6 for
+    /// milliseconds.
     pub(crate) const fn time(nanoseconds: f64) -> Measure {
         Measure { unit: Unit::Nanoseconds, scale: nanoseconds }
     }
 
-    /// For sizes whose unit is `bytes` large.
+    /// For sizes. `bytes` is the size of the caller's unit, such as 1024 for kibibytes.
     pub(crate) const fn size(bytes: f64) -> Measure {
         Measure { unit: Unit::Bytes, scale: bytes }
     }
@@ -51,7 +52,7 @@ impl Measure {
         })
     }
 
-    /// Like `recorded`, for results below 2⁵².
+    /// Like `recorded`, but returns `None` unless the result is below 2⁵².
     #[inline(always)]
     pub(crate) fn recorded_fast(self, value: f64) -> Option<u64> {
         /// Floats of at least this magnitude are whole numbers, so adding this constant rounds to
@@ -71,7 +72,7 @@ mod tests {
 
     #[test]
     fn values_round_to_nearest_with_ties_to_even() {
-        let whole = (1_u64 << 52) as f64;
+        let two_pow_52 = (1_u64 << 52) as f64;
         let boundaries = [
             -0.0,
             0.0,
@@ -81,10 +82,10 @@ mod tests {
             1.5,
             2.5,
             12.6,
-            whole - 0.5,
-            whole - 1.0,
-            whole,
-            whole + 1.0,
+            two_pow_52 - 0.5,
+            two_pow_52 - 1.0,
+            two_pow_52,
+            two_pow_52 + 1.0,
         ];
         let magnitudes = (0..64).map(|bits| 1.371_828 * 2_f64.powi(bits));
         for value in boundaries.into_iter().chain(magnitudes) {

@@ -16,7 +16,7 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
     /// Whether entries carry the time at which they were proposed (see [`Contents::proposed_at`]).
     ///
     /// If `false`, commit latency is measured from the leader's append. One entry per millisecond
-    /// is timed, and it represents all entries committed since the previous one.
+    /// is timed, and it represents all entries committed since the previous timed entry.
     const STAMPED: bool = false;
 
     /// Returns the number of commands in a proposal. The default is 1.

@@ -21,7 +21,8 @@ pub struct ProbedLog<C: RaftTypeConfig, L, K> {
 
 impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
     /// Disables the wrapper's timing of appends. Use this if the log makes entries durable after
-    /// `append` has returned and times that with an [`AppendTimer`](super::AppendTimer).
+    /// `append` has returned. Such a log should time its appends with an
+    /// [`AppendTimer`](super::AppendTimer).
     pub fn times_itself(mut self) -> Self {
         self.hooks.sampler = None;
         self

@@ -76,6 +76,8 @@ where
         else {
             return self.link.append_entries(request, option).await;
         };
+        // A weight of 0 means that this call is not timed. Other RPCs are rare, so each is timed,
+        // with a weight of 1.
         let weight = self.sampler.draw().map_or(0, NonZeroU32::get);
         let contents = &connection.state.contents;
         connection.append_sent(request.entries.iter().map(|entry| contents.bytes(entry)).sum());
@@ -147,6 +149,7 @@ where
     }
 }
 
+/// Records the result of `call`, and classifies its error if it failed.
 #[inline]
 fn finish<C: RaftTypeConfig, K: Contents<C>, T, E: Error>(
     call: Call<'_, C::NodeId, K>,

@@ -82,8 +82,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
 
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
     ///
-    /// Other snapshots are attributed to the log size. If no snapshot is needed now, `trigger`
-    /// applies to the next one.
+    /// Snapshots that are not requested through this method have the log size as their reason. If
+    /// no snapshot is needed now, `trigger` applies to the next one.
     ///
     /// # Errors
     /// Returns an error if the node has stopped.

@@ -12,13 +12,13 @@ pub struct ProbedSnapshotBuilder<C: RaftTypeConfig, B, K> {
 }
 
 impl<C: RaftTypeConfig, B, K> ProbedSnapshotBuilder<C, B, K> {
-    /// Wraps the builder that `get` returns.
+    /// Awaits `builder` and wraps the result. The time spent waiting counts as part of the build.
     pub(super) async fn new(
         hooks: &MachineHooks<C::NodeId, K>,
-        get: impl Future<Output = B>,
+        builder: impl Future<Output = B>,
     ) -> Self {
         let build = hooks.build(Stamp::now());
-        Self { builder: get.await, build }
+        Self { builder: builder.await, build }
     }
 }
 

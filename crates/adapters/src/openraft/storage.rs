@@ -92,7 +92,8 @@ where
         let Some(mut append) = self.log.append() else {
             return self.storage.append_to_log(entries).await;
         };
-        // Collected, because this interface does not promise that the iterator is `Send`.
+        // Collect the entries, because this interface does not promise that their iterator is
+        // `Send`.
         let entries: Vec<_> = entries
             .into_iter()
             .inspect(|entry| translate::appended::<C, K>(&mut append, entry))

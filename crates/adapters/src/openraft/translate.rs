@@ -25,6 +25,7 @@ pub(super) type AppliedState<C> = (
     StoredMembership<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>,
 );
 
+/// Returns the index of a log ID, or 0 if there is none.
 pub(super) fn index_of<Id: NodeId>(id: Option<&LogId<Id>>) -> u64 {
     id.map_or(0, |id| id.index)
 }
@@ -39,6 +40,7 @@ fn roles<Id: NodeId, N: Node>(membership: &Membership<Id, N>) -> Roles<Id> {
     learners.chain(membership.voter_ids().map(|id| (id, true))).collect()
 }
 
+/// Passes the state of the log, as read at startup, to `hooks`.
 pub(super) fn log_state<C: RaftTypeConfig, K>(
     hooks: &mut LogHooks<C::NodeId, K>,
     state: &LogState<C>,
@@ -48,6 +50,7 @@ pub(super) fn log_state<C: RaftTypeConfig, K>(
     hooks.state_read(purged, last, size_of::<C::Entry>());
 }
 
+/// Passes the state of the state machine, as read at startup, to `hooks`.
 pub(super) fn applied_state<C: RaftTypeConfig, K>(
     hooks: &MachineHooks<C::NodeId, K>,
     (applied, membership): &AppliedState<C>,
@@ -55,6 +58,7 @@ pub(super) fn applied_state<C: RaftTypeConfig, K>(
     hooks.state_read(index_of(applied.as_ref()), roles(membership.membership()));
 }
 
+/// Adds `entry` to an append in progress.
 #[inline]
 pub(super) fn appended<C: RaftTypeConfig, K: Contents<C>>(
     append: &mut Append<'_, C::NodeId, K>,
@@ -63,6 +67,7 @@ pub(super) fn appended<C: RaftTypeConfig, K: Contents<C>>(
     append.entry(entry.get_log_id().index, |contents| contents.bytes(entry));
 }
 
+/// Adds `entry` to a batch that is being applied.
 #[inline]
 pub(super) fn applied<C: RaftTypeConfig, K: Contents<C>>(
     apply: &mut Apply<'_, C::NodeId, K>,
@@ -78,6 +83,7 @@ pub(super) fn applied<C: RaftTypeConfig, K: Contents<C>>(
     }
 }
 
+/// Records the outcome of installing the Raft snapshot that `meta` describes.
 pub(super) fn installed<C: RaftTypeConfig, K>(
     hooks: &MachineHooks<C::NodeId, K>,
     meta: &SnapshotMeta<C::NodeId, C::Node>,
@@ -119,12 +125,14 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
     })
 }
 
-/// A function that updates the gauges. It is `Send + Sync` unless openraft is single-threaded.
+/// A function that updates the gauges, and returns `false` once the node has stopped. It is
+/// `Send + Sync` unless openraft is single-threaded.
 trait Updater: Fn() -> bool + OptionalSend + OptionalSync {}
 
 impl<F: Fn() -> bool + OptionalSend + OptionalSync> Updater for F {}
 
-/// Follows `raft` until it stops, or until another node is followed.
+/// Keeps the gauges up to date with the metrics of `raft`, until that node stops or the probe
+/// follows another node.
 pub(super) fn follow<C: RaftTypeConfig, K: Contents<C>>(
     state: &Arc<ProbeState<C::NodeId, K>>,
     raft: &Raft<C>,
@@ -141,9 +149,10 @@ pub(super) fn follow<C: RaftTypeConfig, K: Contents<C>>(
         Report { has_failed, status: if is_closed { None } else { status(&metrics) } }
     };
     let config = raft.config();
-    let [heartbeat, election] =
+    let [heartbeat, election_timeout] =
         [config.heartbeat_interval, config.election_timeout_max].map(Duration::from_millis);
-    let updater: Arc<dyn Updater> = Arc::new(state.updater(heartbeat, election, identity, read));
+    let updater: Arc<dyn Updater> =
+        Arc::new(state.updater(heartbeat, election_timeout, identity, read));
     match MaybeSend(&updater).for_any_thread() {
         Some(update) => state.followed.start(update),
         None => {

@@ -18,10 +18,10 @@
 //! | [`ProbedRaft`], which replaces `Raft` | Proposals, append-entries requests received and rejected, and what triggered each Raft snapshot |
 //! | [`Probe::follow`] | Gauges, updated before each metrics snapshot: the values of `Raft::metrics`, and follower lag in entries and seconds |
 //!
-//! The adapter cannot see an entry's size, how many commands it contains or when they were
-//! proposed. Implement [`Contents`] to provide these. By default, an entry counts as one command,
-//! its size is the size of its type, and commit latency is measured from the leader's append, which
-//! excludes the time in openraft's own queue.
+//! The adapter cannot see an entry's size, how many application commands it contains or when they
+//! were proposed. Implement [`Contents`] to provide these. By default, an entry counts as one
+//! command, its size is the size of its type, and commit latency is measured from the leader's
+//! append, which excludes the time in openraft's own queue.
 //!
 //! Only writes through [`ProbedRaft::client_write`] are counted in `raft_proposals_total`. Count
 //! other writes through [`Probe::metrics`]. If the application defines its own membership type, the
@@ -78,6 +78,7 @@ use tachometer_engine::{Error, Registry};
 /// Clones refer to the same probe. A probe can be reused after its node restarts.
 #[must_use = "the probe's metrics stop when its last clone is dropped"]
 pub struct Probe<C: RaftTypeConfig, K = Plain> {
+    /// `None` if the probe is off.
     shared: Option<Arc<ProbeState<C::NodeId, K>>>,
 }
 
@@ -141,8 +142,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         }
     }
 
-    /// Returns the metric handles, so that the application can record what the hooks do not.
-    /// Returns `None` if the probe is off.
+    /// Returns the metric handles, so that the application can record events that the hooks cannot
+    /// see. Returns `None` if the probe is off.
     pub fn metrics(&self) -> Option<&RaftMetrics> {
         Some(&self.shared.as_ref()?.metrics)
     }
@@ -170,9 +171,10 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
 
     /// Tracks the metrics of `raft` until it stops, and returns a wrapper to use in its place.
     ///
-    /// The metrics are read just before each snapshot. With openraft's `single-threaded` feature,
-    /// only the calling thread can read them. Snapshots taken on that thread are current, and
-    /// snapshots taken on other threads contain gauges that a task updates every 100 ms.
+    /// The node's metrics are read just before each of tachometer's snapshots. With openraft's
+    /// `single-threaded` feature, only the calling thread can read them. Snapshots taken on that
+    /// thread are current, and snapshots taken on other threads contain gauges that a task updates
+    /// every 100 ms.
     ///
     /// # Panics
     /// With `single-threaded`, panics if the runtime of `C` cannot spawn a task.

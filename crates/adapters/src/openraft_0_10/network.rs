@@ -92,7 +92,7 @@ where
 {
     type SnapshotData = N::SnapshotData;
 
-    /// Sends a stream of one request. openraft itself only calls `stream_append`.
+    /// Sends `request` as a stream of one element. openraft itself only calls `stream_append`.
     #[allow(clippy::useless_conversion, reason = "the types differ before 0.10.2")]
     async fn append_entries(
         &mut self,
@@ -100,8 +100,8 @@ where
         option: RPCOption,
     ) -> Result<Response<C>, RPCError<C>> {
         let mut responses = self.stream_append(stream::iter([request]), option).await?;
-        let ended = || NetworkError::new(&io::Error::from(io::ErrorKind::UnexpectedEof));
-        Ok(responses.next().await.ok_or_else(ended)??.into())
+        let unexpected_end = || NetworkError::new(&io::Error::from(io::ErrorKind::UnexpectedEof));
+        Ok(responses.next().await.ok_or_else(unexpected_end)??.into())
     }
 
     fn stream_append<'s, S>(
@@ -134,6 +134,8 @@ where
             let responses: Responses<'s, C> = Box::pin(responses.map(move |response| {
                 match &response {
                     Ok(Ok(last)) => stream.acknowledged(index_of::<C>(last)),
+                    // The peer rejected the request. That ends the stream, but the RPC itself
+                    // succeeded.
                     Ok(Err(_)) => stream.ended(Ok(())),
                     Err(error) => record_failure(&stream, error),
                 }
@@ -213,6 +215,7 @@ async fn record_vote<C: RaftTypeConfig, K: Contents<C>>(
     timeout: Duration,
     rpc: impl Future<Output = Result<VoteResponse<C>, RPCError<C>>>,
 ) -> Result<VoteResponse<C>, RPCError<C>> {
+    // Every vote is timed, so the sampling weight is 1.
     let call = link.map(|link| link.connection.call(Rpc::Vote, timeout, 1));
     let response = rpc.await;
     if let Some(call) = call {

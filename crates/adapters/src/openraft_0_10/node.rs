@@ -56,14 +56,14 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
     where
         S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + 'static,
     {
-        let (receiver, responder) = (self.shared.clone(), self.shared.clone());
+        let (for_requests, for_responses) = (self.shared.clone(), self.shared.clone());
         let requests = requests.inspect(move |request| {
-            if let Some(shared) = recording(&receiver) {
+            if let Some(shared) = recording(&for_requests) {
                 shared.append_received(request.vote.leader_id().node_id());
             }
         });
         Box::pin(self.raft.stream_append(requests).inspect(move |response| {
-            if let (Some(shared), Ok(response)) = (recording(&responder), response) {
+            if let (Some(shared), Ok(response)) = (recording(&for_responses), response) {
                 count_rejection::<C, K>(shared, response);
             }
         }))
@@ -93,8 +93,8 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
 
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
     ///
-    /// Other snapshots are attributed to the log size. If no snapshot is needed now, `trigger`
-    /// applies to the next one.
+    /// Snapshots that are not requested through this method have the log size as their reason. If
+    /// no snapshot is needed now, `trigger` applies to the next one.
     ///
     /// # Errors
     /// Returns an error if the node has stopped.

@@ -18,6 +18,8 @@ pub(super) type Response<C> = <C as single::Select>::AppendResult;
 /// A response in a stream.
 pub(super) type StreamResponse<C> = <C as streamed::Select>::AppendResult;
 
+/// Defines `$module::Select`, whose associated type is openraft's `AppendResult` if that exists,
+/// and otherwise openraft's `$fallback`.
 macro_rules! select {
     ($module:ident, $fallback:ident) => {
         mod $module {

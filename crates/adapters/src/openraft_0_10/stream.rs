@@ -39,6 +39,7 @@ struct PendingRequests {
 
 impl<Id, K> AppendStream<Id, K> {
     pub fn new(link: Arc<Link<Id, K>>, timeout: Duration) -> Self {
+        // A sampling weight of 0 means that the request is not timed.
         let opening = Some(Request::start(Rpc::AppendEntries, timeout, 0));
         AppendStream {
             link,
@@ -55,8 +56,8 @@ impl<Id, K> AppendStream<Id, K> {
         self.pending.lock().opening = None;
     }
 
-    /// Called when the transport reads a request that ends with the entry `last`, and has `bytes`
-    /// of entries.
+    /// Called when the transport reads a request. `last` is the index at which the request ends,
+    /// and `bytes` is the size of its entries.
     pub fn sent(&self, last: Option<u64>, bytes: u64) {
         let weight = self.link.sampler.lock().draw().map_or(0, NonZeroU32::get);
         let request = Request::start(Rpc::AppendEntries, self.timeout, weight);
@@ -93,6 +94,7 @@ impl<Id, K> AppendStream<Id, K> {
     pub fn ended(&self, result: Result<(), RpcError>) {
         let oldest =
             self.pending.lock().requests.iter_mut().find_map(|(_, request)| request.take());
+        // A transport error counts as one failed RPC even if no request is pending.
         let failure =
             || result.is_err().then(|| Request::start(Rpc::AppendEntries, self.timeout, 0));
         if let Some(request) = oldest.or_else(failure) {

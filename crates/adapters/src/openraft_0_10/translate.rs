@@ -101,12 +101,14 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
     })
 }
 
-/// A function that updates the gauges. It is `Send + Sync` unless openraft is single-threaded.
+/// A function that updates the gauges, and returns `false` once the node has stopped. It is
+/// `Send + Sync` unless openraft is single-threaded.
 trait Updater: Fn() -> bool + OptionalSend + OptionalSync {}
 
 impl<F: Fn() -> bool + OptionalSend + OptionalSync> Updater for F {}
 
-/// Follows `raft` until it stops, or until another node is followed.
+/// Keeps the gauges up to date with the metrics of `raft`, until that node stops or the probe
+/// follows another node.
 pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
     state: &Arc<ProbeState<C::NodeId, K>>,
     raft: &Raft<C, M>,
@@ -125,9 +127,10 @@ pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
         Report { has_failed, status: if is_closed { None } else { status::<C>(&metrics) } }
     };
     let config = raft.config();
-    let [heartbeat, election] =
+    let [heartbeat, election_timeout] =
         [config.heartbeat_interval, config.election_timeout_max].map(Duration::from_millis);
-    let updater: Arc<dyn Updater> = Arc::new(state.updater(heartbeat, election, identity, read));
+    let updater: Arc<dyn Updater> =
+        Arc::new(state.updater(heartbeat, election_timeout, identity, read));
     match MaybeSend(&updater).for_any_thread() {
         Some(update) => state.followed.start(update),
         None => {

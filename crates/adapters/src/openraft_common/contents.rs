@@ -7,7 +7,8 @@ use tachometer_engine::{Group, Histogram, Stamp};
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Plain;
 
-/// Records the commit latency of the commands in one committed entry, as a single group.
+/// Records the commit latency of the commands in one committed entry. The observations form one
+/// [`Group`], so they appear in the same metrics snapshot.
 pub struct Commit<'a> {
     group: Group,
     latency: &'a Histogram,

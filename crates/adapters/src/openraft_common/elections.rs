@@ -1,8 +1,9 @@
 //! Derives elections and the current leader from the votes that a node saves.
 //!
 //! openraft's metrics channel coalesces changes, so it can miss a campaign. Saved votes give an
-//! exact count, because every vote is saved before it takes effect. The node's own uncommitted vote
-//! starts a campaign, its own committed vote wins it, and any other vote loses it.
+//! exact count, because every vote is saved before it takes effect. A campaign starts when the node
+//! saves an uncommitted vote for itself. The node wins if the next saved vote is that same vote,
+//! now committed. Any other vote means that it has lost.
 
 use super::NodeId;
 use super::state::{ProbeState, gauge_value};
@@ -12,6 +13,7 @@ use tachometer_catalogue::raft::ElectionResult;
 use tachometer_engine::Stamp;
 use tachometer_support::sync::Mutex;
 
+/// The value of `Elections::pre_voted_at` while no pre-vote is in progress.
 const NO_PRE_VOTE: u64 = u64::MAX;
 
 /// A vote in either version of openraft.
@@ -34,10 +36,12 @@ pub(crate) struct Elections<Id> {
 }
 
 struct Progress<Id> {
+    /// The last committed vote, which names the leader.
     leader: Option<Vote<Id>>,
     campaign: Option<Campaign>,
 }
 
+/// An election in which this node is a candidate.
 struct Campaign {
     term: u64,
     votes: u64,

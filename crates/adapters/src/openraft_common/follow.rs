@@ -18,7 +18,8 @@ use tachometer_catalogue::raft::NodeState;
 const MIN_SILENCE_LIMIT: Duration = Duration::from_secs(1);
 const SILENT_HEARTBEATS: u32 = 5;
 
-/// A node without a leader repeats its pre-vote within this many election timeouts.
+/// A node without a leader repeats its pre-vote within this many election timeouts. An older
+/// pre-vote is therefore considered finished.
 const PRE_VOTE_TIMEOUTS: u32 = 3;
 
 /// One reading of a node's metrics channel.
@@ -67,6 +68,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             let Some(state) = state.upgrade() else { return false };
             let report = read();
             state.operations.set_failed(report.has_failed);
+            // During a pre-vote, openraft still reports a follower with a leader. Export the node
+            // as a candidate without one.
             let status = report.status.map(|status| {
                 if status.state == NodeState::Follower
                     && state.elections.is_pre_voting(pre_vote_limit)
@@ -85,7 +88,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.followed.stop(|| self.publish_stopped());
     }
 
-    /// Returns `false` if the node has stopped.
+    /// Updates the gauges. `running` is the node's status, or `None` if the node has stopped, in
+    /// which case this returns `false`.
     fn update(
         &self,
         running: Option<Status<Id>>,
@@ -139,18 +143,19 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Sets the state of each member. `status` gives the state of this node and names the leader.
-    /// The other states come from the membership. On a leader, a peer that does not respond has no
-    /// state.
+    /// The other states come from the membership. On a leader, a peer that does not respond gets
+    /// `NodeState::None`.
     fn publish_members(&self, status: &Status<Id>, silence_limit: Duration) {
         let roles = &status.roles;
+        // Register the series of new members.
         for id in roles.keys() {
             self.members.with(&self.metrics, id, |_| ());
         }
         // A new node receives requests from its leader before it knows the membership.
         self.members.retain(|id| roles.is_empty() || *id == self.node || roles.contains_key(id));
-        let leads = status.state == NodeState::Leader;
+        let is_leader = status.state == NodeState::Leader;
         for (id, member) in self.members.all() {
-            let is_silent = leads
+            let is_silent = is_leader
                 && id != self.node
                 && !member.peer.get().is_some_and(|peer| is_responsive(peer, silence_limit));
             member.publish(match roles.get(&id).filter(|_| !is_silent) {

@@ -11,27 +11,29 @@ use std::sync::Arc;
 use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
 use tachometer_engine::{Histogram, Operation, Operations, Sampler, Stamp};
 
-/// The hooks that a log wrapper calls. They do nothing if the probe is off.
+/// The hooks that a log wrapper calls. They do nothing if the probe is off. `K` is the
+/// application's implementation of `Contents`.
 pub(crate) struct LogHooks<Id, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
     /// Chooses the appends to time. `None` if the probe is off or the log times its own appends.
     pub sampler: Option<Sampler>,
     /// Whether `state_read` has been called.
-    is_restored: bool,
+    is_state_read: bool,
 }
 
 impl<Id, K> LogHooks<Id, K> {
     pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
         let sampler = shared.is_some().then(|| Sampler::one_in(SAMPLE_EVERY));
-        Self { shared, sampler, is_restored: false }
+        Self { shared, sampler, is_state_read: false }
     }
 }
 
 impl<Id: NodeId, K> LogHooks<Id, K> {
     /// Called at startup with the indices of the last purged entry and the last entry. Reads no
-    /// entries, because that would delay startup.
+    /// entries, because that would delay startup, and instead assumes that each is `entry_bytes`
+    /// long.
     pub fn state_read(&mut self, purged: Option<u64>, last: Option<u64>, entry_bytes: usize) {
-        let is_first = !std::mem::replace(&mut self.is_restored, true);
+        let is_first = !std::mem::replace(&mut self.is_state_read, true);
         let Some(shared) = self.shared.as_ref().filter(|_| is_first) else { return };
         shared.exclude_existing_entries(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
@@ -40,7 +42,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
 
     /// Returns `true` until the state of the log has been read, unless the probe is off.
     pub fn is_starting(&self) -> bool {
-        self.shared.is_some() && !self.is_restored
+        self.shared.is_some() && !self.is_state_read
     }
 
     pub fn vote_saved(&self, vote: Vote<Id>) {
@@ -55,6 +57,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         }
     }
 
+    /// Called at startup with the commit index that the log has saved.
     pub fn committed_read(&self, index: u64) {
         if let Some(shared) = &self.shared {
             shared.committed(index);
@@ -128,6 +131,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
 /// An append in progress.
 pub(crate) struct Append<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
+    /// The sampling weight of the duration, or `None` if it is not recorded.
     weight_if_timed: Option<NonZeroU32>,
     write: Operation<'a>,
     started: Stamp,
@@ -135,12 +139,14 @@ pub(crate) struct Append<'a, Id, K> {
     number: Option<u64>,
     /// Whether the entries are durable when the log's `append` returns.
     is_durable: bool,
+    /// The index of the first entry.
     first: Option<u64>,
     count: u64,
     bytes: u64,
 }
 
 impl<Id: NodeId, K> Append<'_, Id, K> {
+    /// Adds the entry at `index`. `bytes` returns its size.
     #[inline]
     pub fn entry(&mut self, index: u64, bytes: impl FnOnce(&K) -> u64) {
         self.first.get_or_insert(index);
@@ -178,6 +184,8 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
 /// `Probe::append_timer`.
 #[derive(Debug)]
 pub struct AppendTimer {
+    /// The histogram of append durations, the tracker of log writes in progress, and the node's
+    /// client writes. `None` if the probe is off.
     metrics: Option<(Histogram, Operations, Arc<Writes>)>,
     sampler: Sampler,
 }
@@ -213,14 +221,16 @@ pub struct Appending(Option<BackgroundAppend>);
 #[derive(Debug)]
 struct BackgroundAppend {
     write: Operation<'static>,
+    /// The histogram of append durations and the sampling weight, if this append is timed.
     weight_if_timed: Option<(Histogram, NonZeroU32)>,
-    /// The number of the append, if it may contain a client's write.
+    /// The node's client writes and the sequence number of this append, if it may contain one of
+    /// them.
     tracked_append: Option<(Arc<Writes>, u64)>,
 }
 
 impl Appending {
-    /// Marks the entries as durable, to the extent that the log guarantees, and records the
-    /// duration if this append was sampled.
+    /// Marks the entries as durable, and records the duration if this append was sampled. Call it
+    /// once the entries are as durable as the log guarantees to make them.
     #[inline]
     pub fn durable(self) {
         let Some(BackgroundAppend { write, weight_if_timed, tracked_append }) = self.0 else {
@@ -310,6 +320,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
 /// A batch of entries that is being applied.
 pub(crate) struct Apply<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
+    /// The sampling weight of the duration, or `None` if it is not recorded.
     weight_if_timed: Option<NonZeroU32>,
     apply: Operation<'a>,
     /// Only the leader records commits, so that each is counted once.

@@ -1,5 +1,5 @@
 //! The logic shared by the adapters for openraft 0.9 and 0.10. This module uses no openraft types;
-//! each adapter translates those of its version.
+//! each adapter translates its version's types into the ones defined here.
 
 #![cfg_attr(
     not(all(feature = "openraft-base", feature = "openraft-0-10")),
@@ -30,7 +30,8 @@ use std::num::NonZeroU32;
 
 /// The sampling interval for timing appends, state machine applies and append-entries RPCs.
 ///
-/// One in this many operations is timed, and the measurement is recorded with this weight.
+/// One in this many operations is timed, and each measurement is recorded this many times, to
+/// represent the untimed operations.
 pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
 /// The bounds that both versions place on the ID of a node.

@@ -19,7 +19,7 @@ use tachometer_engine::{
 };
 use tachometer_support::sync::Mutex;
 
-/// The state of one probe.
+/// The state of one probe. `K` is the application's implementation of `Contents`.
 ///
 /// The hooks run with cold caches, so the field order is fixed. The read-only fields come first,
 /// and fit in one cache line if `Id` and `K` are one word each. The fields that hooks write are on
@@ -29,6 +29,7 @@ pub(crate) struct ProbeState<Id, K> {
     is_paused: AtomicBool,
     /// Whether `contents` reports when entries were proposed.
     pub is_stamped: bool,
+    /// The client writes in progress.
     pub writes: Arc<Writes>,
     pub log_writes: Operations,
     pub applies: Operations,
@@ -49,13 +50,15 @@ pub(crate) struct ProbeState<Id, K> {
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
     /// The last entry that was counted as committed, or was in the log when the process started.
     counted_upto: AtomicU64,
+    /// Shared by all probes in the scope, so that each committed entry is counted once.
     followed_nodes: Arc<FollowedNodes>,
     /// The `SnapshotTrigger` of the next Raft snapshot.
     trigger: AtomicU8,
     /// The last term in which the node was the leader.
     leadership: Mutex<Option<Leadership>>,
+    /// The node whose metrics this probe reads.
     pub followed: Arc<FollowedNode>,
-    /// Updates `followed` before each snapshot.
+    /// Updates the gauges of the followed node before each metrics snapshot.
     pub collector: Collector,
 }
 
@@ -72,6 +75,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let writes = Arc::new(Writes::new(operations.write_stages()?));
         metrics.current_leader.set(NO_LEADER);
         let members = Members::default();
+        // Register the series of this node itself.
         members.with(&metrics, &node, |_| ());
         let followed = Arc::<FollowedNode>::default();
         Ok(Self {
@@ -167,7 +171,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Counts entries up to `index` as committed, skipping those that any probe has already
-    /// counted. This matters because a restarted node begins at a lower index.
+    /// counted. A restarted node begins at a lower commit index, so its entries would otherwise be
+    /// counted again. `shared_index` comes from `shared_counted_index`.
     pub fn count_committed(&self, index: u64, shared_index: &AtomicU64) {
         // Relaxed: the increment depends only on these two atomics, which publish no other data.
         let own = self.counted_upto.fetch_max(index, Ordering::Relaxed);
@@ -175,8 +180,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.metrics.entries_committed.add(index.saturating_sub(before));
     }
 
-    /// Returns the node's leadership of `term`. The first call in a term records the current time
-    /// and `last`, the last index of the log.
+    /// Returns when and at which log index the node became the leader of `term`. The first call in
+    /// a term records the current time and `last`, the last index of the log.
     pub fn leadership(&self, term: u64, last: u64) -> Leadership {
         let mut leadership = self.leadership.lock();
         let current = leadership.filter(|leadership| leadership.term == term);
@@ -193,6 +198,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.trigger.store(trigger as u8, Ordering::Relaxed);
     }
 
+    /// Returns the trigger of the Raft snapshot that is starting, and resets it to the default.
     pub fn take_trigger(&self) -> SnapshotTrigger {
         // Relaxed: see `expect_snapshot`.
         let trigger = self.trigger.swap(SnapshotTrigger::Size as u8, Ordering::Relaxed);

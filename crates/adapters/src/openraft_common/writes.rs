@@ -17,7 +17,7 @@ use tachometer_support::sync::Mutex;
 #[repr(C)]
 pub(crate) struct Writes {
     /// The number of writes in progress. Relaxed: a write reaches the hooks through openraft's
-    /// channel.
+    /// channel, which makes the increment visible to them.
     open: AtomicU64,
     /// The sequence number of the latest append that may contain a write. Relaxed: only the log's
     /// task uses it.
@@ -28,7 +28,7 @@ pub(crate) struct Writes {
     stages: Stages<WriteStage>,
 }
 
-/// The start of a write.
+/// The time and the value of `Batches::log_ticks` at the start of a write.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WriteStart {
     at: Stamp,
@@ -53,7 +53,8 @@ impl Writes {
         WriteStart { at: Stamp::now(), log_ticks: self.log_ticks.load(Ordering::Relaxed) }
     }
 
-    /// Ends a write, and records it if it succeeded as the entry `index`.
+    /// Ends a write, and records its stages if it succeeded. `index` is its log index, or `None` if
+    /// it failed.
     pub fn end(&self, proposed: WriteStart, index: Option<u64>) {
         let mut batches = self.batches.lock();
         let claimed = index.and_then(|index| Some((index, batches.claim(index)?)));

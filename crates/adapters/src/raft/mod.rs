@@ -35,17 +35,18 @@
 //! # Outcomes
 //!
 //! `raft` sends one-way messages and does not report the outcome of a proposal, so the adapter
-//! derives both outcomes:
+//! infers the outcomes of requests and proposals:
 //!
-//! - A request succeeds when its response is stepped. It fails when the application reports the
-//!   peer as unreachable, or when an election timeout passes without a response.
+//! - A request succeeds when its response is passed to `step`. It fails when the application
+//!   reports the peer as unreachable, or when an election timeout passes without a response.
 //! - A proposal is counted by the leader that appends it, including one that a follower forwarded.
 //!   It succeeds when it is committed. It fails if another entry replaces it, if it is not
 //!   committed within the [proposal timeout](Probe::proposal_timeout), or if the node is dropped. A
 //!   proposal that `raft` refuses fails on the node that refused it.
 //!
 //! The log append and apply durations run from `ready` until the application reports the work as
-//! done. If the loop reports both with one call of `advance`, each includes the other.
+//! done. If the loop reports both with one call of `advance`, each duration includes the time of
+//! both.
 //!
 //! The leader also times the proposals of each `Ready` by [stage](WriteStage), from the first
 //! proposal until the entries are applied. The adapter cannot see the response to a client.
@@ -86,6 +87,7 @@ use tachometer_support::sync::Mutex;
 #[must_use = "the probe records nothing until it follows a node"]
 pub struct Probe {
     metrics: RaftMetrics,
+    /// In ticks. `None` selects the default.
     proposal_timeout: Option<u64>,
     shared: Arc<Shared>,
 }
@@ -96,6 +98,7 @@ struct Shared {
     members: Arc<Members<u64>>,
     collector: Collector,
     operations: NodeOperations<4>,
+    /// Tracks the `Ready`s that are not advanced yet, and the calls into `RawNode` in progress.
     readies: Operations,
     log_writes: Operations,
     applies: Operations,
@@ -141,7 +144,8 @@ impl Probe {
         proposal_timeout(ticks: u64) => proposal_timeout;
     }
 
-    /// Returns the metric handles, so that the application can record what the adapter does not.
+    /// Returns the metric handles, so that the application can record events that the adapter
+    /// cannot see.
     pub fn metrics(&self) -> &RaftMetrics {
         &self.metrics
     }

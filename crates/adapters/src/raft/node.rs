@@ -1,4 +1,4 @@
-//! Wraps `RawNode`.
+//! Wraps `RawNode`, and reports each call to the observer that records the metrics.
 
 use super::observer::Observer;
 use bytes::Bytes;
@@ -13,8 +13,8 @@ use tachometer_catalogue::raft::SnapshotTrigger;
 /// A wrapper around `RawNode` that records its metrics. Created by
 /// [`Probe::follow`](super::Probe::follow).
 ///
-/// Each method calls the method of `RawNode` that has its name, and returns its result. The other
-/// methods and the `raft` field are available through `Deref`.
+/// Each method calls the `RawNode` method of the same name, and returns that method's result. The
+/// other methods and the `raft` field are available through `Deref`.
 pub struct ProbedNode<T: Storage> {
     pub(super) node: RawNode<T>,
     pub(super) observer: Observer,
@@ -82,10 +82,10 @@ impl<T: Storage> ProbedNode<T> {
         entries: u64,
         propose: impl FnOnce(&mut RawNode<T>) -> Result<()>,
     ) -> Result<()> {
-        let before = self.node.raft.raft_log.last_index();
+        let previous_last_index = self.node.raft.raft_log.last_index();
         let result = self.observer.track(|| propose(&mut self.node));
         match result {
-            Ok(()) => self.observer.proposed(&self.node.raft, before),
+            Ok(()) => self.observer.proposed(&self.node.raft, previous_last_index),
             Err(_) => self.observer.proposal_refused(entries),
         }
         result
@@ -124,7 +124,8 @@ impl<T: Storage> ProbedNode<T> {
         light
     }
 
-    /// Reports that `ready` is readable from the storage, and is being persisted in the background.
+    /// Reports that the updates in `ready` can be read from the storage, and are being persisted in
+    /// the background.
     pub fn advance_append_async(&mut self, ready: Ready) {
         self.observer.advanced();
         self.node.advance_append_async(ready);

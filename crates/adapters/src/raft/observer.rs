@@ -22,9 +22,9 @@ use tachometer_catalogue::raft::{
 use tachometer_engine::{Operation, Stamp};
 
 /// The default proposal timeout, in election timeouts.
-const PROPOSAL_TIMEOUTS: u64 = 5;
+const ELECTION_TIMEOUTS_PER_PROPOSAL: u64 = 5;
 
-/// How many batches are timed while they wait to be applied.
+/// The maximum number of batches that are timed while they wait to be applied.
 const MAX_UNAPPLIED_BATCHES: usize = 1_024;
 
 /// The state that a probe keeps while its node restarts.
@@ -54,8 +54,10 @@ impl Contact {
     }
 }
 
+/// An election in which this node is a candidate.
 struct Campaign {
     term: u64,
+    /// The members that have voted for this node, including itself.
     voters: BTreeSet<u64>,
     started: Stamp,
 }
@@ -74,6 +76,7 @@ pub(super) struct Observer {
     /// The value of `RetainedState::nodes_started` for this node.
     start_number: u64,
     id: u64,
+    /// The number of ticks since the observer was created.
     tick: u64,
     contacts: BTreeMap<u64, Contact>,
     members: Roles<u64>,
@@ -97,7 +100,8 @@ pub(super) struct Observer {
     /// The `Ready` that the application has not advanced yet.
     ready: Option<Operation<'static>>,
     unpersisted: VecDeque<Unpersisted>,
-    /// The last index of each batch of committed entries that is not applied yet.
+    /// The batches of committed entries that are not applied yet, each with its last index and the
+    /// operation that times it.
     unapplied: VecDeque<(u64, Operation<'static>)>,
 }
 
@@ -185,7 +189,8 @@ impl Observer {
         self.tick += 1;
         self.record_changes(raft);
         let (metrics, timeout) = (&self.probe.metrics, raft.election_timeout() as u64);
-        let proposal_timeout = self.probe.proposal_timeout.unwrap_or(PROPOSAL_TIMEOUTS * timeout);
+        let proposal_timeout =
+            self.probe.proposal_timeout.unwrap_or(ELECTION_TIMEOUTS_PER_PROPOSAL * timeout);
         self.proposals.expire(metrics, self.tick.saturating_sub(proposal_timeout));
         for Contact { member, requests, .. } in self.contacts.values_mut() {
             if let Some(peer) = member.peer.get() {
@@ -199,13 +204,14 @@ impl Observer {
         self.publish(raft);
     }
 
-    /// Ends the operations that the application reported to the `RawNode` directly, so that they do
-    /// not look stalled.
+    /// Ends the operations whose completion the application reported directly to the `RawNode`,
+    /// bypassing the wrapper. They would otherwise look stalled.
     fn end_bypassed_operations<T: Storage>(&mut self, raft: &Raft<T>) {
         let log = &raft.raft_log;
         self.ready = None;
         let is_done = |ready: &Unpersisted| match ready.last_entry {
             Some(last) => last <= log.persisted,
+            // The `Ready` has a snapshot, which is persisted if a later entry is.
             None => self.purged < log.persisted,
         };
         let done = self.unpersisted.iter().take_while(|ready| is_done(ready)).count();
@@ -244,8 +250,9 @@ impl Observer {
             self.metrics().leader_changes.inc();
         }
         // A new leader has already appended an empty entry for its term.
-        let before = raft.raft_log.last_index().saturating_sub(1);
-        self.leadership = (role == StateRole::Leader).then_some((self.tick, before));
+        let last_index_at_election = raft.raft_log.last_index().saturating_sub(1);
+        self.leadership =
+            (role == StateRole::Leader).then_some((self.tick, last_index_at_election));
         if self.leadership.is_some() {
             for peer in self.contacts.values().filter_map(|contact| contact.member.peer.get()) {
                 peer.reset_for_new_leader();
@@ -268,7 +275,7 @@ impl Observer {
         group.record(&self.metrics().election_duration, campaign.started.elapsed_ns());
     }
 
-    /// Called before `message` is stepped.
+    /// Called before `message` is passed to `RawNode::step`.
     pub(super) fn received<T: Storage>(&mut self, raft: &Raft<T>, message: &Message) {
         let (metrics, kind, from) = (&self.probe.metrics, message.get_msg_type(), message.from);
         let is_append = matches!(kind, MessageType::MsgAppend | MessageType::MsgHeartbeat);
@@ -315,6 +322,7 @@ impl Observer {
         self.metrics().proposals.at(Outcome::Error).add(entries);
     }
 
+    /// Called when the membership may have changed.
     pub(super) fn reconfigured<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let before = std::mem::replace(&mut self.members, members_of(raft));
         count_changes(&self.probe.metrics, &before, &self.members);
@@ -328,6 +336,7 @@ impl Observer {
         let has_snapshot = !ready.snapshot().is_empty();
         if has_snapshot {
             let index = ready.snapshot().get_metadata().index;
+            // The snapshot replaces the whole log, so the log is now empty.
             self.probe.shared.retained.lock().marks.open(0..0, 0, now);
             self.purged = index;
             self.metrics().snapshot_index.set(index as f64);
@@ -455,7 +464,8 @@ impl Observer {
             self.probe.metrics.apply_duration.record_duration(apply.stop());
         }
         let stages = &self.probe.shared.write_stages;
-        self.batches.drain_applied(raft.raft_log.applied, |timer, id| _ = stages.finish(timer, id));
+        self.batches
+            .drain_applied(raft.raft_log.applied, |timer, index| _ = stages.finish(timer, index));
         self.publish_indexes(raft);
     }
 
@@ -480,6 +490,7 @@ impl Observer {
 impl Drop for Observer {
     fn drop(&mut self) {
         self.proposals.expire(&self.probe.metrics, u64::MAX);
+        // If the probe already follows a newer node, the gauges belong to that node.
         if self.probe.shared.retained.lock().nodes_started == self.start_number {
             self.publish_stopped();
         }

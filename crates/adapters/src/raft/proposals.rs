@@ -37,7 +37,8 @@ impl Proposals {
     ) {
         self.0.retain_mut(|Batch { indexes, term, .. }| {
             let decided = indexes.start..indexes.end.min(commit + 1).max(indexes.start);
-            // If an entry was replaced, so were all later entries.
+            // An entry whose term differs from the proposal's was replaced by another leader, and
+            // so were all later entries.
             let last_kept = decided.clone().rev().find(|index| term_of(*index) == Some(*term));
             let kept_end = last_kept.map_or(decided.start, |index| index + 1);
             metrics.proposals.at(Outcome::Ok).add(kept_end - decided.start);

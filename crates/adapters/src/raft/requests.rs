@@ -22,17 +22,19 @@ const MAX_REJECTION_CANDIDATES: usize = 256;
 pub(super) struct Requests {
     /// By sequence number, in the order of sending.
     pending: BTreeMap<u64, Request>,
+    /// The key and the sequence number of each pending request, for matching responses.
     by_key: BTreeSet<(Key, u64)>,
     /// The last sequence number that was used.
-    sent: u64,
+    last_number: u64,
     /// The highest sequence number that was matched exactly to a response.
-    answered: u64,
+    last_answered: u64,
 }
 
 struct Request {
     key: Key,
     /// For an append, the index of the entry that precedes its entries.
     previous: u64,
+    /// The node's tick count when the request was sent.
     tick: u64,
     sent: Stamp,
 }
@@ -76,9 +78,10 @@ impl Requests {
         if self.pending.len() == MAX_PENDING {
             self.fail(self.pending.keys().next().copied(), peer, RpcError::Timeout);
         }
-        self.sent += 1;
-        self.pending.insert(self.sent, Request { key, previous: message.index, tick, sent: now });
-        self.by_key.insert((key, self.sent));
+        self.last_number += 1;
+        self.pending
+            .insert(self.last_number, Request { key, previous: message.index, tick, sent: now });
+        self.by_key.insert((key, self.last_number));
     }
 
     /// Counts the request that `message` responds to, if any.
@@ -93,8 +96,9 @@ impl Requests {
                 Some(number) => (Some(number), true),
                 None => (self.find_append_without_index(message), false),
             },
-            // Heartbeats without a read context are indistinguishable. Matching the newest lets a
-            // lost heartbeat expire, but gives no round-trip time.
+            // Heartbeats without a read context are indistinguishable. The response is matched to
+            // the newest one, so that an older heartbeat that was lost still times out. The match
+            // is a guess, so no round-trip time is recorded.
             MessageType::MsgHeartbeatResponse => (self.newest(Key::heartbeat(message)), false),
             MessageType::MsgRequestVoteResponse => (self.newest(Key::Vote), true),
             MessageType::MsgRequestPreVoteResponse => (self.newest(Key::PreVote), true),
@@ -107,7 +111,7 @@ impl Requests {
         };
         peer.requests(request.key.rpc()).ok.inc();
         if is_timed {
-            self.answered = self.answered.max(number);
+            self.last_answered = self.last_answered.max(number);
             metrics.rpc_duration.at(request.key.rpc()).record(request.sent.elapsed_ns());
         }
     }
@@ -120,15 +124,16 @@ impl Requests {
             None
         } else if response.reject {
             // A rejection echoes the index before the append's first entry. Appends are ordered by
-            // their last entry, so the rejected append is shortly after that index.
+            // their last entry, so the rejected append is among the first whose key is at least
+            // that index.
             let later = self.by_key.range((key, 0)..=(Key::Append(u64::MAX), u64::MAX));
             let numbers = later.map(|(_, number)| *number);
             let candidates = numbers.take(MAX_REJECTION_CANDIDATES);
             candidates
                 .filter(|number| self.pending[number].previous == response.index)
-                .min_by_key(|number| (*number < self.answered, *number))
+                .min_by_key(|number| (*number < self.last_answered, *number))
         } else {
-            let next = self.by_key.range((key, self.answered)..=(key, u64::MAX)).next();
+            let next = self.by_key.range((key, self.last_answered)..=(key, u64::MAX)).next();
             next.map(|(_, number)| *number).or_else(|| self.newest(key))
         }
     }
@@ -144,6 +149,8 @@ impl Requests {
                 .map(|(number, _)| *number);
         }
         let key = (Key::Append(response.index), 0);
+        // The response holds the follower's commit index. Prefer the last append that ends before
+        // that index, and otherwise take one that contains it.
         let covered = self.by_key.range(..key).next_back().filter(|_| !response.reject);
         let next = self.by_key.range(key..=(Key::Append(u64::MAX), u64::MAX)).next();
         let overlapping = next.filter(|(_, number)| self.pending[number].previous < response.index);
@@ -186,6 +193,7 @@ mod tests {
     use super::*;
     use tachometer_engine::Registry;
 
+    /// Returns a message whose context identifies the read request number `read`.
     fn message(kind: MessageType, read: usize) -> Message {
         let mut message =
             Message { context: read.to_le_bytes().to_vec().into(), ..Message::default() };

@@ -46,8 +46,8 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let open = InFlightRequest::begin(&self.layer, &request);
-        BodyFuture { head: HttpFuture::new(self.inner.call(request), open) }
+        let in_flight = InFlightRequest::begin(&self.layer, &request);
+        BodyFuture { head: HttpFuture::new(self.inner.call(request), in_flight) }
     }
 }
 
@@ -73,8 +73,8 @@ where
     type Output = Result<Response<FollowedBody<R>>, E>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let (response, open) = ready!(self.project().head.poll_head(context))?;
-        let streaming = open.and_then(|open| open.follow(&response));
+        let (response, in_flight) = ready!(self.project().head.poll_head(context))?;
+        let streaming = in_flight.and_then(|in_flight| in_flight.follow(&response));
         Poll::Ready(Ok(response.map(|inner| FollowedBody { inner, streaming })))
     }
 }
@@ -117,14 +117,16 @@ impl<B: Body> Body for FollowedBody<B> {
     ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
         let mut this = self.project();
         let Some(streaming) = this.streaming else { return this.inner.poll_frame(context) };
-        streaming.open.phase = Phase::InService;
+        streaming.in_flight.phase = Phase::InService;
         let polled = this.inner.as_mut().poll_frame(context);
-        streaming.open.phase = Phase::Waiting;
+        streaming.in_flight.phase = Phase::Waiting;
         match &polled {
             Poll::Pending => return polled,
             Poll::Ready(None) => streaming.end(None),
-            Poll::Ready(Some(Err(_))) => streaming.open.end("error"),
+            Poll::Ready(Some(Err(_))) => streaming.in_flight.end("error"),
             Poll::Ready(Some(Ok(frame))) => {
+                // A data frame ends the request only if it completes the body. Trailers always end
+                // it.
                 if let Some(data) = frame.data_ref()
                     && !streaming.read(data.remaining())
                     && !this.inner.is_end_stream()

@@ -11,28 +11,28 @@ use http::Response;
 use std::any::TypeId;
 use std::task::Context;
 
-/// Hands the request `open` to the body of `response`, if the body has a known type. Otherwise
-/// returns `open` for the caller to end.
+/// Hands the request `in_flight` to the body of `response`, if the body has a known type. Otherwise
+/// returns `in_flight` for the caller to end.
 #[cfg_attr(not(feature = "axum"), allow(unused_variables))]
 pub(super) fn follow<R>(
     mut response: Response<R>,
-    mut open: Option<InFlightRequest>,
+    mut in_flight: Option<InFlightRequest>,
     context: &mut Context<'_>,
 ) -> (Response<R>, Option<InFlightRequest>) {
     #[cfg(feature = "axum")]
     if let Some(response) = cast(&mut response)
-        && let Some(open) = open.take()
+        && let Some(in_flight) = in_flight.take()
     {
-        axum_body::follow(response, open, context);
+        axum_body::follow(response, in_flight, context);
     }
     #[cfg(feature = "tonic")]
     if let Some(response) = cast::<R, tonic::body::Body>(&mut response)
-        && let Some(streaming) = open.take().and_then(|open| open.follow(response))
+        && let Some(streaming) = in_flight.take().and_then(|in_flight| in_flight.follow(response))
     {
         let body = FollowedBody::new(std::mem::take(response.body_mut()), streaming);
         *response.body_mut() = tonic::body::Body::new(body);
     }
-    (response, open)
+    (response, in_flight)
 }
 
 /// A type in whose name no lifetime appears. [`cast`] is only sound for these.
@@ -61,14 +61,15 @@ mod axum_body {
     use std::pin::Pin;
     use std::task::Poll;
 
-    /// A body that is already in memory cannot fail, so its request ends at once. To recognize one,
-    /// the first frame of a body of known size is read ahead.
+    /// Hands the request to the body of `response`. A body that is already in memory cannot fail,
+    /// so its request ends at once. To recognize such a body, the first frame is read ahead if the
+    /// size of the body is known.
     pub(super) fn follow(
         response: &mut Response<Body>,
-        open: InFlightRequest,
+        in_flight: InFlightRequest,
         context: &mut Context<'_>,
     ) {
-        let Some(mut streaming) = open.follow(response) else { return };
+        let Some(mut streaming) = in_flight.follow(response) else { return };
         let rest = std::mem::take(response.body_mut());
         let mut body = ReadAhead { first: None, size: rest.size_hint(), rest };
         if body.size.exact().is_some() {

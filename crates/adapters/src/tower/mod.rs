@@ -30,16 +30,18 @@
 //! [`HttpLayer::exemplars`] records each duration with the request's trace, which links a slow
 //! bucket to one of its requests: `HttpLayer::new(registry)?.exemplars(traceparent)`.
 //!
-//! To record into existing series, such as those of a bundle, use [`HttpLayer::recording`].
-//! [`HttpLayer::event_store`] and [`HttpLayer::control_plane`] record into the catalogue's bundles,
-//! under those bundles' metric names.
+//! To record into existing series, such as those of a bundle (a struct of metrics that are declared
+//! together), use [`HttpLayer::recording`]. [`HttpLayer::event_store`] and
+//! [`HttpLayer::control_plane`] record into the catalogue's bundles, under those bundles' metric
+//! names.
 //!
 //! # Bodies
 //!
-//! A request ends with its response body. [`HttpLayer`] follows axum's body type with the `axum`
-//! feature, and tonic's with the `tonic` feature. For any other type, use
-//! [`HttpLayer::follow_bodies`]; otherwise the request ends when the response head is ready. A
-//! body that is dropped without having been read counts with the status of its response.
+//! A request ends when its response body ends. [`HttpLayer`] follows a body to its end if the body
+//! has axum's type (with the `axum` feature) or tonic's type (with the `tonic` feature). For any
+//! other type, use [`HttpLayer::follow_bodies`]; otherwise the request ends when the response head
+//! is ready. If a body is dropped without having been read, the request is counted with the status
+//! of its response, or as cancelled if it is a gRPC call.
 //!
 //! # gRPC
 //!
@@ -108,6 +110,8 @@ struct HttpMetrics {
     grpc: Option<Family<Counter, 2>>,
 }
 
+/// The duration histograms. Both variants have the method and the route as labels, and `ByStatus`
+/// also has the status.
 #[derive(Clone)]
 enum Durations {
     ByStatus(Family<Histogram, 3>),
@@ -122,12 +126,12 @@ impl HttpLayer {
     /// definition, or if there are too many series.
     pub fn new(registry: &Registry) -> Result<HttpLayer, Error> {
         let keys = ["method", "route", "status"];
-        let durations = "Time from the request to the end of the response.";
-        let durations = registry.metric("http_request_duration_seconds", durations);
-        let in_flight = "Requests in progress.";
-        let in_flight = registry.up_down_counter("http_requests_in_flight", in_flight)?;
-        let dropped = "Requests whose future was dropped before it produced a response.";
-        let dropped = registry.metric("http_requests_dropped_total", dropped);
+        let help = "Time from the request to the end of the response.";
+        let durations = registry.metric("http_request_duration_seconds", help);
+        let help = "Requests in progress.";
+        let in_flight = registry.up_down_counter("http_requests_in_flight", help)?;
+        let help = "Requests whose future was dropped before it produced a response.";
+        let dropped = registry.metric("http_requests_dropped_total", help);
         let grpc = registry.metric("http_grpc_responses_total", "gRPC calls by status code.");
         Ok(Self::with_metrics(HttpMetrics {
             requests: registry.metric("http_requests_total", "Completed requests.").family(keys)?,
@@ -171,7 +175,7 @@ impl HttpLayer {
         })
     }
 
-    /// Tracks the number of requests that have started and not finished in `in_flight`.
+    /// Uses `in_flight` to count the requests that have started and not finished.
     pub fn in_flight(mut self, in_flight: &UpDownCounter) -> HttpLayer {
         Arc::make_mut(&mut self.metrics).in_flight = Some(in_flight.clone());
         self
@@ -212,8 +216,9 @@ impl HttpLayer {
         /// Uses the path of a gRPC call, `/package.Service/Method`, as its route if it has no
         /// template. Off by default.
         ///
-        /// Calls that end with `UNIMPLEMENTED` stay `unmatched`. If calls can fail before they are
-        /// routed, such as in authentication, clients can create series up to the family limit.
+        /// Calls that end with `UNIMPLEMENTED` keep the route `unmatched`. If calls can fail before
+        /// they are routed, such as in authentication, a client can create a series for any path
+        /// that it sends, up to the family limit.
         grpc_routes(enabled: bool) => grpc_routes;
         /// Records each request's duration with its trace as an
         /// [exemplar](tachometer_engine::Exemplar), if the trace is sampled. Off by default.

@@ -15,7 +15,7 @@ const UNMATCHED: &str = "unmatched";
 /// How far a request has come, which determines what is recorded if it is dropped.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Phase {
-    /// The service's own code is running, so a drop means a panic.
+    /// The wrapped service's code is running, so the request can only be dropped by a panic.
     InService,
     /// The request is pending, so a drop means that it was cancelled.
     Waiting,
@@ -70,8 +70,8 @@ impl InFlightRequest {
         }
     }
 
-    /// Continues with the body of `response`, or ends the request if the head already determines
-    /// its outcome.
+    /// Returns the state for tracking the body of `response`. If the head already determines the
+    /// outcome, or the body is empty, ends the request instead and returns `None`.
     pub(super) fn follow<R: http_body::Body>(
         mut self,
         response: &Response<R>,
@@ -88,7 +88,7 @@ impl InFlightRequest {
         self.phase = if is_grpc { Phase::Waiting } else { Phase::Unread(status) };
         let remaining_bytes =
             headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
-        let mut streaming = Streaming { open: self, status, is_grpc, remaining_bytes };
+        let mut streaming = Streaming { in_flight: self, status, is_grpc, remaining_bytes };
         if response.body().is_end_stream() {
             streaming.end(None);
             return None;
@@ -96,6 +96,7 @@ impl InFlightRequest {
         Some(streaming)
     }
 
+    /// Records the request as completed, with `status` as its label value.
     pub(super) fn end(&mut self, status: &str) {
         self.metrics.requests.at([self.method, &self.route, status]).inc();
         self.record_duration_and_finish(status);
@@ -148,7 +149,7 @@ impl Drop for InFlightRequest {
 
 /// A request whose response body is being read.
 pub(super) struct Streaming {
-    pub(super) open: InFlightRequest,
+    pub(super) in_flight: InFlightRequest,
     status: StatusCode,
     is_grpc: bool,
     /// How many bytes of the `Content-Length` are still to come.
@@ -168,17 +169,18 @@ impl Streaming {
     /// Ends the request at the end of its body.
     pub(super) fn end(&mut self, trailers: Option<&HeaderMap>) {
         match trailers.and_then(Code::from_headers) {
-            Some(code) if self.status.is_success() => self.open.end_grpc_call(code),
+            Some(code) if self.status.is_success() => self.in_flight.end_grpc_call(code),
             // Clients report a call without a status as failed.
-            _ if self.is_grpc => self.open.end_grpc_call(Code::UNKNOWN),
+            _ if self.is_grpc => self.in_flight.end_grpc_call(Code::UNKNOWN),
             _ if self.remaining_bytes.is_some_and(|remaining_bytes| remaining_bytes > 0) => {
-                self.open.end("error")
+                self.in_flight.end("error")
             }
-            _ => self.open.end(self.status.as_str()),
+            _ => self.in_flight.end(self.status.as_str()),
         }
     }
 }
 
+/// Returns the value of the `method` label.
 fn method_of(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",

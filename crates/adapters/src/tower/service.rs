@@ -1,4 +1,5 @@
-//! The service that returns the same response type as the service it wraps.
+//! The service that `HttpLayer` creates. It records each request, and returns the same response
+//! type as the service it wraps.
 
 use super::HttpLayer;
 use super::request::{InFlightRequest, Phase};
@@ -37,8 +38,8 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let open = InFlightRequest::begin(&self.layer, &request);
-        HttpFuture::new(self.inner.call(request), open)
+        let in_flight = InFlightRequest::begin(&self.layer, &request);
+        HttpFuture::new(self.inner.call(request), in_flight)
     }
 }
 
@@ -47,14 +48,14 @@ pin_project! {
     pub struct HttpFuture<F> {
         #[pin]
         inner: F,
-        open: Option<InFlightRequest>,
+        in_flight: Option<InFlightRequest>,
     }
 }
 
 impl<F> HttpFuture<F> {
-    pub(super) fn new(inner: F, mut open: InFlightRequest) -> Self {
-        open.phase = Phase::Waiting;
-        HttpFuture { inner, open: Some(open) }
+    pub(super) fn new(inner: F, mut in_flight: InFlightRequest) -> Self {
+        in_flight.phase = Phase::Waiting;
+        HttpFuture { inner, in_flight: Some(in_flight) }
     }
 
     /// Waits for the head of the response. An error ends the request.
@@ -66,26 +67,26 @@ impl<F> HttpFuture<F> {
         F: Future<Output = Result<T, E>>,
     {
         let this = self.project();
-        if let Some(open) = this.open.as_mut() {
-            open.phase = Phase::InService;
+        if let Some(in_flight) = this.in_flight.as_mut() {
+            in_flight.phase = Phase::InService;
         }
         let polled = this.inner.poll(context);
-        if let Some(open) = this.open.as_mut() {
-            open.phase = Phase::Waiting;
+        if let Some(in_flight) = this.in_flight.as_mut() {
+            in_flight.phase = Phase::Waiting;
         }
-        let (result, mut open) = (ready!(polled), this.open.take());
+        let (result, mut in_flight) = (ready!(polled), this.in_flight.take());
         if result.is_err()
-            && let Some(open) = &mut open
+            && let Some(in_flight) = &mut in_flight
         {
-            open.end("error");
+            in_flight.end("error");
         }
-        Poll::Ready(result.map(|response| (response, open)))
+        Poll::Ready(result.map(|response| (response, in_flight)))
     }
 }
 
 impl<F> fmt::Debug for HttpFuture<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let state = self.open.as_ref().map_or(Phase::Ended, |open| open.phase);
+        let state = self.in_flight.as_ref().map_or(Phase::Ended, |in_flight| in_flight.phase);
         f.debug_struct("HttpFuture").field("state", &state).finish_non_exhaustive()
     }
 }
@@ -97,11 +98,11 @@ where
     type Output = F::Output;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
-        let (response, open) = ready!(self.poll_head(context))?;
+        let (response, in_flight) = ready!(self.poll_head(context))?;
         #[cfg(any(feature = "axum", feature = "tonic"))]
-        let (response, open) = super::boxed::follow(response, open, context);
-        if let Some(mut open) = open {
-            open.end_at_head(&response);
+        let (response, in_flight) = super::boxed::follow(response, in_flight, context);
+        if let Some(mut in_flight) = in_flight {
+            in_flight.end_at_head(&response);
         }
         Poll::Ready(Ok(response))
     }

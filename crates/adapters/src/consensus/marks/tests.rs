@@ -88,13 +88,15 @@ fn appended_at_returns_the_time_of_the_append() {
 #[test]
 fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
     let mut random = test_support::random::Random::new(7);
-    // Steady loads from minutes to months, and gaps of every magnitude, which need the most marks.
+    // `Some(bits)` appends an entry at a steady interval of `1 << bits`, for logs that span from
+    // minutes to months. `None` uses random gaps of every magnitude, which need the most marks.
     for gap_bits in [Some(20), Some(30), Some(38), None] {
         let (mut marks, mut times, mut now) = (AppendHistory::default(), Vec::new(), 0);
         for index in 0..20_000 {
             now += gap_bits.map_or_else(|| random.magnitude(40), |bits| 1 << bits);
             marks.append(index, 1, 10, at(now));
             times.push(at(now));
+            // Check a random entry that is already in the log.
             let entry = index - random.magnitude(15).min(index);
             // Compare in ticks, because the tick rate can be recalibrated between two conversions.
             let [age, reported] = [times[entry as usize], marks.appended_at(entry).unwrap()]

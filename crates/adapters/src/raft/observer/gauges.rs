@@ -16,6 +16,7 @@ impl Observer {
         metrics.last_applied.set(log.applied as f64);
     }
 
+    /// Sets all gauges, and counts a compaction if the start of the log has advanced.
     pub(super) fn publish<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         let (purged, last) = (log.first_index() - 1, log.last_index());
