@@ -1,13 +1,15 @@
 //! Runs one case of a benchmark in a fresh process.
 //!
-//! An allocator keeps freed memory, and the engine keeps the shards of threads that have ended. A
-//! case that runs after another one reuses that memory and appears to need less than it does. So a
-//! benchmark that reports memory or page faults starts its own executable again for each case.
+//! An allocator keeps freed memory, and the engine keeps the per-thread storage (shards) of threads
+//! that have ended. A case that runs after another one reuses that memory and appears to need less
+//! than it does. So a benchmark that reports memory or page faults starts its own executable again
+//! for each case.
 
 use std::env;
 use std::io;
 use std::process::{Command, Stdio};
 
+/// The environment variable that tells a child process which case to run.
 const CASE: &str = "BENCH_CASE";
 
 /// The case that this process was started for, or `None` in the parent process.

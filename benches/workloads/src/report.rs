@@ -83,8 +83,9 @@ pub(crate) fn table(
     Ok(())
 }
 
-/// Measures the case for which [`table`] started this process, and prints its figures. A case
-/// without figures gets no row.
+/// Measures the case for which [`table`] started this process, and prints its figures. A case is
+/// named `scenario/library`. If `measure` returns `None`, nothing is printed, and the case gets no
+/// row in the table.
 pub(crate) fn measure_case<S: Copy, L: Copy>(
     case: &str,
     scenarios: &[(&str, S)],

@@ -1,9 +1,9 @@
-//! Scrapes of series that change.
+//! Measures the time of a scrape when series have changed since the previous one.
 //!
 //! The aggregator skips series that did not change, and several encoders cache their bytes, so
-//! encoding one snapshot repeatedly measures the caches. Here series are updated before each
-//! scrape, and the time includes everything that makes the new values visible: the snapshot and the
-//! encoding.
+//! encoding one snapshot repeatedly would measure only those caches. In this workload, series are
+//! updated before each scrape, and the time includes everything that makes the new values visible:
+//! the snapshot and the encoding.
 
 use std::fmt;
 use std::sync::Arc;
@@ -57,6 +57,7 @@ pub struct Scrapes {
     engine: Engine,
     clock: ManualClock,
     series: Series,
+    /// The number of scrapes so far.
     scrapes: usize,
 }
 
@@ -96,6 +97,7 @@ impl Scrapes {
     fn update(&mut self, change: Change) {
         self.scrapes += 1;
         let (Series { counters, gauges, histograms }, scrape) = (&self.series, self.scrapes);
+        // The constants are arbitrary. They only make the values vary.
         for i in change.indices(counters.len(), scrape) {
             counters[i].add(1 + 7 * i as u64);
         }

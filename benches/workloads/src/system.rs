@@ -31,6 +31,7 @@ pub fn ticks() -> u64 {
 /// Resources used so far.
 pub struct Usage {
     pub cpu_seconds: f64,
+    /// Minor page faults only.
     pub page_faults: u64,
     pub peak_resident_kib: u64,
 }

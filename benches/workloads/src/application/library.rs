@@ -1,8 +1,8 @@
 //! The trait that a metrics library implements to be measured, and the implementations that need no
 //! other crate.
 //!
-//! The recording methods are `#[inline]` and [`register`] is generic, so a step is compiled into
-//! the benchmark's executable, as it would be in an application.
+//! The recording methods are `#[inline]` and [`register`] is generic, so a step (all updates for
+//! one write) is compiled into the benchmark's executable, as it would be in an application.
 
 use std::array;
 
@@ -51,7 +51,7 @@ impl<L: Library> Group<L> {
 
 /// The registered metrics of an application.
 pub trait Metrics {
-    /// Records one write of `group`.
+    /// Records one step: the updates for one write in the consensus group `group`.
     fn step(&mut self, group: usize, values: &[u64]);
 
     /// Returns the number of values that a reader sees in all histograms, or `None` if nothing is
@@ -59,7 +59,7 @@ pub trait Metrics {
     fn observations(&self) -> Option<u64>;
 }
 
-/// Registers the metrics of a number of groups.
+/// A function that registers the metrics of the given number of groups.
 pub type Register = fn(usize) -> Box<dyn Metrics>;
 
 /// Starts `L` and registers the metrics of `groups` groups.
@@ -116,8 +116,8 @@ impl Metrics for Nothing {
     }
 }
 
-/// The lower bound: fields that no other thread can read. A histogram has its sum in element 0 and
-/// one bucket per power of two.
+/// The lower bound on the cost of recording: plain fields that no other thread can read. A
+/// histogram has its sum in element 0 and one bucket per power of two.
 #[derive(Debug)]
 pub struct PlainStruct;
 

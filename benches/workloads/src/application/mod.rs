@@ -1,11 +1,12 @@
-//! The cost of recording inside an application whose own work evicts the metrics from the caches.
+//! The cost of recording inside an application whose own work evicts the metrics from the CPU
+//! caches.
 //!
 //! One step is what a consensus loop records for one write: 8 counters, 5 histograms and 2 gauges
 //! of one group. Each step is timed on its own, including the time to drain the store buffer. The
-//! library [`Nothing`] measures the overhead of that timing.
+//! baseline [`Nothing`], which records nothing, measures the overhead of that timing.
 //!
-//! This workload is the reference for changes to the recording core. Do not change it to meet a
-//! target.
+//! This workload is the reference for changes to the recording core. Do not change it to improve a
+//! result.
 
 mod library;
 
@@ -55,6 +56,7 @@ const MAX_STEPS: usize = 400_000;
 const STEP_INTERVAL_US: u64 = 10;
 const HEAP_BYTES: usize = 256 << 20;
 const CACHE_LINE_BYTES: usize = 64;
+/// The number of latency values that are generated in advance.
 const LATENCIES: usize = 65_536;
 
 /// The simulated application: its memory, and the values that it records.
@@ -64,6 +66,7 @@ pub struct Application {
     random: XorShift,
     latencies_ns: Vec<u64>,
     heap: Vec<u8>,
+    /// The offset in `heap` that was written last.
     position: usize,
 }
 
@@ -82,7 +85,7 @@ impl Application {
         Duration::from_secs_f64(total as f64 * run.ns_per_tick / 1e9)
     }
 
-    /// Calls `on_step` with the number of each step and the ticks that it took.
+    /// Calls `on_step` with the number of each step and its duration in clock ticks.
     fn run(
         &mut self,
         metrics: &mut dyn Metrics,

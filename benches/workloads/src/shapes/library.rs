@@ -4,11 +4,13 @@
 use super::Shape;
 use tachometer::{Counter, Engine, Family, Gauge, Histogram, Metric, Registry, Unit};
 
-/// The names of the families.
+/// The names of the counter families.
 pub const COUNTERS: [&str; 3] = ["a_total", "b_total", "c_total"];
+/// The names of the histogram families.
 pub const HISTOGRAMS: [&str; 2] = ["x_seconds", "y_seconds"];
+/// The name of the gauge family.
 pub const GAUGE: &str = "index";
-/// The names of their labels.
+/// The label names of every family.
 pub const LABELS: [&str; 2] = ["region", "kind"];
 
 /// The bucket bounds for libraries that require explicit buckets: 24 bounds that double from one
@@ -80,6 +82,7 @@ const KIND: &str = "append";
 
 struct Registered<L: Library, const LOOKS_UP: bool> {
     library: L,
+    /// The value of the label `region` for each group.
     names: Vec<&'static str>,
     groups: Vec<L::Handles>,
 }
@@ -116,8 +119,8 @@ impl Metrics for Nothing {
     }
 }
 
-/// tachometer on a prepared thread, with a background aggregator that takes a snapshot every
-/// second.
+/// tachometer on a thread that has called `prepare_thread`, with a background aggregator that takes
+/// a snapshot every second.
 #[derive(Debug)]
 pub struct Tachometer {
     engine: Engine,
@@ -127,6 +130,7 @@ pub struct Tachometer {
 const VALID: &str = "the names and labels are valid";
 
 fn family<M: Metric>(registry: &Registry, name: &str, unit: Unit) -> Family<M, 2> {
+    // The limit on series exceeds the number of groups in the largest shape.
     registry.metric(name, "A metric.").unit(unit).limit(20_000).family(LABELS).expect(VALID)
 }
 

@@ -1,11 +1,13 @@
-//! The cost of recording in five shapes of application: a saturated thread, steady and skewed
-//! groups, and call sites that look up their labels.
+//! The cost of recording in five kinds of application, called shapes: a thread that records without
+//! a pause, a steady load on 200 groups, a skewed load on 10,000 groups, and two whose call sites
+//! look up their labels. A group is a set of series with the same label values.
 //!
-//! One step records 3 counters, 2 histograms and a gauge of one group. `cpu_ns` is the mean step
-//! plus the other threads' CPU time per step, so work that is moved to a background thread counts.
+//! One step records 3 counters, 2 histograms and a gauge of one group. The column `cpu_ns` is the
+//! mean duration of a step plus the other threads' CPU time per step, so work that is moved to a
+//! background thread counts.
 //!
-//! These workloads are a reference for changes to the recording core. Do not change them to meet a
-//! target.
+//! These workloads are a reference for changes to the recording core. Do not change them to improve
+//! a result.
 
 mod library;
 
@@ -74,8 +76,8 @@ const CACHE_LINE_BYTES: usize = 64;
 const VALUES: usize = 65_536;
 /// The number of group choices that are generated in advance.
 const CHOICES: usize = 1 << 20;
-/// A saturated thread is timed in batches of this many steps, so that the timing does not set the
-/// pace.
+/// A saturated thread is timed in batches of this many steps, so that reading the clock does not
+/// limit the rate of steps.
 const BATCH: usize = 1_000;
 /// The time between registration and the first step, in which the first snapshot is taken.
 const SETTLE_TIME: Duration = Duration::from_millis(1_200);
@@ -85,8 +87,10 @@ const SETTLE_TIME: Duration = Duration::from_millis(1_200);
 pub struct Application {
     shape: Shape,
     values_ns: Vec<u64>,
+    /// The group that each step records to, chosen in advance.
     groups: Vec<u32>,
     heap: Vec<u8>,
+    /// The offset in `heap` that was written last.
     position: usize,
     next_step: usize,
 }
@@ -115,11 +119,13 @@ impl Application {
         Duration::from_secs_f64(total as f64 * ns_per_tick / 1e9)
     }
 
+    /// The number of steps that are timed together.
     fn batch(&self) -> usize {
         if self.shape.interval_us == 0 { BATCH } else { 1 }
     }
 
-    /// Calls `on_batch` with the ticks of each batch. Returns the nanoseconds of one tick.
+    /// Calls `on_batch` with the duration of each batch in clock ticks. Returns the length of one
+    /// tick in nanoseconds.
     fn run(
         &mut self,
         metrics: &mut dyn Metrics,
@@ -145,6 +151,7 @@ impl Application {
         start.elapsed().as_secs_f64() * 1e9 / (ticks() - first_tick) as f64
     }
 
+    /// Returns the group and the two histogram values of step number `step`.
     fn input(&self, step: usize) -> (usize, [u64; 2]) {
         let values = [self.values_ns[step % VALUES], self.values_ns[(step * 7 + 1) % VALUES]];
         (self.groups[step % CHOICES] as usize, values)

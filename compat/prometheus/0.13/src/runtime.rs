@@ -1,4 +1,4 @@
-//! Connects the data model to version 2 of the `protobuf` crate.
+//! Connects the Prometheus message types in `proto` to version 2 of the `protobuf` crate.
 
 pub(crate) use crate::shared::proto::plain::{Child, ChildView, TypeField, metric_type};
 pub(crate) use protobuf::{

@@ -1,12 +1,13 @@
 //! The API of the `prometheus` crate, version 0.14, on tachometer's engine.
 //!
-//! Counters and histograms record in per-thread storage. Everything works without an engine. While
-//! an engine runs on tachometer's global registry, its snapshots include the [default
+//! Counters and histograms record in per-thread storage. The whole API works without a running
+//! engine. While an engine runs on tachometer's global registry, its snapshots include the [default
 //! registry](default_registry); [`Registry::include_in`] adds any other registry.
 
 #![warn(missing_docs, missing_debug_implementations, clippy::undocumented_unsafe_blocks)]
 
-/// Selects the items of this version.
+/// Lets the code that is shared by versions 0.13 and 0.14 contain items for each. In this crate, it
+/// expands to the `v14` block.
 macro_rules! by_version {
     (v13 { $($v13:tt)* } v14 { $($v14:tt)* }) => { $($v14)* };
 }

@@ -1,4 +1,4 @@
-//! Connects the data model to version 3 of the `protobuf` crate.
+//! Connects the Prometheus message types in `proto` to version 3 of the `protobuf` crate.
 
 use crate::proto::MetricType;
 

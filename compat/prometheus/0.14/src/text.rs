@@ -7,9 +7,11 @@ use std::fmt::{self, Write as _};
 pub(crate) struct Printer<'a, 'f> {
     out: &'a mut fmt::Formatter<'f>,
     depth: usize,
+    /// Whether no field of the current message has been written yet.
     is_first: bool,
 }
 
+/// A protobuf message that can be printed in the text format.
 pub(crate) trait Message {
     fn print_fields(&self, printer: &mut Printer<'_, '_>) -> fmt::Result;
 }
