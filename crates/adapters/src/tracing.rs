@@ -84,7 +84,7 @@ pub struct Builder {
     targets: bool,
     limit: Option<usize>,
     exemplars: bool,
-    trace: Option<TraceOf>,
+    trace_callback: Option<TraceOf>,
 }
 
 /// A function that returns the trace that a span belongs to.
@@ -143,7 +143,7 @@ impl Builder {
         ///     Some(TraceContext { sampled: ids.is_sampled(), ..found })
         /// })
         /// ```
-        exemplars_from(trace: TraceOf) => trace;
+        exemplars_from(trace: TraceOf) => trace_callback;
     }
 
     /// Builds a layer that records into `registry`.
@@ -156,14 +156,14 @@ impl Builder {
         if let Some(limit) = self.limit {
             names.set_limit(limit);
         }
-        let time = Some(Measure::time(1.0));
+        let nanoseconds = Some(Measure::time(1.0));
         names.describe(
             Kind::Histogram,
             DURATION,
             "Time from a span's creation until it closes.",
-            time,
+            nanoseconds,
         );
-        names.describe(Kind::Histogram, BUSY, "Time during which a span was entered.", time);
+        names.describe(Kind::Histogram, BUSY, "Time during which a span was entered.", nanoseconds);
         let help = "Events, by level.";
         names.describe(Kind::Counter, EVENTS, help, None);
         let levels = if self.targets {
@@ -190,7 +190,7 @@ pub struct MetricsLayer {
     settings: Builder,
     /// The subscriber that the layer is a part of.
     dispatch: OnceLock<WeakDispatch>,
-    /// A counter for each of [`LEVELS`]; none if events are counted by target.
+    /// A counter for each of [`LEVELS`]; empty if events are counted by target.
     levels: Vec<Counter>,
     spans: Cache<Arc<SpanKey>, Durations>,
     events: Cache<(Level, &'static str), Counter>,
@@ -205,14 +205,15 @@ impl fmt::Debug for MetricsLayer {
     }
 }
 
-/// The key of a series of spans: the span's name, and the values of the chosen fields in their
-/// order.
+/// The label values that identify a span's series: the span's name, and the values of the fields
+/// selected with [`Builder::field`], in the order of selection.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct SpanKey {
     name: &'static str,
     values: Box<[String]>,
 }
 
+/// The histograms for the spans that have the same [`SpanKey`].
 #[derive(Clone, Debug)]
 struct Durations {
     total: Histogram,
@@ -229,10 +230,10 @@ struct Timing {
     busy: Duration,
     /// The trace that the [`Builder::exemplars_from`] callback returned.
     trace: Option<TraceContext>,
-    fields: TraceFields,
+    trace_fields: TraceFields,
 }
 
-/// The identifiers in a span's fields.
+/// The values of a span's `trace_id` and `span_id` fields.
 #[derive(Default)]
 struct TraceFields {
     trace_id: Option<[u8; 16]>,
@@ -325,26 +326,28 @@ impl MetricsLayer {
         }
     }
 
-    /// Calls the [`Builder::exemplars_from`] callback to get a span's trace, unless the trace is
-    /// already known. No extensions are locked during the call, because the function may read them.
+    /// Calls the [`Builder::exemplars_from`] callback to get a span's trace. Returns `None` without
+    /// calling it if the trace is already known. The span's extensions are not locked during the
+    /// call, because the callback may read them.
     fn trace_from_callback<'a, R: LookupSpan<'a>>(
         &self,
         span: &SpanRef<'a, R>,
     ) -> Option<TraceContext> {
-        let trace_callback = self.settings.trace?;
+        let trace_callback = self.settings.trace_callback?;
         let known_trace = span.extensions().get::<Timing>()?.trace;
         let dispatch = self.dispatch.get()?;
         if known_trace.is_some() { None } else { trace_callback(&span.id(), &dispatch.upgrade()?) }
     }
 
-    /// Returns the trace of a closing span: the result of the application's function, or else the
-    /// IDs in the fields of the nearest span that has them.
+    /// Returns the trace of a closing span: the one that the [`Builder::exemplars_from`] callback
+    /// returned earlier, or else the IDs in the fields of the nearest span that has them.
     fn trace_of<'a, R: LookupSpan<'a>>(&self, span: &SpanRef<'a, R>) -> Option<TraceContext> {
         let known_trace = span.extensions().get::<Timing>().and_then(|timing| timing.trace);
         if known_trace.is_some() || !self.settings.exemplars {
             return known_trace;
         }
-        span.scope().find_map(|ancestor| ancestor.extensions().get::<Timing>()?.fields.context())
+        span.scope()
+            .find_map(|ancestor| ancestor.extensions().get::<Timing>()?.trace_fields.context())
     }
 
     fn count_by_target(&self, level: Level, target: &'static str) {
@@ -383,8 +386,8 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, S>) {
         let Some(span) = context.span(id) else { return };
         let mut values = vec![String::new(); self.settings.fields.len()].into_boxed_slice();
-        let mut fields = TraceFields::default();
-        let trace = self.settings.exemplars.then_some(&mut fields);
+        let mut trace_fields = TraceFields::default();
+        let trace = self.settings.exemplars.then_some(&mut trace_fields);
         attributes.record(&mut FieldVisitor {
             fields: &self.settings.fields,
             values: &mut values,
@@ -392,7 +395,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         });
         let key = SpanKey { name: attributes.metadata().name(), values };
         let (began, entered, depth, busy) = (TimerInstant::now(), None, 0, Duration::ZERO);
-        let timing = Timing { key, began, entered, depth, busy, trace: None, fields };
+        let timing = Timing { key, began, entered, depth, busy, trace: None, trace_fields };
         span.extensions_mut().replace(timing);
     }
 
@@ -400,7 +403,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         let is_needed = !self.settings.fields.is_empty() || self.settings.exemplars;
         let Some(span) = context.span(id).filter(|_| is_needed) else { return };
         if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
-            let trace = self.settings.exemplars.then_some(&mut timing.fields);
+            let trace = self.settings.exemplars.then_some(&mut timing.trace_fields);
             let values = &mut timing.key.values;
             record.record(&mut FieldVisitor { fields: &self.settings.fields, values, trace });
         }
@@ -415,11 +418,11 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     }
 
     fn on_exit(&self, id: &Id, context: Context<'_, S>) {
-        let is_needed = self.settings.busy || self.settings.trace.is_some();
+        let is_needed = self.settings.busy || self.settings.trace_callback.is_some();
         let Some(span) = context.span(id).filter(|_| is_needed) else { return };
-        let known_trace = self.trace_from_callback(&span);
+        let new_trace = self.trace_from_callback(&span);
         if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
-            timing.trace = timing.trace.or(known_trace);
+            timing.trace = timing.trace.or(new_trace);
             timing.depth = timing.depth.saturating_sub(u32::from(self.settings.busy));
             if timing.depth == 0 {
                 timing.busy +=

@@ -1,4 +1,5 @@
-//! Metrics that `tacho fleet` records about the targets and peers that it scrapes.
+//! Metrics that `tacho fleet` records about the targets that it scrapes, and about their consensus
+//! peers.
 //!
 //! ```
 //! use tachometer::Registry;

@@ -45,8 +45,9 @@ pub fn declarations() -> Vec<Bundle> {
     all
 }
 
-/// Returns PromQL for a per-series quantile of a histogram over `window`. The first operand matches
-/// in-process and native histograms, and the second matches classic ones scraped as text.
+/// Returns PromQL for a per-series quantile of a histogram over `window`. The left side of the `or`
+/// matches in-process and native histograms, and the right side matches classic histograms that
+/// were scraped as text.
 fn quantile(quantile: &str, histogram: &str, window: &str) -> String {
     format!(
         "histogram_quantile({quantile}, rate({histogram}[{window}])) \

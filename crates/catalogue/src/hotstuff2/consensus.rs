@@ -17,8 +17,8 @@ bundle! {
         pub blocks_committed: Counter = "blocks_committed_total"
             => asks("How much time passes between blocks?"), titled("Time between blocks"), headline(),
                shown_in(PanelUnit::Seconds),
-               // The `offset` clause waits for a full window, because a partial one understates the
-               // rate.
+               // The `offset` clause suppresses the alert until the series is a minute old, because
+               // the rate over a partial window is too low.
                alert(Alert::when_beyond(
                        "HotStuffBlockTimeHigh",
                        "1 / rate(hotstuff_blocks_committed_total[1m]) and hotstuff_blocks_committed_total offset 1m",
@@ -52,7 +52,7 @@ bundle! {
                    .description("The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.")
                    .action("Check that the process is running and its engine is taking snapshots.")
                    .plotted_apart("Age of the newest sample", "Are new samples arriving?", PanelUnit::Seconds)),
-               // Fires once the last sample is older than the lookback window.
+               // Fires once the last sample is older than PromQL's lookback window.
                alert(Alert::when("HotStuffDataAbsent", "absent(hotstuff_committed_height)")
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)

@@ -1,7 +1,7 @@
 //! Metrics for a HotStuff-2 replica: consensus, performance, network, storage and state.
 //!
-//! The five bundles share one prefix and are registered together. The series of a peer or validator
-//! exist for as long as its handles do:
+//! Each of these five areas has its own bundle. The bundles share one prefix and are registered
+//! together. The series of a peer or validator exist for as long as its handles do:
 //!
 //! ```
 //! use tachometer::Registry;
@@ -143,8 +143,9 @@ impl HotStuffMetrics {
         }
     }
 
-    /// Removes all series of `peer`, including those that were recorded by label lookup. A series
-    /// that still has a handle is removed when the handle is dropped.
+    /// Removes all series of `peer`, including those that were updated through their family,
+    /// without a stored handle. A series that still has a handle is removed when the handle is
+    /// dropped.
     #[inline]
     pub fn forget_peer(&self, peer: &str) {
         self.network.forget("peer", peer);

@@ -10,9 +10,9 @@ use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bun
 ///
 /// If samples are a second or two apart, a peer is selected after 4 s of silence, provided that it
 /// has sent messages before and the median peer sent more than ten in that time. These conditions
-/// exclude startup, a paused machine and low traffic. A peer is also selected after 30 s of
-/// silence, unless this replica sent nothing either, which means that the replica itself has
-/// stopped.
+/// prevent false alerts at startup, after this machine was paused, and when traffic is low. A peer
+/// is also selected after 30 s of silence, unless this replica sent nothing either, which means
+/// that the replica itself has stopped.
 fn silent_peers() -> String {
     let received = |window: &str| {
         format!("sum without (kind) (increase(hotstuff_messages_received_total[{window}]))")

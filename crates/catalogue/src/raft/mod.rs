@@ -24,7 +24,8 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! [`RaftOperationMetrics`] adds the time that writes spend in each stage, the operations in progress, and an alert for a stuck node.
+//! [`RaftOperationMetrics`] adds the time that writes spend in each stage, the operations in
+//! progress, and an alert for a stuck node.
 //!
 //! With thousands of groups, [`Worst::new("group", 10)`](tachometer_engine::Worst) exports only ten
 //! groups, and one remainder that combines the others. It selects the groups with an alert first,
@@ -32,10 +33,10 @@
 //!
 //! Latencies are recorded in nanoseconds and exported in seconds.
 //!
-//! Histograms account for most of a group's memory. At the default precision, each keeps 128 buckets
-//! of 1 to 8 bytes for every power-of-two range in which it has values. With thousands of groups,
-//! use `RaftMetrics::register_as` to select [`Precision::One`](tachometer_engine::Precision::One),
-//! which has an eighth as many buckets.
+//! Histograms account for most of a group's memory. At the default precision, each histogram keeps
+//! 128 buckets of 1 to 8 bytes for every power-of-two range in which it has values. With thousands
+//! of groups, use `RaftMetrics::register_as` to select
+//! [`Precision::One`](tachometer_engine::Precision::One), which has an eighth as many buckets.
 
 mod labels;
 mod operations;
@@ -86,7 +87,7 @@ bundle! {
                    .description("The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.")
                    .action("Check that the process is running and its engine is taking snapshots.")
                    .plotted_apart("Age of the newest sample", "Are new samples arriving?", PanelUnit::Seconds)),
-               // Fires once the last sample is older than the lookback window.
+               // Fires once the last sample is older than PromQL's lookback window.
                alert(Alert::when("RaftDataAbsent", "absent(raft_commit_index)")
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)
@@ -189,8 +190,9 @@ bundle! {
                    .action("Check that its process is running, then check its latest log lines and \
                             the network path to it.")),
                // In an idle group, no other alert shows that a leader has lost its quorum. This
-               // alert starts before `RaftFollowerSilent` and ends after `RaftRpcErrors`.
-               // Otherwise, those alerts would fire alone and blame the followers.
+               // alert is timed to fire before `RaftFollowerSilent` does, and to resolve after
+               // `RaftRpcErrors` does. Otherwise, those alerts would fire alone and blame the
+               // followers.
                alert(Alert::when(
                        "RaftLeaderIsolated",
                        "min without (follower) (timestamp(raft_follower_last_heartbeat_timestamp_seconds) \

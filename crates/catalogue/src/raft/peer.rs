@@ -35,16 +35,18 @@ pub struct RequestCounters {
     pub ok: Counter,
     /// RPCs that failed.
     pub error: Counter,
-    errors: [Counter; 4],
+    /// The failed RPCs, indexed by [`RpcError`].
+    errors_by_reason: [Counter; 4],
 }
 
 impl RequestCounters {
     /// Counts a failed RPC and its reason.
     #[inline]
     pub fn failed(&self, error: RpcError) {
+        // Update both counters together, so that a complete snapshot has both or neither.
         let group = tachometer_engine::group();
         group.add(&self.error, 1);
-        group.add(&self.errors[error as usize], 1);
+        group.add(&self.errors_by_reason[error as usize], 1);
     }
 }
 
@@ -66,13 +68,13 @@ impl RaftMetrics {
     pub fn peer(&self, peer: &str) -> PeerMetrics {
         use std::array::from_fn;
         use tachometer_engine::LabelEnum;
-        let requests = from_fn(|rpc| {
-            let rpc = Rpc::VALUES[rpc];
+        let requests = from_fn(|index| {
+            let rpc = Rpc::VALUES[index];
             let [ok, error] =
-                from_fn(|result| self.rpc_requests.member([rpc, peer, Outcome::VALUES[result]]));
-            let errors =
-                from_fn(|error| self.rpc_errors.member([rpc, peer, RpcError::VALUES[error]]));
-            RequestCounters { ok, error, errors }
+                from_fn(|index| self.rpc_requests.member([rpc, peer, Outcome::VALUES[index]]));
+            let errors_by_reason =
+                from_fn(|index| self.rpc_errors.member([rpc, peer, RpcError::VALUES[index]]));
+            RequestCounters { ok, error, errors_by_reason }
         });
         PeerMetrics {
             append_entries_sent: self.append_entries_sent.member([peer]),
@@ -87,8 +89,8 @@ impl RaftMetrics {
         }
     }
 
-    /// Removes all series of `peer`, including those of the node with that name. A series that
-    /// still has a handle is removed when the handle is dropped.
+    /// Removes all series whose `peer`, `follower` or `node` label has the value `peer`. A series
+    /// that still has a handle is removed when the handle is dropped.
     #[inline]
     pub fn forget_peer(&self, peer: &str) {
         for label in ["peer", "follower", "node"] {
