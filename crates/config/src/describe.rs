@@ -17,6 +17,8 @@ impl Config {
         self.describe(&SharedConfig::default(), &[])
     }
 
+    /// Like [`Config::description`], but also describes `shared`. `variables` are the names of the
+    /// environment variables that overrode a key.
     pub(super) fn describe(&self, shared: &SharedConfig, variables: &[String]) -> String {
         let mut lines = vec![self.engine_line(), self.recording_line()];
         if cfg!(feature = "history") {

@@ -35,7 +35,8 @@ impl KeyError {
         ConfigError::new(format!("`{}`: {}", self.path.join("."), self.reason))
     }
 
-    /// Attributes a component's error to the key at `path`, ignoring the setting that it names.
+    /// Attributes a component's error to the key at `path`, regardless of which setting the error
+    /// names.
     pub(super) fn at_key(path: &[&str], error: tachometer_engine::Error) -> KeyError {
         match error {
             tachometer_engine::Error::InvalidSetting { reason, .. } => KeyError::at(path, reason),
@@ -44,16 +45,16 @@ impl KeyError {
     }
 
     /// Attributes a component's error about a setting to that setting's key in the table at `path`.
-    /// `names` lists the settings whose key has a different name.
+    /// `renamed` has a `(setting, key)` pair for each setting whose key has a different name.
     pub(super) fn for_setting(
         path: &[&str],
         error: tachometer_engine::Error,
-        names: &[(&str, &str)],
+        renamed: &[(&str, &str)],
     ) -> KeyError {
         let tachometer_engine::Error::InvalidSetting { setting, reason } = error else {
             return KeyError::at(path, error.to_string());
         };
-        let key = names.iter().find(|(known, _)| *known == setting).map_or(setting, |(_, key)| key);
+        let key = renamed.iter().find(|(name, _)| *name == setting).map_or(setting, |(_, key)| key);
         KeyError::at(&[path, &[key]].concat(), reason)
     }
 
@@ -182,12 +183,14 @@ fn path_at(text: &str, span: &Range<usize>) -> Option<Vec<String>> {
     (!path.is_empty()).then_some(path)
 }
 
-/// Appends the keys that lead to `span` to `path`. Returns `false` if `table` does not contain it.
+/// Extends `path` with the keys that lead from `table` to `span`. Returns `false` if `table` does
+/// not contain `span`.
 fn find_path(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -> bool {
     let contains_span = |outer: Range<usize>| outer.start <= span.start && span.end <= outer.end;
     for (key, value) in table {
         path.push(key.get_ref().to_string());
-        // A table's entries can be anywhere in the text, so its own span cannot rule them out.
+        // A table's entries can be anywhere in the text, so search them even if `span` is outside
+        // the span of the table itself.
         let is_in_child = match value.get_ref() {
             DeValue::Table(table) => find_path(table, span, path),
             _ => false,

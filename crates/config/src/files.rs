@@ -46,7 +46,7 @@ fn matches_pattern(pattern: &str, name: &str) -> bool {
 }
 
 /// Resolves `path` against the configuration file's `directory`. Returns `None` if nothing exists
-/// there, so that the path stays relative to the working directory.
+/// there. The caller then leaves the path relative to the working directory.
 pub(super) fn resolve_relative(directory: &Path, path: &str) -> Option<String> {
     let joined = directory.join(path);
     (!matching_files(&joined).is_empty()).then(|| joined.to_string_lossy().into_owned())

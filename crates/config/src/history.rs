@@ -168,7 +168,8 @@ impl HistoryConfig {
         }
         #[cfg(feature = "backend")]
         {
-            // Omit the certificate files, which must not be read until startup.
+            // Rebuild the URL without the connection settings that it carries, because their
+            // certificate files must not be read until startup.
             let backend = self.backend.as_ref().map(|url| TargetUrl::new(url.reveal()));
             HistoryConfig { backend, ..self.clone() }
                 .instantiate_backend(SecretMode::Placeholder)?;

@@ -88,7 +88,7 @@ impl ConnectionKeys<'_> {
         Ok(())
     }
 
-    /// Applies these keys of the table at `path` to `builder`.
+    /// Applies these keys to `builder`. `path` is the path of their table, for error messages.
     #[cfg(any(feature = "backend", feature = "notify", feature = "push", feature = "source"))]
     pub(super) fn apply<B: HasSettings>(
         &self,
@@ -98,26 +98,27 @@ impl ConnectionKeys<'_> {
     ) -> Result<B, KeyError> {
         let http = builder.http_mut();
         let keys = ["headers", "bearer_token", "password", "proxy"].map(|name| self.key(name));
-        let [headers, token, password_key, proxy] = keys.each_ref().map(String::as_str);
+        let [headers_key, token_key, password_key, proxy_key] = keys.each_ref().map(String::as_str);
         let credential_at = |key, secret| secrets.credential(secret, &[path, &[key]].concat());
         for (name, value) in self.headers {
-            http.header(name, credential_at(headers, value)?);
+            http.header(name, credential_at(headers_key, value)?);
         }
         if let (Some(user), Some(password)) = (self.user, self.password) {
             http.authorize(Scheme::Basic(user.clone()), credential_at(password_key, password)?);
         }
         if let Some(secret) = self.bearer_token {
-            http.authorize(Scheme::Token("Bearer"), credential_at(token, secret)?);
+            http.authorize(Scheme::Token("Bearer"), credential_at(token_key, secret)?);
         }
         let ConnectionSettings { ca_file, client_certificate, client_key, proxy: url, .. } =
             self.connection.clone();
         http.ca = ca_file.or(http.ca.take());
         http.identity = client_certificate.zip(client_key).or(http.identity.take());
         if let Some(url) = url.filter(|_| matches!(secrets, SecretMode::Resolved)) {
+            // An empty `proxy` means a direct connection, but `reveal` rejects empty secrets.
             let url = if url == Secret::text("") {
                 String::new()
             } else {
-                url.reveal().map_err(|why| KeyError::at(&[path, &[proxy]].concat(), why))?
+                url.reveal().map_err(|why| KeyError::at(&[path, &[proxy_key]].concat(), why))?
             };
             http.proxy = Some(secret::Secret::new(url));
         }

@@ -1,8 +1,8 @@
 //! The tree of valid configuration keys, derived from the [`EXAMPLE`].
 //!
 //! The example shows every key, with optional ones commented out, and a test compares it with the
-//! structs. The tree is used to match environment variables to keys, and to ensure that errors name
-//! only real keys.
+//! structs. The tree is used to match environment variables to keys, and to ensure that an error
+//! never quotes other text, which may be a secret, as if it were a key.
 
 use super::EXAMPLE;
 use once_cell::sync::Lazy;

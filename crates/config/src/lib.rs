@@ -20,7 +20,8 @@
 //! every key.
 //!
 //! `tachometer::start_from_file` (feature `start`) applies every section. An application that
-//! starts the components itself must make the call in the table for each section that it supports.
+//! starts the components itself must apply each section that it supports, with the function that
+//! the following table lists.
 //!
 //! | Section | Configures | Applied by |
 //! |---|---|---|

@@ -14,7 +14,7 @@ use toml::{Table, Value};
 
 const PREFIX: &str = "TACHOMETER_";
 
-/// Variables with the prefix that do not override a key.
+/// Variables that start with [`PREFIX`] but are not configuration overrides.
 const IGNORED_VARIABLES: [&str; 3] =
     ["TACHOMETER_INSTANCE", "TACHOMETER_STRESS_SECONDS", "TACHOMETER_NO_SKIP"];
 
@@ -25,8 +25,9 @@ struct Override {
     path: Vec<String>,
 }
 
-/// Parses `text` and applies the overrides in `environment`. Relative file paths are resolved
-/// against `directory` first. `address` replaces the listener's default address.
+/// Parses `text` and applies the overrides in `environment`. A relative file path in `text` is
+/// resolved against `directory` if the file exists there. `address` replaces the listener's default
+/// address.
 pub(super) fn apply(
     text: &str,
     directory: Option<&Path>,
@@ -157,7 +158,8 @@ fn attribute_error(key_error: &KeyError, overrides: &[Override], text: &str) -> 
     }
 }
 
-/// Sets one key and checks its type immediately, so that an error can name this variable.
+/// Sets the key that the variable `name` refers to, and returns the key's path. The value's type is
+/// checked immediately, so that an error can name the variable.
 fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
     let rest = name[PREFIX.len()..].to_lowercase();
     let Some(path) = key_path(&rest, table) else {
@@ -219,14 +221,16 @@ fn insert(table: &mut Table, path: &[String], value: Value) {
     }
 }
 
-/// Returns the key path that `name` refers to. For an unknown key, returns the section and the rest
-/// of the name, so that deserializing it fails with the list of valid keys.
+/// Returns the key path that `name` refers to. `name` is a variable's name in lowercase, without
+/// the prefix. If it matches no key, it is split at the first `_`, so that deserializing the
+/// configuration fails with an error that lists the valid keys.
 fn key_path(name: &str, table: &Table) -> Option<Vec<String>> {
     let mut splits = Vec::new();
     collect_splits(&KEYS, name, Some(table), &mut Vec::new(), 0, &mut splits);
     // Some keys are names that the operator chooses, such as those of targets. Prefer the path with
     // the most such names that the file already has, and then the longest path.
-    let best = splits.into_iter().max_by_key(|(path, existing_keys)| (*existing_keys, path.len()));
+    let best =
+        splits.into_iter().max_by_key(|(path, existing_names)| (*existing_names, path.len()));
     let section = || {
         let (section, key) = name.split_once('_')?;
         Some(vec![section.to_owned(), key.to_owned()])
@@ -234,47 +238,50 @@ fn key_path(name: &str, table: &Table) -> Option<Vec<String>> {
     best.map(|(path, _)| path).or_else(section)
 }
 
-/// Collects every way to split `rest` into keys. With each split, counts the operator-chosen names
-/// in it that the configuration already has.
+/// Adds to `splits` every way to split `rest`, the end of a variable's name, into keys. Each split
+/// is paired with the number of its operator-chosen names that the configuration already has.
+/// `path` holds the keys matched so far. `keys` are the valid keys below `path`, and `table` is
+/// what the configuration has there.
 fn collect_splits(
     keys: &Keys,
     rest: &str,
     table: Option<&Table>,
     path: &mut Vec<String>,
-    existing_keys: usize,
+    existing_names: usize,
     splits: &mut Vec<(Vec<String>, usize)>,
 ) {
     if rest.is_empty() {
-        return splits.push((path.clone(), existing_keys));
+        return splits.push((path.clone(), existing_names));
     }
-    let mut follow = |key: &str, inner: &Keys, rest: &str, existing_keys: usize| {
+    let mut follow = |key: &str, inner: &Keys, rest: &str, existing_names: usize| {
         path.push(key.to_owned());
         let table = table.and_then(|table| table.get(key)?.as_table());
-        collect_splits(inner, rest, table, path, existing_keys, splits);
+        collect_splits(inner, rest, table, path, existing_names, splits);
         path.pop();
     };
     let Some(inner) = keys.0.get("*") else {
         for (key, inner) in &keys.0 {
             if let Some(rest) = strip_key(rest, key) {
-                follow(key, inner, rest, existing_keys);
+                follow(key, inner, rest, existing_names);
             }
         }
         return;
     };
+    // The operator chooses the names in this table. Try the existing names first, then new ones.
     for key in table.into_iter().flat_map(Table::keys) {
         // Spell the key as it would appear in a variable's name.
         let spelling = key.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
         if let Some(rest) = strip_key(rest, &spelling) {
-            follow(key, inner, rest, existing_keys + 1);
+            follow(key, inner, rest, existing_names + 1);
         }
     }
     if !inner.0.is_empty() {
         let ends = rest.match_indices('_').map(|(at, _)| at).filter(|at| *at > 0);
         for end in ends {
-            follow(&rest[..end], inner, &rest[end + 1..], existing_keys);
+            follow(&rest[..end], inner, &rest[end + 1..], existing_names);
         }
     }
-    follow(rest, inner, "", existing_keys);
+    follow(rest, inner, "", existing_names);
 }
 
 /// Strips `key` and the following `_` from the start of `name`.

@@ -65,14 +65,16 @@ impl TargetConfig {
     /// Checks that the pusher accepts the settings, without reading secrets.
     pub(super) fn validate_with_pusher(&self, name: &str) -> Result<(), KeyError> {
         let target = self.instantiate(name, SecretMode::Placeholder)?;
-        tachometer_push::check_target(target, name, false)
+        let read_files = false;
+        tachometer_push::check_target(target, name, read_files)
             .map_err(|error| self.attribute_error(name, error))
     }
 
     /// Checks that the secrets and files can be read and are valid.
     pub(super) fn check_secrets_and_files(&self, name: &str) -> Result<(), KeyError> {
         let target = self.instantiate(name, SecretMode::Resolved)?;
-        tachometer_push::check_target(target, name, true)
+        let read_files = true;
+        tachometer_push::check_target(target, name, read_files)
             .map_err(|error| self.attribute_error(name, error))
     }
 
@@ -85,8 +87,8 @@ impl TargetConfig {
             let token = secrets.credential(token, &["targets", name, "token"])?;
             target.http_mut().authorize(Scheme::Token("Token"), token);
         }
-        // Set the interval and the timeout only if they differ from their defaults, so that the
-        // `OTEL_*` variables apply otherwise.
+        // Set the interval and the timeout only if they differ from their defaults, because setting
+        // them overrides the `OTEL_*` environment variables.
         let non_default = |span: Span, default| (span.0 != default).then_some(span.0);
         set_if_some!(target:
             spool_file(&self.spool_file),
@@ -120,15 +122,15 @@ impl TargetConfig {
     /// Creates the target without the common settings. Assumes that `check` has verified the
     /// required keys.
     fn base_target(&self, name: &str) -> Result<Target, KeyError> {
-        let text = |key: &'_ Option<String>| key.clone().unwrap_or_default();
+        let or_empty = |value: &'_ Option<String>| value.clone().unwrap_or_default();
         let (url, address) =
-            (self.url.as_ref().map_or("", |url| url.reveal()), text(&self.address));
+            (self.url.as_ref().map_or("", |url| url.reveal()), or_empty(&self.address));
         let Some(kind) = self.kind else {
             return Err(KeyError::at(&["targets", name], "has no `type`"));
         };
         Ok(match kind {
             TargetType::Http => self.http_target(name, url)?,
-            TargetType::Pushgateway => Target::pushgateway(url, text(&self.job)),
+            TargetType::Pushgateway => Target::pushgateway(url, or_empty(&self.job)),
             TargetType::VictoriaMetrics => Target::victoria_metrics(url),
             TargetType::Otlp if self.url.is_none() => Target::otlp_from_env(),
             TargetType::Otlp => Target::otlp(url),
@@ -141,8 +143,10 @@ impl TargetConfig {
             TargetType::RemoteWrite => Target::remote_write(url),
             #[cfg(not(feature = "remote-write"))]
             TargetType::RemoteWrite => return Err(missing_feature(name, "type", "remote-write")),
-            TargetType::Influx => Target::influx(url, &text(&self.database)),
-            TargetType::Influx2 => Target::influx_v2(url, &text(&self.org), &text(&self.bucket)),
+            TargetType::Influx => Target::influx(url, &or_empty(&self.database)),
+            TargetType::Influx2 => {
+                Target::influx_v2(url, &or_empty(&self.org), &or_empty(&self.bucket))
+            }
             TargetType::Graphite => Target::graphite(address),
             TargetType::Statsd => Target::statsd(address),
             TargetType::Telegraf => Target::telegraf(address),
@@ -206,6 +210,7 @@ impl TargetConfig {
         let prefix = format!("push target {name:?}: ");
         let reason = reason.strip_prefix(&prefix).unwrap_or(&reason);
         let path = ["targets", name, key];
+        // An invalid environment variable has no key, so attribute it to the target's table.
         KeyError::at(if key == "environment" { &path[..2] } else { &path }, reason)
     }
 }

@@ -75,7 +75,8 @@ impl RulesConfig {
         let invalid = |reason: String| KeyError::at(&["rules", "files"], reason);
         let read = |path: PathBuf| {
             let name = path.display().to_string();
-            // The limit applies to the decoded text, and a file in UTF-16 can be twice that size.
+            // The limit applies to the decoded text. A file in UTF-16 can be twice that size, plus
+            // a two-byte byte order mark.
             let text = read_file(&path, 2 * (MAX_RULE_FILE_BYTES + 1));
             let text = text.map_err(|error| match error.kind() {
                 std::io::ErrorKind::FileTooLarge => {
@@ -95,6 +96,8 @@ impl RulesConfig {
                 invalid(format!("{errors}{}", hint.unwrap_or_default()))
             })
         };
+        // Limit the total memory of the rules, which YAML aliases can make much larger than the
+        // files.
         let allowance = Allowance::new(MAX_RULE_FILES_EXPANDED_BYTES);
         let charge_expanded_size = |file: RuleFile| match allowance
             .take(tachometer_rules::status::expanded_bytes(&file))
@@ -114,6 +117,7 @@ impl RulesConfig {
     #[cfg(all(feature = "history", feature = "rules"))]
     pub fn paths(&self) -> Vec<PathBuf> {
         let expanded = self.files.iter().flat_map(|path| match matching_files(path) {
+            // Keep a path that matches nothing, so that reading it reports an error.
             none if none.is_empty() => vec![path.clone()],
             found => found,
         });

@@ -30,7 +30,7 @@ impl Secret {
         Secret(Location::Text(secret::Secret::new(text)))
     }
 
-    /// Creates a secret that is read from a file, and again when the file changes. Trailing
+    /// Creates a secret that is read from a file. The file is read again when it changes. Trailing
     /// whitespace is removed.
     pub fn file(path: impl Into<PathBuf>) -> Self {
         Secret(Location::File(path.into()))
@@ -119,7 +119,8 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Rejects a value without showing it, because an unquoted number may be a password.
+/// Defines visitor methods that reject a value without showing it, because an unquoted number may
+/// be a password.
 macro_rules! reject {
     ($($visit:ident($type:ty))*) => { $(
         fn $visit<E: serde::de::Error>(self, _: $type) -> Result<Secret, E> {

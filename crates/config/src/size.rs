@@ -8,8 +8,9 @@ use serde::{Deserialize, Deserializer};
 /// # Errors
 /// Returns an error if `text` is not a valid size, or if its unit is ambiguous, as in `256M`.
 pub fn parse_size(text: &str) -> Result<u64, String> {
+    // Each error message starts with "invalid ", so that `redact_value` hides a possible secret.
     let text = text.trim();
-    // Each message starts with "invalid ", so that `redact_value` hides a possible secret.
+    // Reject a unit prefix without `B` or `iB`, which could be either decimal or binary.
     if text.ends_with(|unit: char| "kmgtpe".contains(unit.to_ascii_lowercase()))
         && ::parse_size::parse_size(text).is_ok()
     {

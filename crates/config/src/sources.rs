@@ -156,7 +156,8 @@ impl SourceConfig {
         self.connection_keys().check(TableKind::Other, &["sources", name])?;
         #[cfg(feature = "source")]
         {
-            // Omit the certificate files, which must not be read until startup.
+            // Omit the certificate files, which must not be read until startup. The URL carries
+            // some of their paths, so it is rebuilt from its text.
             let url = self.url.as_ref().map(|url| TargetUrl::new(url.reveal()));
             let without_files = SourceConfig { ca_file: None, url, ..self.clone() };
             without_files.instantiate(name, SecretMode::Placeholder)?;
@@ -262,7 +263,7 @@ impl SourceConfig {
                     Box::new(command.mapping(self.mapping().map_err(attribute_error)?))
                 }
             }
-            // `check` reports both cases with a better message.
+            // The type or the command is missing. `check` reports both cases with a better message.
             _ => return Err(KeyError::at(&["sources", name], "has no `type` or `command`")),
         })
     }

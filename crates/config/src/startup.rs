@@ -62,6 +62,7 @@ impl Config {
         Ok((config, shared, variables))
     }
 
+    /// Runs the checks that [`Config::check_for_startup`] adds to those of [`Config::check`].
     fn check_startup(&self, shared: &SharedConfig) -> Result<(), KeyError> {
         shared.budget.check()?;
         shared.scrape.check()?;
@@ -92,6 +93,8 @@ impl Config {
         Ok(())
     }
 
+    /// If the history is enabled, checks that its directory is not a file. Otherwise, checks that
+    /// no section needs the history.
     fn check_history(&self) -> Result<(), KeyError> {
         if self.history.enabled {
             let file = self.history.directory.as_ref().filter(|path| path.is_file());

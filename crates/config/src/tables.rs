@@ -61,8 +61,8 @@ macro_rules! settings {
             }
         }
     };
-    // As above, for newer keys that are fields of `ConnectionSettings`. They are stored inside the
-    // `TargetUrl` in the field `$url`.
+    // As above, for newer keys that are fields of `ConnectionSettings`. Their values are stored
+    // inside the `TargetUrl` that is in the struct's field `$url`.
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      $all:ident adds to $url:ident { $($(#[$new_attribute:meta])* $new:ident: $new_type:ty,)+ }) => {
         $crate::tables::settings! {
@@ -92,7 +92,7 @@ macro_rules! settings {
     (@ $default:expr) => { $default };
 }
 
-/// Declares the types that a table can have, with their names in a configuration.
+/// Declares an enum of the values that a table's `type` key can have.
 macro_rules! types {
     ($(#[$attribute:meta])* pub enum $name:ident {
         $($(#[$item_attribute:meta])* $type:ident = $text:literal,)+
@@ -151,18 +151,19 @@ pub(super) fn check_type<T: Type>(
         let reason = format!("has no `type`; expected one of {}", names(&|_| true));
         return Err(KeyError::at(path, reason));
     };
-    let (present_keys, keys) = (table.non_default_keys(), || {
+    let present_keys = table.non_default_keys();
+    let keys_with_types = || {
         specific_keys.iter().flat_map(|(types, keys)| keys.iter().map(move |key| (*key, *types)))
-    });
+    };
     // Report misplaced keys first, because a wrong type would also explain any missing ones.
     if let Some((key, types)) =
-        keys().find(|(key, types)| present_keys.contains(key) && !types.contains(kind))
+        keys_with_types().find(|(key, types)| present_keys.contains(key) && !types.contains(kind))
     {
         let reason = misplaced(name, &names(&|candidate| types.contains(candidate)));
         return Err(KeyError::at(&[path, &[key]].concat(), reason));
     }
     let is_missing = |key: &str| required.contains(&key) && !present_keys.contains(&key);
-    match keys().find(|(key, types)| is_missing(key) && types.contains(kind)) {
+    match keys_with_types().find(|(key, types)| is_missing(key) && types.contains(kind)) {
         None => Ok(*kind),
         Some((key, _)) => {
             let reason = format!("has no `{key}`, which type {name:?} needs");

@@ -49,7 +49,8 @@ fn the_example_has_every_key_and_no_other() {
         not(feature = "push"),
         all(feature = "grpc", feature = "remote-write", feature = "tls")
     ))]
-    // The example shows both kinds of credentials for the backend, of which a file may set one.
+    // The example shows both kinds of credentials for the backend, but a file may set only one
+    // kind. Remove each kind in turn.
     for unset in [&["backend_token"][..], &["backend_user", "backend_password"]] {
         let lines = text.lines().filter(|line| !unset.iter().any(|key| line.starts_with(key)));
         Config::parse_all(&lines.collect::<Vec<_>>().join("\n")).unwrap();

@@ -1,4 +1,5 @@
-//! URLs that are shown without credentials and queries.
+//! URLs that are displayed without their credentials and query string, and the connection settings
+//! that they carry.
 
 use super::Secret;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -31,7 +32,8 @@ impl ConnectionSettings {
         urls.into_iter().next().map(|url| (*url.1).clone()).unwrap_or_default()
     }
 
-    /// Stores these settings in each of `urls`. `key` names the URLs in the error message.
+    /// Stores these settings in each of `urls`. `key` is the configuration key that holds the URLs,
+    /// for the error message.
     ///
     /// Returns an error if a setting is present but there is no URL to store it in.
     pub(super) fn attach<'a>(
@@ -39,11 +41,12 @@ impl ConnectionSettings {
         key: &str,
         urls: impl IntoIterator<Item = &'a mut TargetUrl>,
     ) -> Result<(), String> {
-        let mut is_used = false;
+        let mut has_url = false;
         for url in urls {
-            (*url.1, is_used) = (self.clone(), true);
+            *url.1 = self.clone();
+            has_url = true;
         }
-        if is_used || self == ConnectionSettings::default() {
+        if has_url || self == ConnectionSettings::default() {
             Ok(())
         } else {
             Err(format!("a proxy, certificate or user is set, but there is no `{key}`"))

@@ -37,8 +37,8 @@ settings! {
 }
 
 impl WorstConfig {
-    /// Applies these settings to all engines that this process starts afterwards. If there is a
-    /// label, they replace those of `EngineBuilder::export_worst`.
+    /// Applies these settings to all engines that this process starts afterwards. If `label` is
+    /// set, these settings replace the ones passed to `EngineBuilder::export_worst`.
     ///
     /// # Errors
     /// Returns an error if a setting is invalid.
