@@ -1,10 +1,10 @@
-//! Calls the application's gauge and `before_snapshots` callbacks in such a way that a blocked
-//! callback cannot stop snapshots.
+//! Calls the application's gauge callbacks and *collectors* (`before_snapshots` callbacks) in such
+//! a way that a blocked callback cannot stop snapshots.
 //!
 //! A helper thread calls them in order while the thread that takes the snapshot waits. If a call
 //! times out, its helper is abandoned and a new helper continues with the next callback. The
 //! blocked callback is skipped until it returns. An engine with a manual clock has no threads and
-//! calls them directly.
+//! calls the callbacks directly.
 
 use super::heartbeat::Heartbeat;
 use super::losses::format_names;
@@ -27,7 +27,8 @@ use tachometer_support::worker::{Mailbox, Worker};
 /// one wait, instead of causing a timeout.
 const WAITS_PER_TIMEOUT: u32 = 20;
 /// The number of waits before a timeout, once another call has timed out in the current snapshot.
-/// It is lower because callbacks often block on the same lock.
+/// It is lower than [`WAITS_PER_TIMEOUT`] because callbacks often block on the same lock, so
+/// further timeouts are likely.
 const WAITS_AFTER_TIMEOUT: u32 = 4;
 /// After this many calls of a snapshot have timed out, the timeout is a single wait.
 const MANY_TIMEOUTS: usize = 16;
@@ -36,7 +37,8 @@ const MANY_TIMEOUTS: usize = 16;
 const BLOCKED_PER_METRIC: usize = 4;
 
 thread_local! {
-    /// On a helper thread, the address of its engine's heartbeat.
+    /// On a helper thread, the address of its engine's heartbeat, which identifies the engine. Zero
+    /// on other threads.
     static HELPER_OF: Cell<usize> = const { Cell::new(0) };
 }
 
@@ -59,7 +61,8 @@ impl std::fmt::Debug for Callback {
 }
 
 impl Callback {
-    /// Returns the callback's value, or `None` if it panics.
+    /// Returns the callback's value, or `None` if it panics. A collector has no value, and returns
+    /// zero.
     fn call(&self) -> Option<f64> {
         let call = || match self {
             Callback::Gauge(_, read) => read(),
@@ -110,7 +113,7 @@ pub(super) struct Callbacks {
     helper: Option<Helper>,
     /// Calls that timed out, and the helpers that they block.
     blocked: Vec<(Callback, Helper)>,
-    /// Calls that timed out earlier but have since returned, and their values.
+    /// Calls that timed out in an earlier snapshot but have since returned, and their values.
     late: Vec<(Callback, f64)>,
     condition: Condition,
 }
@@ -128,6 +131,7 @@ impl Callbacks {
     /// Begins a snapshot: calls the collectors and returns how many panicked.
     pub(super) fn collect(&mut self, collectors: Vec<Hook>) -> u64 {
         self.late.clear();
+        // Move the blocked calls that have returned to `late`.
         self.blocked.retain(|(callback, helper)| {
             let value = helper.0.mailbox().lock().results.values.pop();
             self.late.extend(value.map(|value| (callback.clone(), value)));
@@ -157,7 +161,7 @@ impl Callbacks {
 
     fn run(&mut self, callbacks: Vec<Callback>) -> Results {
         let (callbacks, mut results) = (Arc::<[Callback]>::from(callbacks), Results::default());
-        let (mut waits, blocked_before) = (WAITS_PER_TIMEOUT, self.blocked.len());
+        let (mut max_waits, blocked_before) = (WAITS_PER_TIMEOUT, self.blocked.len());
         while let Some(next) = callbacks.get(results.values.len()) {
             if self.should_skip(next) {
                 results.values.push(f64::NAN);
@@ -165,15 +169,15 @@ impl Callbacks {
             }
             let helper = self.helper.take().or_else(|| Helper::start(self.heartbeat.as_ref()?));
             let (Some(helper), Some(heartbeat)) = (helper, &self.heartbeat) else {
-                // There is no helper, so call it directly. Skip it if other callbacks are blocked,
-                // because it could block too and stall the snapshot.
+                // There is no helper, so call the callback directly. Skip it if other callbacks are
+                // blocked, because it could block too and stall the snapshot.
                 results.push(if self.blocked.is_empty() { next.call() } else { Some(f64::NAN) });
                 continue;
             };
             let from = results.values.len();
             let count = callbacks[from..].iter().take_while(|next| !self.should_skip(next)).count();
             let batch = Batch { callbacks: callbacks.clone(), from, count, is_tick: is_tick() };
-            let done = helper.run(batch, waits, heartbeat);
+            let done = helper.run(batch, max_waits, heartbeat);
             results.panics += done.panics;
             results.values.extend(&done.values);
             if done.values.len() == count {
@@ -185,7 +189,7 @@ impl Callbacks {
             let late = self.late.iter().find(|(earlier, _)| earlier.address() == slow.address());
             results.values.push(late.map_or(f64::NAN, |(_, value)| *value));
             self.blocked.push((slow.clone(), helper));
-            waits = if self.blocked.len() - blocked_before < MANY_TIMEOUTS {
+            max_waits = if self.blocked.len() - blocked_before < MANY_TIMEOUTS {
                 WAITS_AFTER_TIMEOUT
             } else {
                 1
@@ -194,8 +198,8 @@ impl Callbacks {
         results
     }
 
-    /// Whether `callback` is still blocked, or too many others are: in total, or of the same
-    /// metric.
+    /// Returns `true` if `callback` is still blocked, or if too many callbacks are blocked, either
+    /// in total or for the same metric.
     fn should_skip(&self, callback: &Callback) -> bool {
         let blocked = || self.blocked.iter().map(|(blocked, _)| blocked);
         let is_sibling =
@@ -227,7 +231,8 @@ impl Callbacks {
     }
 }
 
-/// A thread that calls callbacks. It ends once it is dropped and its current call returns.
+/// A thread that calls callbacks. The thread exits once this value is dropped and the current call
+/// returns.
 #[derive(Debug)]
 struct Helper(Worker<Calls>);
 
@@ -259,9 +264,9 @@ impl Helper {
         Worker::spawn("tachometer-call", attempt, Mailbox::default(), run).ok().map(Helper)
     }
 
-    /// Runs `batch` on the helper thread, and returns the results up to the first call that lasts
-    /// for more than `waits` waits.
-    fn run(&self, batch: Batch, waits: u32, heartbeat: &Heartbeat) -> Results {
+    /// Runs `batch` on the helper thread, and returns the results of the calls that finished. Gives
+    /// up as soon as one call has been running for `max_waits` waits (see [`WAITS_PER_TIMEOUT`]).
+    fn run(&self, batch: Batch, max_waits: u32, heartbeat: &Heartbeat) -> Results {
         const WAIT: Duration =
             CALLBACK_TIMEOUT.checked_div(WAITS_PER_TIMEOUT).expect("the divisor is not zero");
         let (mailbox, count) = (self.0.mailbox(), batch.count);
@@ -269,13 +274,14 @@ impl Helper {
         state.batch = Some(batch);
         mailbox.wake();
         let mut stalled_waits = 0;
-        while state.results.values.len() < count && stalled_waits < waits {
-            let (before, began) = ((state.is_calling, state.results.values.len()), Instant::now());
+        while state.results.values.len() < count && stalled_waits < max_waits {
+            let (was_calling, done_before) = (state.is_calling, state.results.values.len());
+            let began = Instant::now();
             state = mailbox.wait_timeout(state, WAIT);
-            let is_same_call = before == (true, state.results.values.len());
+            let is_same_call = was_calling && done_before == state.results.values.len();
             stalled_waits =
                 if is_same_call { stalled_waits + u32::from(began.elapsed() >= WAIT) } else { 0 };
-            // This wait is bounded, so the engine is alive.
+            // This wait is bounded, so it must not make the engine look stalled.
             heartbeat.beat();
         }
         state.batch = None;

@@ -52,7 +52,7 @@ pub(super) struct Core {
     pub(super) subscribers: Subscribers,
     /// The setting of [`export_worst`](crate::EngineBuilder::export_worst).
     pub(super) worst: Option<Arc<Worst>>,
-    /// The sources of the alerts that `worst` ranks by.
+    /// The sources of the alerts that `worst` uses to rank label values.
     pub(super) alerts: Mutex<Vec<Weak<dyn ActiveAlerts>>>,
     state: Mutex<State>,
     /// The number of snapshots whose cut has started.
@@ -66,9 +66,10 @@ pub(super) struct Core {
 struct State {
     builder: SnapshotBuilder,
     /// The value of `started_cuts` for the last published snapshot.
-    last_published: u64,
-    /// The number of wall clock jumps seen, and when one was last logged.
+    last_published_cut: u64,
+    /// The number of wall clock jumps seen.
     jumps: u64,
+    /// When a jump was last logged, on the engine's monotonic clock.
     jump_logged_at: Option<Duration>,
     /// The process's CPU time that has already been added to the self-monitoring metrics.
     recorded_cpu_time: [Duration; WORK_KINDS],
@@ -77,7 +78,9 @@ struct State {
 }
 
 impl State {
-    /// Logs a warning if the wall clock has jumped, at most once per [`CLOCK_PATIENCE`].
+    /// Logs a warning if the wall clock has jumped, at most once per [`CLOCK_PATIENCE`]. `jumps` is
+    /// the total number of jumps, and `offset` is how many seconds the wall clock is ahead of the
+    /// engine's clock.
     fn log_clock_jump(&mut self, (jumps, offset): (u64, f64), now: Duration) {
         let is_new = std::mem::replace(&mut self.jumps, jumps) != jumps;
         if !is_new
@@ -114,7 +117,7 @@ impl Core {
         registry: Registry,
         interval: Duration,
         cut_timeout: Duration,
-        constant: Labels,
+        constant_labels: Labels,
         clock: Option<ManualClock>,
     ) -> Result<Core, Error> {
         locks::watch_forks();
@@ -123,13 +126,13 @@ impl Core {
         let has_thread = HAS_THREADS && clock.is_none();
         let clock = Arc::new(EngineClock::new(clock));
         let jumps = clock.jumps().0;
-        let recorded_cpu_time = Processor::now().work.map(|work| work.1);
+        let recorded_cpu_time = Processor::now().work.map(|(_, cpu_time, _)| cpu_time);
         let heartbeat = has_thread.then(|| Arc::new(Heartbeat::new()));
         let conditions = Arc::new(Conditions::new(clock.clone(), interval, Some(&registry)));
         let builder = SnapshotBuilder {
             callbacks: Callbacks::new(heartbeat.clone(), &conditions),
             registry: registry.clone(),
-            constant,
+            constant_labels,
             cut_timeout,
             started: clock.now(),
             layout: None,
@@ -154,7 +157,7 @@ impl Core {
             alerts: Mutex::default(),
             state: Mutex::new(State {
                 builder,
-                last_published: 0,
+                last_published_cut: 0,
                 jumps,
                 jump_logged_at: None,
                 recorded_cpu_time,
@@ -202,7 +205,7 @@ impl Core {
             return self.publisher.latest();
         }
         // Set the flag under the lock, so that a concurrent refresh cannot publish after the final
-        // snapshot. Relaxed: it is read under the lock wherever that matters.
+        // snapshot. Relaxed: the readers that decide whether to take a snapshot also hold the lock.
         self.is_stopped.store(true, Ordering::Relaxed);
         let last = processor::unthrottled(|| self.take_snapshot(state));
         self.release_registry();
@@ -250,7 +253,7 @@ impl Core {
     }
 
     pub(super) fn constant_labels(&self) -> Labels {
-        self.lock().builder.constant.clone()
+        self.lock().builder.constant_labels.clone()
     }
 
     pub(super) fn status(&self) -> EngineStatus {
@@ -271,7 +274,7 @@ impl Core {
         // Relaxed: ordered by the fence.
         let cuts_before_request = self.started_cuts.load(Ordering::Relaxed);
         let state = self.lock();
-        if state.last_published > cuts_before_request || self.is_stopped() {
+        if state.last_published_cut > cuts_before_request || self.is_stopped() {
             return self.publisher.latest();
         }
         self.take_snapshot(state)
@@ -302,7 +305,7 @@ impl Core {
         let panics = panics + self.subscribers.notify(&snapshot);
         drop(last);
         state.builder.release_old_counts();
-        state.last_published = number;
+        state.last_published_cut = number;
         if cut.lost_barrier {
             let message = "the system no longer allows membarrier(): every update now uses a memory fence, \
                            which is slower; allow membarrier() in the sandbox to avoid that";

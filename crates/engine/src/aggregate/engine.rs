@@ -39,7 +39,8 @@ use tachometer_support::worker::{Mailbox, Worker};
 #[must_use = "the engine stops when it is dropped"]
 pub struct Engine {
     pub(super) core: Arc<Core>,
-    /// Empty with a manual clock, and where threads cannot be started.
+    /// The aggregator thread. The worker has no thread if the clock is manual or the platform has
+    /// no threads.
     thread: Worker<WakeState>,
 }
 
@@ -219,8 +220,8 @@ impl EngineBuilder {
         self
     }
 
-    /// Exports only the [worst](Worst) values of a label, and a remainder, on `/metrics` and in
-    /// pushes. A `[worst]` section in the configuration takes precedence.
+    /// Limits `/metrics` and pushes to the [worst](Worst) values of a label, plus a remainder that
+    /// combines the other values. A `[worst]` section in the configuration takes precedence.
     pub fn export_worst(mut self, worst: Worst) -> Self {
         self.worst = Some(worst);
         self
@@ -239,14 +240,14 @@ impl EngineBuilder {
                 format!("{:?} is below the minimum of {MIN_INTERVAL:?}", self.interval),
             );
         }
-        let constant = checked_labels(self.labels, Kind::Histogram)?;
+        let constant_labels = checked_labels(self.labels, Kind::Histogram)?;
         let worst = configured_worst().or(self.worst);
         worst.iter().try_for_each(check_worst)?;
         let peaks = with_configured(self.peaks);
         check_peaks(&peaks)?;
         let manual = self.clock.is_some();
         let mut core =
-            Core::new(self.registry, self.interval, self.cut_timeout, constant, self.clock)?;
+            Core::new(self.registry, self.interval, self.cut_timeout, constant_labels, self.clock)?;
         core.worst = worst.map(Arc::new);
         core.with_peaks(|current| *current = HistogramPeaks::new(peaks, &core.registry));
         if self.own_metrics.unwrap_or(!manual) {

@@ -10,7 +10,7 @@ use tachometer_model::snapshot::histogram::HistogramExt as _;
 /// and the others are buckets. Missing trailing cells count as zero.
 fn totals(cells: &[u64]) -> (f64, u64) {
     let (sum, buckets) = cells.split_first().unwrap_or((&0, &[]));
-    (f64::from_bits(*sum), buckets.iter().fold(0, |count, more| count.wrapping_add(*more)))
+    (f64::from_bits(*sum), buckets.iter().fold(0, |total, count| total.wrapping_add(*count)))
 }
 
 /// Returns whether a histogram's `cells` differ from its `last` snapshot.
@@ -19,7 +19,8 @@ pub(super) fn has_changed(cells: &[u64], last: &HistogramSnapshot) -> bool {
     sum.to_bits() != last.sum_exported().to_bits() || count != last.count()
 }
 
-/// Builds a histogram snapshot from its `cells`.
+/// Builds a histogram snapshot from its `cells`. `detail` holds the counts of the HDR histogram
+/// that refines its buckets, if there is one.
 pub(super) fn histogram(
     definition: &Definition,
     cells: &[u64],

@@ -185,8 +185,9 @@ impl EngineHandle {
 
     /// Passes every snapshot that starts after this call to `subscriber`.
     ///
-    /// `on_subscribe` is called first, with the latest snapshot if there is one. If there is none,
-    /// its second argument is `true` if no earlier engine has taken snapshots of this registry.
+    /// `on_subscribe` is called first, with the latest snapshot if there is one. Its second
+    /// argument is meaningful only if there is no snapshot yet. It is then `true` unless an earlier
+    /// engine has taken snapshots of this registry.
     pub fn subscribe(
         &self,
         subscriber: Weak<dyn Subscriber>,

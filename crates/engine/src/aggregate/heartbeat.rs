@@ -1,5 +1,5 @@
-//! Tracks whether the aggregator thread is alive and on time. That thread writes, and any thread
-//! can read without locking.
+//! Tracks whether the aggregator thread is alive and on time. The engine updates the heartbeat, and
+//! any thread can read it without locking.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,7 +12,7 @@ pub const LATE_INTERVALS: u32 = 3;
 #[derive(Debug)]
 pub(crate) struct Heartbeat {
     started: Instant,
-    /// When the last snapshot finished, in nanoseconds since `started`.
+    /// The time of the last [`beat`](Heartbeat::beat), in nanoseconds since `started`.
     beat_ns: AtomicU64,
     /// Whether the thread panicked.
     died: AtomicBool,
@@ -84,7 +84,8 @@ impl Heartbeat {
         PanicGuard(self)
     }
 
-    /// Records that a snapshot has finished.
+    /// Records that the engine is making progress: a periodic snapshot has finished, or a bounded
+    /// wait for a callback has ended.
     pub(crate) fn beat(&self) {
         // Relaxed: the value publishes no other data.
         self.beat_ns.store(self.started.elapsed().as_nanos() as u64, Ordering::Relaxed);

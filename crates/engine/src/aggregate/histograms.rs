@@ -1,8 +1,8 @@
 //! Brings the histograms of a snapshot up to date.
 //!
-//! A snapshot stores each histogram as a *row* of its columns. The columns start as those of the
-//! last complete snapshot. Most histograms have not changed since then, and are reused without
-//! reading their memory.
+//! A snapshot stores its values in parallel arrays, its `Columns`. A *row* is the entries of one
+//! histogram in those arrays. The columns start as those of the last complete snapshot. Most
+//! histograms have not changed since then, and are reused without reading their memory.
 
 use super::sources::{Column, Source, Sources};
 use super::{explicit, paired};
@@ -99,11 +99,11 @@ pub(super) fn read(
             (&sources.layout.families[*family as usize], columns.versions[index]);
         match source {
             ValueSource::Histogram(slot) if cutter.version(*slot) != last_version => {
-                changed.push(Changed { index, slot: *slot, first_cell: None, family });
+                changed.push(Changed { index, hdr_slot: *slot, first_cell: None, family });
             }
             ValueSource::Buckets { slot, detail } => {
-                if let Some(ahead) = columns.histograms.get(index + prefetch::BATCH) {
-                    prefetch::shared(ahead);
+                if let Some(upcoming) = columns.histograms.get(index + prefetch::BATCH) {
+                    prefetch::shared(upcoming);
                 }
                 let cells = cells(cutter, family, *slot);
                 if last_version == UNREAD
@@ -111,7 +111,7 @@ pub(super) fn read(
                 {
                     changed.push(Changed {
                         index,
-                        slot: *detail as usize,
+                        hdr_slot: *detail as usize,
                         first_cell: Some(*slot),
                         family,
                     });
@@ -142,6 +142,7 @@ pub(super) fn read(
 
 /// The sum and the buckets of the float histogram whose cells begin at `slot`.
 fn cells<'a>(cutter: &'a Cutter, family: &FamilyLayout, slot: usize) -> &'a [u64] {
+    // One cell per bound, plus one for the sum and one for the bucket above the last bound.
     cutter.scalars(slot..slot + family.bounds.len() + 2)
 }
 
@@ -149,8 +150,8 @@ fn cells<'a>(cutter: &'a Cutter, family: &FamilyLayout, slot: usize) -> &'a [u64
 struct Changed<'a> {
     index: usize,
     /// The slot of its HDR buckets.
-    slot: usize,
-    /// The first cell of a float histogram.
+    hdr_slot: usize,
+    /// The slot of a float histogram's first cell, or `None` for an HDR histogram.
     first_cell: Option<usize>,
     family: &'a FamilyLayout,
 }
@@ -166,20 +167,20 @@ fn read_changed(
     // Prefetch one level of pointers at a time, so that the cache misses of all rows overlap.
     for row in &*changed {
         prefetch::shared(&columns.histograms[row.index]);
-        cutter.counts(row.slot).inspect(|counts| counts.prefetch());
+        cutter.counts(row.hdr_slot).inspect(|counts| counts.prefetch());
     }
     columns.spare_rows.prefetch(changed.len());
     if gains.is_some() {
         let earlier = || changed.iter().map(|row| columns.histograms[row.index].counts());
         earlier().for_each(SharedCounts::prefetch);
-        let later = changed.iter().filter_map(|row| cutter.counts(row.slot));
+        let later = changed.iter().filter_map(|row| cutter.counts(row.hdr_slot));
         earlier().chain(later).for_each(SharedCounts::prefetch_buckets);
     }
 
-    for Changed { index, slot, first_cell, family } in changed.drain(..) {
+    for Changed { index, hdr_slot, first_cell, family } in changed.drain(..) {
         let (definition, last) = (&*family.definition, &columns.histograms[index]);
-        let mut extremes = cutter.take_extremes(slot);
-        let (counts, spare_rows) = (cutter.counts(slot), &mut columns.spare_rows);
+        let mut extremes = cutter.take_extremes(hdr_slot);
+        let (counts, spare_rows) = (cutter.counts(hdr_slot), &mut columns.spare_rows);
         let next = match first_cell {
             Some(first) => {
                 let cells = cells(cutter, family, first);
@@ -204,15 +205,17 @@ fn read_changed(
         let histogram = next.map_or_else(|| last.clone(), |next| spare_rows.histogram(next));
         let (version, exemplars) = match first_cell {
             Some(_) => (cutter.cuts(), None),
-            None => (cutter.version(slot), cutter.exemplars(slot, now)),
+            None => (cutter.version(hdr_slot), cutter.exemplars(hdr_slot, now)),
         };
         columns.set(index, HistogramRow { histogram, version, extremes, exemplars });
     }
 }
 
+/// Updates the row at `index` from a histogram that was recorded outside the engine.
 fn read_external(family: &FamilyLayout, external: &Versioned, index: usize, columns: &mut Columns) {
     // The row can be stale even if its version is unchanged: the metric's unit changes when one of
-    // its native series records a duration, and another source may have added bounds to it.
+    // its native series records a duration, and another source may have added bucket bounds to the
+    // metric.
     let is_up_to_date = columns.versions[index] == external.version
         && columns.histograms[index].unit() == family.definition.unit
         && columns.cumulative[index].get().is_none_or(|counts| counts.len() == family.bounds.len());

@@ -17,8 +17,8 @@ use tachometer_model::snapshot::straggler::delay_message;
 /// `reason`. Monitoring is degraded while it increases.
 pub const ADAPTER_REFUSALS: &str = "tachometer_facade_refused_total";
 
-/// A snapshot with more series than this is searched for full families at most once per
-/// [`SEARCH_PERIOD`].
+/// A snapshot with more series than this is searched for full families (see [`FullFamilies`]) at
+/// most once per [`SEARCH_PERIOD`].
 const SMALL_SNAPSHOT: usize = 10_000;
 const SEARCH_PERIOD: Duration = Duration::from_secs(10);
 
@@ -35,18 +35,21 @@ pub(super) struct Losses {
     families: FullFamilies,
 }
 
-/// A process-wide counter, and its value when it was last read.
+/// Detects increases of a process-wide counter.
 #[derive(Debug)]
-struct StatisticWatch(Statistic, u64);
+struct StatisticWatch {
+    which: Statistic,
+    last_value: u64,
+}
 
 impl StatisticWatch {
     fn new(which: Statistic) -> StatisticWatch {
-        StatisticWatch(which, statistic(which))
+        StatisticWatch { which, last_value: statistic(which) }
     }
 
     fn has_increased(&mut self) -> bool {
-        let now = statistic(self.0);
-        std::mem::replace(&mut self.1, now) != now
+        let now = statistic(self.which);
+        std::mem::replace(&mut self.last_value, now) != now
     }
 }
 
@@ -170,7 +173,7 @@ impl FullFamilies {
         let is_recent =
             self.last_search.is_some_and(|last| now.saturating_sub(last) < SEARCH_PERIOD);
         if self.pending_searches == 0
-            || self.overflows.1 == 0
+            || self.overflows.last_value == 0
             || is_recent && snapshot.len() > SMALL_SNAPSHOT
         {
             return;
@@ -184,9 +187,9 @@ impl FullFamilies {
             let count = match snapshot.value(definition, series) {
                 Value::Counter(count) => count,
                 Value::Histogram(histogram) => histogram.count(),
-                // For other kinds an update may leave the value unchanged, so count any overflow in
-                // the process.
-                _ => self.overflows.1,
+                // For other kinds an update may leave the value unchanged, so use the process-wide
+                // counter instead. Any overflow in the process then counts as a change.
+                _ => self.overflows.last_value,
             };
             let sum = self.counts.entry(definition.name.clone()).or_default();
             *sum = sum.wrapping_add(count);

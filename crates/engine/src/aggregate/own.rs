@@ -90,7 +90,7 @@ pub fn declarations() -> Vec<Bundle> {
     vec![OwnMetrics::declaration()]
 }
 
-/// The bundle field of an info metric, which has no operations.
+/// The bundle field of an info metric. Its value is constant, so there is no handle to store.
 #[derive(Clone, Debug)]
 pub(crate) struct Info;
 
@@ -187,7 +187,7 @@ impl OwnMetrics {
     }
 
     /// Records the CPU time and memory of all engines in the process. `counted` is the CPU time
-    /// that was recorded before.
+    /// that has already been recorded for each kind of work, and is updated to the new totals.
     pub(crate) fn record_usage(&self, counted: &mut [Duration; WORK_KINDS]) {
         for (counted, (work, spent, _)) in counted.iter_mut().zip(Processor::now().work) {
             let increase = spent.saturating_sub(std::mem::replace(counted, spent));
@@ -206,8 +206,8 @@ impl OwnMetrics {
         }
     }
 
-    pub(crate) fn record_panics(&self, callbacks: u64) {
-        self.callback_panics.add(callbacks);
+    pub(crate) fn record_panics(&self, panics: u64) {
+        self.callback_panics.add(panics);
     }
 }
 

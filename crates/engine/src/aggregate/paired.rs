@@ -12,21 +12,22 @@ use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// Returns a version that changes whenever either slot changes. It is greater than every version of
-/// the first slot alone.
+/// the first slot alone, so a row that was read from only that slot is seen as out of date.
 pub(super) fn version(cutter: &Cutter, slot: usize) -> u64 {
     cutter.version(slot) + cutter.version(second_of_pair(slot)) + 1
 }
 
-/// Merges both slots into one row, in the unit of `family`.
+/// Merges both slots into one row, in the unit of `family`. `slot` holds the integers, which are
+/// scaled to that unit. The durations in the second slot already have it.
 pub(super) fn row(
     cutter: &mut Cutter,
     family: &FamilyLayout,
     slot: usize,
     now: Duration,
 ) -> HistogramRow {
-    let (definition, second) = (&*family.definition, second_of_pair(slot));
+    let (definition, durations_slot) = (&*family.definition, second_of_pair(slot));
     let unit = definition.unit;
-    let mut histogram = match cutter.counts(second) {
+    let mut histogram = match cutter.counts(durations_slot) {
         Some(counts) => HistogramSnapshot::from_counts(definition, counts.clone()),
         None => HistogramSnapshot::empty_of(definition),
     };
@@ -40,12 +41,14 @@ pub(super) fn row(
     let histogram = Arc::new(histogram);
 
     let scale = |value: u64| saturate(u128::from(value) * u128::from(unit.divisor()));
-    let (mut extremes, unscaled) = (cutter.take_extremes(second), cutter.take_extremes(slot));
+    let (mut extremes, unscaled) =
+        (cutter.take_extremes(durations_slot), cutter.take_extremes(slot));
     if !unscaled.is_empty() {
+        // `not_min` is the bitwise complement of the minimum.
         extremes.widen(Extremes::new(scale(!unscaled.not_min), scale(unscaled.max)));
     }
 
-    let mut exemplars = cutter.exemplars(second, now);
+    let mut exemplars = cutter.exemplars(durations_slot, now);
     if let Some(unscaled) = cutter.exemplars(slot, now) {
         let scaled =
             unscaled.iter().map(|exemplar| Exemplar { value: scale(exemplar.value), ..*exemplar });

@@ -12,7 +12,8 @@ const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const LONGEST_POLL: Duration = Duration::from_millis(100);
 /// The poll period adapts so that journals are read at about this fill ratio.
 const TARGET_FILL: f64 = 0.25;
-/// Journals count as busy if this fraction of a journal was written in the previous interval.
+/// Journals count as busy if, in the previous interval, all threads together wrote at least this
+/// fraction of one journal's initial capacity.
 const BUSY_FILL: f64 = 0.75;
 
 /// The state of the mailbox that wakes the aggregator thread.
@@ -33,10 +34,10 @@ pub(super) struct Sleeper {
     /// [`Cutter::discarded_pools`](tachometer_kernel::cut::Cutter::discarded_pools) at that time. A
     /// *pool* holds the dense buckets of one thread.
     discarded_pools: u64,
-    /// Whether journals were read during the previous sleep because they were busy.
+    /// Whether journals were busy enough to be polled during the previous sleep.
     was_busy: bool,
-    /// Sets [`WakeState::must_poll`] when the kernel calls it. The kernel holds only a weak
-    /// reference.
+    /// A callback that sets [`WakeState::must_poll`]. It is stored here to keep it alive, because
+    /// `tachometer_kernel`, which calls it, holds only a weak reference.
     _watcher: Arc<dyn Fn() + Send + Sync>,
 }
 
@@ -68,14 +69,15 @@ impl Sleeper {
     /// Returns whether journals are busy enough to be read during the next sleep.
     ///
     /// A full journal makes its thread switch to dense buckets, which are faster for a few busy
-    /// histograms. Polling would prevent that switch, so it begins only after a cut has discarded
-    /// such buckets.
+    /// histograms. Polling would prevent that switch, so polling begins only after a cut has
+    /// discarded a thread's dense buckets for being no faster than its journal.
     fn check_journals(&mut self) -> bool {
         let cutter = locks::cutter();
         let read_before = std::mem::replace(&mut self.journals_read, cutter.journals_read());
-        let discarded = std::mem::replace(&mut self.discarded_pools, cutter.discarded_pools());
+        let discarded_before =
+            std::mem::replace(&mut self.discarded_pools, cutter.discarded_pools());
         self.was_busy = self.journals_read - read_before >= BUSY_FILL
-            && (self.was_busy || self.discarded_pools > discarded);
+            && (self.was_busy || self.discarded_pools > discarded_before);
         self.was_busy
     }
 
@@ -103,6 +105,7 @@ impl Sleeper {
 /// Returns the next poll period, given that the fullest journal reached the ratio `fill` during
 /// `period`.
 fn next_period(period: Duration, fill: f64) -> Duration {
+    // The period at most doubles, even if the journals were empty.
     period.mul_f64((TARGET_FILL / fill).min(2.0)).clamp(SHORTEST_POLL, LONGEST_POLL)
 }
 

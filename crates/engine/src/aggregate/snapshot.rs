@@ -32,8 +32,7 @@ use tachometer_model::snapshot::straggler::stragglers_of;
 pub(super) struct SnapshotBuilder {
     pub(super) registry: Registry,
     pub(super) callbacks: Callbacks,
-    /// The engine's constant labels.
-    pub(super) constant: Labels,
+    pub(super) constant_labels: Labels,
     pub(super) cut_timeout: Duration,
     /// When the engine was started.
     pub(super) started: Moment,
@@ -49,7 +48,8 @@ pub(super) struct SnapshotBuilder {
     pub(super) is_spare_current: bool,
     /// Whether snapshots include the increase of each histogram. Set once there is a subscriber.
     pub(super) tracks_gains: bool,
-    /// What encoders have read from earlier snapshots, which is precomputed for later ones.
+    /// Records what encoders have read from earlier snapshots, so that the same data can be
+    /// precomputed for later ones.
     pub(super) demand: Arc<Demand>,
     pub(super) peaks: HistogramPeaks,
 }
@@ -75,15 +75,15 @@ impl SnapshotBuilder {
         }
         let mut cutter = locks::cutter();
         let registry = self.registry.inner.clone();
-        let slowest = registry.lock().slowest.all();
-        let (moment, slowest) = (clock.now(), DrainedOperations::from_tables(&slowest));
-        let ended = registry.ended();
+        let slowest_tables = registry.lock().slowest.all();
+        let (moment, slowest) = (clock.now(), DrainedOperations::from_tables(&slowest_tables));
+        let ended_count = registry.ended();
         let cut = locks::cut(&mut cutter, self.cut_timeout);
         // The series that ended before the cut have their final values, unless a thread is stuck in
-        // an update.
-        let ended = if cut.is_settled() { ended } else { 0 };
-        registry.apply_resumption_rules(ended, &cutter, last.columns());
-        registry.merge_ended(ended, &mut cutter);
+        // an update. In that case, leave all of them to a later snapshot.
+        let ended_count = if cut.is_settled() { ended_count } else { 0 };
+        registry.apply_resumption_rules(ended_count, &cutter, last.columns());
+        registry.merge_ended(ended_count, &mut cutter);
         if cut.is_complete() {
             registry.balance_overflows(&mut cutter);
         }
@@ -91,22 +91,22 @@ impl SnapshotBuilder {
         let empty = Snapshot::none(moment);
         let base = self.base.as_deref().unwrap_or(&empty);
         // If the clock stepped back, rebuild the layout so that no series starts in the future.
-        let newest = self.layout.as_ref().filter(|_| since.unix <= moment.unix);
+        let reusable_layout = self.layout.as_ref().filter(|_| since.unix <= moment.unix);
         let previous_layout = self.layout.as_ref().unwrap_or(&base.columns().layout);
         let since = since.unix.min(moment.unix);
         self.registry.inner.find_first_durations(|slot| count(&cutter, slot, Kind::Histogram) > 0);
         let layout = crate::registry::layout::layout_of(
             &self.registry.inner,
-            newest,
-            &self.constant,
+            reusable_layout,
+            &self.constant_labels,
             previous_layout,
             since,
         );
         self.sources.follow(&layout);
         let (mut columns, callbacks) = self.read_totals(&mut cutter, (&cut, moment), base, columns);
         let (rejected, reasons) = self.rejected(&cutter);
-        registry.keep_final_values(ended, &columns);
-        let removed = registry.remove_ended(ended);
+        registry.keep_final_values(ended_count, &columns);
+        let removed = registry.remove_ended(ended_count);
         drop(cutter);
         // Drop the removed series outside the lock: the destructors of their callbacks may use the
         // registry.
@@ -138,8 +138,8 @@ impl SnapshotBuilder {
         BuiltSnapshot { snapshot, cut, panics: panics + collector_panics }
     }
 
-    /// Brings the histograms of the spare snapshot up to date, if it has no readers, so that it
-    /// keeps no old counts in memory.
+    /// Brings the histograms of the spare snapshot up to date, unless a reader still holds that
+    /// snapshot. This frees the old bucket counts that it kept in memory.
     pub(super) fn release_old_counts(&mut self) {
         if let (Some(spare), Some(base)) = (self.spare.as_mut().and_then(Arc::get_mut), &self.base)
         {
@@ -148,8 +148,9 @@ impl SnapshotBuilder {
         }
     }
 
-    /// Copies this registry's totals from the cutter into `columns`, which must match `base`, the
-    /// last complete snapshot. Also returns the gauge callbacks to call, with their scalar indices.
+    /// Copies this registry's totals from the cutter into `columns`, and expires idle series.
+    /// `columns` must match `base`, the last complete snapshot. Also returns the gauge callbacks to
+    /// call, with their scalar indices.
     fn read_totals(
         &self,
         cutter: &mut Cutter,
@@ -185,8 +186,8 @@ impl SnapshotBuilder {
                     0
                 }
                 ValueSource::External(external) => match external.place {
-                    Place::Scalar(index) => {
-                        definition.bits_of(pages.values(external).scalars[index])
+                    Place::Scalar(page_index) => {
+                        definition.bits_of(pages.values(external).scalars[page_index])
                     }
                     Place::Histogram(_) => continue,
                 },

@@ -1,5 +1,6 @@
 //! Maps each value in a snapshot's columns to its source. The tables are updated incrementally when
-//! the engine's layout changes.
+//! the engine's layout changes. A *scalar* is the value of a series other than a histogram, and a
+//! *slot* is the index of a process-wide total in the cutter.
 
 use crate::Kind;
 use std::sync::Arc;
@@ -53,8 +54,8 @@ impl Sources {
         }
         let last = std::mem::replace(&mut self.layout, layout.clone());
         let changes = layout.changes.as_ref().filter(|changes| changes.since == last.id);
-        // Discard `reassigned` if it is longer than the layout. All values are then read again. It
-        // grows that long only during a run of incomplete snapshots.
+        // Discard `reassigned` if it is longer than the layout, so that all values are read again.
+        // The list grows that long only during consecutive incomplete snapshots.
         let reassigned = self.reassigned.take().filter(|reassigned| reassigned.len() <= last.len());
         self.reassigned = reassigned.zip(changes).map(|(mut all, changes)| {
             all.extend(changes.removed.iter().map(|position| column(&last, *position)));
@@ -84,7 +85,7 @@ impl Sources {
         self.others.shrink_to_fit();
     }
 
-    /// Applies `changes`, which must not add or remove a family.
+    /// Applies the `changes` since the layout `last`. They must not add or remove a family.
     fn update(&mut self, last: &Layout, changes: &Changes) {
         let mut removed_others = Vec::new();
         for &position in &changes.removed {
@@ -129,8 +130,9 @@ impl Sources {
         }
     }
 
-    /// Brings the scalars that have a slot up to date. `values` are as of the cut number `since`,
-    /// and have the layout of the last complete snapshot.
+    /// Brings the scalars that have a slot up to date. On entry, `values` has the layout of the
+    /// last complete snapshot, and holds the totals of the cut whose number is `since`. If `since`
+    /// is zero, all values are read.
     pub(super) fn read_slots(&self, cutter: &Cutter, since: u64, values: &mut Vec<u64>) {
         let changed = cutter.changed_scalars(since).filter(|_| since > 0);
         let Some((changed, reassigned)) = changed.zip(self.reassigned.as_ref()) else {

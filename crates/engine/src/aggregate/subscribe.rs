@@ -64,19 +64,20 @@ impl Subscribers {
             }
             return true;
         }
-        let (start, (done, finished)) = (Instant::now(), mpsc::channel());
+        let start = Instant::now();
+        let (sender, receiver) = mpsc::channel();
         let mut all_spawned = true;
         for subscriber in self.alive() {
-            let done = done.clone();
+            let sender = sender.clone();
             let finish = move || {
                 subscriber.finish(limit);
-                let _ = done.send(());
+                let _ = sender.send(());
             };
             all_spawned &= spawn_thread("tachometer-finish", finish).is_ok();
         }
-        drop(done);
+        drop(sender);
         loop {
-            match finished.recv_timeout(limit.saturating_sub(start.elapsed())) {
+            match receiver.recv_timeout(limit.saturating_sub(start.elapsed())) {
                 Ok(()) => {}
                 Err(mpsc::RecvTimeoutError::Disconnected) => return all_spawned,
                 Err(mpsc::RecvTimeoutError::Timeout) => return false,

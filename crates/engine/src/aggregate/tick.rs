@@ -3,8 +3,8 @@
 use std::cell::Cell;
 
 thread_local! {
-    /// Set on the aggregator thread, and on a helper thread while it runs callbacks for that
-    /// thread.
+    /// Set on the aggregator thread, and on a helper thread while it runs callbacks for the
+    /// aggregator thread.
     pub(super) static IS_TICK: Cell<bool> = const { Cell::new(false) };
 }
 

@@ -4,22 +4,24 @@
 use super::memory::{Claim, Kept};
 
 /// Up to this many bytes need no claim.
-const UNCLAIMED: usize = 256 << 10;
+const BYTES_WITHOUT_CLAIM: usize = 256 << 10;
 
 /// Memory for recorded samples or query caches.
 #[derive(Debug, Default)]
 pub struct Allowance {
     claim: Option<Claim>,
+    /// The size that `claim` requested, in bytes. The budget may have granted less.
     claimed: usize,
 }
 
 impl Allowance {
     /// Requests `wanted` bytes and returns how many may be used, which is at most `max`.
     pub fn ask(&mut self, wanted: usize, max: usize) -> usize {
-        // Under a budget, a claim is granted only a fraction of its size, so double the claim until
-        // the grant is enough.
+        // Under a budget, a claim may be granted only a fraction of its size, so double the claim
+        // until the grant is enough.
         while self.limit() < wanted && self.claimed < max {
-            self.claimed = (2 * self.claimed.max(UNCLAIMED)).min(max);
+            self.claimed = (2 * self.claimed.max(BYTES_WITHOUT_CLAIM)).min(max);
+            // Release the old claim first, so that it does not compete with the new one.
             self.claim = None;
             self.claim = Some(Claim::new(Kept::History, self.claimed));
         }
@@ -34,6 +36,6 @@ impl Allowance {
     }
 
     fn limit(&self) -> usize {
-        self.claim.as_ref().map_or(0, Claim::limit).max(UNCLAIMED)
+        self.claim.as_ref().map_or(0, Claim::limit).max(BYTES_WITHOUT_CLAIM)
     }
 }

@@ -1,4 +1,5 @@
-//! The memory limit of the process's control group, which default memory limits respect.
+//! Reads the memory limit of the process's control group (cgroup), and caps tachometer's default
+//! memory limits at a fraction of it.
 
 use once_cell::race::OnceBox;
 use std::path::Path;
@@ -14,10 +15,11 @@ pub fn within_cgroup(default: usize) -> usize {
     static LIMIT: OnceBox<Option<u64>> = OnceBox::new();
     let read = |path: &Path| std::fs::read_to_string(path).ok();
     let is_available = cfg!(all(target_os = "linux", not(miri)));
-    share(default, *LIMIT.get_or_init(|| Box::new(is_available.then(|| limit(read)).flatten())))
+    let cgroup_limit = LIMIT.get_or_init(|| Box::new(is_available.then(|| limit(read)).flatten()));
+    capped_default(default, *cgroup_limit)
 }
 
-fn share(default: usize, limit: Option<u64>) -> usize {
+fn capped_default(default: usize, limit: Option<u64>) -> usize {
     let share = limit.and_then(|limit| usize::try_from(limit / DIVISOR).ok());
     share.map_or(default, |share| share.min(default))
 }
@@ -52,7 +54,7 @@ mod tests {
             let found = membership.iter().chain(files).find(|(name, _)| Path::new(name) == path);
             found.map(|(_, text)| (*text).to_owned())
         };
-        share(256 << 20, limit(read))
+        capped_default(256 << 20, limit(read))
     }
 
     #[test]

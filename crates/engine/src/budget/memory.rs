@@ -1,8 +1,8 @@
 //! Accounts for the memory that components use. A long-lived consumer (a history or a queue) has a
-//! [`Claim`] with its own limit. Requests share the remainder, each through a [`Room`]. A [`Cache`]
-//! releases its memory when a request needs it.
+//! [`Claim`] with its own limit. Requests share the remainder, each through a reservation called a
+//! [`Room`]. A [`Cache`] releases its memory when a request needs it.
 
-use super::lock_account;
+use super::lock_budget;
 use crate::limits::DEFAULT_REQUESTS_BYTES;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Weak};
@@ -44,25 +44,26 @@ struct Share {
 pub(super) struct Ledger {
     total: Option<usize>,
     shares: Vec<Arc<Share>>,
-    /// Each cache, with the tag of the process that registered it.
+    /// Each cache, with the [`process_tag`] of the process that registered it.
     caches: Vec<(u64, Weak<dyn Cache>)>,
 }
 
 pub(super) static LEDGER: ForkLock<Ledger> =
     ForkLock::new(Ledger { total: None, shares: Vec::new(), caches: Vec::new() });
 
-/// The memory that requests hold, in units of [`STEP`], combined with their [`process_tag`]. All
-/// atomics in this file use `Relaxed`, because they publish no other data.
+/// The memory that requests hold, in units of [`STEP`], in the low bits. The high bits hold the
+/// [`process_tag`] of the process that reserved it. All atomics in this file use `Relaxed`, because
+/// they publish no other data.
 static REQUESTS: AtomicU64 = AtomicU64::new(0);
 /// The part of [`REQUESTS`] that is held by queries rather than by scrapes.
 static QUERIES: AtomicU64 = AtomicU64::new(0);
 static REQUESTS_LIMIT: AtomicUsize = AtomicUsize::new(DEFAULT_REQUESTS_BYTES);
 
 fn ledger() -> Held<'static, Ledger> {
-    lock_account(&LEDGER)
+    lock_budget(&LEDGER)
 }
 
-/// The position of the process tag in [`REQUESTS`] and [`QUERIES`].
+/// The bit position of the process tag in [`REQUESTS`] and [`QUERIES`].
 const TAG_SHIFT: u32 = 48;
 
 /// Returns a tag that identifies this process. A forked child inherits its parent's requests, which
@@ -114,22 +115,23 @@ fn release_caches() {
 /// Adds `steps` to `account` unless the total would exceed `limit` bytes.
 fn try_reserve(account: &AtomicU64, steps: u64, limit: usize) -> bool {
     let process = process_tag();
-    let try_reserve = |word| {
+    let add_steps = |word| {
         let steps = reserved_steps(word, process) + steps;
         (steps <= (limit / STEP) as u64).then_some(process + steps)
     };
-    account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, try_reserve).is_ok()
+    account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add_steps).is_ok()
 }
 
 /// Releases the `steps` that `process` reserved in `account`.
 fn unreserve(account: &AtomicU64, steps: u64, process: u64) {
-    let unreserve = |word| (word >> TAG_SHIFT == process >> TAG_SHIFT).then(|| word - steps);
-    let _ = account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, unreserve);
+    let subtract_steps = |word| (word >> TAG_SHIFT == process >> TAG_SHIFT).then(|| word - steps);
+    let _ = account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, subtract_steps);
 }
 
 impl Ledger {
     /// Distributes the budget. Each claim gets its configured size, scaled down if the claims of
-    /// its kind exceed their share. Requests get the rest.
+    /// its kind together exceed their part of the budget: half for histories, and a quarter for
+    /// queues. Requests get the rest.
     fn divide(&self) {
         let mut claimed = 0;
         for (part, divisor) in [(Kept::History, 2), (Kept::Queues, 4)] {
@@ -189,6 +191,7 @@ pub struct Room {
     steps: u64,
     /// The part of `steps` that counts in [`QUERIES`].
     query_steps: u64,
+    /// The [`process_tag`] of the process that made the reservation.
     process: u64,
 }
 
@@ -198,8 +201,9 @@ impl Room {
     ///
     /// `quarters` is the request's priority: 4 for scrapes, 3 for rules and 2 for other queries. A
     /// query succeeds only if all queries together fit in that many quarters of the pool, and all
-    /// queries and scrapes together fit in `quarters + 1` quarters. Scrapes that are being sent
-    /// therefore cannot starve rules, and other queries cannot take all the remaining memory.
+    /// queries and scrapes together fit in `quarters + 1` quarters. Scrape responses that are still
+    /// being sent therefore cannot starve rules, and other queries cannot take all the remaining
+    /// memory.
     pub fn hold(&mut self, bytes: usize, quarters: usize) -> Result<(), usize> {
         let process = process_tag();
         if self.process != process {
@@ -210,14 +214,14 @@ impl Room {
             return Ok(());
         }
         let quarter = REQUESTS_LIMIT.load(Ordering::Relaxed) / 4;
-        let (limit, total) = (quarter * quarters, quarter * (quarters + 1).min(4));
+        let (limit, limit_with_scrapes) = (quarter * quarters, quarter * (quarters + 1).min(4));
         let query_steps = if quarters < 4 { extra_steps } else { 0 };
         if !try_reserve(&QUERIES, query_steps, limit) {
             return Err(limit);
         }
-        if !try_reserve(&REQUESTS, extra_steps, total) {
+        if !try_reserve(&REQUESTS, extra_steps, limit_with_scrapes) {
             release_caches();
-            if !try_reserve(&REQUESTS, extra_steps, total) {
+            if !try_reserve(&REQUESTS, extra_steps, limit_with_scrapes) {
                 unreserve(&QUERIES, query_steps, process);
                 return Err(limit);
             }

@@ -14,13 +14,13 @@ use tachometer_kernel::sync::fork_lock::{AcrossForks, ForkLock};
 use tachometer_kernel::sync::held::Held;
 
 /// The budget's locks. No thread holds more than one at a time.
-static ACCOUNTS: [&dyn AcrossForks; 2] = [&memory::LEDGER, &processor::PLANNER];
+static BUDGET_LOCKS: [&dyn AcrossForks; 2] = [&memory::LEDGER, &processor::PLANNER];
 
-/// Takes one of the [`ACCOUNTS`] locks. `fork` waits for these locks, so a child never inherits one
-/// locked.
-fn lock_account<T>(account: &'static ForkLock<T>) -> Held<'static, T> {
-    locks::join(&ACCOUNTS);
-    account.lock()
+/// Takes one of the [`BUDGET_LOCKS`]. `fork` waits for these locks, so a child process never
+/// inherits one that is held.
+fn lock_budget<T>(lock: &'static ForkLock<T>) -> Held<'static, T> {
+    locks::join(&BUDGET_LOCKS);
+    lock.lock()
 }
 
 /// Limits on the memory and CPU time that tachometer uses in this process, across all engines and
@@ -65,9 +65,10 @@ impl Budget {
     /// [`MIN_BUDGET_PROCESSOR`].
     ///
     /// When the budget is exceeded, HTTP queries are delayed first. If that is not enough, rules
-    /// are evaluated less often, and then histories store fewer rows. Both still happen at least
-    /// once every [`LONGEST_STEP`](crate::limits::LONGEST_STEP). Snapshots, scrapes and pushes are
-    /// not throttled. Throttling is reported as degraded monitoring, in the log and in health.
+    /// are evaluated less often, and then histories store fewer rows. Rules are still evaluated,
+    /// and rows are still stored, at least once every
+    /// [`LONGEST_STEP`](crate::limits::LONGEST_STEP). Snapshots, scrapes and pushes are not
+    /// throttled. Throttling is reported as degraded monitoring, in the log and in health.
     pub fn processor(mut self, share: f64) -> Budget {
         self.processor = Some(share);
         self

@@ -33,17 +33,18 @@ impl Task {
 /// The throttling to apply.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Plan {
-    /// The minimum time between rule evaluations, and between history rows. Zero means unthrottled.
+    /// The minimum time between rule evaluations. Zero means unthrottled.
     pub(super) rules: Duration,
+    /// The minimum time between history rows. Zero means unthrottled.
     pub(super) rows: Duration,
     /// The CPU fraction that queries may use.
     pub(super) queries: f64,
 }
 
 impl Plan {
-    /// Plans within `budget`, given the `fixed` load that cannot be throttled. Queries are delayed
-    /// first, but always keep a quarter of the budget. Then rules are evaluated less often, and
-    /// finally histories store fewer rows.
+    /// Plans within `budget`, given the `fixed` load that cannot be throttled. Both are fractions
+    /// of one CPU. Queries are delayed first, but always keep a quarter of the budget. Then rules
+    /// are evaluated less often, and finally histories store fewer rows.
     pub(super) fn new(budget: f64, fixed: f64, rules: Task, rows: Task) -> Plan {
         let query_reserve = budget / 4.0;
         let available = budget - query_reserve - fixed;

@@ -1,7 +1,7 @@
 //! Measures the CPU time of the engine's threads by kind of work, and throttles work to fit a
 //! [`Budget`](crate::Budget). All values are process-wide.
 
-use super::lock_account;
+use super::lock_budget;
 use super::plan::{Plan, Task};
 use crate::LabelEnum as _;
 use std::array::from_fn;
@@ -40,7 +40,7 @@ pub(crate) const WORK_KINDS: usize = Work::ALL.len();
 const PERIOD: Duration = Duration::from_secs(1);
 /// The time constant of the moving averages.
 const AVERAGING_SECONDS: f64 = 5.0;
-/// The size of the queries' token bucket, in seconds of refill.
+/// The queries' token bucket holds as much CPU time as is added to it in this many seconds.
 const BURST_SECONDS: f64 = 10.0;
 
 /// For each kind of work: the CPU time in nanoseconds, the runs started and the runs requested.
@@ -49,18 +49,20 @@ static SPENT_NS: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KI
 static RUNS_STARTED: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KINDS];
 static RUNS_REQUESTED: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KINDS];
 pub(super) static PLANNER: ForkLock<Planner> = ForkLock::new(Planner::new());
-/// Whether a budget is set, so that queries can skip the lock otherwise. Relaxed: a thread that
-/// misses a change sees it soon afterwards.
+/// Whether a budget is set, so that queries need not lock [`PLANNER`] if there is none. Relaxed: a
+/// thread that misses a change sees it soon afterwards.
 static HAS_BUDGET: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
-    /// This thread's current work, and its CPU time when that work was last charged.
+    /// This thread's current kind of work, and the thread's CPU time when it was last added to
+    /// [`SPENT_NS`].
     static CURRENT: Cell<Option<(Work, Duration)>> = const { Cell::new(None) };
     /// Whether this thread is taking the final snapshot, which must not be throttled.
     static IS_FINAL: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Charges this thread's CPU time so far, and switches to `next`. Returns the previous work.
+/// Charges this thread's CPU time since the last switch to its current work, and switches to
+/// `next`. Returns the previous work.
 fn switch_to(next: Option<Work>) -> Option<Work> {
     let now = thread_time();
     let (work, since) = CURRENT.replace(next.map(|next| (next, now)))?;
@@ -98,6 +100,7 @@ pub fn query_wait() -> Option<Duration> {
     if !is_query || !HAS_BUDGET.load(Ordering::Relaxed) {
         return None;
     }
+    // Charge the CPU time that the query has used so far.
     switch_to(Some(Work::Queries));
     let mut planner = planner();
     planner.refill(Instant::now());
@@ -130,8 +133,8 @@ impl Pace {
         let step = if self.work == Work::Rules { plan.rules } else { plan.rows };
         let last = *self.last.lock();
         match last {
-            // Snapshots arrive with some jitter. The margin stops an early one from being deferred
-            // by a whole interval.
+            // Snapshots arrive with some jitter. Allow a run an eighth of a step early, so that a
+            // slightly early snapshot does not defer the run by a whole interval.
             Some(last) if !IS_FINAL.get() => (step - step / 8).saturating_sub(last.elapsed()),
             _ => Duration::ZERO,
         }
@@ -164,16 +167,18 @@ pub(super) struct Planner {
     last_plan: Option<Instant>,
     /// [`SPENT_NS`], [`RUNS_STARTED`] and [`RUNS_REQUESTED`] at the last plan.
     last_counters: [[u64; WORK_KINDS]; 3],
-    /// Moving averages of the CPU fraction, the seconds per run, and the runs requested per second.
+    /// The moving average of the CPU fraction that each kind of work uses.
     load: [f64; WORK_KINDS],
+    /// The moving average of the CPU seconds per run.
     cost: [f64; WORK_KINDS],
+    /// The moving average of the runs requested per second.
     rate: [f64; WORK_KINDS],
     /// Whether anything was throttled at the last plan.
     is_throttling: bool,
 }
 
 fn planner() -> Held<'static, Planner> {
-    lock_account(&PLANNER)
+    lock_budget(&PLANNER)
 }
 
 /// Sets the CPU budget, as a fraction of one CPU, and fills the token bucket.
@@ -254,14 +259,14 @@ impl Planner {
         let Some(seconds) = since.map(|since| since.as_secs_f64()) else { return };
         let weight = 1.0 - (-seconds / AVERAGING_SECONDS).exp();
         for work in 0..WORK_KINDS {
-            let [spent, started, requested] =
+            let [spent_ns, started, requested] =
                 from_fn(|counter| (counted[counter][work] - before[counter][work]) as f64);
-            self.load[work] += (spent * 1e-9 / seconds - self.load[work]) * weight;
+            self.load[work] += (spent_ns * 1e-9 / seconds - self.load[work]) * weight;
             self.rate[work] += (requested / seconds - self.rate[work]) * weight;
             // Runs may be far apart, so the cost uses a fixed weight instead of one that depends on
             // the elapsed time.
             if started > 0.0 {
-                self.cost[work] += (spent * 1e-9 / started - self.cost[work]) / 2.0;
+                self.cost[work] += (spent_ns * 1e-9 / started - self.cost[work]) / 2.0;
             }
         }
         self.replan();

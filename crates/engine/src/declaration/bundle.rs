@@ -17,7 +17,8 @@ pub struct Bundle {
 
 impl Bundle {
     /// Called by the macro. Replaces the prefix `declared` with `prefix` in all names and
-    /// expressions, including references to series of the bundles in `beside`.
+    /// expressions, including references to the series of related bundles. `beside` has the series
+    /// names of each such bundle.
     #[doc(hidden)]
     pub fn new(
         (name, title, help): (&'static str, &'static str, &str),

@@ -50,12 +50,12 @@ impl Bundle {
                 write_row(&mut page, series);
             }
         }
-        let alerts: Vec<_> =
+        let series_with_alerts: Vec<_> =
             self.series().iter().filter(|series| !series.alerts().is_empty()).collect();
-        if !alerts.is_empty() {
+        if !series_with_alerts.is_empty() {
             page += "\n## Alerts\n";
         }
-        for series in alerts {
+        for series in series_with_alerts {
             for alert in series.alerts().iter() {
                 write_alert(&mut page, series, alert);
             }

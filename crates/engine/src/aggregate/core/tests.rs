@@ -1,3 +1,5 @@
+//! Tests the scheduling of periodic snapshots.
+
 use super::*;
 
 #[test]
@@ -6,8 +8,8 @@ fn ticks_stay_an_interval_apart_for_years() {
     let start = Instant::now();
     // More ticks than fit in 32 bits: fifty days at one per millisecond.
     let mut due = start + ms * u32::MAX + ms * 1_000;
-    for late in [0, 10, 999_999] {
-        let (next, missed) = next_tick(due, ms, due + Duration::from_nanos(late));
+    for late_ns in [0, 10, 999_999] {
+        let (next, missed) = next_tick(due, ms, due + Duration::from_nanos(late_ns));
         assert_eq!((next, missed), (Some(due + ms), 0));
         due += ms;
     }
