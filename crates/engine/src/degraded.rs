@@ -2,12 +2,12 @@
 //!
 //! Every part of tachometer reports such a problem through a [`Condition`] of its engine. One line
 //! is logged when the problem starts and one when it ends. In between,
-//! [`EngineHandle::degradations`](crate::runtime::EngineHandle::degradations) lists it for health
-//! reports, and `tachometer_degradations` counts it.
+//! [`EngineHandle::degradations`](crate::runtime::EngineHandle::degradations) lists the problem for
+//! health reports, and `tachometer_degradations` counts it.
 //!
-//! A problem that returns soon after it ended is flapping. It then ends only after it has been
-//! absent for a while, and that time doubles with each relapse, so neither the log nor the health
-//! status follows every oscillation.
+//! A problem that returns soon after it ended is flapping. Such a problem ends only after it has
+//! been absent for a while, and that time doubles each time it returns, so neither the log nor the
+//! health status follows every oscillation.
 
 use crate::LabelEnum as _;
 use crate::Registry;
@@ -89,6 +89,7 @@ struct State {
     next_id: u64,
 }
 
+/// The state of one [`Condition`]. Points in time are elapsed times of the engine's clock.
 #[derive(Debug)]
 struct Entry {
     part: Part,
@@ -99,7 +100,7 @@ struct Entry {
     pending: Option<(Duration, String)>,
     /// When the problem last ended.
     ended: Option<Duration>,
-    /// How long the problem must be absent before it ends.
+    /// How long the problem must be absent before it ends. Zero unless the problem is flapping.
     hold: Duration,
     /// Whether an active problem stays listed after its condition is dropped.
     persists: bool,
@@ -120,8 +121,8 @@ struct Active {
 type Lines = Vec<(Level, String)>;
 
 impl Entry {
-    /// Starts or continues the problem. With `quiet`, it ends by itself after that time. Returns
-    /// `true` if it starts.
+    /// Starts or continues the problem. If `quiet` is set, the problem ends by itself once it has
+    /// not been reported for that long. Returns `true` if this call started the problem.
     fn raise(&mut self, what: String, now: Moment, quiet: Option<Duration>) -> bool {
         let since = self.active.as_ref().map(|active| active.since);
         if since.is_none() {
@@ -183,6 +184,8 @@ impl Conditions {
         result
     }
 
+    /// Adds a condition that logs `recovery` when its problem ends. It replaces any dropped
+    /// condition with the same part and message whose problem [persists](Condition::persist).
     pub(crate) fn add(self: &Arc<Self>, part: Part, recovery: String) -> Condition {
         let id = self.change(|state, lines| {
             state.entries.retain(|_, old| {

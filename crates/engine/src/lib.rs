@@ -30,9 +30,9 @@
 // 9. `sums`
 // 10. The public modules that only re-export, such as `adapter` and `declare`
 //
-// The one exception is that `registry` imports from `standalone`, because their data refers both
-// ways: a registry keeps the standalone series that it includes alive, and a standalone metric adds
-// each new series to the registries that include it.
+// The one exception is that `registry` imports from `standalone`, because each holds references to
+// the other: a registry keeps the standalone series that it includes alive, and a standalone metric
+// adds each new series to the registries that include it.
 
 #![deny(unsafe_code)]
 #![warn(missing_docs)]

@@ -19,7 +19,7 @@ pub const MAX_FAMILY_LIMIT: usize = 1 << 17;
 pub const MAX_SAMPLE_EVERY: u32 = 1 << 20;
 /// The maximum number of refused static handles that are kept for inspection, with their errors.
 pub const MAX_REJECTED: usize = 64;
-/// The number of operations of one metric that a snapshot keeps as its slowest.
+/// How many of a metric's slowest operations a snapshot keeps.
 pub const SLOWEST_OPERATIONS: usize = 8;
 /// How long a snapshot waits for a thread that is stuck inside an update or a group.
 pub const DEFAULT_CUT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -28,7 +28,8 @@ pub const DEFAULT_CUT_TIMEOUT: Duration = Duration::from_millis(100);
 pub const STRAGGLER_SERIES: usize = 64;
 /// How long a straggler's series remains after the thread continues.
 pub const STRAGGLER_SERIES_IDLE: Duration = Duration::from_secs(15 * 60);
-/// How long a snapshot waits for a gauge's callback, or for one that runs before snapshots.
+/// How long a snapshot waits for a gauge's callback, or for a `Registry::before_snapshots`
+/// callback.
 pub const CALLBACK_TIMEOUT: Duration = Duration::from_millis(500);
 /// The maximum number of an engine's callbacks that can be blocked at once, each on its own thread.
 pub const MAX_BLOCKED_CALLBACKS: usize = 256;
@@ -36,10 +37,11 @@ pub const MAX_BLOCKED_CALLBACKS: usize = 256;
 /// least two snapshot intervals.
 pub const DEGRADATION_QUIET: Duration = Duration::from_secs(30);
 /// A degradation that returns within this time is flapping. It then ends only after it has been
-/// absent for twice [`DEGRADATION_QUIET`], a time that doubles with each relapse up to this limit.
+/// absent for twice [`DEGRADATION_QUIET`]. The required absence doubles each time the degradation
+/// returns, up to the value of this constant.
 pub const DEGRADATION_RELAPSE: Duration = Duration::from_secs(10 * 60);
-/// The maximum number of summed series that retain the values of ended series. Beyond this limit,
-/// sums without a live series are dropped.
+/// The maximum number of sums that keep including the final values of series that have ended.
+/// Beyond this limit, sums without a live series are dropped.
 pub const MAX_ENDED_SUMS: usize = 10_000;
 /// The default interval between snapshots.
 pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);

@@ -1,7 +1,8 @@
 //! Recent extremes of gauges and histograms, exported as ordinary gauges.
 //!
-//! Both kinds of peak come from the extremes that the cut already finds for each histogram, so they
-//! need no protocol of their own, and add no cost to recording other metrics.
+//! These extremes are called peaks. The peaks of both gauges and histograms come from the minimum
+//! and maximum that the cut already finds for each histogram, so they need no synchronization of
+//! their own, and add no cost to recording other metrics.
 
 mod gauge;
 mod histograms;
@@ -52,8 +53,8 @@ impl Peaks {
     }
 
     crate::setters! {
-        /// Sets how long a peak is exported. A peak can last up to 1/16 of the window longer. Use
-        /// at least the longest scrape or push interval.
+        /// Sets how long a peak is exported. A peak can outlast the window by up to 1/16 of its
+        /// length. Use at least the longest scrape or push interval.
         ///
         /// A history extends the window to two steps of its coarsest tier, so that every tier has
         /// every peak.

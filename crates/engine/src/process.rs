@@ -39,20 +39,21 @@ impl ProcessSettings {
     /// Sets the most address space that a recording thread reserves, from
     /// [`ProcessSettings::MIN_ARENA_BYTES`] to [`ARENA_BYTES`]. Only the pages in use take memory.
     ///
-    /// The default is [`ARENA_BYTES`] or, under `ulimit -v`, a thousandth of the limit but at least
-    /// 8 MiB. Shards after the first 64 reserve at most 32 MiB, and those after the first 1,024 at
-    /// most 8 MiB. A shard that is smaller than 8.4 MiB still reserves that much, and leaves the
-    /// rest unused.
+    /// The default is [`ARENA_BYTES`] or, under `ulimit -v`, a thousandth of that address space
+    /// limit but at least 8 MiB. Shards after the first 64 reserve at most 32 MiB, and those after
+    /// the first 1,024 at most 8 MiB. A shard that is smaller than 8.4 MiB still reserves that
+    /// much, and leaves the rest unused.
     ///
     /// With less than 128 MiB, the process has room for 1,048,575 counters and gauges, and 131,070
-    /// histograms. With less than 32 MiB, it has room for 131,071 and 8,190.
+    /// histograms. With less than 32 MiB, it has room for 131,071 counters and gauges, and 8,190
+    /// histograms.
     pub fn arena_bytes(mut self, bytes: usize) -> Self {
         self.arena_bytes = Some(bytes);
         self
     }
 
-    /// The smallest shard size. Such a shard fits only counters, so histogram values go to the
-    /// storage that all threads share.
+    /// The smallest shard size. Such a shard has space only for counters, so histogram values go to
+    /// the storage that all threads share.
     pub const MIN_ARENA_BYTES: usize = sizes::MIN_ARENA_BYTES;
 
     crate::setters! {
@@ -110,7 +111,7 @@ pub struct ShardUse {
     pub shards: usize,
     /// Shards that a thread owns now.
     pub in_use: usize,
-    /// The limit of `shards`.
+    /// The upper limit on `shards`.
     pub max_shards: usize,
     /// The most address space that one shard reserves.
     pub arena_bytes: usize,

@@ -9,8 +9,8 @@ const STEPS: u128 = 16;
 /// The largest of the values that were recorded recently. A value counts for the length of the
 /// window, and for at most a sixteenth longer.
 ///
-/// Each entry is a value and its expiry time in nanoseconds. The values descend and the times
-/// ascend. There is at most one entry for each step.
+/// Each entry is a value and its expiry time in nanoseconds. From front to back, the values descend
+/// and the times ascend. There is at most one entry for each step.
 #[derive(Clone, Debug)]
 pub(crate) struct RecentMax<T>(VecDeque<(T, u128)>);
 
@@ -32,7 +32,7 @@ impl<T: Copy + PartialOrd> RecentMax<T> {
         let expiry = (now + window).next_multiple_of((window / STEPS).max(1));
         // Drop expired entries. Also drop entries that expire later than a new entry would, which
         // are from an earlier engine whose clock was ahead.
-        self.0.retain(|entry| (now..=expiry + window / STEPS).contains(&entry.1));
+        self.0.retain(|(_, entry_expiry)| (now..=expiry + window / STEPS).contains(entry_expiry));
         for value in values {
             while self.0.back().is_some_and(|last| last.0 <= value) {
                 self.0.pop_back();

@@ -112,7 +112,7 @@ pub struct Panel {
     pub targets: Vec<Target>,
     /// The alert thresholds.
     pub thresholds: Vec<Threshold>,
-    /// The names of values, for a timeline.
+    /// For a timeline, each value with the name of the state that it stands for.
     pub states: Vec<(f64, &'static str)>,
     /// The name of the histogram that a heat map shows.
     pub histogram: Option<String>,
@@ -152,7 +152,7 @@ impl Panel {
         self
     }
 
-    /// Sets the names of values, for a timeline.
+    /// For a timeline, sets the name of the state that each value stands for.
     pub fn states(mut self, states: &[(f64, &'static str)]) -> Self {
         self.states = states.to_vec();
         self
@@ -189,7 +189,7 @@ pub(super) struct Defaults {
     pub(super) targets: Vec<Target>,
 }
 
-/// The quantiles drawn over a heat map.
+/// The quantiles drawn over a heat map, each with its legend.
 const QUANTILES: [(&str, &str); 3] = [("0.5", "p50"), ("0.99", "p99"), ("0.999", "p99.9")];
 
 /// Returns the default panel for a series' type: rates for counters, values for gauges, and a heat

@@ -35,7 +35,7 @@ impl<'a> Rename<'a> {
                 c => c.len_utf8(),
             };
             let (token, after) = rest.split_at(end);
-            match is_of_name(first).then(|| self.name(token)).flatten() {
+            match is_of_name(first).then(|| self.renamed(token)).flatten() {
                 Some(name) => out += &name,
                 None => out += token,
             }
@@ -45,14 +45,14 @@ impl<'a> Rename<'a> {
     }
 
     /// Returns `token` with the new prefix, or `None` if it is not a series of the bundle.
-    fn name(&self, token: &str) -> Option<String> {
+    fn renamed(&self, token: &str) -> Option<String> {
         let is_declared = |name: &str| self.names.contains(&name);
         if let Some(name) = token.strip_prefix(self.from) {
             let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
             return stems.chain([name]).any(is_declared).then(|| format!("{}{name}", self.to));
         }
-        // A recording rule's name, whose first part is the level:
-        // `raft:commit_latency_seconds:p99`.
+        // The token may be the name of a recording rule, such as `raft:commit_latency_seconds:p99`.
+        // Its first part, which Prometheus calls the level, is the prefix without the trailing `_`.
         let (level, operation) = token.split_once(':')?;
         let is_own = level == self.from.trim_end_matches('_') && is_declared(token);
         is_own.then(|| format!("{}:{operation}", self.to.trim_end_matches('_')))

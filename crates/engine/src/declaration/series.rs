@@ -17,12 +17,13 @@ pub struct Label {
     pub values: Option<&'static [&'static str]>,
 }
 
-/// How the values of a gauge are combined in the remainder of [`Worst`](crate::Worst).
+/// How a gauge's values are combined into the remainder: the series that stands for the groups that
+/// [`Worst`](crate::Worst) does not select.
 ///
 /// The default is `Sum` for up-down counters and for names that end in `_bytes`, `Min` for names
 /// that end in `_min` and where [lower values are worse](Series::low_is_worse), and `Max`
-/// otherwise. The `_min` and `_max` of a gauge that is summed are summed too, so that they remain
-/// bounds of the sum. NaN values are ignored.
+/// otherwise. If a gauge is summed, its `_min` and `_max` gauges are summed too, so that they
+/// remain bounds of the sum. NaN values are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Combine {
@@ -38,9 +39,9 @@ pub enum Combine {
 
 /// One declared metric.
 ///
-/// The methods that return `Self` are the settings available in a declaration. Those that mirror
-/// [`MetricBuilder`](crate::MetricBuilder) come first, and those for the question, panels and
-/// alerts follow `=>`.
+/// The methods that return `Self` are the settings available in a declaration. In a declaration,
+/// the settings that mirror [`MetricBuilder`](crate::MetricBuilder) are written before `=>`, and
+/// those for the question, panels and alerts after it.
 ///
 /// A `Series` is the size of one pointer, because a declaration passes it by value through a long
 /// chain of calls.
@@ -57,6 +58,7 @@ struct Declared {
     /// Labels that every series has, with their values.
     constant: Vec<(String, String)>,
     labels: Vec<Label>,
+    /// The names of the labels whose values are only known at run time.
     keys: Vec<String>,
     options: Options,
     expression: Option<String>,
@@ -147,8 +149,9 @@ impl Series {
         self.0.labels.splice(..0, labels);
     }
 
-    /// Applies the bundle's prefix. `section` is the section of the previous series. This series
-    /// inherits it, or replaces it with its own.
+    /// Applies the bundle's prefix. `section` is the section of the previous series. If this series
+    /// has no section, it inherits `section`. Otherwise, it stores its own there for the next
+    /// series.
     pub(super) fn apply_prefix(&mut self, prefix: &str, rename: &Rename<'_>, section: &mut String) {
         let declared = &mut *self.0;
         if declared.section.is_empty() {
@@ -370,11 +373,11 @@ impl Series {
 
     /// Returns all panels of the series.
     ///
-    /// The first is the main panel. It plots the expressions and thresholds of the alerts that have
-    /// a threshold, followed by the expressions from [`plots`](Series::plots) or the defaults for
-    /// the metric type. Expressions with other units follow on separate line panels, with their
-    /// thresholds. On each panel, the targets that belong to thresholds come first, in the order of
-    /// the thresholds.
+    /// The first is the main panel. For each alert that has a threshold, it plots the expression
+    /// and the threshold. These are followed by the expressions from [`plots`](Series::plots) or
+    /// the defaults for the metric type. Expressions with other units follow on separate line
+    /// panels, with their thresholds. On each panel, the targets that belong to thresholds come
+    /// first, in the order of the thresholds.
     pub fn panels(&self) -> Vec<Panel> {
         let by_type = defaults(self.full_name(), self.kind(), self.recorded_unit());
         let mut panels = vec![Panel {

@@ -38,7 +38,7 @@ pub enum CollectedValue {
     },
     /// Quantiles that were computed elsewhere.
     Summary {
-        /// Quantiles with their values.
+        /// Pairs of a quantile, from 0 to 1, and its value.
         quantiles: Vec<(f64, f64)>,
         /// The sum of all values.
         sum: f64,
@@ -58,7 +58,7 @@ pub struct Collected {
 }
 
 impl Collected {
-    /// Creates an empty set in `registry`, which it does not keep alive.
+    /// Creates an empty set of series in `registry`. The set does not keep the registry alive.
     pub fn new(registry: &Registry) -> Collected {
         Collected { table: Table::new(registry, Origin::Collected), omits_repeated_suffixes: false }
     }
@@ -69,10 +69,10 @@ impl Collected {
     /// If this is called from a [`Registry::before_snapshots`] callback, the values appear in the
     /// snapshot that is being taken. A [`Sweep`](crate::adapter::Sweep) must not call it.
     pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Refusal> {
-        let omits = self.omits_repeated_suffixes;
+        let omits_repeated_suffixes = self.omits_repeated_suffixes;
         self.table.update(|update| {
             for family in families {
-                family.set(update, omits);
+                family.set(update, omits_repeated_suffixes);
             }
         })
     }
@@ -90,7 +90,8 @@ impl Collected {
 
 impl CollectedFamily {
     fn set(&self, update: &mut Update<'_>, omits_repeated_suffixes: bool) {
-        let histogram = if update.is_split(&self.name) { None } else { self.histogram() };
+        let histogram_definition =
+            if update.is_split(&self.name) { None } else { self.histogram_definition() };
         for (labels, value) in &self.series {
             let key = SeriesKey::new(&self.name, labels);
             let mut set = |suffix, quantile: Option<f64>, kind, value| {
@@ -126,7 +127,7 @@ impl CollectedFamily {
                     }
                 }
                 CollectedValue::Histogram { ref buckets, sum, count } => {
-                    let Some(definition) = &histogram else {
+                    let Some(definition) = &histogram_definition else {
                         let describe = || (self.definition("", Kind::Gauge), labels.clone());
                         update.set_parts(key, buckets.iter().copied(), sum, count, &describe);
                         continue;
@@ -144,7 +145,7 @@ impl CollectedFamily {
 
     /// The definition of a float histogram that holds all series, if they have the same valid
     /// bounds and consistent counts.
-    fn histogram(&self) -> Option<Definition> {
+    fn histogram_definition(&self) -> Option<Definition> {
         let (_, CollectedValue::Histogram { buckets, .. }) = self.series.first()? else {
             return None;
         };

@@ -1,4 +1,5 @@
-//! Publishes external values in a registry's snapshots, and reports the series that it rejects.
+//! Publishes external values in a registry's snapshots, and reports the series that the registry
+//! refuses.
 
 use super::{Cause, Collected, CollectedFamily, Refusal};
 use crate::Registry;
@@ -20,8 +21,8 @@ pub struct Publisher {
 #[derive(Debug)]
 struct State {
     collected: Collected,
-    /// The condition that reports refused series, created on the first refusal, and the fork
-    /// generation in which it is valid.
+    /// A fork generation, and the condition that reports refused series in that generation. The
+    /// condition is created on the first refusal, and a forked child creates its own.
     refused: Option<(u64, Arc<Condition>)>,
     is_closed: bool,
 }
@@ -70,7 +71,7 @@ impl Publisher {
         condition.raise(Level::Warn, description);
     }
 
-    /// Removes all series because their values cannot be read. The next
+    /// Removes all series, for use when their values cannot be read. The next
     /// [`publish`](Publisher::publish) resumes the counters and histograms, so that their earlier
     /// values are not counted again.
     pub fn interrupt(&self) {

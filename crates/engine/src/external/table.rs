@@ -18,7 +18,8 @@ pub enum Origin {
     /// The values were counted from zero in this process. A series that ends stays until a snapshot
     /// has its last value.
     Collected,
-    /// A callback of this process reports totals that may be older than the series.
+    /// A callback of this process reports totals, which may include counts from before the series
+    /// existed.
     Observed,
     /// The values were reported by another process.
     Scraped,
@@ -43,12 +44,15 @@ pub struct Table {
     /// The histograms that are [converted](super::reshape) for an existing metric, each with its
     /// definition and the number of the last update that set it.
     pub(super) reshaped: HashMap<String, (Arc<Definition>, u64)>,
+    /// The unused indices among the page's scalars.
     pub(super) free_scalars: Vec<usize>,
+    /// The unused indices among the page's histograms.
     pub(super) free_histograms: Vec<usize>,
     /// The number of updates that have begun.
     pub(super) update_number: u64,
 }
 
+/// The state of one series of a table.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) kind: Kind,
@@ -84,7 +88,7 @@ impl Entry {
 }
 
 impl Table {
-    /// Creates an empty table in `registry`, which it does not keep alive.
+    /// Creates an empty table in `registry`. The table does not keep the registry alive.
     pub fn new(registry: &Registry, origin: Origin) -> Table {
         Table {
             registry: registry.downgrade(),
@@ -103,11 +107,11 @@ impl Table {
     /// Replaces all series by those that `fill` [sets](Update::set), and returns the refused
     /// series. A snapshot has all of the new values or none.
     ///
-    /// All series of a float histogram have the same bounds. If those of one metric differ, in this
-    /// table or between tables, it is published as `_bucket`, `_sum` and `_count` series instead. A
-    /// histogram whose name belongs to a histogram of another kind, or to one that the application
-    /// registered, is converted to that shape. `fill` is called again when either case is first
-    /// detected.
+    /// All series of a float histogram have the same bounds. If the series of one metric have
+    /// different bounds, in this table or between tables, the metric is published as `_bucket`,
+    /// `_sum` and `_count` series instead. If a histogram has the name of an existing histogram
+    /// that is of another kind, or that the application registered, it is converted to the bucket
+    /// layout of the existing one. `fill` is called again when either case is first detected.
     pub fn update(&mut self, fill: impl Fn(&mut Update<'_>)) -> Vec<Refusal> {
         let mut refusals = self.apply(&fill);
         if refusals.iter().any(|refusal| matches!(refusal.cause, Cause::Bounds | Cause::Shape)) {
@@ -119,9 +123,9 @@ impl Table {
         refusals
     }
 
-    /// Removes all series except those that `fill` sets, because their values cannot be read. The
-    /// next update resumes the counters and histograms, so that their earlier values are not
-    /// counted again.
+    /// Removes all series except those that `fill` sets, for use when the other values cannot be
+    /// read. The next update resumes the counters and histograms, so that their earlier values are
+    /// not counted again.
     pub fn interrupt(&mut self, fill: impl Fn(&mut Update<'_>)) {
         let values = self.page.values();
         let all = self.series.iter();

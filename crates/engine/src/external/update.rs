@@ -21,7 +21,7 @@ pub struct SeriesKey<'a> {
     pub suffix: &'static str,
     /// Its labels, always in the same order.
     pub labels: &'a [(String, String)],
-    /// The bound of a bucket, or the rank of a quantile.
+    /// The upper bound of a bucket, or the quantile (from 0 to 1) of a summary's series.
     pub bound: Option<f64>,
 }
 
@@ -31,19 +31,20 @@ impl<'a> SeriesKey<'a> {
         SeriesKey { name, suffix: "", labels, bound: None }
     }
 
+    /// Replaces the contents of `bytes` with an encoding of this key, for use as a map key.
     pub(super) fn write(&self, bytes: &mut Vec<u8>) {
         // Neither separator occurs in UTF-8.
-        const TEXT: u8 = 0xff;
-        const NUMBER: u8 = 0xfe;
+        const TEXT_SEPARATOR: u8 = 0xff;
+        const BOUND_SEPARATOR: u8 = 0xfe;
         bytes.clear();
         bytes.extend(self.name.as_bytes());
         bytes.extend(self.suffix.as_bytes());
         for text in self.labels.iter().flat_map(|(name, value)| [name, value]) {
-            bytes.push(TEXT);
+            bytes.push(TEXT_SEPARATOR);
             bytes.extend(text.as_bytes());
         }
         if let Some(bound) = self.bound {
-            bytes.push(NUMBER);
+            bytes.push(BOUND_SEPARATOR);
             bytes.extend(bound.to_bits().to_le_bytes());
         }
     }
@@ -128,7 +129,7 @@ pub struct Update<'a> {
 struct Pending {
     key: Box<[u8]>,
     /// The [metric name](SeriesKey::name), if the series is a histogram.
-    histogram: Option<String>,
+    histogram_name: Option<String>,
     /// The interrupted histogram that it resumes.
     resumed: Option<Arc<HistogramSnapshot>>,
 }
@@ -263,12 +264,12 @@ impl<'a> Update<'a> {
         external.starts_at_zero = is_counted_from_zero && accumulates && last.is_none();
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
-        let histogram = is_histogram(kind).then(|| key.name.to_owned());
+        let histogram_name = is_histogram(kind).then(|| key.name.to_owned());
         let resumed = match &external.baseline {
             Some(Baseline::Histogram(last)) => Some(last.clone()),
             _ => None,
         };
-        let pending = Pending { key: self.key[..].into(), histogram, resumed };
+        let pending = Pending { key: self.key[..].into(), histogram_name, resumed };
         self.added.push((pending, NewSeries { definition, labels, external }));
     }
 
@@ -320,20 +321,20 @@ impl<'a> Update<'a> {
                 && !handle.is_evicted()
                 && handle.value().freeze_if_unread()
         };
-        let all = removed.iter_mut().filter_map(|entry| entry.handle.take());
-        let (ended, discarded): (Vec<_>, Vec<_>) = all.partition(needs_final_snapshot);
+        let removed_handles = removed.iter_mut().filter_map(|entry| entry.handle.take());
+        let (ended, discarded): (Vec<_>, Vec<_>) = removed_handles.partition(needs_final_snapshot);
         if !ended.is_empty() {
             registry.end_external(&ended);
         }
         let (pending, added): (Vec<_>, Vec<_>) = added.into_iter().unzip();
         let results = registry.replace_external(discarded, added, || table.page.set(values));
-        for (Pending { key, histogram, resumed }, result) in pending.into_iter().zip(results) {
+        for (Pending { key, histogram_name, resumed }, result) in pending.into_iter().zip(results) {
             match result {
                 Ok(handle) => {
                     table.series.entry(key).and_modify(|entry| entry.handle = Some(handle));
                 }
                 Err(refusal) => {
-                    match (histogram, refusal.cause) {
+                    match (histogram_name, refusal.cause) {
                         (Some(name), Cause::Bounds) => _ = table.split.insert(name, update_number),
                         (Some(name), Cause::Shape) => {
                             if let Some(target) = registry.definition_of(&refusal.name) {
@@ -383,7 +384,8 @@ impl Entry {
                 if !continues(total, self.total) {
                     return false;
                 }
-                // A NaN must not hide a later reset.
+                // `max` ignores a NaN. Storing one would hide a later reset, because no total
+                // compares as less than NaN.
                 self.total = total.zip(self.total).map(|(current, previous)| current.max(previous));
                 // An integer counter cannot represent NaN, and zero would look like a reset.
                 if !(number.is_nan() && handle.definition().kind == Kind::Counter) {
@@ -420,8 +422,9 @@ fn has_grown(current: &HistogramSnapshot, previous: &HistogramSnapshot) -> bool 
         }
 }
 
-/// Whether each bucket has kept its values. The counts are cumulative, so their increases must not
-/// be negative and must not fall from one bound to the next.
+/// Whether each bucket has at least as many values as before. The counts are cumulative, so the
+/// increase at the first bound must not be negative, and the increase at each later bound must be
+/// at least that at the bound before it.
 fn no_bucket_decreased(current: &ExplicitBuckets, previous: &ExplicitBuckets) -> bool {
     let pairs = current.cumulative().iter().copied().zip(previous.cumulative().iter().copied());
     let gains = pairs.chain([(current.count(), previous.count())]);

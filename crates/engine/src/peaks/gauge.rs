@@ -66,8 +66,10 @@ struct Tracker {
 
 #[derive(Debug, Default)]
 struct Window {
-    /// The value at the last snapshot, which the gauge kept until its next update.
+    /// The value at the last snapshot. The gauge still had it at the start of the next interval, so
+    /// it counts towards that interval's extremes too.
     last: f64,
+    /// The minimum, tracked as the maximum of the negated values.
     negated_min: RecentMax<f64>,
     max: RecentMax<f64>,
 }
@@ -121,6 +123,7 @@ impl Sweep for Tracker {
         let value = f64::from_bits(self.value.load(Relaxed));
         let extremes =
             Some((generation.take_extremes)(self.slot)).filter(|range| !range.is_empty());
+        // `not_min` is the bitwise complement of the minimum.
         let recorded =
             extremes.into_iter().flat_map(|range| [!range.not_min, range.max]).map(from_ordered);
         let values =
@@ -161,7 +164,7 @@ impl MetricBuilder<'_> {
         let values = values.into_handle().expect("registered as a histogram");
         let gauge = PeakGauge(Arc::new(Inner { tracker, values, _registry: private_registry }));
 
-        let read = |index: usize, divisor: u64| {
+        let reader_of = |index: usize, divisor: u64| {
             let gauge = gauge.clone();
             move || f64::from_bits(gauge.0.tracker.exported[index].load(Relaxed)) / divisor as f64
         };
@@ -179,8 +182,9 @@ impl MetricBuilder<'_> {
         let mut registered: Vec<String> = Vec::new();
         for (index, metric) in std::iter::once(self).chain(extremes).enumerate() {
             let name = metric.name.clone();
-            if let Err(error) = metric.gauge_from(read(index, if index == 0 { 1 } else { divisor }))
-            {
+            // The first metric is the gauge itself, which has a unit and needs no conversion here.
+            let read = reader_of(index, if index == 0 { 1 } else { divisor });
+            if let Err(error) = metric.gauge_from(read) {
                 let labels: Vec<_> =
                     labels.iter().map(|(name, value)| (&**name, &**value)).collect();
                 for name in &registered {

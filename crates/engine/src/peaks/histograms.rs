@@ -1,8 +1,8 @@
 //! Adds the recent maximum of selected histograms to each snapshot.
 //!
-//! The gauges are registered as external series when the set of histograms changes. Their values
-//! are written straight into the snapshot that is being built, so they cover the same cut as the
-//! buckets.
+//! Each maximum is a gauge. The gauges are registered as external series when the set of histograms
+//! changes. Their values are written straight into the snapshot that is being built, so they cover
+//! the same cut as the buckets.
 
 use super::{DEFAULT_PEAK_WINDOW, Peaks};
 use crate::degraded::{Condition, Part, registry_condition};
@@ -27,7 +27,7 @@ pub(crate) struct HistogramPeaks {
     /// metrics.
     publisher: Option<(Publisher, Condition)>,
     /// The ID of the layout that the indices in `tracked` belong to.
-    layout: u64,
+    layout_id: u64,
     /// Whether the check for patterns that match nothing has run. It runs once, after the first
     /// window.
     has_checked_patterns: bool,
@@ -35,6 +35,7 @@ pub(crate) struct HistogramPeaks {
     tracked: BTreeMap<String, BTreeMap<Labels, Tracked>>,
 }
 
+/// The recent maximum of one histogram series.
 #[derive(Debug, Default)]
 struct Tracked {
     max: RecentMax<f64>,
@@ -67,6 +68,7 @@ impl Tracked {
     }
 }
 
+/// Returns the name and help text of the gauge for the histogram with this name.
 fn name_and_help(histogram: &str) -> (String, String) {
     (format!("{histogram}_max"), format!("The largest recent value of {histogram}."))
 }
@@ -104,7 +106,7 @@ impl HistogramPeaks {
         if self.publisher.is_none() {
             return;
         }
-        if std::mem::replace(&mut self.layout, columns.layout.id) != columns.layout.id {
+        if std::mem::replace(&mut self.layout_id, columns.layout.id) != columns.layout.id {
             self.update_indices(&columns.layout);
         }
         if now >= self.settings.window && !std::mem::replace(&mut self.has_checked_patterns, true) {
@@ -146,6 +148,7 @@ impl HistogramPeaks {
                 continue;
             }
             let (gauge, help) = name_and_help(name);
+            // The help text distinguishes this module's gauge from another metric of that name.
             if find_family(layout, &gauge).is_some_and(|other| other.definition.help != help) {
                 conflicting_name = Some(gauge);
                 continue;
