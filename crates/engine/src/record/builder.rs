@@ -208,8 +208,8 @@ impl MetricBuilder<'_> {
     /// if the engine has a manual clock.
     ///
     /// If `read` blocks for longer than [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT),
-    /// snapshots continue without it, the gauge is NaN until it returns, and health names the
-    /// metric. With a manual clock there is no timeout.
+    /// snapshots continue without it, the gauge is NaN until it returns, and the health report
+    /// names the metric. With a manual clock there is no timeout.
     ///
     /// If `read` panics, the panic is caught, the gauge is NaN, and
     /// `tachometer_callback_panics_total` is incremented.
@@ -244,8 +244,8 @@ impl MetricBuilder<'_> {
         self.registry.bind_without_slot(&definition, self.labels, ValueSource::Process(statistic))
     }
 
-    /// Registers a state set, which has one series per state. The state's label has the same name
-    /// as the metric.
+    /// Registers a state set, which has one series per state. The label that holds the state has
+    /// the same name as the metric.
     ///
     /// # Errors
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the name is not also a

@@ -32,21 +32,22 @@ const FIGURES: Field = Field { shift: 26, width: 2 };
 const IGNORED: Field = Field { shift: 28, width: 3 };
 const IS_HELD: Field = Field { shift: 31, width: 1 };
 
-// Truncated text must still be long enough for the registry to reject it. Truncating at a character
+// A name or help text whose length does not fit its field is truncated. The truncated text must
+// still be too long for the registry, so that the registry rejects it. Truncating at a character
 // boundary can remove up to three more bytes.
 const _: () = assert!(NAME_LEN.max() as usize > MAX_NAME_BYTES + 4);
 const _: () = assert!(HELP_LEN.max() as usize > MAX_HELP_BYTES + 4);
 
 /// Holds the declaration of a `static` handle, or the [`HeldSlot`] of any other handle. It also
-/// records which setters were ignored.
+/// records which setters were ignored because the handle was already registered.
 #[repr(C, packed(4))]
 pub(super) struct Details {
     bits: u32,
-    /// If [`IS_HELD`], an owned [`HeldSlot::into_raw`]. Otherwise a `&'static str` of [`NAME_LEN`]
-    /// bytes.
+    /// If [`IS_HELD`] is set, an owning pointer from [`HeldSlot::into_raw`]. Otherwise the metric's
+    /// name, a `&'static str` of [`NAME_LEN`] bytes.
     first: *const u8,
-    /// If any setter is [`IGNORED`], the `&'static Location` of the last one. Otherwise a
-    /// `&'static str` of [`HELP_LEN`] bytes.
+    /// If any setter is [`IGNORED`], the `&'static Location` of the last one. Otherwise the help
+    /// text, a `&'static str` of [`HELP_LEN`] bytes.
     second: *const u8,
 }
 
@@ -56,7 +57,7 @@ unsafe impl Send for Details {}
 // SAFETY: as above.
 unsafe impl Sync for Details {}
 
-/// Returns the length of the longest prefix of `text` that fits `field`.
+/// Returns the length of the longest prefix of `text` whose length fits in `field`.
 const fn fitting_len(text: &str, field: Field) -> u32 {
     let mut len = if text.len() < field.max() as usize { text.len() } else { field.max() as usize };
     while !text.is_char_boundary(len) {

@@ -89,7 +89,7 @@ fn change_slowly(slot: u32, change: GaugeChange) {
 }
 
 /// Returns the bits of a gauge or a state set. Unrelated handles that have no slot of their own
-/// share [`SINK`], so it reads as zero.
+/// share the slot [`SINK`]. Its contents are meaningless, so this returns zero for it.
 pub(crate) fn bits(slot: u32) -> u64 {
     if slot as usize == SINK { 0 } else { record::gauge(slot) }
 }

@@ -9,13 +9,13 @@ use tachometer_kernel::record;
 /// Updates that a complete snapshot contains together or not at all. Created by [`group`].
 ///
 /// A group counts as one update at the moment when it closes. A complete snapshot that contains the
-/// group also contains every update that happened before that moment, including updates that
-/// another thread made before sending a message that was received while the group was open. For
-/// messages that are *sent* inside a group, see
+/// group also contains every update that happened before that moment, even on other threads. For
+/// example, if this thread receives a message while the group is open, the snapshot contains the
+/// updates that the sender made before sending it. For messages that are *sent* inside a group, see
 /// [`Snapshot::deferred_groups`](crate::Snapshot::deferred_groups).
 ///
 /// Every update that the thread makes while the group is open is part of it, including updates
-/// through a plain handle, which are slower than the group's methods. Groups nest: the inner one
+/// through a plain handle. Those are slower than the group's methods. Groups nest: the inner one
 /// joins the outer one.
 ///
 /// A gauge that is set in a group may be written only when the group closes. If several threads set

@@ -26,8 +26,8 @@ pub(crate) fn single() -> Combinations {
 
 /// A handle's slot, and the reference that keeps it alive.
 ///
-/// A bound route never changes. It comes from the registry, so no setter can affect where the
-/// handle records. The global registry never frees the slot of a `static`.
+/// A bound route never changes. The route comes from the registry, so no setter can affect where
+/// the handle records. The global registry never frees the slot of a `static`.
 #[repr(C)]
 pub struct HandleSlot {
     binding: Binding,
@@ -100,7 +100,8 @@ impl HandleSlot {
         }
     }
 
-    /// The definition of a `static`, unless a setter was ignored after its registration.
+    /// Returns the definition of a `static` handle. Returns `None` if a setter was ignored after
+    /// the handle was registered, because recording that call overwrites the help text.
     fn definition(&self, kind: Kind, buckets: Buckets) -> Option<Definition> {
         let (name, help) = (self.details.name(), self.details.help()?);
         let (unit, precision) = (self.details.unit(), self.details.precision());
@@ -261,8 +262,8 @@ macro_rules! scalar_handle {
             /// Unregisters the series, and the rest of its enum family if it has one, as described
             /// for [`Registry::unregister`](crate::Registry::unregister).
             ///
-            /// This affects every handle to the same series. It does nothing if one of them is a
-            /// `static`.
+            /// This affects every handle to the same series. It does nothing if one of those
+            /// handles is a `static`.
             pub fn unregister(&self) {
                 self.place.unregister();
             }

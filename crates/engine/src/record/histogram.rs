@@ -98,7 +98,8 @@ impl Histogram {
     /// Unregisters the series, and the rest of its enum family if it has one, as described for
     /// [`Registry::unregister`](crate::Registry::unregister).
     ///
-    /// This affects every handle to the same series. It does nothing if one of them is a `static`.
+    /// This affects every handle to the same series. It does nothing if one of those handles is a
+    /// `static`.
     pub fn unregister(&self) {
         self.place.unregister();
     }
@@ -157,8 +158,8 @@ impl Histogram {
 
     /// Records `value` and attaches its trace and span IDs as an [exemplar](crate::Exemplar).
     ///
-    /// Each thread keeps its latest exemplar in each power-of-two range for the next snapshot. If
-    /// the trace ID is all zeros, only the value is recorded.
+    /// For each power-of-two range of values, each thread keeps its latest exemplar for the next
+    /// snapshot. If the trace ID is all zeros, only the value is recorded.
     ///
     /// This method takes no lock and does not allocate on the heap. Each exemplar takes 40 bytes in
     /// the thread's shard. If the shard is full or the thread has none, the value is still
@@ -166,8 +167,8 @@ impl Histogram {
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
-    /// let latency = registry.histogram("request_size", "Size of requests.")?;
-    /// latency.record_with_exemplar(1_500, *b"a trace, 16 byte", *b"8 a span");
+    /// let sizes = registry.histogram("request_size", "Size of requests.")?;
+    /// sizes.record_with_exemplar(1_500, *b"a trace, 16 byte", *b"8 a span");
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn record_with_exemplar(&self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
@@ -184,10 +185,10 @@ impl Histogram {
     /// | no unit and any other name | 250000000 | nanoseconds, without a unit |
     /// | [`Unit::Bytes`], [`Unit::Ratio`] | 250000000, and a warning is logged | the declared unit |
     ///
-    /// In the second and third cases, [`Histogram::record`] still takes whole units, and snapshots
-    /// use whole units until the first duration is recorded. At that point, the snapshot's
-    /// [unit](crate::HistogramSnapshot::unit) and the [default buckets](Buckets::Auto) change once.
-    /// Prefer `Unit::Nanoseconds`, for which they never change.
+    /// In the second and third rows of the table, [`Histogram::record`] still takes whole units,
+    /// and snapshots use whole units until the first duration is recorded. At that point, the
+    /// snapshot's [unit](crate::HistogramSnapshot::unit) and the [default buckets](Buckets::Auto)
+    /// change once. Prefer `Unit::Nanoseconds`, for which they never change.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -218,7 +219,8 @@ impl Histogram {
     /// Returns the sum of the values recorded so far, in the unit that [`Histogram::record`] takes.
     ///
     /// This needs no engine. It collects the pending updates of all threads, as a snapshot does, so
-    /// it takes microseconds and waits for open [groups](crate::group). Do not call it inside one.
+    /// it takes microseconds and waits for open [groups](crate::group). Do not call it while this
+    /// thread has an open group.
     pub fn sum(&self) -> f64 {
         self.as_ref().totals().1
     }
@@ -238,8 +240,8 @@ impl Histogram {
 }
 
 impl<'a> HistogramRef<'a> {
-    /// Refers to the series `offset` slots after that of `route`, which must be a histogram's bound
-    /// route.
+    /// Creates a reference to the series that is `offset` slots after the slot of `route`. `route`
+    /// must be the bound route of a histogram.
     #[inline(always)]
     pub(crate) fn new(route: Route, offset: u32) -> Self {
         let (slot, scale) = (route.slot() + offset, DurationScale(route.tag()));

@@ -1,7 +1,7 @@
 //! Warnings about setters that were called on a handle that is already registered.
 //!
 //! Setters are `const fn` and cannot log. They record the call here and divert the handle's next
-//! use to its slow path, which logs it.
+//! use to its slow path, which logs the warning.
 
 use crate::logging::{Level, log_message};
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ pub(crate) enum Setter {
     ExpireAfter,
 }
 
-/// In the order of [`Setter`].
+/// The method names of the setters, in the order of [`Setter`].
 const NAMES: [&str; 5] = ["unit", "precision", "buckets", "limit", "expire_after"];
 
 /// The setters that had no effect on a handle.
@@ -53,7 +53,7 @@ impl IgnoredSetters {
         static LOGGED: Mutex<BTreeSet<(&Location<'_>, String)>> = Mutex::new(BTreeSet::new());
         let Some(call) = self.last_call else { return };
         let is_new = {
-            // `fork` holds this lock, so a child never inherits `LOGGED` locked.
+            // The setup lock is held during `fork`, so a child never inherits `LOGGED` locked.
             let _setup = locks::setup();
             lock(&LOGGED).insert((call, metric.to_owned()))
         };

@@ -1,15 +1,16 @@
 //! Turns the application's label values into plain text before a lookup.
 //!
-//! `AsRef<str>` runs application code. During a lookup it could close a group, which ends the
-//! update that keeps the lookup's table alive. It could also return a different string each time.
-//! It is therefore called once for each value, before the lookup begins.
+//! `AsRef<str>` runs application code. During a lookup, that code could close a group and so leave
+//! the critical section that keeps the family's table alive. It could also return a different
+//! string each time. `as_ref` is therefore called once for each value, before the lookup begins.
 
 use crate::registry::members::key::Packed;
 
 /// The number of values that are converted without an allocation.
 const INLINE: usize = 8;
 
-/// Calls `then` with each value, packed.
+/// Converts all `values` to the form that a family's table compares, and calls `then` once with the
+/// result.
 #[inline(always)]
 pub(crate) fn with_packed<T>(
     values: &[impl AsRef<str>],

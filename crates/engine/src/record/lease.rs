@@ -81,9 +81,11 @@ impl Lease {
 /// The state that a float histogram needs in addition to its [`Lease`].
 #[derive(Debug)]
 pub struct LeasedBuckets {
-    /// Relaxed: it is stored before the lease is renewed, and loaded after the lease is claimed.
+    /// The slot of the HDR histogram that gets the same values. Relaxed: it is stored before the
+    /// lease is renewed, and loaded after the lease is claimed.
     detail: AtomicU32,
     bounds: &'static Bounds,
+    /// The number of HDR units in one exported unit.
     scale: f64,
 }
 

@@ -61,7 +61,8 @@ impl ExportedTracker {
         let (count, untimed) = (reading.timed + reading.untimed, reading.untimed);
         self.count.set(count as f64);
         self.oldest_age.set(self.operations.oldest_age().as_secs_f64());
-        // An untimed operation stays untimed even after the count drops below the capacity.
+        // An operation that started while the table was full is untimed: its age is unknown. It
+        // stays untimed even after the count drops below the capacity.
         if untimed > 0 {
             self.warning.call_once(|| {
                 let message = format!(
@@ -95,12 +96,12 @@ impl Operations {
         help: &str,
         capacity: u16,
     ) -> Result<Operations, Error> {
-        let gauge = |suffix, detail| {
+        let metric = |suffix, detail| {
             registry.metric(format!("{name}_{suffix}"), format!("{help} {detail}"))
         };
-        let count = gauge("in_progress", "Number in progress.").gauge()?;
+        let count = metric("in_progress", "Number in progress.").gauge()?;
         let oldest_age =
-            gauge("oldest_age_seconds", "Age of the oldest in progress; 0 if there is none.");
+            metric("oldest_age_seconds", "Age of the oldest in progress; 0 if there is none.");
         let oldest_age = oldest_age.unit(Unit::Seconds).gauge()?;
         let exported = attached(registry, name, || {
             let operations = Operations::with_capacity(capacity);

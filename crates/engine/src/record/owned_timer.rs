@@ -20,8 +20,9 @@ pub struct OwnedTimer {
 
 /// A running timer of a series in a [`Family`](crate::Family). The series is created when the timer
 /// starts. If the series is removed before the timer stops, it stays removed and nothing is
-/// recorded. If the series has expired, it is created again, unless 1,024 or more series of the
-/// family were removed while the timer ran.
+/// recorded. If the series expires instead, it is created again. The exception is when 1,024 or
+/// more series of the family were removed while the timer ran, because the family then no longer
+/// knows whether this series was among them.
 ///
 /// It records its [duration](Histogram::record_duration) when it is stopped or dropped.
 #[derive(Debug)]

@@ -12,13 +12,13 @@ use tachometer_kernel::record::Access;
 /// [`Family`](crate::Family) already has. The one exception is a warning about misuse, which is
 /// logged once.
 ///
-/// It also makes the thread's storage resident, up to 3.5 MiB for histograms, and the thread keeps
-/// that memory until it exits. Without the call, a thread's first update reserves its shard with a
-/// few system calls.
+/// This function also makes the thread's storage resident in memory, up to 3.5 MiB for histograms,
+/// and the thread keeps that memory until it exits. Without the call, a thread's first update
+/// reserves its shard with a few system calls.
 ///
 /// Register `static` handles first, with their `register` method: the first use of an unregistered
-/// handle registers it, which locks and allocates. Calling this again is harmless, and makes the
-/// memory of newer series resident.
+/// handle registers it, which locks and allocates. Calling `prepare_thread` again is harmless, and
+/// makes the memory of newer series resident.
 ///
 /// ```
 /// use tachometer::Counter;

@@ -50,14 +50,14 @@ impl UpDownCounterRef<'_> {
     }
 }
 
-/// Returns the current total of a slot. Unrelated handles that have no slot of their own share
-/// [`SINK`], so it reads as zero.
+/// Returns the current total of a slot. Unrelated handles that have no slot of their own share the
+/// slot [`SINK`]. Its contents are meaningless, so this returns zero for it.
 pub(crate) fn latest(slot: u32) -> u64 {
     let slot = slot as usize;
     if slot == SINK { 0 } else { cut::latest(slot..slot + 1, Banks::All) }
 }
 
-/// Makes a cut, and passes its totals to `read`.
+/// Makes a cut, and passes it to `read` together with the cutter, which holds the totals.
 pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter, &Cut) -> T) -> T {
     let mut cutter = locks::cutter();
     let cut = locks::cut(&mut cutter, DEFAULT_CUT_TIMEOUT);
@@ -79,8 +79,8 @@ impl HistogramRef<'_> {
             counts.map_or((0, 0.0), |counts| (counts.count(), counts.sum() as f64))
         };
         let (count, sum) = read(self.slot);
-        let (durations, billionths) =
+        let (duration_count, billionths) =
             if self.scale.is_paired() { read(self.scale.slot(self.slot)) } else { (0, 0.0) };
-        (count.saturating_add(durations), sum + billionths / Unit::Billionths.divisor() as f64)
+        (count.saturating_add(duration_count), sum + billionths / Unit::Billionths.divisor() as f64)
     }
 }

@@ -116,7 +116,8 @@ impl<S: LabelEnum> Stages<S> {
         }
         group.record(total, sum);
         drop(group);
-        // An operation of an unregistered series would displace an operation that can be reported.
+        // Skip an operation whose series was unregistered. It cannot be reported, and would
+        // displace one that can.
         if self.slowest.admits(sum) && !self.held.as_ref().is_some_and(HeldSlot::is_unregistered) {
             self.slowest.offer(total.slot, id, timer.start, sum, nanos);
         }
@@ -140,6 +141,7 @@ pub struct StageTimer<S> {
     start: Stamp,
     /// The end of the latest stage.
     last: Stamp,
+    /// The time spent in each stage so far, indexed by stage.
     nanos: [u64; MAX_STAGES],
     stages: PhantomData<fn(S)>,
 }
@@ -164,8 +166,9 @@ impl<S: LabelEnum> StageTimer<S> {
         self.end_stage_at(stage, Stamp::now());
     }
 
-    /// Like [`end_stage`](Self::end_stage) with a time that was read earlier, such as one for a
-    /// whole batch. Does nothing if `end` is before the end of the previous stage.
+    /// Like [`end_stage`](Self::end_stage) with a time that was read earlier, such as a single
+    /// clock reading for a whole batch. Does nothing if `end` is before the end of the previous
+    /// stage.
     #[inline(always)]
     pub fn end_stage_at(&mut self, stage: S, end: Stamp) {
         if let Some(nanos) = self.nanos.get_mut(stage.index()) {

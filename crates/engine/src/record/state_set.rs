@@ -13,8 +13,9 @@ use tachometer_kernel::record::GaugeChange;
 /// the states as an enum with [`labels!`](crate::labels).
 ///
 /// Each state is exported as a series whose value is 1 if the state is active and 0 otherwise. As
-/// in OpenMetrics, the state's label has the same name as the metric, so that name must also be a
-/// valid label name. The type is `stateset` in OpenMetrics and gauge in other formats.
+/// in OpenMetrics, the label that holds the state has the same name as the metric, so that name
+/// must also be a valid label name. The type is `stateset` in OpenMetrics and gauge in other
+/// formats.
 ///
 /// Like a gauge, a state set is shared by all threads and is part of the consistent cut. Exactly
 /// one state is active in every snapshot, initially the first. Setting the state costs one store to
@@ -57,7 +58,8 @@ impl<S: LabelEnum> StateSet<S> {
     /// Unregisters the series of all states, as described for
     /// [`Registry::unregister`](crate::Registry::unregister).
     ///
-    /// This affects every handle to the same series. It does nothing if one of them is a `static`.
+    /// This affects every handle to the same series. It does nothing if one of those handles is a
+    /// `static`.
     pub fn unregister(&self) {
         self.place.unregister();
     }
@@ -66,7 +68,7 @@ impl<S: LabelEnum> StateSet<S> {
         StateSet { place: HandleSlot::bound(bound), states: PhantomData }
     }
 
-    /// The gauge that holds the index of the state.
+    /// Returns the slot of the gauge that holds the index of the active state.
     #[inline(always)]
     fn slot(&self) -> u32 {
         self.place.scalar(Kind::StateSet, || states::<S>(&self.place.name()))

@@ -118,8 +118,9 @@ impl Drop for Timer<'_> {
 /// the first call is as likely to be sampled as any other. The count and sum are therefore unbiased
 /// estimates, even for a timer that is rarely started.
 ///
-/// N is capped at [`MAX_SAMPLE_EVERY`]. Every call is timed on a thread without a shard, and in a
-/// simulation: under madsim, or with a [`TimerClock`](crate::TimerClock).
+/// N is capped at [`MAX_SAMPLE_EVERY`]. A thread without a shard times every call instead of
+/// sampling. So does a simulation, whether under madsim or with a
+/// [`TimerClock`](crate::TimerClock).
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct SampledTimer<'a> {
@@ -167,8 +168,8 @@ impl Drop for SampledTimer<'_> {
 /// Returns this call's weight, or zero if it is not sampled.
 ///
 /// Each thread has a *sampling word* for each histogram. Its low 32 bits count down to the next
-/// sample. The high bits hold the weight with which that gap was drawn, so that call sites with
-/// different N stay unbiased on one histogram.
+/// sample. The high bits hold the N with which the current gap was drawn. That N is the weight of
+/// the next sample, so that call sites with different N stay unbiased on one histogram.
 #[inline(always)]
 fn draw(slot: u32, one_in: u32) -> u32 {
     let Some(word) = sampling_word(slot) else { return 1 };

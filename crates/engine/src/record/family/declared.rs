@@ -66,8 +66,8 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
     pub(super) const fn accepts(&mut self, setter: Setter) -> bool {
         if mem::replace(&mut self.is_bound, AtomicBool::new(false)).into_inner() {
             let members = mem::replace(&mut self.members, OnceBox::new());
-            // A `const fn` cannot drop the old cell. The cell is normally empty, so this leaks only
-            // if an earlier setter was already ignored and logged.
+            // A `const fn` cannot drop the old cell. That cell, the previous `parked`, is normally
+            // empty, so this leaks only if an earlier setter was already ignored and logged.
             mem::forget(mem::replace(&mut self.parked, members));
         } else if self.ignored.is_empty() {
             return true;
@@ -103,9 +103,9 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         self.members.get().or_else(|| self.parked.get())
     }
 
-    /// Returns the members for an update. Returns `None` if the family is not registered and the
-    /// thread is already inside the engine, which happens when a global allocator records during a
-    /// registration.
+    /// Returns the table of the family's series, for an update. Returns `None` if the family is not
+    /// registered and the thread is already inside the engine, which happens when a global
+    /// allocator records during a registration.
     #[inline(always)]
     pub(super) fn members_for_record(&self) -> Option<&Members> {
         self.members.get().or_else(|| self.bind_for_record()).map(|members| &**members)
@@ -117,6 +117,8 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         Busy::begin().map(|_busy| self.bind()).or_else(|| self.registered())
     }
 
+    /// Sets `members` by registering the family. If an ignored setter has parked the members, logs
+    /// the warning and restores them instead.
     #[cold]
     #[inline(never)]
     fn bind(&self) -> &Arc<Members> {

@@ -180,8 +180,8 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// left.
     ///
     /// A series that has handles is removed once they are dropped. A counter or histogram that is
-    /// still being updated is removed after the first snapshot without a new update. A gauge that
-    /// is set through [`Family::at`] after this call stays.
+    /// still being updated is removed after the first snapshot without a new update. A gauge is not
+    /// removed if it is set through [`Family::at`] after this call.
     ///
     /// Using a removed series again restores it, as described for [`Family::member`]. This method
     /// does nothing if the family has no label named `label`.

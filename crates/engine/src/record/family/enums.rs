@@ -239,7 +239,8 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Unregisters all series of the family, as described for
     /// [`Registry::unregister`](crate::Registry::unregister).
     ///
-    /// This affects every handle to the same series. It does nothing if one of them is a `static`.
+    /// This affects every handle to the same series. It does nothing if one of those handles is a
+    /// `static`.
     pub fn unregister(&self) {
         self.place.unregister();
     }
@@ -252,7 +253,8 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         Self::from_slot(HandleSlot::bound(bound))
     }
 
-    /// The route to the first combination, or to a sink for all of them.
+    /// Returns the route to the series of the first combination. If the family has no slots of its
+    /// own, returns the route to a sink: a shared slot that all combinations then use.
     fn resolve(&self) -> Route {
         self.place.resolve(M::KIND, &self.buckets, combinations::<L>)
     }

@@ -19,7 +19,8 @@ use tachometer_kernel::sync::held::Busy;
 pub struct Lookup<'a, M: Metric, const N: usize> {
     /// The family's series. If this is `None`, the update is discarded.
     members: Option<&'a Members>,
-    /// The values are already packed, so no application code runs during the lookup.
+    /// The label values, already converted to the form that the family's table compares, so that no
+    /// application code runs during the lookup.
     labels: LabelSet<'a, N>,
     metric: PhantomData<fn() -> M>,
 }
@@ -166,6 +167,7 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
     #[inline(always)]
     pub(crate) fn record_reserved(self, duration: Duration, reserved: Reservation) {
         let Some(members) = self.members else { return };
+        // Some histograms store durations in a second slot, `offset` slots after the series' first.
         let (offset, value) = (members.scale.slot(0), members.scale.value(duration));
         self.apply_to(members, reserved, move |slot| Update::Record {
             slot: slot + offset,

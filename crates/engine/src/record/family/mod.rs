@@ -39,7 +39,7 @@ pub trait Metric: sealed::Sealed + fmt::Debug + Sized + 'static {
     fn handle(place: HandleSlot) -> Self;
 }
 
-/// A series of a family that is borrowed for `'a`.
+/// The location of one series of an enum family. The family is borrowed for `'a`.
 #[derive(Debug)]
 pub struct SeriesAt<'a> {
     /// The route to the family's first series.

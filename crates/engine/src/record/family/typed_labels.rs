@@ -92,7 +92,8 @@ pub trait TypedLabels: sealed::Labels + 'static {
     fn with_packed<T>(values: Self::Values<'_>, then: impl FnOnce(&[Packed<'_>]) -> T) -> T;
 }
 
-/// The family in which a lookup searches. Other crates cannot construct this type.
+/// The family in which a lookup searches, or `None` if the update is discarded. Other crates cannot
+/// construct this type.
 #[derive(Debug)]
 pub struct Target<'a>(pub(super) Option<&'a Members>);
 

@@ -11,14 +11,15 @@ use tachometer_model::definition::DefinitionExt as _;
 const MAX_TABLE_LEN: i64 = 256;
 /// At its finest, the table distinguishes values by sign, exponent and the top four mantissa bits.
 const FINEST_SHIFT: u32 = 48;
-/// Unless it would be too large, the table distinguishes at least the powers of two.
+/// The table distinguishes at least the powers of two, unless that would make it too large.
 const COARSEST_SHIFT: u32 = 52;
 
 /// The ascending upper bounds of a histogram's buckets, without `+Inf`.
 ///
-/// The bit patterns of positive floats are ordered like their values. A table indexed by a value's
-/// leading bits holds the candidate bounds for that value. The table has the lowest resolution that
-/// separates all bounds, so it takes few cache lines, and a lookup has no unpredictable branch.
+/// The bit patterns of positive floats are ordered like their values. The leading bits of a value
+/// are its *key*, and a table indexed by key holds the candidate bounds for that value. The table
+/// has the lowest resolution that separates all bounds, so it takes few cache lines, and a lookup
+/// has no unpredictable branch.
 #[derive(Debug)]
 pub struct Bounds {
     bounds: Box<[f64]>,
@@ -26,6 +27,7 @@ pub struct Bounds {
     /// the last.
     entries: Box<[Entry]>,
     first_key: i64,
+    /// The number of low bits that are dropped from a value to get its key.
     shift: u32,
 }
 
@@ -33,7 +35,7 @@ pub struct Bounds {
 struct Entry {
     /// The number of bounds below all values with the entry's key.
     start: usize,
-    /// The two bounds after those, or infinity if there are no more.
+    /// The bounds at the indices `start` and `start + 1`, or infinity where there is no such bound.
     next: [f64; 2],
 }
 
@@ -78,7 +80,7 @@ impl Bounds {
             Mutex::new(BTreeMap::new());
         let bounds =
             if definition.kind == Kind::FloatHistogram { definition.bounds() } else { &[] };
-        // `fork` holds this lock, so a child never inherits `TABLES` locked.
+        // The setup lock is held during `fork`, so a child never inherits `TABLES` locked.
         let _setup = locks::setup();
         let key = (bounds.as_ptr().addr(), bounds.len());
         lock(&TABLES).entry(key).or_insert_with(|| Box::leak(Box::new(Bounds::new(bounds))))

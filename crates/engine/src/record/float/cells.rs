@@ -1,8 +1,8 @@
 //! The cells of a float histogram, and how a value is added to them.
 //!
 //! A *cell* is one word of a series' storage. A series has consecutive cells: an `f64` for the sum,
-//! and a counter for each bucket. Its *detail* is an HDR histogram that gets the same values in the
-//! same update, so a complete cut has each value in both or in neither.
+//! and a counter for each bucket. The *detail* of a series is an HDR histogram that gets the same
+//! values in the same update, so a complete cut has each value in both or in neither.
 
 use super::bounds::Bounds;
 use crate::registry::held::NO_DETAIL;
@@ -24,7 +24,8 @@ impl BucketCells {
     /// must apply the [updates](Self::updates).
     #[inline(always)]
     pub(crate) fn try_observe(self, bounds: &Bounds, value: f64) -> bool {
-        // The cast is lossless, because a histogram with more buckets gets no slots.
+        // The cast is lossless, because a histogram with too many buckets for a `u16` gets no
+        // slots. The first cell is the sum, so the buckets start at offset 1.
         let offset = (bounds.bucket(value) + 1) as u16;
         match self.in_detail(value) {
             Some(rounded) => try_observe_in_detail(self.slot, offset, value, self.detail, rounded),
@@ -50,8 +51,8 @@ impl BucketCells {
     /// Converts `value` to the unit of the detail. Returns `None` if there is no detail or it
     /// cannot hold the value.
     ///
-    /// Rounding may move a value by 0.2 %. With buckets that are 0.8 % wide, quantiles are then
-    /// accurate to 1 %.
+    /// Rounding to a whole number may move a value by at most 0.2 %. If it would move further, the
+    /// result is `None`. With buckets that are 0.8 % wide, quantiles are then accurate to 1 %.
     #[inline(always)]
     pub(crate) fn in_detail(self, value: f64) -> Option<u64> {
         if self.detail == NO_DETAIL {

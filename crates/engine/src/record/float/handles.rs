@@ -15,7 +15,8 @@ use tachometer_kernel::sync::held::Busy;
 /// A total that only increases and can have a fraction, such as an amount of money or of CPU time.
 ///
 /// It records like a [`Counter`](crate::Counter), is part of the consistent cut, and joins the
-/// thread's open [group](crate::group). Each thread rounds its own part of the total.
+/// thread's open [group](crate::group). Each thread adds up its own part of the total, so
+/// floating-point rounding happens separately for each thread.
 ///
 /// ```
 /// let registry = tachometer::Registry::new();
@@ -63,7 +64,8 @@ impl FloatCounter {
 #[cold]
 fn warn_invalid(value: f64) {
     static WARNED: AtomicBool = AtomicBool::new(false);
-    // Relaxed: the flag publishes nothing. Logging allocates, and the allocator may record.
+    // Relaxed: the flag publishes nothing. Logging allocates, and the allocator may record a
+    // metric, so `Busy` guards against reentry.
     if let Some(_busy) = Busy::begin()
         && !WARNED.swap(true, Ordering::Relaxed)
     {

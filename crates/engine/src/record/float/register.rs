@@ -79,7 +79,8 @@ impl MetricBuilder<'_> {
         Ok(self)
     }
 
-    /// Takes the bounds out of a bundle's declaration, which gives them as `buckets`.
+    /// Returns the bounds of a float histogram in a bundle, whose declaration gives them as the
+    /// `buckets` setting. Resets that setting, because `checked` accepts only `Buckets::Auto`.
     fn take_bounds(&mut self) -> &'static [f64] {
         match (std::mem::replace(&mut self.options.buckets, Buckets::Auto), self.options.unit) {
             (Buckets::Auto, Unit::Seconds) => Buckets::LATENCY,
