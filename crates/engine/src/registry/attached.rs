@@ -1,5 +1,5 @@
-//! State that collectors and adapters keep in a registry, so that a repeated registration finds the
-//! state of the first.
+//! State that collectors and adapters keep in a registry, so that registering one of them again
+//! finds the state from its first registration.
 
 use super::Registry;
 use std::any::{Any, TypeId};
@@ -30,10 +30,10 @@ pub fn attached<T: Any + Send + Sync>(
         let mut tables = registry.inner.lock();
         let attached = &mut registry.contents(&mut tables.scopes).attached;
         let position = attached.binary_search_by(|(existing, _)| existing.cmp(&key));
-        if let Err(free) = position {
-            attached.insert(free, (key.clone(), new_value?.clone()));
+        if let Err(index) = position {
+            attached.insert(index, (key.clone(), new_value?.clone()));
         }
-        Some(attached[position.unwrap_or_else(|free| free)].1.clone())
+        Some(attached[position.unwrap_or_else(|index| index)].1.clone())
     };
     let value = find_or_insert(None).or_else(|| find_or_insert(Some(&Arc::new(make()))));
     let value = value.expect("attached above");

@@ -145,8 +145,8 @@ impl Registry {
     }
 
     /// Binds a `static` handle, which cannot report an error. A refused handle still gets slots.
-    /// Their update count is exported in [`REJECTED_RECORDS`], and [`Registry::rejected`] lists the
-    /// reason.
+    /// The number of updates to those slots is exported in [`REJECTED_RECORDS`], and
+    /// [`Registry::rejected`] lists the reason.
     #[cold]
     pub(crate) fn bind_static(
         &self,
@@ -205,14 +205,15 @@ impl Registry {
         }
         let has_capacity = tables.rejected.len() < MAX_REJECTED;
         let range = has_capacity.then(|| slots.allot(class, len).ok()).flatten();
-        // Only the number of updates is exported. A fixed unit avoids a second slot for durations.
+        // Only the number of updates is exported. With the unit set to nanoseconds, a histogram
+        // needs no second slot for durations.
         let count_only = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
         let held = match range {
             Some(range) => HeldSlot::unlabelled(count_only, range),
             None => HeldSlot::sink(count_only),
         };
         // Handles without slots of their own share one slot, the sink. They are exported together,
-        // under the name of the first.
+        // under the name of the first such handle.
         let shares_sink = |entry: &Rejected| {
             entry.bound.range().is_none()
                 && (entry.kind == Kind::Histogram) == (class != Class::Scalar)

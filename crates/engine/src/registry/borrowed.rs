@@ -1,4 +1,5 @@
-//! The registry's side of [standalone](crate::standalone) series, whose slots it only borrows.
+//! The registry's side of [standalone](crate::standalone) series. These series own their slots, and
+//! the registry only borrows them.
 
 use super::held::Flag;
 use super::resume::note_discontinuity;
@@ -23,9 +24,9 @@ pub(crate) enum Ending {
 }
 
 impl Registry {
-    /// Registers a standalone series whose slots begin at `slot`. `lend` is called to borrow them,
-    /// unless the series is already registered. `definition` must be valid. Returns `false` if the
-    /// series is invalid or conflicts with another.
+    /// Registers a standalone series whose slots begin at `slot`. `lend` is called to borrow the
+    /// slots, unless the series is already registered. `definition` must be valid. Returns `false`
+    /// if the series is invalid or conflicts with another.
     ///
     /// An existing family keeps its help text.
     pub(crate) fn add_borrowed<'a>(
@@ -44,6 +45,7 @@ impl Registry {
             family.is_external = true;
         }
         let family = &tables.families[&definition.name];
+        // An integer counter can join a float counter, and is then exported as a float.
         let is_widened =
             (definition.kind, family.definition.kind) == (Kind::Counter, Kind::FloatCounter);
         let shape = |metric: &Definition| (metric.unit.divisor(), metric.precision, metric.buckets);
@@ -53,9 +55,10 @@ impl Registry {
             return false;
         }
         if let Some(live) = family.live((&labels).into()) {
-            let same = live.registration.borrowed().filter(|_| live.source().slot() == Some(slot));
+            let same_slots =
+                live.registration.borrowed().filter(|_| live.source().slot() == Some(slot));
             // Relaxed: the count is accessed only under the registry's lock.
-            return same
+            return same_slots
                 .map(|slots| slots.extra_inclusions.fetch_add(1, Ordering::Relaxed))
                 .is_some();
         }
@@ -100,8 +103,9 @@ impl Registry {
         true
     }
 
-    /// Removes one inclusion of the series that borrows `slot` and has `labels`, if there is such a
-    /// series. The series ends with its last inclusion.
+    /// Undoes one `add_borrowed` of the series that borrows `slot` and has `labels`, if there is
+    /// such a series. A series can be included several times, and ends when its last inclusion is
+    /// removed.
     pub(crate) fn end_borrowed<'a>(
         &self,
         definition: &Definition,

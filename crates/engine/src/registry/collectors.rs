@@ -34,9 +34,9 @@ impl Registry {
     /// registers.
     ///
     /// A snapshot waits for the callback, up to
-    /// [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT), so it should take only microseconds.
-    /// A panic is caught and counted in `tachometer_callback_panics_total`. The callback must not
-    /// request a snapshot. If it registers series, it should hold a [weak
+    /// [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT), so the callback should take only
+    /// microseconds. A panic is caught and counted in `tachometer_callback_panics_total`. The
+    /// callback must not request a snapshot. If it registers series, it should hold a [weak
     /// reference](Registry::downgrade) to the registry, because a strong reference forms a cycle
     /// that is never freed. Holding handles is harmless.
     ///
@@ -131,7 +131,8 @@ impl Inner {
         }
     }
 
-    /// Returns the hooks to call before a cut. Takes the cutter's lock if there may be any.
+    /// Returns the hooks to call before a cut. Takes the cutter's lock, unless the registry has
+    /// never had a collector.
     pub(crate) fn collectors(&self) -> Vec<Hook> {
         if !self.had_collectors.load(Ordering::Relaxed) {
             return Vec::new();

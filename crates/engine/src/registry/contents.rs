@@ -19,8 +19,8 @@ type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 #[derive(Debug)]
 pub(super) struct Contents {
     pub(super) scope: Arc<Scope>,
-    /// The registrations other than members of families. The scope without labels lists nothing,
-    /// because it cannot be unregistered.
+    /// The registrations, except for those of family members. This list stays empty for the scope
+    /// without labels, because that scope cannot be unregistered.
     pub(super) registrations: SortedList<Weak<Registration>>,
     pub(super) families: Vec<Arc<Members>>,
     /// Keys in the registry's list of collectors.
@@ -128,7 +128,8 @@ impl Scopes {
             let from = self.label_index.range((hash, Labels::default())..);
             from.take_while(move |entry| entry.0 == hash).map(|entry| &entry.1)
         };
-        // Advancing all lists together finds the shortest without reading the long ones.
+        // Each label has a list of the scopes that have it. Advancing all lists in turn finds the
+        // shortest list without reading the long ones to their end.
         let mut lists: Vec<_> = labels.iter().map(scopes_with).collect();
         let rarest = (0..lists.len()).cycle().find(|&index| lists[index].next().is_none());
         let candidates = rarest.into_iter().flat_map(|index| scopes_with(&labels[index]));

@@ -9,13 +9,14 @@ use tachometer_model::durations::second_of_pair;
 use tachometer_model::layout::ValueSource;
 
 impl Inner {
-    /// Switches each paired histogram to billionths once it has recorded its first duration. Called
-    /// after each cut; `has_values` returns whether a slot is non-empty.
+    /// Finds the paired histograms that have recorded their first duration. From then on, snapshots
+    /// show their values in billionths of the declared unit. Called after each cut; `has_values`
+    /// returns whether a slot is non-empty.
     pub(crate) fn find_first_durations(&self, has_values: impl Fn(usize) -> bool) {
-        let mut last: Option<String> = None;
+        let mut last_name: Option<String> = None;
         loop {
             let tables = self.lock();
-            let chunk = after(&tables.paired, last.as_deref()).take(CHUNK);
+            let chunk = after(&tables.paired, last_name.as_deref()).take(CHUNK);
             let (mut without_durations, mut resume_after) = (Vec::new(), None);
             for (index, (name, paired_definition)) in chunk.enumerate() {
                 if paired_definition.is_none() {
@@ -30,7 +31,7 @@ impl Inner {
             if resume_after.is_none() {
                 return;
             }
-            last = resume_after;
+            last_name = resume_after;
         }
     }
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use tachometer_model::Definition;
 use tachometer_model::layout::{Labels, ValueSource};
 
-/// The log holds at most this many edits, plus half the number of series in its layout. With more
-/// edits, the next layout is built from scratch, which then costs about the same. The capacity
-/// keeps the log from growing without limit if no snapshots are taken.
+/// The capacity of the log is this many edits plus half the number of series in its layout. With
+/// more edits, the next layout is built from scratch, which then costs about the same as applying
+/// the edits. The capacity keeps the log from growing without limit if no snapshots are taken.
 const MIN_CAPACITY: usize = 1 << 10;
 
 /// The addition or removal of one series.
@@ -25,8 +25,9 @@ pub(super) struct Edit {
 }
 
 impl Edit {
-    /// `with_durations` is the definition of a histogram that exports its [pair of
-    /// slots](tachometer_model::durations).
+    /// Returns the addition of `series`. If it belongs to a histogram that has recorded durations
+    /// in the second of its [pair of slots](tachometer_model::durations), `with_durations` is the
+    /// definition that snapshots use instead of `definition`.
     pub(super) fn add(
         definition: &Arc<Definition>,
         with_durations: Option<&Arc<Definition>>,
@@ -55,7 +56,7 @@ impl Edit {
 /// The edits since a layout was started, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct EditLog {
-    /// The ID of the layout; `None` if edits are not being logged.
+    /// The ID of the layout that the edits follow; `None` if edits are not being logged.
     since: Option<u64>,
     edits: Vec<Edit>,
     capacity: usize,
@@ -80,14 +81,18 @@ impl EditLog {
         self.since == Some(id) && self.edits.is_empty()
     }
 
-    /// Starts a log for the layout `next`, which has about `series` series.
+    /// Starts a log for the layout `next`, which has about `series_count` series.
     ///
     /// Returns the ID of the previous layout and the edits since then, unless that log was
     /// discarded.
-    pub(super) fn restart(&mut self, next: u64, series: usize) -> Option<(u64, Vec<Edit>)> {
+    pub(super) fn restart(&mut self, next: u64, series_count: usize) -> Option<(u64, Vec<Edit>)> {
         let last = std::mem::replace(
             self,
-            EditLog { since: Some(next), edits: Vec::new(), capacity: MIN_CAPACITY + series / 2 },
+            EditLog {
+                since: Some(next),
+                edits: Vec::new(),
+                capacity: MIN_CAPACITY + series_count / 2,
+            },
         );
         Some((last.since?, last.edits))
     }

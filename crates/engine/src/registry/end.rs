@@ -2,11 +2,11 @@
 //!
 //! Unregistering a *live* series marks and queues its [`Registration`]. The series has then
 //! *ended*: snapshots still include it, but a new registration does not find it. It is *removed*
-//! once a snapshot has its final value. That requires a *settled* cut that began after the end: a
-//! cut that includes every update which had already looked up its slot.
+//! once a snapshot has its final value. That requires a *settled* cut that began after the series
+//! ended. A cut is settled if it includes every update that had already looked up its slot.
 //!
-//! Handles keep the registration, and with it the slots, so they cannot reach a series that is
-//! registered later. The slots are reused once the series is removed and the last handle is
+//! Handles keep the registration, and with it the slots, so an old handle cannot update a series
+//! that is registered later. The slots are reused once the series is removed and the last handle is
 //! dropped.
 
 use super::contents::Contents;
@@ -158,9 +158,9 @@ impl Inner {
         self.lock().ended.len()
     }
 
-    /// Adds the final value of each ended registration to the older series with the same labels, if
-    /// that series is still exported in its place. Only the oldest `ended_count` ended
-    /// registrations are considered.
+    /// An ended series may still be waiting behind an older series with the same labels, which
+    /// snapshots show instead. This adds the final value of each such series to that of the older
+    /// one. Only the oldest `ended_count` ended registrations are considered.
     ///
     /// A counter or histogram can be registered and unregistered many times between two snapshots.
     /// One snapshot then shows the sum.
@@ -236,8 +236,8 @@ impl Inner {
         }
     }
 
-    /// Removes the first `ended_count` registrations that have ended, whose final values are in a
-    /// snapshot. The caller holds the cutter's lock.
+    /// Removes the oldest `ended_count` registrations that have ended. Their final values must be
+    /// in a snapshot. The caller holds the cutter's lock.
     pub(crate) fn remove_ended(&self, ended_count: usize) -> Removed {
         let mut removed = Removed::default();
         for start in (0..ended_count).step_by(CHUNK) {
@@ -339,8 +339,8 @@ impl Tables {
 }
 
 impl Registration {
-    /// Whether the final value of this registration cannot be added to that of `exported`, and
-    /// needs a snapshot of its own.
+    /// Whether the final value of this registration needs a snapshot of its own, because it cannot
+    /// be added to that of `exported`.
     fn needs_own_snapshot(&self, exported: &Registration) -> bool {
         // Merging would change the totals of a standalone series, which its handles can still read.
         let is_float = |slots: &BorrowedSlots| *slots.series().value_type() == Type::FloatCounter;

@@ -3,9 +3,9 @@
 //! After each cut, each series that can expire takes one [step](super::idle::Idle::step).
 //!
 //! When a series has been idle for its expiry time, its lease is revoked and it is *expiring*. If a
-//! settled cut that began after that has no new update, the lease ends and the series is removed.
-//! An update or a lookup in between keeps the series. [`tachometer_kernel::lease`] explains why
-//! nothing is lost.
+//! [settled](super::idle::Generation::settled) cut that began after the revocation finds no new
+//! update, the lease ends and the series is removed. An update or a lookup in between keeps the
+//! series. [`tachometer_kernel::lease`] explains why nothing is lost.
 
 use super::held::Flag;
 use super::idle::{Generation, Sweep};
@@ -61,9 +61,9 @@ pub fn add_sweeper(registry: &Registry, sweeper: Weak<dyn Sweep>) {
     registry.inner.lock().sweepers.push(sweeper);
 }
 
-/// Removes the series of `held` immediately, unless it is shared with another handle, such as one
-/// that an adapter holds under a name that it converts to the same metric name. Returns `true` if
-/// the series is no longer registered. Its slot is freed when the last [`HeldSlot`] is dropped.
+/// Removes the series of `held` immediately, unless another handle shares it. That can happen when
+/// an adapter converts two different names to the same metric name. Returns `true` if the series is
+/// no longer registered. Its slot is freed when the last [`HeldSlot`] is dropped.
 pub fn unbind(
     registry: &Registry,
     name: &str,

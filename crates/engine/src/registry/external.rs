@@ -1,13 +1,13 @@
-//! The registry's side of [external series](crate::external), whose values are set and not
-//! recorded.
+//! The registry's side of [external series](crate::external), whose values are set directly instead
+//! of being recorded through handles.
 //!
 //! Their values are stored in a [`Page`](tachometer_model::page::Page). A page holds the values of
 //! many series and is replaced in one piece, so a snapshot has all values of one update or none.
 //! Each series keeps its place on the page for as long as it lives.
 //!
 //! The application's metrics take precedence. An external series is evicted if the application
-//! registers the same series, or the same name with a different definition. Its table detects this
-//! with [`ExternalHandle::is_evicted`].
+//! registers the same series, or the same name with a different definition. The table that owns the
+//! series detects this with [`ExternalHandle::is_evicted`].
 
 use super::held::Flag;
 use super::series_labels::SeriesLabels;
@@ -52,7 +52,8 @@ pub enum Cause {
     Conflict,
     /// It is a float histogram, and other external series of its metric have other bounds.
     Bounds,
-    /// It is a histogram that can join the histogram with its name only after it is converted.
+    /// It is a histogram that must be converted to the bucket layout of the existing histogram with
+    /// the same name.
     Shape,
 }
 
@@ -66,6 +67,7 @@ impl ExternalHandle {
     /// Returns `true` if the registry has removed the series, because the application registered
     /// the same series or metric name.
     pub(crate) fn is_evicted(&self) -> bool {
+        // The registry has dropped its reference, so only this handle's is left.
         Arc::strong_count(&self.registration) == 1
     }
 
@@ -100,7 +102,8 @@ impl Registry {
             }
         };
         let checked: Vec<_> = added.into_iter().map(check).collect();
-        // No layout is built meanwhile, so the registry can be unlocked between series.
+        // No layout is built while the cutter's lock is held, so the registry can be unlocked
+        // between series.
         let _cutter = locks::cutter();
         set_values();
         for handle in removed {
@@ -212,8 +215,9 @@ impl Tables {
                 is_float_histogram(histogram)
                     && part.name.strip_suffix("_bucket") == Some(&histogram.name)
             };
-            // A `_bucket` series evicts the histogram that claims its name. That histogram's table
-            // then publishes it as `_bucket`, `_sum` and `_count` series too.
+            // A series named `NAME_bucket` evicts the external float histogram `NAME`. That
+            // histogram's table then publishes the histogram as `_bucket`, `_sum` and `_count`
+            // series too.
             if other.is_external && (!other.has_live_series() || is_part_of(&definition, &current))
             {
                 self.evict_family(&current.name);
@@ -244,7 +248,8 @@ impl Tables {
         if family.live((&labels).into()).is_some() {
             return Err(refuse(Cause::Conflict, format!("{current} with the same labels")));
         }
-        // HDR buckets give the count at any bound, so each source gets the bounds that it exports.
+        // HDR buckets give the count at any bound, so the metric's bounds are extended to include
+        // those that each source exports.
         let extended_buckets = (family.is_external && current.kind == Kind::Histogram).then(|| {
             tachometer_model::bounds::extended(current.buckets, definition.buckets, current.unit)
         });
@@ -264,7 +269,8 @@ impl Tables {
         Ok(ExternalHandle { registration })
     }
 
-    /// Returns the family whose name conflicts with an external series or with one of its samples.
+    /// Returns the family that conflicts with an external series of `definition`, either by its
+    /// metric name or by a derived name such as `NAME_bucket`.
     fn conflicting_family(&self, definition: &Definition) -> Option<&Family> {
         match self.families.get(&definition.name) {
             Some(family) => (!family.admits(definition)).then_some(family),

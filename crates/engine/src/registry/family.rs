@@ -19,10 +19,11 @@ pub(crate) struct Family {
     pub(super) series: SortedList<Series>,
     /// The series that wait for an ended series with the same labels to be removed, oldest first.
     pub(super) waiting: BTreeMap<Labels, Vec<Series>>,
-    /// The member tables of this metric, if it has dynamic labels. There is one for each set of
-    /// constant labels that it was registered with.
+    /// If this metric has labels whose values are only known at run time, the tables that find its
+    /// series by those values. There is one table for each set of constant labels that the metric
+    /// was registered with.
     pub(super) dynamic: SortedList<Dynamic>,
-    /// Whether only external and standalone series have registered it.
+    /// Whether the metric was registered only for external and standalone series.
     pub(crate) is_external: bool,
 }
 

@@ -52,13 +52,15 @@ pub(super) struct Allocation {
 }
 
 impl Allocation {
-    /// Allocates the slots of `series` series. Float metrics are registered one series at a time.
+    /// Allocates the slots of `series_count` series. Float metrics are registered one series at a
+    /// time.
     pub(super) fn new(
         slots: &mut Slots,
         definition: &Definition,
-        series: usize,
+        series_count: usize,
     ) -> Result<Self, Full> {
-        let len = if definition.kind == Kind::StateSet { 1 } else { series * width_of(definition) };
+        let len =
+            if definition.kind == Kind::StateSet { 1 } else { series_count * width_of(definition) };
         let range = if is_float(definition.kind) {
             slots.allot_float(len)
         } else {
@@ -120,7 +122,7 @@ enum Content {
     Other(u32, Box<Other>),
 }
 
-/// A property of a [`Registration`] that stays set once it is set.
+/// A property of a [`Registration`]. A flag is never cleared.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Flag {
     /// Its series were unregistered.
@@ -156,7 +158,8 @@ enum Other {
     Slots(usize),
     /// A sink, which needs no owner.
     Sink,
-    /// The owners of the slots, for a handle that starts inside a range or spans several.
+    /// The owners of the slots, for a handle whose slots start inside another registration's range,
+    /// or span several ranges.
     Owners(Box<[HeldSlot]>),
 }
 
@@ -177,7 +180,8 @@ fn slot_to_u32(slot: usize) -> u32 {
 /// Returns a new [ID](Registration::id).
 pub(super) fn next_registration_id() -> u64 {
     static IDS: AtomicU64 = AtomicU64::new(1);
-    // Relaxed: IDs only need to be unique. At ten million a second, 56 bits last for two centuries.
+    // Relaxed: IDs only need to be unique. At ten million IDs per second, 56 bits last for two
+    // centuries.
     IDS.fetch_add(1, Ordering::Relaxed)
 }
 
@@ -320,8 +324,8 @@ pub struct HeldSlot {
 impl Drop for HeldSlot {
     #[allow(unsafe_code)]
     fn drop(&mut self) {
-        // Every lookup in a float family creates a handle, so sweeps poll those series instead of
-        // being notified.
+        // Every lookup in a float family creates a handle, so dropping a float metric's handle does
+        // not notify the scope. Sweeps poll those series instead.
         let is_polled = is_float(self.registration.definition.kind);
         let scope = self.registration.scope.as_ref().filter(|_| !is_polled).cloned();
         // SAFETY: the field is not used again.
@@ -360,7 +364,8 @@ impl HeldSlot {
         HeldSlot { registration }
     }
 
-    /// Like [`HeldSlot::owning`], for slots that are not series.
+    /// Like [`HeldSlot::owning`], for slots that belong to no series, such as those of a refused
+    /// handle.
     pub(super) fn unlabelled(definition: Arc<Definition>, range: Range) -> HeldSlot {
         assert_eq!(range.class, class_of(&definition));
         let content = Content::other(range.slot, Other::Slots(range.len));

@@ -10,14 +10,15 @@ use tachometer_model::Kind;
 pub struct Generation<'a> {
     /// The time of the snapshot on the engine's monotonic clock.
     pub now: Duration,
-    /// Whether the cut includes every update that was made through a lease that was revoked before
-    /// the cut.
+    /// Whether the cut is complete for revoked leases: if a lease was revoked before the cut, the
+    /// cut includes every update that was made through it.
     pub settled: bool,
     /// Takes a slot and its metric type. Returns the value of a scalar, or the number of values of
     /// a histogram.
     pub value: &'a dyn Fn(usize, Kind) -> u64,
-    /// Returns the extremes of the histogram in a slot since the last call. The slot must not be in
-    /// any snapshot, because this call resets the extremes and the snapshot would miss them.
+    /// Returns the extremes of the histogram in a slot since the last call. The histogram must not
+    /// be one that snapshots export, because this call resets the extremes and the snapshot would
+    /// miss them.
     pub(crate) take_extremes: &'a dyn Fn(usize) -> Extremes,
     /// See [`Peaks::window`](crate::Peaks::window).
     pub(crate) peak_window: Duration,
@@ -41,7 +42,7 @@ impl fmt::Debug for Generation<'_> {
 
 /// Expires idle series.
 ///
-/// This is called after each cut, while the cutter's lock is held. It must not wait for any lock
+/// `sweep` is called after each cut, while the cutter's lock is held. It must not wait for any lock
 /// that is held during a registration, because a registration may be waiting for the cut.
 pub trait Sweep: Send + Sync + fmt::Debug {
     /// Takes each series that can expire through one [step](Idle::step).
@@ -55,7 +56,8 @@ pub trait Sweep: Send + Sync + fmt::Debug {
 pub struct Idle {
     /// The series' count at the last snapshot.
     value: u64,
-    /// When the series was last in use; zero before its first snapshot.
+    /// When the series was last in use, on the engine's monotonic clock; zero before its first
+    /// snapshot.
     active_ns: u64,
     is_expiring: bool,
 }

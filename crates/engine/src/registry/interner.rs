@@ -14,17 +14,18 @@ const MIN_SETS: usize = 14;
 
 /// Distinct label sets.
 ///
-/// Snapshots can still refer to a set after its series is removed, so unused sets are found
-/// incrementally: when new sets arrive, and after each snapshot. The sets are spread over small
-/// hash tables, so that no large one is rebuilt under the registry's lock.
+/// Snapshots can still refer to a set after its series is removed, so the set cannot be freed at
+/// that point. Instead, unused sets are found incrementally: when new sets arrive, and after each
+/// snapshot. The sets are spread over small hash tables, so that no large one is rebuilt under the
+/// registry's lock.
 #[derive(Debug, Default)]
 pub(super) struct Interner {
-    /// In ascending order of their hashes.
+    /// In ascending order of the hashes that they cover.
     buckets: Vec<Bucket>,
     /// The lowest hash of each bucket after the first. They are stored separately from the buckets,
     /// so that a search touches little memory.
     starts: Vec<u64>,
-    /// The bucket that was pruned last after a snapshot.
+    /// The index of the bucket that `Interner::prune` checked most recently.
     cursor: usize,
 }
 
@@ -49,7 +50,7 @@ impl Bucket {
     fn split(&mut self) -> (u64, Bucket) {
         let mut all: Vec<_> = self.by_hash.drain().collect();
         self.kept = all.len() / 2;
-        let start = all.select_nth_unstable_by_key(self.kept, |(hash, _)| *hash).1.0;
+        let (_, &mut (start, _), _) = all.select_nth_unstable_by_key(self.kept, |(hash, _)| *hash);
         let mut by_hash = HashMap::with_capacity_and_hasher(MAX_SETS, RandomState::default());
         by_hash.extend(all.drain(self.kept..));
         self.by_hash.extend(all);

@@ -4,8 +4,8 @@
 //! increments the registry's epoch, and leaves out the series that carry the new epoch, because
 //! they were registered after the build began. One registration inserts all its series without
 //! releasing the lock, so a layout has all of an enum family or state set, or none of it. Updates
-//! of external tables and expiry cannot overlap a build, because they hold
-//! [`locks::cutter`](tachometer_kernel::locks::cutter) too.
+//! of external tables and expiry cannot overlap a build, because all three hold
+//! [`locks::cutter`](tachometer_kernel::locks::cutter).
 
 use super::Constants;
 use super::update::apply_edits;
@@ -21,8 +21,8 @@ use std::time::Duration;
 /// holds the cutter's lock.
 ///
 /// `constant` labels are added to every series that has no label of that name. `previous` is the
-/// latest layout of this engine or its predecessor. Series that `previous` lacks started after
-/// `since`, the time of the last snapshot.
+/// latest layout of this engine, or of the engine that used the registry before it. Series that are
+/// not in `previous` started after `since`, the time of the last snapshot.
 pub(crate) fn layout_of(
     registry: &Inner,
     last: Option<&Arc<Layout>>,
@@ -48,7 +48,7 @@ pub(crate) fn layout_of(
     Arc::new(reader.finish(constant, previous))
 }
 
-/// The labels of a scope, and a series that has only its own labels so far.
+/// The labels of a series' scope, and the series, to which those labels have not been added yet.
 type ScopedSeries = (Option<Labels>, SeriesLayout);
 
 /// Copies the series that a registry had when the reader was created.
