@@ -2,7 +2,7 @@
 //!
 //! A component holds a [`Claim`] for the memory that it keeps, and takes [`Room`] for temporary
 //! memory. It measures its CPU time with [`Working`], and slows down according to its [`Pace`].
-//! [`Memory`], [`Processor`] and [`ShardUse`] report the current use.
+//! [`Memory`], [`Processor`] (CPU time) and [`ShardUse`] report the current use.
 
 pub use crate::budget::allowance::Allowance;
 pub use crate::budget::cgroup::within_cgroup;

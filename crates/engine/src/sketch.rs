@@ -25,8 +25,8 @@ pub(crate) struct Sketch {
     /// The [`ordered_bits`] of the smallest and the largest value.
     min: AtomicU64,
     max: AtomicU64,
-    /// The number of values for which there was no bucket. They are counted, but not part of the
-    /// quantiles.
+    /// The number of values whose bucket could not be allocated. They are counted, but not part of
+    /// the quantiles.
     unbucketed: AtomicU64,
 }
 
@@ -115,7 +115,9 @@ impl Sketch {
 struct Slice {
     /// `None` before the first snapshot, when the engine's time is not known yet.
     started_at: Option<Duration>,
+    /// The count of each non-empty bucket, by bucket index.
     buckets: BTreeMap<u32, u64>,
+    /// The [`ordered_bits`] of the smallest and the largest value.
     min: u64,
     max: u64,
 }
@@ -168,6 +170,7 @@ impl Window {
             .map(|(index, n)| (*index, *n))
             .collect();
         buckets.sort_unstable();
+        // Make the counts cumulative.
         let mut count = 0_u64;
         for bucket in &mut buckets {
             count = count.saturating_add(bucket.1);
@@ -175,7 +178,9 @@ impl Window {
         }
         let shift = MANTISSA_BITS - bits;
         let middle = |bucket: u32| u64::from(bucket) << shift | 1 << (shift - 1);
-        // An extreme and its count can reach different slices if they are recorded during a drain.
+        // A value that is recorded during a drain can update the minimum or maximum of one slice
+        // and be counted in another. An extreme is therefore used only if it lies in the outermost
+        // bucket.
         let extreme = |ordered: u64, bucket: u32| {
             if ordered >> shift == u64::from(bucket) { ordered } else { middle(bucket) }
         };
@@ -189,7 +194,7 @@ impl Window {
                 _ if position == count - 1 => max,
                 _ => middle(bucket).max(min).min(max),
             });
-            // The middle of the bucket of zero is not zero.
+            // The middle of the bucket that contains zero is a subnormal number. Report it as zero.
             if value.is_subnormal() { 0.0 } else { value }
         };
         Some(quantiles.iter().map(value).collect())
@@ -209,7 +214,7 @@ impl FinalQuantile {
     /// combined values, or `None` if there are none.
     pub(crate) fn merge(&mut self, later: &FinalQuantile) -> Option<f64> {
         let window = Arc::make_mut(&mut self.window);
-        // The precision depends only on the name, so both have the same buckets.
+        // The precision depends only on the metric's name, so both summaries have the same buckets.
         for slice in &later.window.slices {
             let Some(merged) = window.slices.back_mut() else {
                 window.slices.push_back(slice.clone());

@@ -62,7 +62,8 @@ impl LabelSums {
         self.cached(now).unwrap_or_else(|| self.of_state(&self.tracker.advance(now.clone())))
     }
 
-    /// Like [`LabelSums::of`], for a snapshot that may be older than the tracker's latest.
+    /// Like [`LabelSums::of`], but for the snapshot in `state`, which may be older than the
+    /// tracker's latest.
     pub fn of_state(&mut self, state: &SumState) -> Arc<Snapshot> {
         let (now, rules) = (&state.latest, &self.tracker.rules);
         if let Some(last) = self.cached(now) {

@@ -1,4 +1,5 @@
-//! The setting that exports the worst values of a label and a remainder.
+//! The setting that exports only the worst values of a label, and combines the others into a
+//! remainder.
 
 use crate::declaration::{Bundle, Combine, Series};
 use crate::registry::settings::{check_pattern, in_setting, matches_pattern};
@@ -136,8 +137,8 @@ impl Worst {
         }
     }
 
-    /// Returns the metric to rank by, and whether its lowest value is the worst. A declared metric
-    /// is used only if it `exists`.
+    /// Returns the metric to rank by, and whether its lowest value is the worst. A metric that a
+    /// bundle declares for ranking is used only if `exists` returns `true` for its name.
     pub(crate) fn ranked_by<'a>(
         &'a self,
         bundles: &'a [Arc<Bundle>],
@@ -164,10 +165,11 @@ impl Worst {
         let configured = self.combined.iter().filter(|(pattern, _)| matches_pattern(pattern, name));
         let configured = configured
             .max_by_key(|(pattern, _)| (pattern == name, pattern.len()))
-            .map(|setting| setting.1);
+            .map(|(_, how)| *how);
         let series = declared(bundles).find(|series| series.full_name() == name);
         match configured.or(series.and_then(Series::combination)) {
-            // The formats allow only 0 and 1 for these.
+            // The export formats allow only the values 0 and 1 for these kinds, so they cannot be
+            // summed.
             Some(Combine::Sum) if matches!(gauge.kind, Kind::Info | Kind::StateSet) => Combine::Max,
             Some(how) => how,
             None if stem
@@ -221,11 +223,11 @@ pub fn check_worst(worst: &Worst) -> Result<(), Error> {
         .iter()
         .try_for_each(|pattern| check_pattern(pattern))
         .map_err(in_setting("metrics"))?;
-    worst.by.iter().try_for_each(|by| check_metric_name(&by.0)).map_err(in_setting("by"))?;
+    worst.by.iter().try_for_each(|(name, _)| check_metric_name(name)).map_err(in_setting("by"))?;
     worst
         .combined
         .iter()
-        .try_for_each(|setting| check_pattern(&setting.0))
+        .try_for_each(|(pattern, _)| check_pattern(pattern))
         .map_err(in_setting("combine"))
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 #[derive(Debug)]
 pub(super) struct List<T> {
     pub(super) entries: BTreeMap<u64, T>,
+    /// The key of the next value to be inserted.
     pub(super) next: u64,
 }
 

@@ -1,9 +1,9 @@
 //! The series (*members*) of a family with dynamic labels, and how they are looked up.
 //!
 //! Updates find a [`Member`] in a lock-free table. The rest of a member's state is in a
-//! [`MemberState`], under a mutex. [`register`] creates a family, [`join`] adds members,
-//! [`sweep`] removes the idle ones, [`remove`] removes members on request, and [`overflow`]
-//! handles updates that exceed its limit.
+//! [`MemberState`], under a mutex. [`register`] creates a family, [`join`] adds members, [`sweep`]
+//! removes the idle ones, [`remove`] removes members on request, and [`overflow`] handles updates
+//! that exceed the family's limit.
 //!
 //! A flag marks a family as full, so that a flood of label values reaches the overflow series
 //! without taking a lock.
@@ -50,20 +50,22 @@ pub(crate) struct Members {
     table: Table<Member>,
     definition: Arc<Definition>,
     config: Arc<Config>,
-    /// The constant labels: those of `home_scope`, and any others that it was registered with.
+    /// The constant labels: those of `home_scope`, and any others that the family was registered
+    /// with.
     scope: Labels,
     pub(crate) scale: DurationScale,
     /// The scope that the family was registered through.
     home_scope: Arc<Scope>,
-    /// Whether any member was forgotten or is owned by its handles, and so needs sweeps even if the
-    /// family has no expiry.
+    /// Whether any member was forgotten or is owned by its handles, in which case the family needs
+    /// sweeps even if it has no expiry.
     ///
     /// - [`NO_REMOVALS`]: there is no such member.
     /// - [`MUST_SWEEP`]: such a member may be due for removal.
     /// - Any other value: all such members had handles when [`Scope::releases`] had this value, so
     ///   no sweep is needed until that count changes.
     pending_removals: AtomicU64,
-    /// The members that the application has removed, for running timers.
+    /// The members that the application has removed. A running timer checks these, so that it does
+    /// not recreate a removed series when it stops.
     removals: Removals,
     /// Whether no member can join. The overflow series is then exported. Stored with `Release`
     /// after the last member was inserted.
@@ -84,7 +86,7 @@ pub(crate) struct Members {
     overflowed: OnceBox<Filter>,
     /// The family was unregistered, and discards all updates. Set under the registry's lock.
     has_ended: AtomicBool,
-    /// A `static` refers to it, so it cannot be unregistered.
+    /// A `static` refers to the family, so the family cannot be unregistered.
     is_pinned: AtomicBool,
     /// Set for a family that the registry refused: its updates are counted separately.
     refused: bool,
@@ -106,20 +108,22 @@ struct Config {
 pub(crate) struct Member {
     hash: u64,
     key: Arc<[Field]>,
-    /// Gives updates the slot, until the series expires.
+    /// Updates obtain the slot of the series from this lease, until the series expires.
     pub(crate) lease: Lease,
-    /// The owner of its slots. The reference is weak, because a series can expire only if it has no
-    /// holders.
+    /// The owner of the series' slots. The reference is weak, because a series can expire only if
+    /// it has no holders.
     registration: Weak<Registration>,
     /// The index of its [`MemberState`] in the family's [`MemberList`].
     position: Position,
-    /// Whether a gauge was updated, or a float metric looked up, since the last sweep. Comparing
-    /// values is not enough, because a gauge can be set to the same value repeatedly.
+    /// Whether the series was used since the last sweep: updated if it is a gauge, or looked up if
+    /// it is a float metric. Comparing values is not enough, because a gauge can be set to the same
+    /// value repeatedly.
     is_touched: AtomicBool,
 }
 
-/// An index in a [`MemberList`]. Each member has a slot, so 24 bits are enough, which keeps a
-/// [`Member`] at five words. Relaxed: it is used under the mutex.
+/// An index in a [`MemberList`]. Each member has a slot and a process has fewer than 2^24 slots, so
+/// three bytes are enough. This keeps a [`Member`] at five words. Relaxed: it is used under the
+/// mutex.
 #[derive(Debug, Default)]
 struct Position([AtomicU8; 3]);
 

@@ -110,7 +110,8 @@ impl WeakRegistry {
 crate::debug! { WeakRegistry { scope } }
 
 static GLOBAL: Lazy<Registry> = Lazy::new(|| {
-    // This allocates. A global allocator that records must not register its handles here meanwhile.
+    // Creating the registry allocates. Mark the thread as busy, so that a global allocator that
+    // records metrics does not try to register them in the unfinished registry.
     let _busy = Busy::begin();
     Registry::new()
 });
@@ -239,8 +240,8 @@ pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
     }
 }
 
-/// Returns the names of all registered metrics and of the parts of histograms, including families
-/// that have no series yet.
+/// Returns the names of all registered metrics and the names that their samples use, such as
+/// `size_bucket`. This includes families that have no series yet.
 pub fn registered_names(registry: &Registry) -> Vec<String> {
     let next = |last: Option<&Arc<Definition>>| {
         let _setup = locks::setup();

@@ -29,8 +29,9 @@ use tachometer_model::layout::{FamilyLayout, Predecessor, SeriesLayout, ValueSou
 use tachometer_model::page::Baseline;
 use tachometer_model::snapshot::Columns;
 
-/// The number of times that a standalone counter in this process was reset or widened to a float.
-/// Relaxed: the count is accessed only under the cutter's lock.
+/// The number of times that a standalone counter in this process was reset or was *widened*, that
+/// is, turned from an integer counter into a float counter. Relaxed: the count is accessed only
+/// under the cutter's lock.
 static DISCONTINUITIES: AtomicU64 = AtomicU64::new(0);
 
 /// Makes each engine compare its counters with its last snapshot after the next cut.
@@ -128,8 +129,8 @@ impl Inner {
         }
     }
 
-    /// Saves the final value, from `columns`, of each of the first `ended_count` ended series that
-    /// can be registered again. The caller holds the cutter's lock.
+    /// Looks at the first `ended_count` ended registrations. For each that can be registered again,
+    /// saves its final value from `columns`. The caller holds the cutter's lock.
     pub(crate) fn keep_final_values(&self, ended_count: usize, columns: &Columns) {
         let (mut resumable, mut names) = (BTreeMap::new(), BTreeSet::new());
         for start in (0..ended_count).step_by(CHUNK) {
@@ -200,7 +201,7 @@ impl Tables {
     }
 
     /// Replaces `ended` with the next queued registration for the same labels, if that registration
-    /// continues it.
+    /// continues the series of `ended`.
     fn supersede(&mut self, ended: &Arc<Registration>, cutter: &Cutter) {
         let Some(old) = ended.borrowed() else { return };
         let Some(family) = self.families.get(&ended.definition.name) else { return };
@@ -213,7 +214,8 @@ impl Tables {
         if Arc::ptr_eq(old.series(), new.series())
             || ended.is(Flag::Cleared) && new.series().continues(old.series(), cutter)
         {
-            // The layout carries over the creation time.
+            // `Duration::MAX` is a placeholder, because the layout carries over the real creation
+            // time.
             let series =
                 SeriesLayout::new(labels.to_labels(), ended.source(0), ended.id(), Duration::MAX);
             new.continue_from(series.to_predecessor());

@@ -14,7 +14,7 @@ pub(super) struct Resumption {
     /// How often a standalone counter in this process had been reset or widened to a float, as of
     /// the last snapshot.
     pub(super) discontinuities: u64,
-    /// The series that were unregistered and still exist.
+    /// The series that were unregistered and still exist, each with its final state.
     absent: BTreeMap<AbsentKey, (Weak<Series>, Predecessor)>,
     /// When `absent` reaches this size, the entries of dropped series are removed.
     prune_at: usize,
@@ -39,8 +39,8 @@ pub(super) fn is_below(series: &Series, bits: u64, predecessor: &Predecessor) ->
     }
 }
 
-/// Whether a float counter was reset. A change from NaN to a number counts, because only a reset
-/// can cause it.
+/// Whether a float counter was reset. A change from NaN to a number is treated as a reset, because
+/// nothing else can cause it.
 pub(super) fn was_reset(current: f64, previous: f64) -> bool {
     current < previous || previous.is_nan() && !current.is_nan()
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// The maximum number of entries that are processed each time the registry is locked.
 pub(super) const CHUNK: usize = 256;
 
-/// Returns the entries of `map` whose names come after `name`, or all of them.
+/// Returns the entries of `map` whose names come after `name`, or all entries if `name` is `None`.
 pub(super) fn after<'a, V>(
     map: &'a BTreeMap<String, V>,
     name: Option<&str>,
@@ -21,7 +21,8 @@ pub(super) fn after<'a, V>(
     map.range::<str, _>((name.map_or(Unbounded, Excluded), Unbounded))
 }
 
-/// A position among the series of one family, which are not in the order of their labels.
+/// A position among the series of one family. The series are ordered by their key, which is a hash
+/// of their labels.
 #[derive(Debug)]
 pub(super) struct Cursor {
     definition: Arc<Definition>,

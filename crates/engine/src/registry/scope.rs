@@ -16,11 +16,11 @@ pub(super) struct Scope {
     /// Incremented whenever a handle of the scope is dropped. It starts at one, because zero has a
     /// special meaning in `Members::pending_removals`.
     releases: AtomicU64,
-    /// Whether its families must be swept after the next cut.
+    /// Whether the scope's families must be swept after the next cut.
     is_due: AtomicBool,
 }
 
-// The registry's state is behind a lock.
+// `dyn Any` is not unwind safe by itself, but the registry's state in `owner` is behind a lock.
 impl UnwindSafe for Scope {}
 impl RefUnwindSafe for Scope {}
 

@@ -9,7 +9,7 @@ use once_cell::sync::Lazy;
 use std::hash::BuildHasher;
 use tachometer_model::layout::Labels;
 
-/// A label's name and value, borrowed.
+/// Returns a label's name and value as string slices.
 pub(super) fn borrowed((name, value): &(String, String)) -> (&str, &str) {
     (name, value)
 }

@@ -25,6 +25,7 @@ const HEADER: usize = 3;
 pub(crate) struct Slowest {
     metric: Arc<StagedMetric>,
     table: Table<{ HEADER + MAX_STAGES }>,
+    /// Ensures that the warning about missed operations is logged only once.
     warning: Once,
 }
 
@@ -36,7 +37,7 @@ impl Slowest {
     }
 
     /// Offers an operation that took `total` nanoseconds, and was recorded in the histogram at
-    /// `slot`.
+    /// `slot`. `nanos` has the duration of each stage.
     #[cold]
     pub(crate) fn offer(&self, slot: u32, id: u64, start: Stamp, total: u64, nanos: &[u64]) {
         self.table.offer(total, || {
@@ -81,8 +82,8 @@ impl SlowestTables {
         Ok(slowest)
     }
 
-    /// Returns all tables. A table that no recorder refers to is removed, and returned one last
-    /// time.
+    /// Returns all tables. A table that no recorder refers to any more is included in this result,
+    /// but is removed from the list.
     pub(crate) fn all(&mut self) -> Vec<Arc<Slowest>> {
         let mut all: Vec<_> =
             self.0.extract_if(.., |table| Arc::get_mut(table).is_some()).collect();
@@ -91,8 +92,8 @@ impl SlowestTables {
     }
 }
 
-/// The operations that were drained from the tables, which have no labels yet, and the time of the
-/// drain. The time is `None` if there were no operations.
+/// The operations that were drained from the tables, and the time of the drain. The operations have
+/// no labels yet. The time is `None` if there were no operations.
 #[derive(Debug)]
 pub(crate) struct DrainedOperations(Vec<(Arc<StagedMetric>, Vec<Record>)>, Option<Stamp>);
 
@@ -114,7 +115,8 @@ impl DrainedOperations {
             (!records.is_empty()).then(|| (slowest.metric.clone(), records))
         };
         let taken: Vec<_> = tables.iter().filter_map(drain).collect();
-        // The first reading calibrates the clock, which a program without timers does not need.
+        // Read the clock only if there are operations. The first reading calibrates the clock, and
+        // a program without timers should not pay for that.
         let now = (!taken.is_empty()).then(Stamp::now);
         DrainedOperations(taken, now)
     }

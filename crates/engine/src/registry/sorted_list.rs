@@ -9,7 +9,7 @@ use std::ops::Range;
 /// The number of items at which a block is split.
 const MAX_ITEMS: usize = if cfg!(test) { 4 } else { 128 };
 /// A block grows by at most this many items at a time.
-const STEP: usize = MAX_ITEMS.div_ceil(16);
+const GROWTH_STEP: usize = MAX_ITEMS.div_ceil(16);
 
 /// An item of a [`SortedList`].
 pub(super) trait Keyed {
@@ -90,7 +90,7 @@ impl<T: Keyed> SortedList<T> {
         let index = self.block_of(item.key());
         let block = &mut self.blocks[index];
         if block.items.len() == block.items.capacity() {
-            block.items.reserve_exact(block.items.len().clamp(1, STEP));
+            block.items.reserve_exact(block.items.len().clamp(1, GROWTH_STEP));
         }
         block.items.insert(block.range_of(item.key()).end, item);
         self.len += 1;
@@ -109,7 +109,7 @@ impl<T: Keyed> SortedList<T> {
         let item = block.items.remove(position);
         if block.items.is_empty() {
             self.blocks.remove(index);
-        } else if block.items.capacity() - block.items.len() > STEP {
+        } else if block.items.capacity() - block.items.len() > GROWTH_STEP {
             block.items.shrink_to_fit();
         }
         if self.blocks.len() < self.blocks.capacity() / 4 {

@@ -35,12 +35,12 @@ use tachometer_model::{Definition, Error, Kind};
 #[derive(Debug, Default)]
 pub(crate) struct Inner {
     tables: Mutex<Tables>,
-    /// Held while waiting for `tables`, so that a thread which reads in chunks cannot overtake a
-    /// waiting one.
+    /// Held while waiting for `tables`, so that a thread which relocks `tables` for each chunk
+    /// cannot overtake a thread that is already waiting.
     turnstile: Mutex<()>,
     pub(super) created: CreationTime,
-    /// A copy of the settings that can be read without the lock, once a histogram has made them
-    /// final.
+    /// A copy of the settings that can be read without the lock, once they can no longer change
+    /// because a histogram has used them.
     pub(super) final_settings: OnceBox<RegistrySettings>,
     /// Whether a collector was ever added. Relaxed: a snapshot has to call only the collectors
     /// whose registration happened before it.
@@ -105,8 +105,8 @@ pub(crate) struct Tables {
     /// `Some` while an engine runs on this registry. The value is [`locks::forks`] in the process
     /// that started the engine, so a forked child can tell that the engine is not its own.
     pub(crate) engine_fork_generation: Option<u64>,
-    /// The last complete snapshot of the engine that ran before, with its fork generation. The next
-    /// engine takes the creation times of the series from it.
+    /// The fork generation and the last complete snapshot of the previous engine. The next engine
+    /// takes the creation times of the series from it.
     pub(super) last_snapshot: Option<(u64, Arc<dyn Any + Send + Sync>)>,
     /// The descriptions of the bundles that are registered here.
     pub(super) bundles: Vec<Arc<crate::declaration::Bundle>>,
@@ -155,8 +155,8 @@ impl Inner {
         }
         tables.engine_fork_generation = Some(fork_generation);
         let last_snapshot =
-            tables.last_snapshot.take().filter(|last_snapshot| last_snapshot.0 == fork_generation);
-        Ok(last_snapshot.and_then(|last_snapshot| last_snapshot.1.downcast().ok()))
+            tables.last_snapshot.take().filter(|(generation, _)| *generation == fork_generation);
+        Ok(last_snapshot.and_then(|(_, snapshot)| snapshot.downcast().ok()))
     }
 
     /// Marks the engine as stopped, and keeps its last complete snapshot for the next engine.
@@ -219,8 +219,8 @@ impl Tables {
         family
     }
 
-    /// Frees the name of a family without series, unless a dynamic family may still add series, so
-    /// that short-lived names do not accumulate.
+    /// Frees the name of a family without series, so that short-lived names do not accumulate. The
+    /// name is kept if a dynamic family may still add series.
     pub(super) fn remove_family_if_unused(&mut self, name: &str) {
         let is_unused = |family: &Family| family.series.is_empty() && family.dynamic.is_empty();
         if !self.families.get(name).is_some_and(is_unused) {
@@ -266,7 +266,8 @@ impl Tables {
             let refused = format!("{definition} with {} series", labels.len());
             return Err(Error::Conflict { existing, refused });
         }
-        // Series that were registered separately could otherwise expire separately.
+        // Hold every registration involved. Otherwise, series that were registered separately could
+        // expire separately.
         let mut owners: Vec<_> = found.iter().map(|series| &series.registration).collect();
         owners.dedup_by(|a, b| Arc::ptr_eq(a, b));
         Ok(Some(HeldSlot::sharing(slots[0], &owners)))
@@ -286,8 +287,8 @@ impl Tables {
                     family.series.insert(series);
                 }
                 // The final value of the ended series must be published first. External gauges wait
-                // too, because the `_sum` of a summary is one and must stay in step with its
-                // `_count`.
+                // too, because the `_sum` of a summary is an external gauge and must stay in step
+                // with the `_count`.
                 Some(ended) if is_cumulative(definition.kind) || ended.is_external() => {
                     family.waiting.entry(labels.to_labels()).or_default().push(series);
                 }

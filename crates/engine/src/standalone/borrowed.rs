@@ -14,6 +14,7 @@ use tachometer_model::layout::{Predecessor, ValueSource};
 #[derive(Debug)]
 pub(crate) struct BorrowedSlots {
     series: Arc<Series>,
+    /// The inclusion to notify if the registry evicts the series.
     view: Weak<View>,
     /// Whether the series has ended but must be kept until a snapshot has included it.
     pub(crate) is_deferred: AtomicBool,
@@ -30,7 +31,9 @@ pub(crate) struct BorrowedSlots {
 /// again.
 #[derive(Debug, Default)]
 struct Lineage {
+    /// The registration ID that the series was given when it last restarted.
     restarted_id: Option<u64>,
+    /// The earlier series that this one continues.
     predecessor: Option<Predecessor>,
 }
 
@@ -48,7 +51,8 @@ impl BorrowedSlots {
         let slot = self.series.slot as usize;
         let storage = match self.series.value_type() {
             Type::Histogram(_) => {
-                // Relaxed: it was set under the registry's lock, before the series was registered.
+                // Relaxed: `detail` was set under the registry's lock, before the series was
+                // registered.
                 ValueSource::Buckets { slot, detail: self.series.detail.load(Ordering::Relaxed) }
             }
             Type::SignedGauge => ValueSource::Integer { slot, is_signed: true },

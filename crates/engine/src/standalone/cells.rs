@@ -34,8 +34,9 @@ use tachometer_kernel::{locks, retire};
 const DENSE_SLOTS: usize = 1 << 14;
 /// A sparse series moves to the shards permanently after this many updates between two cuts.
 const HOT_UPDATES: u32 = 512;
-/// The flag that marks the route of a sparse series. It makes the route exceed every valid slot, so
-/// the bounds check of each fast path rejects it.
+/// The flag that marks a series as sparse in its *route*, the slot number that it passes to the
+/// fast paths. The flag makes the route exceed every valid slot, so the bounds check of each fast
+/// path rejects it.
 pub(super) const SPARSE: u32 = 2 * MAX_SCALARS as u32;
 /// The slot number of a series without slots. The fast paths reject it too.
 pub(super) const NO_SLOT: u32 = MAX_SCALARS as u32;
@@ -72,7 +73,7 @@ pub struct Series {
 /// The contents of a histogram.
 #[derive(Clone, Debug)]
 pub struct HistogramValue {
-    /// The number of values up to each bound.
+    /// For each bound, the number of values that do not exceed it.
     pub cumulative: Vec<u64>,
     /// The number of all values.
     pub count: u64,
@@ -146,7 +147,7 @@ impl Series {
         }
     }
 
-    /// Returns its label values, in the order in which they were given.
+    /// Returns the series' label values, in the order in which they were given.
     pub fn label_values(&self) -> impl Iterator<Item = &str> {
         values_of(&self.key)
     }
@@ -177,7 +178,7 @@ impl Series {
         self.route.load(Ordering::Relaxed)
     }
 
-    /// Returns its slots. The range is empty if its values are behind a mutex.
+    /// Returns the series' slots. The range is empty if its values are behind a mutex.
     pub(super) fn slots(&self) -> Range<usize> {
         let len = if self.locked.is_some() { 0 } else { self.common.value_type.words() };
         self.slot as usize..self.slot as usize + len
@@ -192,7 +193,8 @@ impl Series {
         BucketCells { slot, detail: self.detail.load(Ordering::Acquire), scale: self.common.scale }
     }
 
-    /// Counts `n` updates of a sparse series in `epoch`, and moves it to the shards if it is hot.
+    /// Counts `n` updates of a sparse series in `epoch`, and moves it to the shards once it reaches
+    /// [`HOT_UPDATES`] in one epoch.
     pub(super) fn count_updates(&self, epoch: u64, n: u32) {
         let (heat, epoch) = (self.heat.load(Ordering::Relaxed), u32::from(epoch as u16));
         let updates = if heat >> 16 == epoch { u32::from(heat as u16) + n } else { n };
@@ -228,6 +230,7 @@ impl Series {
         }
     }
 
+    /// Returns the sum of `slots`, including every update that happens before the call.
     pub(super) fn latest(&self, slots: Range<usize>) -> u64 {
         latest(slots, if self.route() & SPARSE == 0 { Banks::All } else { Banks::Shared })
     }
@@ -254,7 +257,7 @@ impl Series {
     }
 
     /// Resets a counter to zero. If the next snapshot finds a lower value than the previous
-    /// snapshot, it starts a new series.
+    /// snapshot, the counter is exported as a new series.
     pub fn reset(&self) {
         if let Some(mut words) = self.locked() {
             return words.fill(0);

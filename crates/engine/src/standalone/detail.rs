@@ -8,8 +8,8 @@ use tachometer_model::definition::shape_of;
 /// The HDR buckets of values that have not been [added](super::HistogramHandle::add_buckets) to the
 /// shared histogram yet.
 ///
-/// It has one entry for each non-empty bucket, and stays empty unless an engine exports the
-/// histogram.
+/// This buffer has one entry for each non-empty bucket, and stays empty unless an engine exports
+/// the histogram.
 #[derive(Debug, Default)]
 pub struct LocalDetail {
     /// Keyed by power-of-two range and by index within that range.

@@ -1,7 +1,7 @@
 //! Updates a standalone series.
 //!
-//! With many series, the cost of an update is its cache misses. A handle therefore has copies of
-//! everything that an update needs, and rarely reads the [`Series`] itself.
+//! With many series, the cost of an update is dominated by cache misses. A handle therefore has
+//! copies of everything that an update needs, and rarely reads the [`Series`] itself.
 
 use super::cells::{NO_SLOT, SPARSE, Series};
 use super::detail::LocalDetail;
@@ -25,9 +25,9 @@ const SAMPLE_EVERY: u32 = 16;
 /// A shared reference to a series. Callers must use only the methods that apply to its type.
 pub struct Handle {
     series: Arc<Series>,
-    /// A copy of the series' route, which may still be sparse after the original has become dense.
-    /// Release and acquire, so that the change of the series' route happens before each update of a
-    /// shard.
+    /// A copy of the series' route: its slot, plus [`SPARSE`] if it is not updated in the shards.
+    /// The copy may keep that flag after the original has lost it. Release and acquire, so that the
+    /// change of the series' route happens before each update of a shard.
     route: AtomicU32,
     /// A copy of the slot of the series' detail, or [`NO_DETAIL`] if it is not known yet. Release
     /// and acquire, like the original.
@@ -115,6 +115,8 @@ impl Handle {
                 }
                 return;
             }
+            // The thread has a staged group open, which writes to the thread's own shard, so the
+            // series must move to the shards.
             self.series.make_dense();
             self.route.store(self.series.slot, Ordering::Release);
         }

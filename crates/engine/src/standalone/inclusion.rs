@@ -1,10 +1,10 @@
 //! Includes a standalone metric in a registry.
 //!
-//! Each of its series is registered there, and the registry borrows its slots. The registry's own
-//! metrics take precedence, as they do over external series. A series that cannot be registered, or
-//! that was evicted, is instead [published](Publisher) as an external series before each snapshot.
-//! The publisher exports what it can, such as a histogram whose bounds differ from those of its
-//! family, and reports the rest.
+//! Each series of the metric is registered there, and the registry borrows the series' slots. The
+//! registry's own metrics take precedence, as they do over external series. A series that cannot be
+//! registered, or that was evicted, is instead [published](Publisher) as an external series before
+//! each snapshot. The publisher exports what it can, such as a histogram whose bounds differ from
+//! those of its family, and reports the rest.
 
 use super::borrowed::BorrowedSlots;
 use super::cells::{DETAIL_PRECISION, Series};
@@ -113,6 +113,7 @@ pub(super) struct View {
     /// Set if only this series of the map is included.
     only: Option<Weak<Series>>,
     definition: Definition,
+    /// Whether `definition` passed validation. If not, every series is refused.
     is_valid: bool,
     description: Description,
     /// The series that the registry refused or evicted. Locked only under [`locks::setup`] or
@@ -137,7 +138,7 @@ impl View {
 
     pub(super) fn add(self: &Arc<Self>, series: &Arc<Series>) {
         let Some(registry) = self.registry_of(series) else { return };
-        let lend = |slots: &mut Slots| {
+        let lend_slots = |slots: &mut Slots| {
             let is_histogram = matches!(series.value_type(), Type::Histogram(_));
             if is_histogram && series.detail.load(Ordering::Relaxed) == NO_DETAIL {
                 // Release: pairs with the acquire load through which an update reads the slot.
@@ -146,11 +147,13 @@ impl View {
             BorrowedSlots::new(series.clone(), Arc::downgrade(self))
         };
         let slot = series.slot as usize;
-        let add = || registry.add_borrowed(&self.definition, self.labels(series), slot, lend);
+        let add = || registry.add_borrowed(&self.definition, self.labels(series), slot, lend_slots);
         let widen = || {
             *series.value_type() == Type::FloatCounter
                 && registry.widen_counter(&self.definition.name)
         };
+        // If a float counter cannot be added, turn the integer counter of that name into a float
+        // counter and try again.
         if !(self.is_valid && !series.slots().is_empty() && (add() || widen() && add())) {
             let _setup = locks::setup();
             self.refuse(series);

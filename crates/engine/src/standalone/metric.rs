@@ -29,7 +29,7 @@ pub enum Type {
     SignedGauge,
     /// A `u64` that is set.
     UnsignedGauge,
-    /// Counts at these ascending bounds, without `+Inf`.
+    /// A histogram with these upper bucket bounds, in ascending order and without `+Inf`.
     Histogram(Vec<f64>),
 }
 
@@ -56,6 +56,7 @@ impl Type {
     /// The number of slots of one series.
     pub(super) fn words(&self) -> usize {
         match self {
+            // One slot for each bound, one for the `+Inf` bucket, and one for the sum.
             Type::Histogram(bounds) => bounds.len() + 2,
             _ => 1,
         }
@@ -66,14 +67,14 @@ impl Type {
 pub(super) struct Common {
     pub(super) value_type: Type,
     pub(super) bounds: Bounds,
-    /// The number of a histogram's HDR units in one exported unit.
+    /// The factor that converts an observed value to the integer unit of a histogram's HDR buckets.
     pub(super) scale: f64,
     /// Whether a registry has ever included one of the series, which may then have HDR buckets.
     /// Relaxed: it is only a hint for handles to reload their series' detail slot.
     pub(super) is_included: AtomicBool,
     pub(super) attachment: Box<dyn Any + Send + Sync>,
-    /// One view for each registry that includes the metric. The lock also orders all changes to its
-    /// set of series.
+    /// One view for each registry that includes the metric. The lock also orders all changes to the
+    /// metric's set of series.
     views: Mutex<Vec<Arc<View>>>,
 }
 

@@ -1,9 +1,10 @@
 //! Metrics that exist outside any registry, for the `prometheus` packages.
 //!
 //! In that API a metric is created first, and can then be added to any number of registries. A
-//! [`Series`] therefore owns its slots, and records in them like any handle. While a [`Metric`] is
-//! [included](Inclusion) in a registry, each of its series is also an ordinary series there, which
-//! snapshots read from the cut. Without an engine, [`Totals`] reads them from a cut too.
+//! [`Series`] therefore owns its slots, and updates them as any other handle does. While a
+//! [`Metric`] is [included](Inclusion) in a registry, each of its series is also an ordinary series
+//! there, and is part of the consistent cut of each snapshot. Without an engine, [`Totals`] makes
+//! its own cut to read the series.
 //!
 //! Locks are taken in this order: a metric's list of inclusions (`views`), the cutter, the slots, a
 //! registry. No application code runs under any of them, or during a lookup.

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const MAX_DIRECT_READS: usize = 256;
 
 /// The number of series created so far. Relaxed: a series is counted before its first update, and
-/// therefore before any cut that contains one.
+/// therefore before any cut that contains an update of it.
 static CREATED_SERIES: AtomicU64 = AtomicU64::new(0);
 
 /// Returns the creation number for a series whose slots were just allocated.
@@ -42,8 +42,8 @@ impl Totals {
         Totals::of_slots(0..usize::MAX)
     }
 
-    /// Prepares to read `series`, which belong to one metric, and need not be consistent with each
-    /// other.
+    /// Prepares to read `series`, which must belong to one metric. The values that are read may not
+    /// be consistent with each other.
     ///
     /// This makes a cut only for histograms, whose sum must match their buckets, and for large
     /// numbers of counters, where a cut is faster than reading each counter.

@@ -40,12 +40,13 @@ pub struct Summaries {
     hooks_added: Once,
     /// Locked only under [`locks::external`], which `fork` waits for.
     state: Mutex<State>,
+    /// Raised while the registry refuses to publish a series.
     conflict: Condition,
 }
 
 /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
-// This is separate from `Summaries`, because a sweep must not be the last owner of that value:
-// dropping it waits for the snapshot.
+// This is separate from `Summaries`, because a sweep must not be the last owner of a `Summaries`:
+// its destructor waits for the snapshot that the sweep is part of.
 #[derive(Debug)]
 struct SnapshotTime(AtomicU64);
 
@@ -77,8 +78,8 @@ pub(super) struct SharedState {
     sketch: Sketch,
     /// The bits of the sum of the values that have not been collected for a snapshot yet.
     sum: AtomicU64,
-    /// Set after each update and cleared before the cells are read, all sequentially consistent, so
-    /// no update stays unread.
+    /// Set after each update, and cleared before `sketch` and `sum` are read. All of these accesses
+    /// are sequentially consistent, so no update stays unread.
     is_dirty: AtomicBool,
     pub(super) is_expired: AtomicBool,
 }
@@ -156,8 +157,9 @@ impl Summaries {
         change(&mut self.state.lock())
     }
 
-    /// Finds or creates the series with these sorted `labels`, and returns whether it is new.
-    /// Returns `None` if the series does not exist and the metric already has `limit` series.
+    /// Finds or creates the series with these sorted `labels`, and returns its handle and whether
+    /// it is new. Returns `None` if the series does not exist and the metric already has `limit`
+    /// series.
     ///
     /// # Errors
     /// A label is invalid, or another metric has the name.
@@ -181,6 +183,7 @@ impl Summaries {
         if state.series.len() >= limit {
             return Ok(None);
         }
+        // Validate the labels as they will be exported, with a `quantile` label of any value.
         let quantile = ("quantile".to_owned(), "1".to_owned());
         let all = inherited(&self.scope, &labels).chain(&labels).cloned().chain([quantile]);
         checked_labels(all.collect(), Kind::Summary)?;
@@ -260,11 +263,11 @@ impl Summaries {
     }
 
     fn value(&self, series: &Series) -> CollectedValue {
-        let ranks = &self.settings.quantiles;
+        let requested = &self.settings.quantiles;
         let values =
-            series.window.quantiles(series.recorded.sketch.bits, ranks).into_iter().flatten();
+            series.window.quantiles(series.recorded.sketch.bits, requested).into_iter().flatten();
         let unknown = std::iter::repeat(if self.like_exporter { 0.0 } else { f64::NAN });
-        let quantiles = ranks.iter().copied().zip(values.chain(unknown)).collect();
+        let quantiles = requested.iter().copied().zip(values.chain(unknown)).collect();
         CollectedValue::Summary { quantiles, sum: series.sum, count: series.count }
     }
 

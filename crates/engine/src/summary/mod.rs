@@ -12,8 +12,8 @@ use std::time::Duration;
 /// sum and count of all values.
 ///
 /// Use it where dashboards select on `quantile`. Otherwise prefer a
-/// [`Histogram`](crate::Histogram), which can be aggregated and is faster: all threads record into
-/// the same atomics of a summary.
+/// [`Histogram`](crate::Histogram), which can be aggregated and is faster. A summary is slower
+/// because all threads record into the same atomics.
 ///
 /// ```
 /// use std::time::Duration;

@@ -11,8 +11,9 @@
 //!   anything, and keeps its final value for that time before it is removed. Both states are
 //!   exported at least once. The series then stays absent for another handover time, so that no
 //!   receiver sees it go from its final value to zero.
-//! - The final value then moves to the *departed* series, which is replaced by one with a new label.
-//!   That series has the value from its first sample on, so no receiver counts it as an increase.
+//! - When a group's series is removed, its final value is added to the *departed* series. That
+//!   series gets a new label at the same time, so receivers see a new series whose first sample
+//!   already includes the value, and do not count the value as an increase.
 
 use super::amount::{Amount, can_add};
 use crate::{Definition, Exemplar, Kind, Moment};
@@ -49,8 +50,8 @@ pub(super) struct Departed {
     pub(super) amount: Amount,
     /// The Unix time of the last change.
     pub(super) changed: Duration,
-    /// The number in the `until` label: `changed` in seconds, raised if necessary to keep it
-    /// unique.
+    /// The number in the label `remainder="until <stamp>"`: `changed` in seconds, raised if
+    /// necessary to keep it unique.
     pub(super) stamp: u64,
 }
 
@@ -127,6 +128,7 @@ impl Account {
                 && has_elapsed(share.entered.elapsed)
             {
                 let increase = reading.amount.since(&last.amount);
+                // A value that has fallen was reset, so all of it counts as an increase.
                 let increase = increase.as_ref().unwrap_or(&reading.amount);
                 share.counted.add(increase, definition);
                 unassigned = unassigned.take().and_then(|rest| rest.since(increase));

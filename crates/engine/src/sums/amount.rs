@@ -95,7 +95,7 @@ impl Amount {
         }
     }
 
-    /// Returns the difference to `earlier`, or `None` if the value has fallen.
+    /// Returns the increase since `earlier`, or `None` if the value has fallen.
     pub(super) fn since(&self, earlier: &Amount) -> Option<Amount> {
         match (self, earlier) {
             (Amount::Integer(current), Amount::Integer(previous)) => {

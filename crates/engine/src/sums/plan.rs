@@ -31,6 +31,8 @@ impl Plan {
         let all = &state.latest.columns().layout;
         let mut plan = Plan { source: all.id, scalars: vec![0; all.scalars], ..Plan::default() };
         let mut layout = Layout::unique();
+        // A metric whose series have all ended is missing from the layout, but its sums are still
+        // exported.
         let only_ended = state.ended.iter().filter(|(name, _)| find_family(all, name).is_none());
         let only_ended: Vec<_> = only_ended
             .map(|(_, Ended { definition, bounds, .. })| FamilyLayout {
@@ -63,6 +65,7 @@ impl Plan {
                     add_sum(recorded.clone(), &[recorded.value]);
                 }
             } else {
+                // Maps the labels of each sum to its oldest series and the indices of its parts.
                 let mut sums = BTreeMap::new();
                 for (labels, sum) in ended.into_iter().flat_map(|ended| &ended.sums) {
                     sums.insert(labels.iter().collect(), (&sum.series, Vec::new()));
@@ -87,8 +90,8 @@ impl Plan {
         Plan { layout: Arc::new(layout), ..plan }
     }
 
-    /// Returns the sums. The sums of gauges are meaningless, and a [`Split`](super::split::Split)
-    /// replaces them.
+    /// Returns the sums. For gauges, the result is only a placeholder, which a
+    /// [`Split`](super::split::Split) replaces.
     pub(super) fn columns(&self, state: &SumState) -> Columns {
         let all = &state.latest.columns();
         let mut columns = Columns::with_capacity_for(self.layout.clone());

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use tachometer_model::definition::{is_counter, is_cumulative};
 use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, ValueSource};
 
+/// A label's name and value.
 type Pair = (String, String);
 
-/// The metrics to sum, and the labels to sum each of them over.
+/// The metrics to sum and the labels to sum them over, as pairs of a label and a name pattern.
 #[derive(Clone, Debug, Default)]
 pub struct SumOver(Vec<(String, String)>);
 
@@ -85,12 +86,13 @@ impl Rules {
 pub(super) struct Rule<'a> {
     /// The labels that are removed.
     summed: Vec<&'a str>,
-    /// The labels of the remainder, if the metric has one. The first replaces the group's label.
+    /// The labels of the remainder, if the metric has a remainder. The first of them replaces the
+    /// group's label.
     marks: Option<&'a [Pair; 2]>,
 }
 
 impl<'a> Rule<'a> {
-    /// Returns the group of a series, which is its value of the label of [`Worst`].
+    /// Returns the group of a series, which is its value for the label that [`Worst`] names.
     pub(super) fn group<'l>(&self, labels: &'l Labels) -> Option<&'l str> {
         labels.get(&self.marks?[0].0)
     }

@@ -32,9 +32,10 @@ pub(super) struct Split {
     /// Keyed by the name of the metric and the labels of its sum.
     accounts: HashMap<(String, Labels), Account>,
     /// The last layout. It is reused if possible, because encoders cache their work for each
-    /// layout. `layout_key` identifies it by the ID of the summed layout and the series that
-    /// replace its sums.
+    /// layout.
     layout: Arc<Layout>,
+    /// What `layout` was built from: the ID of the summed layout, and the identity and column index
+    /// of each series that replaces a sum.
     layout_key: (u64, Vec<(Identity, usize)>),
 }
 
@@ -125,12 +126,14 @@ impl Split {
         columns: &mut Columns,
     ) -> Vec<SeriesLayout> {
         let (definition, values) = (metric.definition, &metric.snapshot.columns().scalars);
+        // If this gauge is the `_min` or `_max` of another gauge, `stem` is that gauge.
         let stem = definition.name.strip_suffix("_min").or(definition.name.strip_suffix("_max"));
         let stem = stem.and_then(|name| find_family(&metric.snapshot.columns().layout, name));
         let stem = stem
             .map(|family| &*family.definition)
             .filter(|definition| definition.kind == Kind::Gauge);
         let how = self.worst.combination(definition, stem, &self.bundles);
+        // `combined` maps the index of each sum to the combined value of the unselected groups.
         let (mut series, mut combined) = (Vec::new(), BTreeMap::new());
         for (group, entry) in metric.grouped() {
             let bits = values[entry.value];

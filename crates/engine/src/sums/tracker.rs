@@ -29,7 +29,8 @@ pub(super) struct Ended {
 
 #[derive(Clone, Debug)]
 pub(super) struct EndedSum {
-    /// The first series that ended, with the earliest start time of all series in this sum.
+    /// The first series of this sum that ended. Its start time is replaced by the earliest start
+    /// time of all the ended series.
     pub(super) series: SeriesLayout,
     pub(super) total: Amount,
 }
@@ -194,7 +195,8 @@ impl SumTracker {
         }
     }
 
-    /// Bounds memory use when the labels that are not summed over also churn.
+    /// Drops the sums without a live series once there are too many sums. This bounds memory use if
+    /// the labels that remain in a sum keep getting new values.
     fn limit_ended(&self, state: &mut SumState) {
         let count =
             |all: &BTreeMap<_, Ended>| all.values().map(|ended| ended.sums.len()).sum::<usize>();
@@ -222,16 +224,16 @@ impl SumTracker {
     }
 }
 
-/// Returns the series of `old` that are not in `new`. Both are sorted by their labels.
+/// Returns the series of `list` that are not in `others`. Both are sorted by their labels.
 fn missing<'a, 'n>(
-    old: &'a SeriesList,
-    new: impl Iterator<Item = &'n SeriesLayout>,
+    list: &'a SeriesList,
+    others: impl Iterator<Item = &'n SeriesLayout>,
 ) -> Vec<&'a SeriesLayout> {
-    let mut new = new.peekable();
-    let is_missing = |old: &&SeriesLayout| {
-        let is_same = |new: &&SeriesLayout| new.identity() == old.identity();
-        while new.next_if(|new| !is_same(new) && new.labels < old.labels).is_some() {}
-        new.next_if(is_same).is_none()
+    let mut others = others.peekable();
+    let is_missing = |series: &&SeriesLayout| {
+        let is_same = |other: &&SeriesLayout| other.identity() == series.identity();
+        while others.next_if(|other| !is_same(other) && other.labels < series.labels).is_some() {}
+        others.next_if(is_same).is_none()
     };
-    old.iter().filter(is_missing).collect()
+    list.iter().filter(is_missing).collect()
 }

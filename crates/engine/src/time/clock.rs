@@ -3,10 +3,10 @@
 //!
 //! Taking a timestamp is one instruction, and converting a span is one multiplication by the
 //! counter's rate, in nanoseconds per tick as 32.32 fixed point. The first histogram registration
-//! calibrates the rate against the system clock for about two milliseconds. Each snapshot refines
-//! it over the whole time since then, so the error falls from about 50 ppm to below 1 ppm within
-//! seconds. No serializing instruction is used, so out-of-order execution may shift a timestamp by
-//! a few dozen cycles.
+//! calibrates the rate against the system clock for about two milliseconds. Each snapshot measures
+//! the rate again, over the whole time since the calibration, so the error falls from about 50 ppm
+//! to below 1 ppm within seconds. No serializing instruction is used, so out-of-order execution may
+//! shift a timestamp by a few dozen cycles.
 //!
 //! The two clocks diverge if a machine is suspended or paused, because only the counter keeps
 //! running. The counter may also reset when a machine migrates. Averaging over such an event would
@@ -86,8 +86,8 @@ pub(crate) fn ticks() -> u64 {
     }
 }
 
-/// Nanoseconds from `start` to now; zero if the counter went backwards (another socket, a migrated
-/// machine).
+/// Nanoseconds from `start` to now; zero if the counter went backwards, as it can when a thread
+/// moves to another CPU socket or a virtual machine migrates.
 #[inline(always)]
 pub(crate) fn elapsed_ns(start: u64) -> u64 {
     ns_between(start, ticks())
@@ -230,7 +230,8 @@ fn rate(from: Reading, to: Reading) -> Option<u64> {
     Some(if rate == SYSTEM_CLOCK_RATE { SYSTEM_CLOCK_RATE + 1 } else { rate.max(1) })
 }
 
-/// Reads both clocks several times and returns the tightest reading, to filter out preemption.
+/// Reads both clocks several times and returns the reading that took the least time, to filter out
+/// preemption.
 fn reading() -> Reading {
     let sample = |_| {
         let before = counter();
@@ -310,8 +311,8 @@ fn counter_is_invariant() -> bool {
 }
 
 /// Returns whether this thread may read the counter (`PR_SET_TSC`) and Linux still lists it as a
-/// clock source, which it stops doing if the counter is unstable. This must not allocate, because
-/// the application's allocator may use timers.
+/// clock source, as Linux does unless it finds the counter unstable. This function must not
+/// allocate, because the application's allocator may use timers.
 #[cfg(target_os = "linux")]
 fn os_trusts_counter() -> bool {
     use std::io::Read as _;

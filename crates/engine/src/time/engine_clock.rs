@@ -30,6 +30,7 @@ fn steady() -> &'static SteadyClock {
     TIME.get_or_init(|| Box::new(SteadyClock::new(read_system())))
 }
 
+/// Reads the wall clock and the uptime as close together as possible.
 fn read_system() -> Reading {
     let read = || {
         let before = uptime();

@@ -122,10 +122,12 @@ impl ManualClock {
 /// Clears the countdowns of this thread's sampled timers, so that each of their calls takes the
 /// slow path, which checks for an installed clock.
 fn reset_sampled_timers() {
-    // Claim a shard now, because it may hold the countdowns of a thread that has exited.
+    // Claim a shard before clearing. A shard that is claimed later could still hold the countdowns
+    // of a thread that has exited.
     drop(Access::enter());
     for word in (0..).map_while(sampling_word) {
-        // Relaxed: the word belongs to this thread. Reading first keeps unused pages clean.
+        // Relaxed: the word belongs to this thread. Checking before the store avoids writing to
+        // memory pages that were never used.
         if word.load(Ordering::Relaxed) != 0 {
             word.store(0, Ordering::Relaxed);
         }

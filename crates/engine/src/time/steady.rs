@@ -19,7 +19,7 @@ const TOLERANCE_NS: u64 = CLOCK_TOLERANCE.as_nanos() as u64;
 const PATIENCE_NS: u64 = CLOCK_PATIENCE.as_nanos() as u64;
 const SLEW_NS: u64 = CLOCK_SLEW.as_nanos() as u64;
 /// While the engine's clock is ahead of the wall clock, it runs slow by one part in this many.
-/// Rates are too high by the same fraction.
+/// Rates that are computed meanwhile are too high by the same fraction.
 const SLEW_DIVISOR: u64 = 1_000;
 /// September 2001, in nanoseconds since the Unix epoch. A clock that shows an earlier time is
 /// assumed never to have been set.
@@ -50,9 +50,10 @@ struct State {
     reading: Reading,
     /// The engine's time at `reading`, in nanoseconds since the Unix epoch.
     time: u64,
-    /// The wall clock's last offset, and the uptime since which that offset has been stable.
+    /// The wall clock minus the engine's time at `reading`, in nanoseconds.
     wall_offset: i64,
-    since: u64,
+    /// The uptime since which `wall_offset` has been stable.
+    stable_since: u64,
 }
 
 impl SteadyClock {
@@ -62,7 +63,7 @@ impl SteadyClock {
             uptime_offset: AtomicU64::new(wall.wrapping_sub(uptime)),
             wall_offset: AtomicI64::new(0),
             jumps: AtomicU64::new(0),
-            last: Mutex::new(State { reading, time: wall, wall_offset: 0, since: uptime }),
+            last: Mutex::new(State { reading, time: wall, wall_offset: 0, stable_since: uptime }),
         }
     }
 
@@ -89,18 +90,18 @@ impl SteadyClock {
 impl State {
     /// Advances the time to a new reading. Returns whether the wall clock jumped.
     fn advance(&mut self, now: Reading) -> bool {
-        let uptime = now.uptime.saturating_sub(self.reading.uptime);
+        let uptime_elapsed = now.uptime.saturating_sub(self.reading.uptime);
         // After a long gap, the process may have migrated to a machine with a longer uptime, so the
         // time advances by no more than the wall clock did.
         let elapsed = match now.wall.checked_sub(self.reading.wall) {
-            Some(wall_elapsed) if uptime > PATIENCE_NS => uptime.min(wall_elapsed),
-            _ => uptime,
+            Some(wall_elapsed) if uptime_elapsed > PATIENCE_NS => uptime_elapsed.min(wall_elapsed),
+            _ => uptime_elapsed,
         };
         self.time = self.time.saturating_add(elapsed);
         let wall_offset = now.wall.wrapping_sub(self.time) as i64;
         let jumped = wall_offset.abs_diff(self.wall_offset) > TOLERANCE_NS;
-        self.since = if jumped { now.uptime } else { self.since.min(now.uptime) };
-        let is_persistent = now.uptime - self.since >= PATIENCE_NS;
+        self.stable_since = if jumped { now.uptime } else { self.stable_since.min(now.uptime) };
+        let is_persistent = now.uptime - self.stable_since >= PATIENCE_NS;
         if wall_offset.unsigned_abs() <= TOLERANCE_NS
             || is_persistent
             || self.time < MIN_PLAUSIBLE_TIME && MIN_PLAUSIBLE_TIME <= now.wall

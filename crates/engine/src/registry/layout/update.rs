@@ -1,4 +1,4 @@
-//! Derives a layout from the one before it and the edits since.
+//! Derives a layout from the previous layout and the edits that were made since it was built.
 //!
 //! Only the series that were added or removed are searched for and sorted, and the registry is not
 //! read. The other series keep their indices in a snapshot's columns, and both layouts share them.
@@ -11,14 +11,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The number of unused column indices that a layout may have, in addition to a quarter of its
-/// series. With more, it is built from scratch, which closes the gaps.
+/// series. A layout with more unused indices is built from scratch, which closes the gaps.
 const UNUSED_ALLOWANCE: usize = 1 << 10;
 
-/// The net edits of one family, and that family in the earlier layout if it existed.
+/// The edits of one family, without the additions that a later removal has cancelled.
 #[derive(Default)]
 struct FamilyEdits<'a> {
+    /// The index and the entry of the family in the previous layout, if it existed there.
     old: Option<(usize, &'a FamilyLayout)>,
-    /// By registration ID and by the address of the series' own labels.
+    /// The additions, keyed by registration ID and by the address of the series' own labels.
     added: BTreeMap<(u64, usize), &'a Edit>,
     removed: Vec<&'a Edit>,
     /// The indices of the removed series in `old`, in ascending order.
@@ -76,8 +77,8 @@ pub(super) fn apply_edits(
     is_dense.then_some(Layout { changes: Some(changes), ..layout })
 }
 
-// A layout that was built during an edit may already reflect it, so edits are matched by their
-// registration ID.
+// A layout that was built during an edit may already reflect that edit. Comparing registration IDs
+// tells whether an edit still has to be applied.
 impl Updater<'_> {
     /// Finds the removed series of a family, and frees their indices.
     fn remove(&mut self, edits: &mut FamilyEdits<'_>) {
@@ -109,6 +110,7 @@ impl Updater<'_> {
         let mut added = Vec::with_capacity(edits.len());
         for edit in edits.values() {
             let labels = self.constants.extend_in(edit.scope.as_ref(), &edit.labels);
+            // A new series may have the labels of an old one only if the old one was removed.
             let at = match series.binary_search_by(|entry| entry.labels.cmp(&labels)) {
                 Ok(at) if series[at].registration_id == edit.registration_id => continue,
                 Ok(at) => removed_indices.binary_search(&at).ok().map(|_| at)?,
@@ -132,9 +134,10 @@ impl Updater<'_> {
         let Some(definition) = definition else { return Some(()) };
 
         let family = self.layout.families.len();
-        for (earlier, (at, entry)) in added.iter_mut().enumerate() {
+        for (added_before, (at, entry)) in added.iter_mut().enumerate() {
             entry.value = self.layout.take_index(definition.kind);
-            let at = *at + earlier - removed_indices.partition_point(|removed| removed < at);
+            // Convert the position in the old list to a position in the new list.
+            let at = *at + added_before - removed_indices.partition_point(|removed| removed < at);
             self.changes.added.push(Position { family, at });
         }
         self.layout.push_family(definition.clone(), series.edited(removed_indices, added));

@@ -2,7 +2,8 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A Bloom filter with one bit for each hash. It can have false positives, but no false negatives.
+/// A Bloom filter that sets one bit for each inserted hash. It can have false positives, but no
+/// false negatives.
 #[derive(Debug)]
 pub(super) struct Filter([AtomicU64; Filter::WORDS]);
 

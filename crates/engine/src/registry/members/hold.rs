@@ -1,8 +1,9 @@
 //! Finds a family member and holds its slots. This takes no lock if the member exists.
 //!
-//! The lookup marks the member as used inside an update, so the sweep after the next cut keeps it.
-//! From then on, sweeps see the holder. Even if the handle is dropped before any sweep sees it, a
-//! cut therefore includes its updates before the series can expire.
+//! The lookup marks the member as used, and does so inside an update's critical section. The sweep
+//! after the next cut therefore keeps the member, and later sweeps see that a handle holds it. Even
+//! if the handle is dropped before any sweep sees it, a cut includes the handle's updates before
+//! the series can expire.
 
 use super::join::Purpose;
 use super::key::Packed;
@@ -13,8 +14,8 @@ use tachometer_kernel::record::{Access, Entry, Inside};
 use tachometer_kernel::sync::held::Busy;
 
 impl Members {
-    /// Returns the series of `values`, creating it if necessary. Returns the overflow series if it
-    /// cannot be created.
+    /// Returns the series of `values`, creating it if necessary. If that fails, returns the
+    /// overflow series.
     #[inline]
     pub(crate) fn hold(&self, values: &[Packed<'_>]) -> HeldSlot {
         let hash = hash_of(values);
@@ -95,7 +96,7 @@ impl Members {
 }
 
 /// A family's removal count at the time when one of its series was [reserved](Members::reserve).
-/// `None` if the family was full.
+/// `None` if the series could not be created, for example because the family was full.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reservation(Option<u32>);
 
@@ -103,7 +104,7 @@ impl Reservation {
     /// For an update that has not reserved its series.
     pub(crate) const NONE: Reservation = Reservation(None);
 
-    /// Whether the series existed after the reservation.
+    /// Whether the reservation found or created the series.
     pub(crate) fn is_reserved(self) -> bool {
         self.0.is_some()
     }

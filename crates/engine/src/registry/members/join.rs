@@ -48,8 +48,8 @@ impl Members {
         self.join_or_overflow(values, Purpose::Update)
     }
 
-    /// Returns a slot that keeps the series of `values` from expiring, or that of the overflow
-    /// series if the family is full.
+    /// Returns the slot of `values`. The series does not expire while the slot is held. If the
+    /// family is full, returns the slot of the overflow series.
     pub(crate) fn handle(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
         self.join_or_overflow(values, Purpose::Handle)
     }

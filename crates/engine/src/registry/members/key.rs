@@ -41,6 +41,8 @@ impl<'a> Packed<'a> {
     #[inline(always)]
     pub(crate) fn text(text: &'a str) -> Self {
         let (bytes, len) = (text.as_bytes(), text.len());
+        // For a short string, `head` gets the first seven bytes, which share a word with the tag,
+        // and `tail` gets the rest. An eighth byte in `head` is shifted out below.
         let (head, tail) = if len >= FIELD_BYTES {
             return Packed { words: [(len as u64) << 8 | u64::from(LONG), hash_long(bytes)], text };
         } else if let (Some(&first), Some(&last)) = (bytes.first_chunk::<8>(), bytes.last_chunk()) {
@@ -147,8 +149,8 @@ pub(crate) fn is_key(mut key: &[Field], values: &[Packed<'_>]) -> bool {
 /// The fields after `text`, if `fields` begin with it.
 #[inline(never)]
 fn strip_text<'a>(fields: &'a [Field], text: &str) -> Option<&'a [Field]> {
-    let (own, rest) = fields.split_at_checked(text.len().div_ceil(FIELD_BYTES))?;
-    own.as_flattened().starts_with(text.as_bytes()).then_some(rest)
+    let (text_fields, rest) = fields.split_at_checked(text.len().div_ceil(FIELD_BYTES))?;
+    text_fields.as_flattened().starts_with(text.as_bytes()).then_some(rest)
 }
 
 /// Returns the fields and the text of each value in `key`.
@@ -183,7 +185,7 @@ pub(super) fn has_value(key: &[Field], nth: usize, value: Packed<'_>) -> bool {
 }
 
 /// [`RecentKeys`] is cleared when it reaches this many keys, which is the capacity of a hash table
-/// with 512 entries.
+/// with 512 buckets at its maximum load of 7/8.
 const MAX_RECENT_KEYS: usize = 448;
 /// The maximum number of fields in a key that [`RecentKeys`] caches.
 const MAX_RECENT_FIELDS: usize = 12;

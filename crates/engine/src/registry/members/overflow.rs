@@ -40,6 +40,7 @@ impl Members {
         self.export_overflow_in(&mut registry.lock());
     }
 
+    /// Like [`Members::export_overflow`], for a caller that already holds the registry's lock.
     pub(super) fn export_overflow_in(&self, tables: &mut Tables) {
         if self.is_overflow_exported.load(Ordering::Relaxed) || self.has_ended() {
             return;

@@ -90,8 +90,9 @@ impl Members {
         let family = tables.families.get(&definition.name);
         let found = family.and_then(|family| family.dynamic.get((&registry.scope).into()));
         if let Some(found) = found.map(|entry| &entry.members) {
-            let is_same = |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
-            if *found.config.keys == *keys && (0..keys.len()).all(is_same) {
+            let has_same_encoding =
+                |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
+            if *found.config.keys == *keys && (0..keys.len()).all(has_same_encoding) {
                 found.warn_if_options_differ(options);
                 return Ok(found.clone());
             }
@@ -113,6 +114,7 @@ impl Members {
             labels.intern(&registry.scope)
         };
         let config = Config::new(keys, options);
+        // Share the configuration with the same metric in another scope, if the two are equal.
         let sibling = family.dynamic.iter().next().map(|entry| &entry.members.config);
         let config =
             sibling.filter(|other| ***other == config).cloned().unwrap_or_else(|| Arc::new(config));
@@ -152,6 +154,7 @@ impl Members {
         let registry = Registry::global();
         let error = match Self::register(registry, Vec::new(), definition, keys, options) {
             Ok(members) if members.pin() => return members,
+            // The family was unregistered before it could be pinned, so register it again.
             Ok(_) => return Self::register_static(definition, keys, options),
             Err(error) => error,
         };

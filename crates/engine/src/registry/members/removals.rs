@@ -22,14 +22,14 @@ pub(super) struct Removals {
 }
 
 impl Removals {
-    /// Relaxed: a stale count only makes more removals look recent.
+    /// Returns the number of removals. Relaxed: a stale count only makes more removals look recent.
     #[inline]
     pub(super) fn count(&self) -> u32 {
         self.count.load(Ordering::Relaxed)
     }
 
     /// Records the removal of the member with `hash`. Call this before removing it from the table.
-    /// Without `keeps_hash` the removal is only counted, and matches every hash.
+    /// If `keeps_hash` is `false`, the removal is only counted, and matches every hash.
     pub(super) fn push(&self, hash: u64, keeps_hash: bool) {
         let count = self.count();
         if keeps_hash {
@@ -47,14 +47,14 @@ impl Removals {
 
     /// Whether the member with `hash` may have been removed since the count was `since`.
     pub(super) fn may_include(&self, hash: u64, since: u32) -> bool {
-        let added = || self.count.load(Ordering::Acquire).wrapping_sub(since);
+        let removals_since = || self.count.load(Ordering::Acquire).wrapping_sub(since);
         let matches = |offset: u32| {
             let index = (since.wrapping_add(offset) % RING_LEN) as usize;
             self.hashes
                 .get()
                 .is_none_or(|ring| [hash, ALL].contains(&ring[index].load(Ordering::Acquire)))
         };
-        (0..added().min(RING_LEN)).any(matches) || added() >= RING_LEN
+        (0..removals_since().min(RING_LEN)).any(matches) || removals_since() >= RING_LEN
     }
 }
 

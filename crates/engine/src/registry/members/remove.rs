@@ -1,8 +1,8 @@
 //! Removes members at the application's request, and unregisters a family.
 //!
 //! A member leaves the lookup table at once, and its series then [ends](crate::registry::end) like
-//! any other. An update that has already found the member is in the next cut, and so in the series'
-//! final value.
+//! any other. An update that has already found the member is included in the next cut, and
+//! therefore in the series' final value.
 
 use super::key::{Packed, is_key};
 use super::removals::ALL;
@@ -83,6 +83,7 @@ impl Members {
             let value = |key: &String| labels.get(key).unwrap_or_default();
             let texts: Vec<&str> = self.config.keys.iter().map(value).collect();
             let values = texts.iter().enumerate().map(|(nth, text)| self.encoding(nth).parse(text));
+            // A series that has further labels cannot be a member of this family.
             if self.scope.len() + self.own_labels(&texts).len() == labels.len()
                 && let Some(values) = values.collect::<Option<Vec<_>>>()
             {

@@ -44,14 +44,15 @@ impl Members {
             return;
         }
         let Some(registry) = self.home_scope.registry() else { return };
-        // Earlier sweeps skipped the members, so a higher count does not mean recent use.
+        // If earlier sweeps skipped the members, their stored counts are out of date, and a changed
+        // count does not imply recent use.
         let was_skipped = self.config.expire_after.is_none() && pending_removals != MUST_SWEEP;
         // `all_held` stays `true` if every member that waits for removal has a handle whose drop
         // will request a sweep.
-        let (mut end, mut sweep_requests, mut all_held) = (usize::MAX, None, true);
+        let (mut end, mut initial_requests, mut all_held) = (usize::MAX, None, true);
         while end > 0 {
             let mut entries = self.lock();
-            let sweep_requests = *sweep_requests.get_or_insert(entries.sweep_requests);
+            let initial_requests = *initial_requests.get_or_insert(entries.sweep_requests);
             end = end.min(entries.all.len());
             let start = end.saturating_sub(CHUNK);
             let mut due = Vec::new();
@@ -76,7 +77,7 @@ impl Members {
             }
             if end == 0
                 && pending_removals != NO_REMOVALS
-                && entries.sweep_requests == sweep_requests
+                && entries.sweep_requests == initial_requests
             {
                 self.pending_removals
                     .store(if all_held { releases } else { MUST_SWEEP }, Ordering::Relaxed);
@@ -115,9 +116,9 @@ impl Members {
             Kind::Gauge => !entry.had_handle,
             _ => false,
         };
-        let after = self.config.expire_after.filter(|_| !is_in_use);
+        let expire_after = self.config.expire_after.filter(|_| !is_in_use);
         let is_immediate = entry.owned || entry.forgotten;
-        let is_due = |idle| is_immediate || after.is_some_and(|limit| idle >= limit);
+        let is_due = |idle| is_immediate || expire_after.is_some_and(|limit| idle >= limit);
         entry.idle.step(generation, is_updated && !was_skipped || is_held, is_due)
     }
 
@@ -131,9 +132,10 @@ impl Members {
                 continue;
             };
             let (_, labels) = entry.held.series();
-            let is_waiting =
+            // Whether a newer series with the same labels is waiting to take the place of this one.
+            let has_successor =
                 !tables.families[&self.definition.name].waiting_with(labels).is_empty();
-            if is_waiting || entry.held.has_other_holders() || !member.lease.end() {
+            if has_successor || entry.held.has_other_holders() || !member.lease.end() {
                 entry.cancel_removal();
                 continue;
             }

@@ -1,3 +1,5 @@
+//! Tests building a layout from scratch, in particular while the registry changes.
+
 use super::*;
 use crate::external::{ExternalValue, Origin, SeriesKey, Table};
 use crate::registry::scan::CHUNK;
@@ -26,6 +28,7 @@ fn layout(registry: &Registry, last: Option<&Arc<Layout>>, constant: &Labels) ->
 
 #[test]
 fn series_can_be_added_after_each_chunk_and_appear_together_in_the_next_layout() {
+    // The epoch counts layout builds modulo 256, so the second case makes it wrap.
     for epoch in [0, u8::MAX] {
         let registry = Registry::new();
         registry.inner.lock().epoch = epoch;
@@ -35,10 +38,10 @@ fn series_can_be_added_after_each_chunk_and_appear_together_in_the_next_layout()
         let mut reader = Reader::new(&registry.inner, Duration::ZERO);
         let (mut steps, mut copied) = (0, 0);
         while reader.step() {
-            let now = reader.families[0].1.len();
-            assert!(now - copied <= CHUNK);
-            (steps, copied) = (steps + 1, now);
-            // One series before the cursor and one after it.
+            let total = reader.families[0].1.len();
+            assert!(total - copied <= CHUNK);
+            (steps, copied) = (steps + 1, total);
+            // Add one series that sorts before the original ones, and one that sorts after them.
             registry.bind(&counter("a_total"), &[id(steps), id(9_000 + steps)]).unwrap();
         }
         let first = Arc::new(reader.finish(&Labels::default(), &Layout::default()));

@@ -1,3 +1,5 @@
+//! Tests that a layout which is derived from edits matches one that is built from scratch.
+
 use super::*;
 use crate::{Counter, Engine, Family, Gauge, Kind, ManualClock, Registry, Snapshot};
 use proptest::prelude::*;
@@ -23,8 +25,10 @@ fn apply_operation(registry: &Registry, operation: u8, group: u8, host: u8) {
     }
 }
 
+/// The metric name, the labels and the identity of a series.
 type Row = (String, Labels, Identity);
 
+/// Returns the series at a position, and the index of its value in the columns.
 fn row(layout: &Layout, Position { family, at }: Position) -> (Row, usize) {
     let (family, entry) = (&layout.families[family], &layout.families[family].series[at]);
     ((family.definition.name.clone(), entry.labels.clone(), entry.identity()), entry.value)
@@ -47,8 +51,8 @@ fn rows(layout: &Layout) -> Vec<Row> {
 /// their indices.
 fn check_changes(old: &Layout, new: &Layout, changes: &Changes) {
     assert_eq!(changes.since, old.id);
-    let kept_in = |layout, others: &[Position]| -> Vec<_> {
-        positions(layout).filter(|at| !others.contains(at)).map(|at| row(layout, at)).collect()
+    let kept_in = |layout, changed: &[Position]| -> Vec<_> {
+        positions(layout).filter(|at| !changed.contains(at)).map(|at| row(layout, at)).collect()
     };
     assert_eq!(kept_in(old, &changes.removed), kept_in(new, &changes.added));
 }
@@ -79,16 +83,16 @@ proptest! {
         rounds in prop::collection::vec(prop::collection::vec((0..8_u8, 0..4_u8, 0..5_u8), 0..12), 1..12),
         has_constant: bool,
     ) {
-        let (registry, none) = (Registry::new(), Layout::default());
+        let (registry, empty) = (Registry::new(), Layout::default());
         let inner = &registry.inner;
         inner.claim_engine::<()>(tachometer_kernel::locks::forks()).unwrap();
         let constant = has_constant.then(|| ("host".to_owned(), "a".to_owned()));
         let constant: Labels = constant.into_iter().collect();
-        let layout = |last| crate::registry::layout::layout_of(inner, last, &constant, &none, Duration::ZERO);
+        let layout = |last| crate::registry::layout::layout_of(inner, last, &constant, &empty, Duration::ZERO);
         let mut last = layout(None);
         for round in rounds {
             round.into_iter().for_each(|(operation, group, host)| apply_operation(&registry, operation, group, host));
-            let derived = crate::registry::layout::layout_of(inner, Some(&last), &constant, &none, Duration::ZERO);
+            let derived = crate::registry::layout::layout_of(inner, Some(&last), &constant, &empty, Duration::ZERO);
             if derived.id != last.id {
                 prop_assert!(has_constant || derived.changes.is_some());
                 derived.changes.iter().for_each(|changes| check_changes(&last, &derived, changes));
@@ -96,7 +100,8 @@ proptest! {
             check_indices(&derived);
             let from_scratch = layout(None);
             prop_assert_eq!(rows(&derived), rows(&from_scratch));
-            // The build from scratch has restarted the log.
+            // The build from scratch has restarted the edit log, so make the log follow `derived`
+            // again.
             inner.lock().edits.restart(derived.id, 0);
             last = derived;
             drop(inner.remove_ended(inner.ended()));
@@ -133,6 +138,8 @@ fn columns_shrink_once_many_indices_are_unused() {
         (0..3 * UNUSED_ALLOWANCE).map(|id| counter(id).counter().unwrap()).collect();
     all.iter().for_each(Counter::inc);
     engine.refresh();
+    // Both numbers are multiples of `UNUSED_ALLOWANCE`: the series to keep, and the expected length
+    // of the scalar column.
     for (kept, columns) in [(2, 3), (1, 1)] {
         all.drain(kept * UNUSED_ALLOWANCE..).for_each(|counter| counter.unregister());
         engine.refresh();
