@@ -29,7 +29,8 @@ pub(crate) fn json(out: &mut Vec<u8>, text: &str) {
     json_string(text, |part| out.extend_from_slice(part.as_bytes()));
 }
 
-/// Escapes Prometheus help text or, if `quotes` is set, a label value.
+/// Escapes backslashes and newlines, as in Prometheus help text. If `quotes` is set, also escapes
+/// double quotes, as in a label value.
 pub(crate) fn prometheus(out: &mut Vec<u8>, text: &str, quotes: bool) {
     for &byte in text.as_bytes() {
         match byte {

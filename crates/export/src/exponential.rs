@@ -86,7 +86,7 @@ impl<T: WrappingCount> Cumulative<T> {
         &self.sums[..len]
     }
 
-    /// Makes buckets twice as wide: buckets `2i - 1` and `2i` become `i`.
+    /// Makes buckets twice as wide: buckets `2i - 1` and `2i` merge into bucket `i`.
     pub(crate) fn coarsen(&mut self) {
         let (first, last) = ((self.first + 1) >> 1, (self.first + self.buckets as i32) >> 1);
         for (offset, index) in (1..).zip(first..=last) {
@@ -138,10 +138,11 @@ impl<T: WrappingCount> Cumulative<T> {
             return self.fill_first_octave(&table.indexes, cells);
         }
         for (chunk, at) in cells.chunks(CHUNK).zip((ordinal..).step_by(CHUNK)) {
-            let (from, to) = (table.indexes[at], table.indexes[at + chunk.len() - 1]);
-            let buckets = (to - from) as usize;
-            let from = self.advance_to(from, total);
-            self.buckets = from + buckets;
+            let (first_index, last_index) =
+                (table.indexes[at], table.indexes[at + chunk.len() - 1]);
+            let further_buckets = (last_index - first_index) as usize;
+            let from = self.advance_to(first_index, total);
+            self.buckets = from + further_buckets;
             // With 256 elements, a `u8` index needs no bounds check.
             self.reserve(from + 256);
             let Some(sums) = self.sums[from..].first_chunk_mut::<256>() else { return total };
@@ -190,10 +191,10 @@ impl<T: WrappingCount> Cumulative<T> {
 }
 
 /// The number of HDR buckets in a chunk. Within a chunk, exponential indexes are stored as one-byte
-/// offsets from the first.
+/// offsets from the chunk's first index.
 const CHUNK: usize = 128;
 
-/// Maps the HDR buckets of a precision and unit to exponential ones.
+/// Maps the HDR buckets of a precision and unit to exponential buckets.
 #[derive(Debug)]
 struct Table {
     /// The exponential index of each HDR bucket, by ordinal.

@@ -29,7 +29,7 @@ pub enum Value<'a> {
     Varint(u64),
     /// Eight bytes.
     Fixed64(u64),
-    /// Four bytes, which no supported message uses.
+    /// Four bytes. The value is discarded, because no supported message uses this wire type.
     Fixed32,
     /// A string or a nested message.
     Bytes(&'a [u8]),
@@ -168,6 +168,7 @@ impl<'a> Iterator for Fields<'a> {
 /// Consumes a varint from the start of `bytes`.
 pub fn varint(bytes: &mut &[u8]) -> Result<u64, String> {
     let mut value = 0u64;
+    // Each byte holds seven bits, so a `u64` takes at most ten bytes.
     for (at, &byte) in bytes.iter().enumerate().take(10) {
         let part = u64::from(byte & 0x7F);
         // The tenth byte can hold only one bit.

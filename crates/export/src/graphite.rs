@@ -93,7 +93,8 @@ impl Encoder for GraphiteEncoder {
         self.line_end.push(b'\n');
         let diff = self.previous.diff(snapshot);
         for (identity, row) in self.rows.parts() {
-            // A suffix goes between the name and the labels.
+            // Split the path, because a suffix such as `.count` goes between the name and the
+            // labels.
             let name_len = layout.families[row.family].definition.name.len();
             let (name, labels) = identity.split_at(name_len);
             let out = &mut *sink.buffer;

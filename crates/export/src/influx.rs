@@ -64,6 +64,7 @@ pub struct InfluxEncoder {
     rows: Rows,
     quantiles: Quantiles,
     previous: PreviousPush,
+    /// See [`InfluxEncoder::with_buckets`].
     buckets: bool,
     /// For each family, the field keys of its buckets, such as `,le_0.005=`. The list is empty if
     /// the family's buckets are not written.
@@ -207,7 +208,8 @@ fn write_tag_value(out: &mut Vec<u8>, value: &str) {
     }
 }
 
-/// Writes `value` as an integer if it fits in an `i64`, and as a float otherwise.
+/// Writes `value` as an integer, which has the suffix `i`, if it fits in an `i64`. Otherwise omits
+/// the suffix, which makes the value a float.
 fn write_unsigned(out: &mut Vec<u8>, value: u64) {
     number::integer(out, value);
     if i64::try_from(value).is_ok() {

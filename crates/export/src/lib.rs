@@ -7,8 +7,8 @@
 //! set of series changes. Implement [`Encoder`] to add a custom format.
 //!
 //! The `tachometer` crate re-exports only the encoders and their types. The crates that send and
-//! parse these formats also use the modules here, [`OtlpRequests`] and [`end_of_lines`], and the
-//! configuration calls [`created_by_default`].
+//! parse these formats also use the public modules, as well as [`OtlpRequests`] and
+//! [`end_of_lines`]. The code that applies the configuration uses [`created_by_default`].
 
 #![warn(missing_docs)]
 

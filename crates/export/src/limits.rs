@@ -46,7 +46,7 @@ pub const MAX_STATSD_LINES: usize = 128;
 /// The maximum size of a JSON document that is parsed.
 pub const MAX_JSON_BYTES: usize = 64 << 20;
 /// The maximum number of members of a JSON object that is parsed as a map, such as the labels of a
-/// series or the facts of a run artifact.
+/// series or the facts in the saved results of a run.
 pub const MAX_JSON_MEMBERS: usize = 1 << 16;
 
 const _: () = assert!(DEFAULT_REMOTE_WRITE_BYTES <= MAX_REMOTE_WRITE_BYTES);

@@ -58,10 +58,11 @@ pub(crate) struct NativeWriter {
 /// The blocks and deltas of one histogram.
 #[derive(Debug, Default)]
 struct Workspace {
-    /// Each bucket's delta from the previous one, as a zigzag varint of one or two bytes. The entry
-    /// is meaningless if the delta needs more than two bytes.
+    /// The difference between each bucket's count and the previous bucket's, as a zigzag varint of
+    /// one or two bytes. The entry is meaningless if the delta needs more than two bytes.
     short: Vec<u16>,
     blocks: Vec<Block>,
+    /// The encoded deltas of the buckets in all spans.
     deltas: Scratch,
 }
 
@@ -131,6 +132,7 @@ impl Workspace {
         self.blocks.clear();
         let mut last = 0;
         for (at, short) in (0..buckets).step_by(BLOCK).zip(self.short.chunks_mut(BLOCK)) {
+            // `counts[0]` keeps the last count of the previous block, for the first delta.
             let mut counts = [last; BLOCK + 1];
             subtract(
                 &mut counts[1..],
@@ -180,18 +182,20 @@ impl Workspace {
         let Workspace { short, blocks, deltas } = self;
         deltas.clear();
         let count = |at: usize| cumulative[at + 1].minus(cumulative[at]).count();
-        let (mut previous_end, mut at, mut previous) = (0, 0, 0);
+        let (mut previous_end, mut at, mut previous_count) = (0, 0, 0);
         while let Some(from) = find_bucket(blocks, at, |bitmap| bitmap) {
             let to = find_bucket(blocks, from, |bitmap| !bitmap).unwrap_or(cumulative.len() - 1);
             let run_start = first + from as i32;
+            // Field 1 of a span is its offset from the end of the previous span, and field 2 is its
+            // length.
             out.message(fields.spans, |out| {
                 out.sint(1, (run_start - previous_end).into());
                 out.uint(2, (to - from) as u64);
             });
             (previous_end, at) = (run_start + (to - from) as i32, to);
             // The first delta is relative to the last bucket of the previous run, not to the gap.
-            deltas.varint(zigzag(count(from).wrapping_sub(previous) as i64));
-            previous = count(to - 1);
+            deltas.varint(zigzag(count(from).wrapping_sub(previous_count) as i64));
+            previous_count = count(to - 1);
             let mut from = from + 1;
             while from < to {
                 let end = to.min(from - from % BLOCK + BLOCK);
@@ -228,7 +232,8 @@ fn short_deltas(short: &mut [u16], counts: &[u32], previous: &[u32]) -> bool {
         let delta = delta.clamp(i16::MIN.into(), i16::MAX.into()) as i16;
         let zigzag = (delta << 1 ^ delta >> 15) as u16;
         all_bits |= zigzag;
-        // Split into two 7-bit groups and set the continuation bit. The signed comparison is valid
+        // Split into two 7-bit groups: adding bits 7 to 13 to the value moves them up by one. Then
+        // set the continuation bit if the upper group is needed. The signed comparison is valid
         // because a delta that fits is not negative after zigzag encoding.
         let groups = zigzag.wrapping_add(zigzag & 0x3F80);
         *short = groups | u16::from(zigzag as i16 > 0x7F) << 7;
@@ -240,8 +245,8 @@ fn short_deltas(short: &mut [u16], counts: &[u32], previous: &[u32]) -> bool {
 #[inline(never)]
 fn nonzero_bitmap(counts: &[u32]) -> u64 {
     let mut flags = [0u8; BLOCK];
-    for (flags, count) in flags.iter_mut().zip(counts) {
-        *flags = u8::from(*count != 0);
+    for (flag, count) in flags.iter_mut().zip(counts) {
+        *flag = u8::from(*count != 0);
     }
     let mut bits = 0;
     for (at, group) in flags.as_chunks::<8>().0.iter().enumerate() {
@@ -327,6 +332,7 @@ mod tests {
                 }
             }
         }
+        // Random bitmaps of varying density, from a xorshift generator.
         let mut state = 0x9E37_79B9_7F4A_7C15u64;
         for round in 0..2_000 {
             let bit = |_| {

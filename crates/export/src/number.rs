@@ -10,8 +10,8 @@ use tachometer_engine::{Kind, Unit};
 
 pub(crate) use tachometer_engine::naming::canonical_bound as canonical;
 
-/// The NaN that Prometheus uses for ordinary values. Another NaN bit pattern is its staleness
-/// marker, so a gauge's NaN must be replaced by this one before it is sent.
+/// The NaN that Prometheus uses for ordinary values. Prometheus uses a different NaN bit pattern to
+/// mark a series as stale, so a gauge's NaN must be replaced by this one before it is sent.
 const NAN: f64 = f64::from_bits(0x7ff8_0000_0000_0001);
 
 /// Returns a scalar as a float, for formats that have only floats. The result is exact up to 2⁵³
@@ -54,7 +54,7 @@ pub(crate) fn decimal(out: &mut Vec<u8>, value: u128, divisor: u64) {
     }
 }
 
-/// Writes seconds, to the nanosecond.
+/// Writes `time` in seconds, with nanosecond precision.
 pub(crate) fn seconds(out: &mut Vec<u8>, time: Duration) {
     integer(out, time.as_secs());
     fraction(out, time.subsec_nanos().into(), Unit::Nanoseconds.divisor());

@@ -57,6 +57,7 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 /// ```
 #[derive(Debug)]
 pub struct OpenMetricsEncoder {
+    /// Whether to write `_created` lines.
     created: bool,
     template: Template<Number>,
     /// The family index of each histogram, for looking up the bucket bounds of its exemplars.
@@ -132,12 +133,12 @@ impl Encoder for OpenMetricsEncoder {
             self.render(layout);
         }
         self.template.write(snapshot, sink, |out, number| {
-            if let Number::Bucket(at, bound) = number
+            if let Number::Bucket(at, bucket) = number
                 && let Some(exemplars) = &snapshot.columns().exemplars[at]
                 && let Some(family) = self.families[at]
             {
                 let bounds = &layout.families[family].bounds;
-                if let Some(exemplar) = latest_in_bucket(exemplars, bounds, bound) {
+                if let Some(exemplar) = latest_in_bucket(exemplars, bounds, bucket) {
                     write_exemplar(out, exemplar, snapshot.columns().histograms[at].unit());
                 }
             }

@@ -12,7 +12,7 @@ fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
     let clock = ManualClock::at(Duration::from_secs(9));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let engine = engine.start().unwrap();
-    let (mut cache, mut encoded) = (HistogramCache::default(), Vec::new());
+    let (mut cache, mut misses) = (HistogramCache::default(), Vec::new());
     cache.begin(2);
     // Returns the output, and the indexes of the histograms that missed the cache. The output is
     // an existing byte (7), then the index and count of each histogram: `idle`, then `wait`. A
@@ -25,14 +25,14 @@ fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
         }
         let now = engine.refresh();
         let mut out = vec![7];
-        encoded.clear();
+        misses.clear();
         for at in 0..2 {
             cache.append(&now, at, &mut out, |out| {
-                encoded.push(at);
+                misses.push(at);
                 out.extend([at as u8, now.columns().histograms[at].count() as u8]);
             });
         }
-        (out, encoded.clone())
+        (out, misses.clone())
     };
     assert_eq!(scrape(true, 0), (vec![7, 0, 0, 1, 1], vec![0, 1]));
     assert_eq!(scrape(true, 0), (vec![7, 0, 0, 1, 2], vec![0, 1]));
@@ -51,6 +51,7 @@ fn a_histogram_that_exceeds_the_cache_is_encoded_every_time() {
     let clock = ManualClock::at(Duration::from_secs(9));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let now = engine.start().unwrap().refresh();
+    // The cache reserves twice the encoded length, so half its size is the most that fits.
     for (len, expected_encodings) in [(MAX_KEPT_BYTES / 2, 2), (MAX_KEPT_BYTES / 2 + 1, 5)] {
         let mut cache = HistogramCache::default();
         cache.begin(1);

@@ -24,7 +24,7 @@ fn snapshot(precision: Precision, unit: Unit, values: &[u64]) -> Arc<HistogramSn
 fn buckets<T: WrappingCount>(cumulative: &mut Cumulative<T>, block: usize) -> Vec<(i32, u64)> {
     let first = cumulative.first;
     let counts = cumulative.padded(block).windows(2).map(|pair| pair[1].minus(pair[0]).count());
-    (first..).zip(counts).filter(|bucket| bucket.1 > 0).collect()
+    (first..).zip(counts).filter(|(_, count)| *count > 0).collect()
 }
 
 #[test]
@@ -49,7 +49,9 @@ fn fill_maps_each_cell_to_its_bucket_and_discards_earlier_counts() {
                 let histogram = snapshot(precision, unit, values);
                 let indexes = indexes(precision, unit);
                 let mut expected = std::collections::BTreeMap::new();
-                for (ordinal, count) in histogram.cells().ordinals().filter(|cell| cell.0 > 0) {
+                for (ordinal, count) in
+                    histogram.cells().ordinals().filter(|(ordinal, _)| *ordinal > 0)
+                {
                     *expected.entry(i32::from(indexes[ordinal])).or_insert(0) += count;
                 }
                 let expected = Vec::from_iter(expected);
@@ -74,9 +76,9 @@ fn only_small_values_skip_buckets() {
             let large = &table.indexes[shape.linear_max() as usize..];
             assert!(large.windows(2).all(|pair| (0..=1).contains(&(pair[1] - pair[0]))));
             assert!((CHUNK % 16, shape.buckets(1) % 16) == (0, 0), "the loop is unrolled by 16");
-            let parts = table.indexes[shape.buckets(0)..].chunks(shape.buckets(1));
+            let octaves = table.indexes[shape.buckets(0)..].chunks(shape.buckets(1));
             for (octave, offsets) in
-                parts.zip(table.offsets[shape.buckets(0)..].chunks(shape.buckets(1)))
+                octaves.zip(table.offsets[shape.buckets(0)..].chunks(shape.buckets(1)))
             {
                 for (indexes, offsets) in octave.chunks(CHUNK).zip(offsets.chunks(CHUNK)) {
                     let is_consistent =

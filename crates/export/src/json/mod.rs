@@ -68,8 +68,8 @@ use tachometer_engine::{Buckets, ExplicitBuckets, HistogramSnapshot, Kind, Snaps
 /// ```
 #[derive(Debug, Default)]
 pub struct JsonEncoder {
-    /// The constant text, with a mark where each value goes. A mark holds the value's kind and its
-    /// index among the snapshot's scalars or histograms.
+    /// The constant text, with a placeholder (a *mark*) for each value. A mark holds the value's
+    /// kind and its index among the snapshot's scalars or histograms.
     template: Template<(Kind, usize)>,
     hdr: HdrV2,
 }
@@ -190,11 +190,11 @@ fn render_family(
         template.fixed.push(b']');
     }
     template.fixed.extend_from_slice(b",\"series\":[");
-    for (index, member) in series.iter().enumerate() {
+    for (index, entry) in series.iter().enumerate() {
         let fixed = &mut template.fixed;
         fixed.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
         fixed.extend_from_slice(b"{\"labels\":{");
-        for (at, (name, value)) in member.labels.iter().enumerate() {
+        for (at, (name, value)) in entry.labels.iter().enumerate() {
             if at > 0 {
                 fixed.push(b',');
             }
@@ -203,8 +203,8 @@ fn render_family(
             write_string(fixed, value);
         }
         // Writing to a `Vec` cannot fail.
-        let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", member.created().as_nanos());
-        template.mark((definition.kind, member.value));
+        let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", entry.created().as_nanos());
+        template.mark((definition.kind, entry.value));
         template.fixed.push(b'}');
     }
     template.fixed.extend_from_slice(b"]}");
@@ -219,6 +219,7 @@ const UNITS: [(&str, Unit); 6] = [
     ("billionths", Unit::Billionths),
 ];
 
+/// Writes the integer with the magnitude `value`, in quotes if an `f64` may not hold it exactly.
 fn write_integer(out: &mut Vec<u8>, negative: bool, value: u64) {
     let quote = value > MAX_EXACT_INTEGER;
     if quote {

@@ -127,7 +127,9 @@ impl Node<'_> {
         self.value.as_number()?.as_u64()
     }
 
-    /// Returns `number` if it is present, and otherwise parses this node as a string of digits.
+    /// Reads an integer that is written as a number or as a string of digits. `number` is this
+    /// node's value if it is a JSON number that fits in `T`. `what` describes the expected value in
+    /// errors.
     pub(crate) fn digits<T: std::str::FromStr>(
         &self,
         number: Option<T>,

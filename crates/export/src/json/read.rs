@@ -146,8 +146,10 @@ pub fn read_snapshot(root: &Node<'_>) -> Result<JsonSnapshot, Error> {
     })
 }
 
+/// The name of the document in error messages.
 const DOCUMENT_KIND: &str = "JSON snapshot";
 
+/// Reads all families, in the one or two passes that the module documentation describes.
 fn read_families(list: &Node<'_>) -> Result<Vec<JsonFamily>, Error> {
     let read = |keep_bytes| {
         let allowance = Allowance::new(MAX_DECODED_BYTES);
@@ -197,15 +199,19 @@ fn read_family(
     let read_bounds =
         |list: Node<'_>| list.items()?.take(limit + 1).map(|item| item.float()).collect();
     let bounds: Option<Vec<f64>> = bounds.map(read_bounds).transpose()?;
-    let explicit = bounds.as_deref().filter(|_| kind == Kind::FloatHistogram).unwrap_or_default();
-    let is_ascending = explicit.is_sorted_by(|a, b| a < b);
-    if explicit.len() > limit || !is_ascending || !explicit.iter().all(|bound| bound.is_finite()) {
+    let explicit_bounds =
+        bounds.as_deref().filter(|_| kind == Kind::FloatHistogram).unwrap_or_default();
+    let is_ascending = explicit_bounds.is_sorted_by(|a, b| a < b);
+    if explicit_bounds.len() > limit
+        || !is_ascending
+        || !explicit_bounds.iter().all(|bound| bound.is_finite())
+    {
         let expected = format!("a list of at most {limit} finite numbers in ascending order");
         return Err(node.field("bounds")?.expected(&expected));
     }
     let mut kept = Vec::new();
     for node in node.field("series")?.items()? {
-        let mut series = read_series(&node, kind, unit, explicit, allowance)?;
+        let mut series = read_series(&node, kind, unit, explicit_bounds, allowance)?;
         if let JsonValue::Histogram(histogram) = &mut series.value {
             histogram.set_time_unit(&name);
             if let (Some(bounds), Kind::Histogram) = (&bounds, kind) {
@@ -299,7 +305,7 @@ fn read_histogram(
     }
     let sum = node.field("sum")?;
     let total = sum.sum()?;
-    let octaves = match node.optional("octave_sums") {
+    let octave_sums = match node.optional("octave_sums") {
         None => None,
         Some(sums) => {
             let expected = octaves_of(precision, &buckets);
@@ -330,7 +336,7 @@ fn read_histogram(
         }
         _ => hdr_v2::extremes(precision, &buckets),
     };
-    let sums = octaves.as_deref().map_or(Sums::Total(total), Sums::Octaves);
+    let sums = octave_sums.as_deref().map_or(Sums::Total(total), Sums::Octaves);
     if bucket_total == 0 && total != 0 {
         return Err(sum.error("the sum of an empty histogram must be 0"));
     }
