@@ -2,10 +2,10 @@
 //! messages
 //! (<https://github.com/prometheus/client_model/blob/master/io/prometheus/client/metrics.proto>).
 //!
-//! Each histogram is encoded both with its `le` buckets and as a native histogram, whose buckets
-//! are about as fine as the HDR ones. A scalar always takes eight bytes, so a scalar family has a
-//! fixed length and can be streamed series by series. A histogram or summary family is buffered
-//! whole, because its length comes first.
+//! Each HDR histogram is encoded both with its `le` buckets and as a native histogram, whose
+//! buckets are about as fine as the HDR buckets. A scalar always takes eight bytes, so a scalar
+//! family has a fixed length and can be streamed series by series. A histogram or summary family is
+//! buffered whole, because its length comes first.
 
 mod histogram;
 
@@ -27,9 +27,9 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 ///
 /// A native histogram's schema depends on its [precision](tachometer_engine::Precision). One, two
 /// or three significant figures give schema 3, 6 or 8, whose buckets are 9%, 1.1% or 0.27% wide.
-/// The count and sum are exact. The zero bucket contains only zeros, and there are no durations
-/// between zero and 1 ns. The classic `+Inf` bucket equals the count, so it is omitted unless it
-/// has an exemplar.
+/// The count and sum are exact. The zero bucket contains only zeros, because values are recorded as
+/// integers: no duration lies between zero and 1 ns, for example. The classic `+Inf` bucket equals
+/// the count, so it is omitted unless it has an exemplar.
 ///
 /// A float histogram has only its classic buckets, whose counts are exact.
 ///
@@ -63,8 +63,8 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 pub struct ProtobufEncoder {
     template: Template<Mark>,
     summaries: Summaries,
-    /// The length of each histogram or summary family in the previous output, which is the estimate
-    /// for its next length prefix.
+    /// The length of each histogram or summary family in the previous output. It is used to
+    /// estimate how many bytes to reserve for the family's next length prefix.
     family_lengths: Vec<usize>,
     cache: HistogramCache,
     writer: Writer,
@@ -165,15 +165,16 @@ impl Encoder for ProtobufEncoder {
                             out.extend_from_slice(fixed);
                             for &SeriesLayout { value, .. } in &family.series {
                                 let mut part = || parts.next().map_or(&[][..], |(fixed, _)| fixed);
-                                let parts = [part(), part()];
+                                let labels_and_created = [part(), part()];
                                 cache.append(snapshot, value, out, |out| {
-                                    writer.write(out, parts, family, value, snapshot);
+                                    writer.write(out, labels_and_created, family, value, snapshot);
                                 });
                             }
                         });
                 }
-                Mark::Summary(at) => {
-                    let (at, points) = (summaries.all[at].family, &summaries.all[at].points);
+                Mark::Summary(summary) => {
+                    let summary = &summaries.all[summary];
+                    let (at, points) = (summary.family, &summary.points);
                     family_lengths[at] =
                         sink.buffer.delimited_with_hint(family_lengths[at], |out| {
                             out.extend_from_slice(fixed);
@@ -247,6 +248,7 @@ fn write_scalar<'a>(
     created: Duration,
     value: f64,
 ) {
+    // A field of `Counter`. In both `Counter` and `Gauge`, the value is field 1.
     const CREATED: u32 = 3;
     out.message(family::METRIC, |out| {
         for (k, v) in labels {
@@ -276,6 +278,7 @@ fn write_summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
             out.uint_always(COUNT, point.count(snapshot));
             out.double(SUM, point.sum.value(snapshot));
             for (quantile, series) in &point.quantiles {
+                // The fields of a `Quantile` are the quantile (1) and its value (2).
                 out.message(QUANTILE, |out| {
                     out.double(1, *quantile);
                     out.double(2, series.value(snapshot));

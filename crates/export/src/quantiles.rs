@@ -7,8 +7,8 @@ use tachometer_engine::{Error, HistogramSnapshot, Snapshot};
 
 use crate::limits::MAX_QUANTILES;
 
-/// Implements `new` and `quantiles` for an encoder. `$name` is the example quantile name in the
-/// documentation.
+/// Implements `new` and `quantiles` for an encoder. `$name` is the name that the encoder gives to
+/// the quantile 0.999, for use in the documentation.
 macro_rules! with_quantiles {
     ($encoder:ident, $name:literal) => {
         impl $encoder {
@@ -68,7 +68,7 @@ impl Quantiles {
 
     /// Calls `write` with the name and value of the sum, the extremes and the quantiles. Extremes
     /// and quantiles cover the values since `earlier`. They are omitted if there are no such
-    /// values, or if some of the values are known only by their explicit bucket.
+    /// values, or if some values of a float histogram are missing from its HDR buckets.
     pub(crate) fn write_statistics(
         &self,
         histogram: &HistogramSnapshot,

@@ -15,7 +15,7 @@ use tachometer_engine::{Definition, Kind, Unit};
 /// The label that distinguishes series that would otherwise render identically.
 const COLLISION: &str = "collision";
 
-/// The rendered names and labels of all series; each is followed by the values of its [`Row`].
+/// The rendered name and labels of each series, with a [`Row`] that locates the series' value.
 pub(super) type Rows = Template<Row>;
 
 /// Where to find the value of a series in a snapshot, and how to interpret it.
@@ -80,8 +80,9 @@ impl<'a> SeriesName<'a> {
 }
 
 impl Rows {
-    /// Renders each series of `layout` in at most `max_bytes` bytes. Returns `false` if the layout
-    /// was already rendered.
+    /// Renders the name and labels of each series of `layout`. If they take more than `max_bytes`
+    /// bytes, the `collision` label replaces the labels. Returns `false` if the layout was already
+    /// rendered.
     pub(super) fn render_layout(
         &mut self,
         layout: &Layout,

@@ -35,7 +35,7 @@ pub(crate) struct Summary {
 /// The series of a summary that have the same labels, apart from `quantile`.
 #[derive(Clone, Debug)]
 pub(crate) struct SummaryPoint {
-    /// In ascending order.
+    /// Each quantile (0 to 1) with the series that holds its value, in ascending order.
     pub(crate) quantiles: Vec<(f64, Scalar)>,
     pub(crate) sum: Scalar,
     /// Also provides the labels and start time of the point.

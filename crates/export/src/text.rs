@@ -85,7 +85,7 @@ fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
     let mut others = Vec::new();
     for family in families {
         match totals_by_name.get_mut(&family.definition.name) {
-            Some(part) if is_total(family) => *part = Some(family),
+            Some(total) if is_total(family) => *total = Some(family),
             _ => others.push(family),
         }
     }

@@ -11,7 +11,7 @@ const LEN: u32 = 2;
 
 /// Appends protobuf fields to a buffer.
 pub trait Wire {
-    /// Returns the output.
+    /// Returns the buffer that fields are appended to.
     fn buffer(&mut self) -> &mut Vec<u8>;
 
     /// Appends a variable-length integer.
@@ -142,6 +142,7 @@ pub(crate) fn varints(out: &mut Vec<u8>, values: &[u64]) {
     const BLOCK: usize = 128;
     let mut block = [0u8; 2 * BLOCK + 1];
     for values in values.chunks(BLOCK) {
+        // A value of more than 14 bits needs more than two bytes, so its block takes the slow path.
         if values.iter().fold(0, |all, value| all | value) >= 1 << 14 {
             for &value in values.iter() {
                 out.varint(value);
@@ -162,7 +163,8 @@ pub(crate) fn varints(out: &mut Vec<u8>, values: &[u64]) {
     }
 }
 
-/// Writes `len` at `at`, and moves the payload unless the length takes exactly `reserved` bytes.
+/// Writes `len` as a varint into the `reserved` bytes at `at`. If the varint has a different size,
+/// this moves the payload that follows.
 #[cold]
 fn put_length(buffer: &mut Vec<u8>, at: usize, reserved: usize, len: usize) {
     let end = buffer.len();
@@ -180,7 +182,7 @@ fn put_length(buffer: &mut Vec<u8>, at: usize, reserved: usize, len: usize) {
 /// A reusable buffer that is written in whole words, to avoid branching on the length of a value.
 #[derive(Debug, Default)]
 pub(crate) struct Scratch {
-    /// Has spare capacity beyond `len`.
+    /// The first `len` bytes are the contents. The rest is spare space for whole-word writes.
     bytes: Vec<u8>,
     len: usize,
 }
@@ -235,7 +237,8 @@ impl Scratch {
         self.len += bytes.len();
     }
 
-    /// Writes varints of one or two bytes, at most [`Scratch::MAX_SHORT_VARINTS`].
+    /// Appends up to [`Scratch::MAX_SHORT_VARINTS`] varints of one or two bytes. Each is already
+    /// encoded, in little-endian order.
     #[inline]
     pub(crate) fn short_varints(&mut self, varints: &[u16]) {
         debug_assert!(varints.len() <= Self::MAX_SHORT_VARINTS);
@@ -272,25 +275,25 @@ mod tests {
     #[test]
     fn scratch_encodes_the_same_varints_as_wire() {
         let values = || (0..64).flat_map(|bit| [1u64 << bit, (1 << bit) - 1, u64::MAX >> bit]);
-        let (mut single, mut words) = (Vec::new(), Scratch::default());
+        let (mut single, mut scratch) = (Vec::new(), Scratch::default());
         for value in values() {
             single.varint(value);
         }
         for value in values() {
-            words.varint(value);
+            scratch.varint(value);
         }
         assert!(single.len() > 500);
-        assert_eq!(single, words.as_slice());
+        assert_eq!(single, scratch.as_slice());
         let short = |value: u32| short_varint(value).0 as u16;
         single.clear();
-        words.clear();
+        scratch.clear();
         for values in (0..1u32 << 14).collect::<Vec<_>>().chunks(Scratch::MAX_SHORT_VARINTS) {
             for &value in values.iter() {
                 single.varint(value.into());
             }
-            words.short_varints(&values.iter().map(|&value| short(value)).collect::<Vec<_>>());
+            scratch.short_varints(&values.iter().map(|&value| short(value)).collect::<Vec<_>>());
         }
-        assert_eq!(single, words.as_slice());
+        assert_eq!(single, scratch.as_slice());
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub(super) fn invalid_families(
             && !point.quantiles.iter().any(|(_, quantile)| quantile.value(snapshot) < 0.0)
     };
     let families = columns.layout.families.iter().enumerate();
-    families.filter_map(move |(at, family)| {
+    families.filter_map(move |(family_index, family)| {
         let (definition, mut values) =
             (&family.definition, family.series.iter().map(|series| series.value));
         let is_allowed = match definition.kind {
@@ -33,13 +33,13 @@ pub(super) fn invalid_families(
                 definition.buckets.bounds(definition.unit).iter().all(|bound| *bound >= 0.0)
                     && values.all(|at| is_valid_total(columns.histograms[at].sum_exported()))
             }
-            _ => match summaries.role(at) {
+            _ => match summaries.role(family_index) {
                 Role::Quantiles(summary) => {
                     summaries.all[summary].points.iter().all(is_valid_summary)
                 }
                 _ => true,
             },
         };
-        (!is_allowed).then_some(at)
+        (!is_allowed).then_some(family_index)
     })
 }

@@ -1,5 +1,6 @@
-//! Chooses the OpenMetrics type of each family. A type reserves more names than those of its
-//! samples (<https://prometheus.io/docs/specs/om/open_metrics_spec/#metricfamily>).
+//! Chooses the OpenMetrics type of each family. Depending on its type, a family reserves names in
+//! addition to those of its samples
+//! (<https://prometheus.io/docs/specs/om/open_metrics_spec/#metricfamily>).
 //!
 //! A counter `x_total` also reserves `x` and `x_created`, for example. Samples keep the names that
 //! they have in the other formats, so if another family needs such a name, the counter is written
@@ -95,8 +96,9 @@ impl Headers {
         let rejected = is_rejected_name_free.then(|| choose(rejected, REJECTED, true));
 
         // Histograms reserve their names first and counters last, because a histogram loses the
-        // most information as `unknown`. A summary's quantiles come before its sum and count, which
-        // get headers only if the summary cannot keep its type.
+        // most information as `unknown`. A summary's quantiles are handled before its sum and
+        // count, because those two get their own headers only if the summary is written as
+        // `unknown`.
         let rank = |at: usize| match definition(at).kind {
             kind if is_histogram(kind) => 0,
             kind if is_counter(kind) => 2,

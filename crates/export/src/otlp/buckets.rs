@@ -3,9 +3,9 @@
 //! Bucket `i` holds the values in `(b^i, b^(i+1)]` with `b = 2^(2^-scale)`; Prometheus gives it the
 //! index `i + 1`. Buckets `2j` and `2j + 1` merge into bucket `j` of the next coarser scale, so the
 //! number of buckets can be halved without splitting a count. The first and last non-empty buckets
-//! determine the scale. Each bucket is then the sum of a range of *cells*, which is looked up in a
-//! table. A cell is a bucket of the HDR histogram, and its *ordinal* is its position among all
-//! cells.
+//! determine the scale. In this module, a bucket of the HDR histogram is called a *cell*, and its
+//! *ordinal* is its position among all cells. The count of each OTLP bucket is the sum of a range
+//! of cells, and a table for the scale gives that range.
 
 use crate::exponential;
 use once_cell::race::OnceBox;
@@ -18,6 +18,7 @@ use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 pub(super) struct Buckets {
     pub(super) scale: i32,
     pub(super) zero_count: u64,
+    /// The OTLP index of the bucket in `counts[0]`.
     pub(super) offset: i32,
     pub(super) counts: Vec<u64>,
 }
@@ -26,8 +27,8 @@ pub(super) struct Buckets {
 type Cell = (usize, usize);
 
 impl Buckets {
-    /// Fills at most `limit` buckets from `octaves`, which must be in ascending order. Returns the
-    /// first and last non-empty cells.
+    /// Fills at most `limit` buckets from `octaves`, which yields the index and the cell counts of
+    /// each power-of-two range, in ascending order. Returns the first and last non-empty cells.
     pub(super) fn fill<'a>(
         &mut self,
         (precision, unit): (Precision, Unit),
@@ -37,6 +38,7 @@ impl Buckets {
         (self.scale, self.offset, self.zero_count) = (exponential::schema(precision), 0, 0);
         self.counts.clear();
         let (first, last) = occupied_ends(octaves.clone())?;
+        // The cell `(0, 0)` counts the values that are zero.
         if first == (0, 0) {
             self.zero_count = octaves.clone().next().map_or(0, |(_, cells)| cells[0]);
         }
@@ -83,7 +85,7 @@ pub(super) fn occupied_ends<'a>(
 /// Returns the minimum and maximum of a delta whose first and last non-empty cells are `ends`.
 ///
 /// An extreme is exact if `interval_extremes` has a value in that cell. Otherwise it is the cell's
-/// bound, clamped to the all-time extreme of `now`.
+/// bound, clamped to the all-time extreme of `now`, the current cumulative histogram.
 pub(super) fn extremes_between(
     ends: Option<(Cell, Cell)>,
     now: &HistogramSnapshot,
@@ -127,10 +129,10 @@ impl Table {
     ) -> &'static Table {
         static TABLES: [[OnceBox<Table>; SHIFTS]; TABLE_KINDS] =
             [const { [const { OnceBox::new() }; SHIFTS] }; TABLE_KINDS];
-        let scaled = unit.divisor() != 1;
-        let at = usize::from(precision.figures() - 1) * 2 + usize::from(scaled);
+        let is_scaled = unit.divisor() != 1;
+        let kind = usize::from(precision.figures() - 1) * 2 + usize::from(is_scaled);
         let tables = (0..SHIFTS).map(|shift| {
-            TABLES[at][shift].get_or_init(|| Box::new(Table::new(precision, unit, shift as i32)))
+            TABLES[kind][shift].get_or_init(|| Box::new(Table::new(precision, unit, shift as i32)))
         });
         let mut last = None;
         for table in tables {

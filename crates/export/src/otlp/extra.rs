@@ -17,6 +17,7 @@ use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 /// The flag of an end marker, which OTLP calls `DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK`.
 pub(super) const NO_RECORDED_VALUE: u64 = 1;
 
+/// A metric that holds either end markers or the counts of rejected handles.
 #[derive(Debug)]
 pub(super) struct ExtraMetric {
     pub(super) definition: Arc<Definition>,
@@ -29,12 +30,12 @@ pub(super) struct ExtraPoint {
     pub(super) labels: Labels,
     /// The start time of the series, in nanoseconds since the Unix epoch.
     pub(super) created: Option<u64>,
-    /// `None` for a series that ended.
+    /// The update count of a rejected handle, or `None` for an end marker.
     pub(super) count: Option<u64>,
 }
 
-/// The metrics that mark series as ended. A replaced series needs no marker, because it is the same
-/// stream with a later start time.
+/// The metrics that mark series as ended. A series that was replaced by one with the same name and
+/// labels needs no marker, because a receiver sees the same stream with a later start time.
 #[derive(Debug, Default)]
 pub(super) struct EndMarkers {
     pub(super) metrics: Vec<ExtraMetric>,

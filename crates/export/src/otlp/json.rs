@@ -21,7 +21,7 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot};
 
 #[derive(Debug, Default)]
 pub(super) struct Json {
-    /// The prefix of a part, up to its first metric.
+    /// The prefix of a part (a `ResourceMetrics`), up to its first metric.
     part: Vec<u8>,
     /// The constant start of each metric (before its first point) and of each point (up to and
     /// including its attributes).
@@ -58,13 +58,13 @@ impl Format for Json {
     ) -> Range<usize> {
         let from = self.metrics.len();
         write_metric_prefix(&mut self.metrics, definition, temporality);
-        let text = from..self.metrics.len();
+        let prefix = from..self.metrics.len();
         for series in series {
             let from = self.metrics.len();
             open_point(&mut self.metrics, &series.labels);
             points.push(from..self.metrics.len());
         }
-        text
+        prefix
     }
 
     fn open_part(&self, out: &mut Vec<u8>, first: bool) {
@@ -299,16 +299,16 @@ fn string_field(out: &mut Vec<u8>, key: &[u8], text: &str) {
     escape::json(out, text);
 }
 
-/// Writes `key` and a 64-bit integer as a string. `key` must include the opening quote.
-fn quoted_integer(out: &mut Vec<u8>, key: &[u8], value: impl itoa::Integer) {
-    out.extend_from_slice(key);
+/// Writes `prefix` and a 64-bit integer as a string. `prefix` must end with the opening quote.
+fn quoted_integer(out: &mut Vec<u8>, prefix: &[u8], value: impl itoa::Integer) {
+    out.extend_from_slice(prefix);
     number::integer(out, value);
     out.push(b'"');
 }
 
-/// Writes `key` and a 32-bit integer.
-fn int32(out: &mut Vec<u8>, key: &[u8], value: i32) {
-    out.extend_from_slice(key);
+/// Writes `prefix` and a 32-bit integer.
+fn int32(out: &mut Vec<u8>, prefix: &[u8], value: i32) {
+    out.extend_from_slice(prefix);
     number::integer(out, value);
 }
 
@@ -319,9 +319,9 @@ fn write_value(out: &mut Vec<u8>, number: Number) {
     }
 }
 
-/// Writes `key` and the shortest representation of `value` that round-trips.
-fn float(out: &mut Vec<u8>, key: &[u8], value: f64) {
-    out.extend_from_slice(key);
+/// Writes `prefix` and the shortest representation of `value` that round-trips.
+fn float(out: &mut Vec<u8>, prefix: &[u8], value: f64) {
+    out.extend_from_slice(prefix);
     // Writing to a `Vec` cannot fail.
     let _ = match value {
         _ if value.is_nan() => out.write_all(b"\"NaN\""),

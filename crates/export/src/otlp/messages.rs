@@ -7,7 +7,8 @@ use crate::wire::Wire;
 use tachometer_engine::columns::{is_counter, is_gauge};
 use tachometer_engine::{Definition, Exemplar, Kind};
 
-/// Field numbers. A name is prefixed with its message where it would otherwise be ambiguous.
+/// Field numbers. A constant's name starts with the name of its message where it would otherwise be
+/// ambiguous.
 pub(super) mod field {
     pub const REQUEST_RESOURCE_METRICS: u32 = 1;
     pub const RESOURCE: u32 = 1;
@@ -153,6 +154,7 @@ pub(super) fn exemplar_len(exemplar: &Exemplar) -> usize {
 }
 
 pub(super) fn exemplar(out: &mut Vec<u8>, time: u64, value: Number, exemplar: &Exemplar) {
+    // The tag of a length-delimited field, which has wire type 2.
     out.varint((field::EXEMPLARS << 3 | 2).into());
     out.varint(exemplar_len(exemplar) as u64);
     out.fixed64(field::EXEMPLAR_TIME, time);

@@ -19,7 +19,7 @@ pub(super) struct RequestPlan {
     pub(super) summaries: Vec<SummaryMetric>,
 }
 
-/// An OTLP metric with the points of a summary. A large summary is split over several.
+/// An OTLP metric with the points of a summary. A large summary is split into several such metrics.
 #[derive(Debug)]
 pub(super) struct SummaryMetric {
     pub(super) definition: Arc<Definition>,
@@ -38,7 +38,7 @@ impl SummaryMetric {
     }
 }
 
-/// An OTLP metric with the series of a family. A large family is split over several.
+/// An OTLP metric with the series of a family. A large family is split into several such metrics.
 #[derive(Debug)]
 pub(super) struct Metric {
     pub(super) kind: Kind,
@@ -49,11 +49,13 @@ pub(super) struct Metric {
     pub(super) points: Range<usize>,
 }
 
+/// The data point of one series.
 #[derive(Debug)]
 pub(super) struct Point {
-    /// The position of the pre-rendered bytes in the format's buffer.
+    /// The position of the pre-rendered bytes in the format's buffer. For a scalar in protobuf, the
+    /// range instead runs from the start of the metric to the end of this point.
     pub(super) text: Range<usize>,
-    /// Index among the snapshot's scalars, or among its histograms.
+    /// The index of the point's value among the snapshot's scalars, or among its histograms.
     pub(super) value: usize,
     /// The start time of the series, in nanoseconds since the Unix epoch.
     pub(super) created: u64,
@@ -92,8 +94,8 @@ pub(super) trait Format {
     /// point.
     fn number(&self, out: &mut Vec<u8>, place: (usize, bool), point: NumberPoint<'_>);
 
-    /// Copies the cached point of an unchanged histogram and updates its timestamps. Returns
-    /// `false` on a cache miss.
+    /// Copies the cached point of an unchanged histogram and sets its timestamps to `_times`, which
+    /// holds the start time and the current time. Returns `false` on a cache miss.
     fn copy_unchanged(&self, _: &mut Vec<u8>, _: &Snapshot, _: &Point, _times: [u64; 2]) -> bool {
         false
     }
@@ -186,12 +188,12 @@ pub(super) fn split_into_metrics<'a>(
     series: &'a [&'a SeriesLayout],
     settings: &Settings,
 ) -> impl Iterator<Item = &'a [&'a SeriesLayout]> + use<'a> {
-    let buckets = match definition.kind {
+    let bucket_bytes = match definition.kind {
         Kind::Histogram => settings.max_buckets.saturating_mul(COUNT_BYTES),
         Kind::FloatHistogram => definition.buckets.bounds(definition.unit).len() * PAIR_BYTES,
         _ => 0,
     };
-    split(series, move |item| point_bytes(&item.labels).saturating_add(buckets))
+    split(series, move |item| point_bytes(&item.labels).saturating_add(bucket_bytes))
 }
 
 /// Estimates the size of a point, excluding buckets and quantiles.
@@ -199,7 +201,8 @@ fn point_bytes(labels: &Labels) -> usize {
     POINT_BYTES + labels.iter().map(|(k, v)| k.len() + v.len() + ATTRIBUTE_BYTES).sum::<usize>()
 }
 
-/// Splits points into non-empty chunks, one per metric, that each fill about half of a part.
+/// Splits points into non-empty chunks, one per metric. Each chunk fills at most about half of a
+/// part (a `ResourceMetrics`), unless it is a single larger point.
 fn split<T>(mut rest: &[T], estimate_bytes: impl Fn(&T) -> usize) -> impl Iterator<Item = &[T]> {
     std::iter::from_fn(move || {
         let mut bytes = 0usize;

@@ -34,12 +34,13 @@ pub(super) struct Protobuf {
     scope: Vec<u8>,
     /// Complete scalar metrics, and the metric prefixes and point attributes of histograms.
     metrics: Vec<u8>,
-    /// The bucket counts of the current point.
+    /// The bucket counts of the current point, encoded as varints.
     packed: Vec<u8>,
     cache: HistogramCache,
 }
 
-/// Returns the one-byte tag of a 64-bit field.
+/// Returns the one-byte tag of a 64-bit field, which has wire type 1. The tags of the form
+/// `field << 3 | 2` in this module are those of length-delimited fields.
 const fn tag64(field: u32) -> u8 {
     (field << 3 | 1) as u8
 }
@@ -97,7 +98,8 @@ impl Format for Protobuf {
             points.push(0..rendered.len());
         }
         metric(&mut self.metrics, definition, temporality, &rendered);
-        // The points are the last bytes of the metric.
+        // Make the end of each point relative to the start of the metric, whose last bytes are the
+        // points.
         let points_offset = self.metrics.len() - rendered.len() - from;
         for point in points.iter_mut() {
             point.end += points_offset;
@@ -115,6 +117,7 @@ impl Format for Protobuf {
     }
 
     fn close_part(&self, out: &mut Vec<u8>, at: usize) {
+        // Each length follows a one-byte tag.
         set_length(out, at + 1);
         // The second length is that of the `ScopeMetrics`, which follows the resource.
         set_length(out, at + 1 + PADDED_LEN + self.resource.len() + 1);
@@ -169,8 +172,8 @@ impl Format for Protobuf {
         }
         // The two timestamps follow the tag, the length and the attributes.
         let has_continuation_bit = |byte: &&u8| **byte >= 0x80;
-        let prefix_len = 1 + out[begin + 1..].iter().take_while(has_continuation_bit).count();
-        let at = begin + 1 + prefix_len + point.text.len();
+        let length_bytes = 1 + out[begin + 1..].iter().take_while(has_continuation_bit).count();
+        let at = begin + 1 + length_bytes + point.text.len();
         for (field, time) in out[at..].chunks_exact_mut(FIXED64_LEN).zip(times) {
             field[1..].copy_from_slice(&time.to_le_bytes());
         }
@@ -251,19 +254,20 @@ impl Protobuf {
         let attributes = &self.metrics[point.text.clone()];
         self.packed.clear();
         varints(&mut self.packed, &buckets.counts);
-        let packed = self.packed.len();
+        let packed_len = self.packed.len();
         let offset_len = uint_len(zigzag(buckets.offset.into()));
-        let positive_len = match packed {
+        let positive_len = match packed_len {
             0 => 0,
-            packed => offset_len + 1 + varint_len(packed as u64) + packed,
+            packed_len => offset_len + 1 + varint_len(packed_len as u64) + packed_len,
         };
         // Start, time, count and sum are always written. Other fields are omitted if unset.
         let extremes_len = point.extremes.map_or(0, |_| 2 * FIXED64_LEN);
         let zero_count_len = if buckets.zero_count == 0 { 0 } else { FIXED64_LEN };
         let scale_len = uint_len(zigzag(buckets.scale.into()));
         let positive_field_len =
-            if packed == 0 { 0 } else { 1 + varint_len(positive_len as u64) + positive_len };
+            if packed_len == 0 { 0 } else { 1 + varint_len(positive_len as u64) + positive_len };
         let exemplars = point.exemplars().into_iter().flatten();
+        // The tag and the length of each exemplar take one byte each.
         let exemplar_bytes: usize =
             exemplars.clone().map(|(_, _, item)| 2 + exemplar_len(item)).sum();
         let len = attributes.len()
@@ -285,7 +289,7 @@ impl Protobuf {
         if zero_count_len > 0 {
             out.fixed64(field::ZERO_COUNT, buckets.zero_count);
         }
-        if packed > 0 {
+        if packed_len > 0 {
             out.length(field::POSITIVE, positive_len);
             out.sint(field::OFFSET, buckets.offset.into());
             out.bytes(field::BUCKET_COUNTS, &self.packed);
@@ -323,8 +327,8 @@ fn uint_len(value: u64) -> usize {
 /// Fills in the four-byte length at `at` with the number of bytes that follow it.
 ///
 /// Four bytes can express 256 MiB, which is enough. A part holds at most [`super::Sink::FULL`]
-/// bytes plus one metric, and a metric holds at most half as many bytes, or a single point. The
-/// largest point has a megabyte of buckets, plus attributes within [`crate::limits`].
+/// bytes plus one metric, and a metric holds either at most half of `FULL` bytes or a single point.
+/// The largest point has a megabyte of buckets, plus attributes within [`crate::limits`].
 #[inline]
 fn set_length(out: &mut [u8], at: usize) {
     let len = out.len() - at - PADDED_LEN;

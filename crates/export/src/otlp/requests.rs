@@ -36,8 +36,8 @@ impl OtlpRequests {
     /// Raises the limit on buckets, for requests that are converted to explicit buckets afterwards.
     pub fn keep_all_buckets(&mut self) {
         self.encoder.settings.max_buckets = 1 << 16;
-        // Rebuild the plan only with the next snapshot, because unsettled requests still refer to
-        // it.
+        // No layout has ID 0, so the next snapshot rebuilds the plan. It cannot be rebuilt now,
+        // because requests whose outcome is not yet reported still refer to it.
         self.encoder.layout_id = 0;
     }
 
@@ -52,14 +52,15 @@ impl OtlpRequests {
         let part_ends = &self.encoder.part_ends;
         let (mut bodies, mut from) = (Vec::new(), open.len());
         self.requests.clear();
-        for (at, &(end, metrics)) in part_ends.iter().enumerate() {
+        for (at, &(end, metrics_end)) in part_ends.iter().enumerate() {
             // The size of this request if the next part were added to it.
             let extended_len =
                 part_ends.get(at + 1).map(|next| next.0 - from + open.len() + close.len());
             if from < end && extended_len.is_none_or(|len| len > max_bytes) {
                 let parts = &encoded[from..end];
+                // In JSON, remove the comma that separated these parts from the previous ones.
                 bodies.push([open, parts.strip_prefix(b",").unwrap_or(parts), close].concat());
-                self.requests.push((metrics, false));
+                self.requests.push((metrics_end, false));
                 from = end;
             }
         }

@@ -28,6 +28,7 @@ impl From<u64> for Number {
 /// A scalar data point. Times are in nanoseconds since the Unix epoch.
 #[derive(Debug)]
 pub(super) struct NumberPoint<'a> {
+    /// The point's pre-rendered bytes; see `Point::text`.
     pub(super) text: &'a Range<usize>,
     /// The start time, or `None` for a gauge.
     pub(super) start: Option<u64>,
@@ -35,14 +36,17 @@ pub(super) struct NumberPoint<'a> {
     pub(super) number: Number,
 }
 
-/// A histogram data point. Values are in the exported unit.
+/// A histogram data point. Values are in the exported unit, and times in nanoseconds since the Unix
+/// epoch.
 #[derive(Debug)]
 pub(super) struct HistogramPoint<'a> {
+    /// The point's pre-rendered bytes; see `Point::text`.
     pub(super) text: &'a Range<usize>,
     pub(super) start: u64,
     pub(super) time: u64,
     pub(super) count: u64,
     pub(super) sum: f64,
+    /// The minimum and the maximum.
     pub(super) extremes: Option<(f64, f64)>,
     pub(super) buckets: PointBuckets<'a>,
     pub(super) snapshot: &'a Snapshot,
@@ -115,6 +119,7 @@ pub(super) struct Walk<'a, F> {
     pub(super) diff: Diff<'a>,
     pub(super) ended: &'a EndMarkers,
     pub(super) settings: &'a Settings,
+    /// Reusable buffers for the histogram that is being written.
     pub(super) scratch: &'a mut (Buckets, HistogramIncrease),
     /// For each part: its end offset in the buffer, and the number of `RequestPlan::metrics`
     /// written up to that offset.
@@ -136,9 +141,9 @@ impl<F: Format> Walk<'_, F> {
             }
         }
         let live = plan.summaries.iter().map(|metric| (metric, Some(self.snapshot)));
-        for (metric, values) in live.chain(ended.summaries.iter().map(|metric| (metric, None))) {
+        for (metric, snapshot) in live.chain(ended.summaries.iter().map(|metric| (metric, None))) {
             let first = parts.ensure_open(self.format, sink.buffer);
-            self.format.summary(sink.buffer, first, time, metric, values);
+            self.format.summary(sink.buffer, first, time, metric, snapshot);
             if parts.close_if_full(self.format, sink)? {
                 self.part_ends.push((sink.buffer.len(), plan.metrics.len()));
             }
@@ -309,8 +314,8 @@ impl Parts {
     }
 }
 
-/// Converts a count to the exported unit. Scaled units always give doubles, so that a whole number
-/// of seconds does not change the stream's type.
+/// Converts a count to the exported unit. A unit that needs scaling always gives a double, so that
+/// the stream's type does not change when a value happens to be a whole number of seconds.
 #[inline]
 fn exported_count(count: u64, unit: Unit) -> Number {
     match unit {

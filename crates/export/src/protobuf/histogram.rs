@@ -29,8 +29,8 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// Writes the histogram at index `at` as a `Metric`. `labels` and `created` are already
-    /// encoded.
+    /// Writes the histogram at index `at` as a `Metric`. `labels` and `created` (the creation time)
+    /// are already encoded as fields.
     pub(super) fn write(
         &mut self,
         out: &mut Vec<u8>,
@@ -60,6 +60,7 @@ impl Writer {
             for (index, (&bound, &count)) in all.enumerate() {
                 let exemplar = latest_in_bucket(exemplars, &family.bounds, index);
                 if bound.is_finite() || exemplar.is_some() {
+                    // A `Bucket` has a count (1), an upper bound (2) and an exemplar (3).
                     body.message(BUCKET, |out| {
                         out.uint_always(1, count);
                         out.double(2, bound);
@@ -90,6 +91,7 @@ impl Writer {
 fn write_bucket(out: &mut Scratch, bound: f64, count: u64) {
     let Ok(count) = u32::try_from(count) else { return write_large_bucket(out, bound, count) };
     let (varint, len) = short_varint(count);
+    // The layout is three bytes of header, the count, one tag and the eight-byte bound.
     let mut bytes = [0; 24];
     // The length is at most five. The mask lets the compiler remove bounds checks.
     let len = len & 7;
@@ -100,6 +102,7 @@ fn write_bucket(out: &mut Scratch, bound: f64, count: u64) {
     out.put(&bytes, 12 + len);
 }
 
+/// Like [`write_bucket`], for a count that does not fit in 32 bits.
 #[cold]
 fn write_large_bucket(out: &mut Scratch, bound: f64, count: u64) {
     let mut bytes = Vec::with_capacity(24);
@@ -117,7 +120,7 @@ const BUCKET_TAG: u8 = (BUCKET << 3 | 2) as u8;
 const COUNT_TAG: u8 = 1 << 3;
 const BOUND_TAG: u8 = 2 << 3 | 1;
 
-/// Writes an `Exemplar` as field `number`.
+/// Writes an `Exemplar` as field `number`. Its fields are labels (1), a value (2) and a time (3).
 fn write_exemplar(out: &mut Vec<u8>, number: u32, exemplar: &Exemplar, unit: Unit) {
     let (trace, span) = ids(exemplar);
     out.message(number, |out| {

@@ -1,9 +1,10 @@
 //! Converts the native histograms in a queued request to classic ones, for a receiver that turns
 //! out not to support them.
 //!
-//! The count and sum are exact. A bound counts only the native buckets that lie entirely below it.
-//! Its count therefore never exceeds that of a later classic sample, so the receiver sees no
-//! decrease that it would interpret as a reset.
+//! The count and sum are exact. Each classic bucket includes only the native buckets that lie
+//! entirely below its bound. A converted count therefore never exceeds the count that the encoder
+//! later sends for the same bucket, so the receiver sees no decrease that it would interpret as a
+//! reset.
 
 use super::{RemoteWriteEncoder, RemoteWriteVersion, downgrade};
 use crate::fields::{Fields, Value};
@@ -22,10 +23,10 @@ pub fn fall_back_to_classic(
     encoder.messages.format.classic = true;
     let (layout, is_v2) = (&encoder.messages.layout, version == RemoteWriteVersion::V2);
     let message = downgrade::decompress(body)?;
-    let native = if is_v2 { downgrade::message(&message)? } else { message };
-    let (mut out, mut has_native) = (Vec::with_capacity(native.len() * 2), false);
+    let v1_request = if is_v2 { downgrade::message(&message)? } else { message };
+    let (mut out, mut has_native) = (Vec::with_capacity(v1_request.len() * 2), false);
     // Field 1 of a request is a series. In a series, field 2 is a sample and field 4 a histogram.
-    for field in Fields::of(&native) {
+    for field in Fields::of(&v1_request) {
         let series = field.bytes(1);
         let histograms = || series.into_iter().flat_map(Fields::of).filter_map(|f| f.bytes(4));
         let has_samples = series.is_some_and(|series| Fields::of(series).any(|f| f.number == 2));
@@ -37,7 +38,8 @@ pub fn fall_back_to_classic(
                     series.write_classic(histogram, layout, &mut out)?;
                 }
             }
-            // Drop a native histogram's exemplars, because no series has that name any more.
+            // A series without samples or histograms holds a native histogram's exemplars. Drop it,
+            // because the classic series have different names.
             Some(_) if !has_samples => {}
             _ => out.extend_from_slice(field.raw),
         }
@@ -45,6 +47,7 @@ pub fn fall_back_to_classic(
     has_native.then(|| snap::raw::Encoder::new().compress_vec(&out).ok()).flatten()
 }
 
+/// The name and labels of a native histogram's series.
 struct Series<'a> {
     name: &'a [u8],
     labels_without_name: Vec<(&'a [u8], &'a [u8])>,
@@ -52,6 +55,7 @@ struct Series<'a> {
 
 impl<'a> Series<'a> {
     fn parse(series: &'a [u8]) -> Option<Series<'a>> {
+        // Field 1 of a series is a label, whose fields are a name (1) and a value (2).
         let text = |label: &'a [u8], at| Fields::of(label).find_map(|field| field.bytes(at));
         let labels = Fields::of(series).filter_map(|field| field.bytes(1));
         let labels =
@@ -65,7 +69,9 @@ impl<'a> Series<'a> {
     fn write_classic(&self, histogram: &[u8], layout: &Layout, out: &mut Vec<u8>) -> Option<()> {
         let (mut count, mut sum, mut schema, mut zeros, mut time) = (0, 0.0f64, 0, 0, 0);
         let (mut spans, mut deltas) = (Vec::new(), Vec::new());
-        // The field numbers are those of `prometheus.Histogram`. Field 11 is a span of buckets.
+        // The field numbers are those of `prometheus.Histogram`. Field 11 is a span of buckets,
+        // with an offset (1) and a length (2). Field 12 holds each bucket's count as the difference
+        // from the previous one.
         for field in Fields::of(histogram) {
             match (field.number, field.value) {
                 (1, value) => count = value.uint().ok()?,
@@ -92,9 +98,9 @@ impl<'a> Series<'a> {
             index += offset;
             for delta in deltas.by_ref().take(usize::try_from(length).ok()?) {
                 in_bucket = in_bucket.wrapping_add(delta);
-                let end = (index as f64 * (-schema as f64).exp2()).exp2();
+                let upper_bound = (index as f64 * (-schema as f64).exp2()).exp2();
                 let below = cumulative.last().map_or(0, |last| last.1);
-                cumulative.push((end, below.wrapping_add(in_bucket as u64)));
+                cumulative.push((upper_bound, below.wrapping_add(in_bucket as u64)));
                 index += 1;
             }
         }
@@ -102,10 +108,10 @@ impl<'a> Series<'a> {
         // series.
         let value = |count: u64| if sum.is_nan() { sum } else { count as f64 };
         let definitions = layout.families.iter().map(|family| &family.definition);
-        for definition in definitions.filter(|family| family.name.as_bytes() == self.name) {
+        for definition in definitions.filter(|definition| definition.name.as_bytes() == self.name) {
             for &bound in definition.buckets.bounds(definition.unit) {
                 let count =
-                    cumulative[..cumulative.partition_point(|(end, _)| *end <= bound)].last();
+                    cumulative[..cumulative.partition_point(|(upper, _)| *upper <= bound)].last();
                 let count = value(count.map_or(0, |last| last.1));
                 self.write_sample(out, "_bucket", Some(&canonical(bound)), count, time);
             }
@@ -129,6 +135,7 @@ impl<'a> Series<'a> {
         labels.push((b"__name__", &name));
         labels.extend(le.map(|le| (&b"le"[..], le.as_bytes())));
         labels.sort_unstable();
+        // A series (1) has labels (1) and a sample (2), which has a value (1) and a time (2).
         out.message(1, |out| {
             for (name, value) in labels.iter() {
                 out.pair(1, name, value);

@@ -17,6 +17,7 @@ pub fn body(body: &[u8]) -> Option<Vec<u8>> {
 /// Counts the samples and histograms in the compressed body of a 2.0 request.
 pub fn points(body: &[u8]) -> Option<u64> {
     let message = decompress(body)?;
+    // Field 5 of a request is a series. In a series, field 2 is a sample and field 3 a histogram.
     let series = Fields::of(&message).filter_map(|field| field.bytes(5));
     let points = series.flat_map(Fields::of).filter(|field| matches!(field.number, 2 | 3));
     Some(points.count() as u64)
@@ -73,7 +74,8 @@ impl<'a> Converter<'a> {
                 })?,
                 2 => {
                     has_samples = true;
-                    // The creation time is field 3 of a sample, and field 17 of a histogram.
+                    // Omit the creation time: field 3 of a sample, and field 17 of a histogram. In
+                    // 1.0, a sample is field 2 of the series, and a histogram field 4.
                     copy_without(3, field.bytes(2)?, 2, out)?;
                 }
                 3 => copy_without(17, field.bytes(3)?, 4, out)?,
@@ -110,6 +112,7 @@ impl<'a> Converter<'a> {
         self.symbols.get(usize::try_from(at).ok()?).copied()
     }
 
+    /// Writes an exemplar as field 3 of a 1.0 series. Only its labels (field 1) need converting.
     fn write_exemplar(&self, exemplar: &[u8], out: &mut Vec<u8>) -> Option<()> {
         let mut status = Some(());
         out.message(3, |out| {
@@ -133,6 +136,7 @@ impl<'a> Converter<'a> {
         is_quantile: bool,
         metadata: &[u8],
     ) -> Option<()> {
+        // The 2.0 fields are the type (1), and the symbols of the help text (3) and the unit (4).
         let uint = |number| Fields::of(metadata).find_map(|field: Field<'_>| field.uint(number));
         let kind = uint(1).unwrap_or(0);
         let suffixes = [&b"_bucket"[..], b"_sum", b"_count"];

@@ -1,4 +1,5 @@
-//! Finds the remote write series that need staleness markers. One ended histogram can need several.
+//! Finds the remote write series that need staleness markers. A classic histogram that ends needs a
+//! marker for each bucket, its sum and its count.
 
 use super::plan::{Part, SeriesFormat};
 use tachometer_engine::columns::{Diff, Layout};
@@ -26,8 +27,9 @@ pub(super) fn ended(
     let mut positions = diff.ended().iter().map(|ended| ended.position).peekable();
     for (index, family) in earlier.families.iter().enumerate() {
         let definition = &family.definition;
-        let ended = std::iter::from_fn(|| positions.next_if(|position| position.family == index));
-        let mut ended: Vec<_> = ended.map(|position| position.at).collect();
+        let in_family =
+            std::iter::from_fn(|| positions.next_if(|position| position.family == index));
+        let mut ended: Vec<_> = in_family.map(|position| position.at).collect();
         // The buckets of a live histogram also end if its bounds change or it becomes native.
         let later =
             layout.families.binary_search_by(|other| other.definition.name.cmp(&definition.name));

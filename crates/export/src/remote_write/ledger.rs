@@ -48,8 +48,8 @@ impl ExemplarLedger {
         if diff.earlier_layout().id != layout.id {
             let mut previous = mem::take(&mut self.series);
             let earlier = (0..layout.histograms).map(|at| diff.earlier_histogram_index(at));
-            // An index that no histogram uses may be out of range in the earlier list, so use
-            // `get_mut`.
+            // A layout can have histogram indexes that no series uses. Their earlier index may be
+            // out of range in `previous`, so use `get_mut`.
             let series = earlier.map(|at| at.and_then(|at| previous.get_mut(at).map(mem::take)));
             self.series = series.map(Option::unwrap_or_default).collect();
         }

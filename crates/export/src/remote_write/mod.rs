@@ -2,8 +2,9 @@
 //! module does no I/O.
 //!
 //! A `plan` holds the series of a layout, with their labels already encoded. A `request` is filled
-//! from the plan and a snapshot, and is compressed when it is full. A cursor finds the series that
-//! have ended, and the `ledger` tracks which exemplars were sent.
+//! from the plan and a snapshot, and is compressed when it is full. A cursor compares each snapshot
+//! with the previous one to find the series that have ended, and the `ledger` tracks which
+//! exemplars were sent.
 
 mod classic;
 pub mod downgrade;
@@ -109,7 +110,7 @@ struct MessageEncoder {
     ended: Vec<Ended>,
     /// The layout of the last snapshot.
     layout: Arc<Layout>,
-    last: Option<LastRequest>,
+    last: Option<LastRequests>,
     /// When metadata was last sent.
     metadata_sent_at: Option<Duration>,
     /// Series whose staleness markers must be resent.
@@ -119,14 +120,15 @@ struct MessageEncoder {
 
 /// Describes the requests of the most recently encoded snapshot.
 #[derive(Clone, Copy, Debug)]
-struct LastRequest {
-    /// The layout ID and generation of their snapshot.
+struct LastRequests {
+    /// The layout ID and generation (sequence number) of their snapshot.
     snapshot: (u64, u64),
     /// Their timestamp in Unix milliseconds.
     time: u64,
     has_metadata: bool,
 }
 
+/// The limits of one request: its number of series, and its size in bytes before compression.
 #[derive(Clone, Copy, Debug)]
 struct Limits {
     series: usize,
@@ -139,6 +141,7 @@ struct Limits {
 #[derive(Debug, Default)]
 struct Bodies {
     bytes: Vec<u8>,
+    /// The end offset of each body in `bytes`.
     ends: Vec<usize>,
 }
 
@@ -263,6 +266,8 @@ impl RemoteWriteEncoder {
 }
 
 impl MessageEncoder {
+    /// Updates the plan, the timestamp and the staleness markers for `snapshot`. If it is the same
+    /// snapshot as last time, the timestamp and the markers stay the same.
     fn prepare(&mut self, snapshot: &Snapshot) {
         let key = (snapshot.columns().layout.id, snapshot.generation());
         if self.last.is_none_or(|last| last.snapshot != key) {
@@ -279,7 +284,7 @@ impl MessageEncoder {
                 self.metadata_sent_at = Some(now);
             }
             self.last =
-                Some(LastRequest { snapshot: key, time: self.timestamp_ms(now), has_metadata });
+                Some(LastRequests { snapshot: key, time: self.timestamp_ms(now), has_metadata });
             self.layout.clone_from(&snapshot.columns().layout);
         }
         if !self.plan.matches(&snapshot.columns().layout, self.format) {
@@ -310,7 +315,7 @@ impl MessageEncoder {
         self.metadata_sent_at = None;
         // No real snapshot has layout 0, so the next snapshot is always treated as new.
         let time = self.timestamp_ms(empty.unix_time());
-        self.last = Some(LastRequest { snapshot: (0, 0), time, has_metadata: false });
+        self.last = Some(LastRequests { snapshot: (0, 0), time, has_metadata: false });
     }
 
     /// Returns the timestamp in milliseconds, moved after that of the last request if necessary,
@@ -326,7 +331,7 @@ impl MessageEncoder {
     }
 
     fn write(&mut self, snapshot: &Snapshot, send: &mut dyn FnMut(&[u8])) {
-        let Some(LastRequest { time, has_metadata, .. }) = self.last else { return };
+        let Some(LastRequests { time, has_metadata, .. }) = self.last else { return };
         let MessageEncoder { format, limits, plan, ledger, request, .. } = self;
         let context = Context { plan, ledger, format: *format, time, snapshot, limits: *limits };
         request.begin(plan);

@@ -19,7 +19,7 @@ pub(super) struct SeriesPlan {
     layout_id: u64,
     /// The format that the plan was built for, or `None` if it must be rebuilt.
     pub(super) format: Option<SeriesFormat>,
-    /// The interned strings. The first is empty.
+    /// The interned strings, which remote write 2.0 calls symbols. The first is empty.
     pub(super) symbols: SymbolTable,
     pub(super) families: Vec<Family>,
     pub(super) items: Vec<Item>,
@@ -32,8 +32,8 @@ pub(super) struct SeriesPlan {
     v1_labels: Vec<u8>,
     /// The symbols of an exemplar's label names.
     pub(super) exemplar_label_names: [u32; 2],
-    /// Symbols that look like trace or span IDs. Exemplars reuse them, so that no request contains
-    /// a string twice.
+    /// The symbols of strings that look like trace or span IDs. Exemplars reuse them, so that no
+    /// request contains a string twice.
     id_symbols: HashMap<String, u32>,
 }
 
@@ -109,11 +109,12 @@ pub(super) struct Item {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ItemKind {
     Scalar(Kind, Unit),
-    /// A native histogram. `reset` is set if it replaces another series with the same labels.
+    /// A native histogram. `reset` is set if it replaces an ended series with the same labels.
     Native {
         reset: bool,
     },
-    /// One series for each bound, and for `+Inf`, sum and count.
+    /// A classic histogram with this number of finite `bounds`. It is sent as one series for each
+    /// bound, and three more for `+Inf`, the sum and the count.
     Classic {
         bounds: usize,
     },
@@ -164,7 +165,8 @@ impl Part {
     }
 }
 
-/// The end offsets of a series' labels in `label_refs` and in `v1_labels`.
+/// The end offsets of a series' labels in the plan's `label_refs` and `v1_labels`, and whether the
+/// series holds native histograms.
 #[derive(Clone, Copy, Debug)]
 struct Series {
     label_refs: usize,
@@ -263,8 +265,9 @@ impl SeriesPlan {
 
     /// Returns the ranges of a series' labels in `label_refs` and in `v1_labels`.
     fn ranges(&self, series: usize) -> (Range<usize>, Range<usize>) {
-        let from = series.checked_sub(1).map(|last| self.series[last]);
-        let (label_refs, v1_labels) = from.map_or((0, 0), |from| (from.label_refs, from.v1_labels));
+        let previous = series.checked_sub(1).map(|at| self.series[at]);
+        let (label_refs, v1_labels) =
+            previous.map_or((0, 0), |ends| (ends.label_refs, ends.v1_labels));
         (label_refs..self.series[series].label_refs, v1_labels..self.series[series].v1_labels)
     }
 
@@ -315,6 +318,7 @@ impl PlanBuilder {
         self.plan.symbols.push(text);
         self.symbols.insert(text.to_owned(), at);
         let is_hex_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+        // A span ID has 16 hexadecimal digits, and a trace ID 32.
         if [16, 32].contains(&text.len()) && text.bytes().all(is_hex_digit) {
             self.plan.id_symbols.insert(text.to_owned(), at);
         }

@@ -19,7 +19,7 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 /// The staleness marker: a special NaN that ends a series.
 const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 
-/// `ResetHint`: the first histogram after a reset of its counts.
+/// The `ResetHint` value that marks the first histogram after a reset of its counts.
 const RESET_YES: u64 = 1;
 
 /// Fields of `WriteRequest`, its `TimeSeries` and `MetricMetadata`.
@@ -48,6 +48,7 @@ const SAMPLES: u32 = 2;
 pub(super) struct Request {
     /// The encoded request, without its symbols.
     body: Vec<u8>,
+    /// The number of series in `body`. In 1.0, each metadata entry also counts as one.
     series_count: usize,
     symbols: Symbols,
     /// A buffer for the complete 2.0 request: the symbols, followed by `body`.
@@ -90,7 +91,8 @@ pub(super) struct Context<'a> {
 impl Context<'_> {
     /// Returns the start time of `item`, or zero in 1.0, which has no field for it. Release
     /// candidates 1 to 3 of the 2.0 specification put the start time in the series, and candidate 4
-    /// puts it in each value. Both are sent, because a receiver skips unknown fields.
+    /// puts it in each sample or histogram. It is sent in both places, because a receiver skips
+    /// unknown fields.
     fn start_time(&self, item: &Item) -> u64 {
         match self.format.version {
             RemoteWriteVersion::V1 => 0,
@@ -198,6 +200,7 @@ impl Request {
         let (mut series, values) = (item.series, &columns.histograms[item.at]);
         let (count, unit) = (values.count(), values.unit());
         let cumulative = columns.cumulative(item.at).iter().take(bounds);
+        // The bounds in the recorded unit, which is also the unit of the exemplars' values.
         let raw_bounds = item.family.map(|family| &*columns.layout.families[family].bounds);
         let raw_bounds = raw_bounds.unwrap_or_default();
         for (bucket, &cumulative_count) in cumulative.chain([&count]).enumerate() {
@@ -292,6 +295,7 @@ impl Request {
         let Request { cache, native, histogram, .. } = self;
         let values = &*context.snapshot.columns().histograms[item.at];
         histogram.clear();
+        // Field 1 is the count, field 3 the sum, and field 14 the reset hint.
         cache.append(context.snapshot, item.at, histogram, |out| {
             out.uint_always(1, values.count());
             out.double(3, values.sum_exported());
@@ -322,7 +326,8 @@ impl Request {
         });
     }
 
-    /// Writes a `TimeSeries`. `write` adds its values, which take about `size_hint` bytes.
+    /// Writes a `TimeSeries`. `write` adds its sample or histogram, which takes about `size_hint`
+    /// bytes. The second argument of `write` is `self.histogram`.
     fn write_series<'a>(
         &mut self,
         &Context { plan, format, .. }: &Context<'_>,

@@ -17,7 +17,9 @@ pub(super) struct Symbols {
     indexes: Vec<u32>,
     /// The index of each exemplar ID that is not among the plan's symbols.
     ids: HashMap<Id, u32>,
+    /// The request's symbols in order, without the empty string at index 0.
     entries: Vec<Entry>,
+    /// The encoded length of all symbols.
     bytes: usize,
 }
 
@@ -88,6 +90,7 @@ impl Symbols {
         [span_id, span, trace_id, trace]
     }
 
+    /// Returns the index that `id` has in this request, and adds it if necessary.
     fn id(&mut self, plan: &SeriesPlan, id: Id) -> u64 {
         if let Some(symbol) = id.with_text(|text| plan.id_symbol(text)) {
             return self.index_of(plan, symbol);

@@ -1,4 +1,5 @@
-//! Converts a histogram delta to values with sample rates.
+//! Converts a histogram delta to StatsD lines. Each line has a value and a sample rate, which is
+//! the reciprocal of the number of observations that the line represents.
 
 use crate::limits::MAX_STATSD_LINES;
 use once_cell::race::OnceBox;
@@ -9,7 +10,7 @@ use tachometer_engine::columns::shape_of;
 
 /// Calls `line` with each bucket's midpoint, in the recorded unit, and its count. If there are more
 /// than [`MAX_STATSD_LINES`] buckets, adjacent ones are merged and use the mean of their midpoints.
-/// Values are clamped to `extremes`.
+/// Values are clamped to `extremes`, the minimum and the maximum.
 ///
 /// `octaves` yields the index and the bucket counts of each power-of-two range, in ascending order.
 pub(super) fn by_bucket<'a>(
@@ -102,6 +103,7 @@ impl Bin {
         if self.count == 0 {
             return;
         }
+        // Adding half of the count rounds the mean to the nearest integer.
         let (sum, count) = (self.sum + u128::from(self.count / 2), self.count);
         // Prefer 64-bit division, which is ten times as fast as 128-bit division.
         let mean = match u64::try_from(sum) {
@@ -113,8 +115,8 @@ impl Bin {
 }
 
 /// Returns the smallest `shift` such that merging each `1 << shift` adjacent buckets leaves at most
-/// [`MAX_STATSD_LINES`] lines. Octaves start at multiples of powers of two, so merged buckets have
-/// the same relative width everywhere.
+/// [`MAX_STATSD_LINES`] lines. The first ordinal of each power-of-two range is a multiple of a
+/// power of two, so merged buckets have the same relative width everywhere.
 fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u64])>) -> u32 {
     // `boundaries[bit]` counts the pairs of consecutive non-empty buckets for which `bit` is the
     // highest bit in which their ordinals differ. A shift above `bit` merges such a pair.

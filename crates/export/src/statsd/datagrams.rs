@@ -5,7 +5,7 @@
 ///
 /// The two lines of a negative gauge (see [`StatsdEncoder`](super::StatsdEncoder)) stay in the same
 /// datagram, because datagrams can arrive out of order. The encoder never writes a line longer than
-/// the limit, but such a line would get its own datagram.
+/// the maximum datagram size, but such a line would get its own datagram.
 #[derive(Clone, Debug)]
 pub struct Datagrams<'a> {
     rest: &'a [u8],
@@ -44,10 +44,10 @@ pub fn end_of_lines(lines: &[u8], limit: usize) -> usize {
         return lines.iter().position(|&byte| byte == b'\n').unwrap_or(lines.len());
     };
     let begin = lines[..end].iter().rposition(|&byte| byte == b'\n');
-    let last = &lines[begin.map_or(0, |at| at + 1)..end];
+    let last_line = &lines[begin.map_or(0, |at| at + 1)..end];
     // Do not separate `name:0|g`, with or without tags, from a following `name:-`.
     let zeroed_gauge_name =
-        last.windows(4).position(|window| window == b":0|g").map(|at| &last[..=at]);
+        last_line.windows(4).position(|window| window == b":0|g").map(|at| &last_line[..=at]);
     let is_negative_next = |name: &[u8]| {
         lines[end + 1..].strip_prefix(name).is_some_and(|rest| rest.starts_with(b"-"))
     };

@@ -103,6 +103,7 @@ pub struct StatsdEncoder {
 /// The settings that determine how values are written.
 #[derive(Clone, Copy, Debug)]
 struct Dialect {
+    /// Whether this is plain StatsD rather than DogStatsD.
     plain: bool,
     whole_counters: bool,
     /// The StatsD type of histogram lines.
@@ -193,8 +194,11 @@ impl StatsdEncoder {
         // Bytes reserved for the value, type and sample rate, or for a suffix and a bound.
         const RESERVED_BYTES: usize = 96;
         let (layout, dialect) = (&snapshot.columns().layout, self.dialect);
-        if self.rows.render_layout(layout, self.datagram_bytes - RESERVED_BYTES, dialect.identity())
-        {
+        if self.rows.render_layout(
+            layout,
+            self.datagram_bytes - RESERVED_BYTES,
+            dialect.identity_writer(),
+        ) {
             let families = layout.families.iter();
             self.bucket_labels =
                 families.map(|family| dialect.bucket_labels(&family.definition)).collect();
@@ -203,8 +207,8 @@ impl StatsdEncoder {
 }
 
 impl Dialect {
-    /// Returns the function that renders a series' name and labels.
-    fn identity(self) -> fn(&mut Vec<u8>, SeriesName<'_>) {
+    /// Returns the function that renders a series' *identity*: its name and labels.
+    fn identity_writer(self) -> fn(&mut Vec<u8>, SeriesName<'_>) {
         if self.plain { write_dotted_name } else { write_tagged_name }
     }
 
@@ -220,6 +224,8 @@ impl Dialect {
         match row.kind {
             Kind::Counter => {
                 let increase = diff.counter(row.at);
+                // For whole counters, round both totals down to the exported unit before
+                // subtracting, which carries the remainder over. Otherwise, scale the difference.
                 let (step, divisor) = if self.whole_counters {
                     (row.unit.divisor(), 1)
                 } else {
@@ -257,6 +263,7 @@ impl Dialect {
             line.out.truncate(from);
             return;
         }
+        // A receiver treats a signed value as a relative change, so set the gauge to zero first.
         if line.out[value_start..].starts_with(b"-") {
             line.out.truncate(from);
             line.write("g", |out| out.push(b'0'));
@@ -276,7 +283,7 @@ impl Dialect {
     ) {
         let detail = now.detail();
         let Some(extremes) = detail.min().zip(detail.max()) else { return };
-        // Plain timers are in milliseconds.
+        // The timers of plain StatsD are in milliseconds.
         let divisor = match now.unit() {
             Unit::Nanoseconds if self.plain => 1_000_000,
             unit => unit.divisor(),
@@ -346,7 +353,7 @@ impl Encoder for StatsdEncoder {
             let delta = count.saturating_sub(previous.map_or(0, |sent| sent.1));
             if delta > 0 {
                 let mut identity = Vec::new();
-                dialect.identity()(&mut identity, series);
+                dialect.identity_writer()(&mut identity, series);
                 let mut line = dialect.line(sink.buffer, &identity, series.name.len());
                 line.write("c", |out| number::integer(out, delta));
             }
@@ -367,9 +374,9 @@ struct Line<'a> {
 }
 
 impl Line<'_> {
-    fn write(&mut self, kind: &str, value: impl FnOnce(&mut Vec<u8>)) {
+    fn write(&mut self, kind: &str, write_value: impl FnOnce(&mut Vec<u8>)) {
         self.begin();
-        value(self.out);
+        write_value(self.out);
         self.end(kind, 1);
     }
 
