@@ -50,8 +50,8 @@ impl Dashboard {
         Dashboard { name: Name::new(&title), title, subject: "up".to_owned(), rows: Vec::new() }
     }
 
-    /// Creates a dashboard for one bundle, with its headline panels followed by a row for each
-    /// section.
+    /// Creates a dashboard for one bundle, with an overview row of its headline panels, followed by
+    /// a row for each section.
     pub fn of_bundle(bundle: &Bundle) -> Dashboard {
         Dashboard::from_sections(bundle.title(), &[(bundle, None)])
     }
@@ -84,14 +84,16 @@ impl Dashboard {
                 }
             }
         }
-        // The variables take their values from the first bundle's first series that is not derived.
+        // The variables take their values from the labels of one series: the first in the first
+        // bundle that is not derived from an expression.
         if let Some(series) = parts
             .first()
             .and_then(|(bundle, _)| bundle.series().iter().find(|s| s.expression().is_none()))
         {
             let name = series.full_name();
             dashboard.subject = match series.kind() {
-                // A histogram is stored either under its own name or as classic series.
+                // Prometheus stores a native histogram under its own name, and a classic one as
+                // series with suffixes such as `_count`.
                 Kind::Histogram | Kind::FloatHistogram => {
                     format!(r#"{{__name__=~"{name}|{name}_count"}}"#)
                 }

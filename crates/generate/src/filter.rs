@@ -54,6 +54,7 @@ fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: 
         return &rest[end..];
     }
     let next_word = next.split(|c| !is_of_name(c)).next().unwrap_or_default();
+    // An aggregation may put its label list before the parentheses, as in `sum by (x) (…)`.
     let is_aggregator = ["by", "without"].contains(&next_word);
     if OTHER_KEYWORDS.contains(&lowercase.as_str()) || next.starts_with('(') || is_aggregator {
         return rest;
@@ -140,9 +141,9 @@ mod tests {
                         Query::parse(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
                     assert!(query.is_vector(), "{text}");
                     // An expression that names one of the bundle's series has at least one filter.
-                    let name_count =
+                    let prefix_count =
                         text.matches(&bundle.prefix().trim_end_matches('_').to_owned()).count();
-                    assert!(text.matches("instance=~").count() >= name_count.min(1), "{text}");
+                    assert!(text.matches("instance=~").count() >= prefix_count.min(1), "{text}");
                 }
             }
         }

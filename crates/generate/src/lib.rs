@@ -1,7 +1,7 @@
 //! Generates dashboards, rule files and a scrape configuration from tachometer's bundles.
 //!
-//! Applications use `tachometer::generate`, which has the overview. That module does not re-export
-//! [`filtered`], which is for `tacho top`.
+//! Applications use this crate through `tachometer::generate`, whose documentation gives an
+//! overview. That module does not re-export [`filtered`], which is for `tacho top`.
 
 #![warn(missing_docs)]
 

@@ -14,8 +14,8 @@ const HASH_SUFFIX_LEN: usize = 17;
 ///
 /// The name is the title in lowercase, with a separator for each character that is not an ASCII
 /// letter or digit. If the title is not ASCII, or if the name is too long or already taken, a hash
-/// of the title is appended. A different separator precedes the hash, so a name with a hash never
-/// equals one without.
+/// of the title is appended. The hash is preceded by a separator that occurs nowhere else in the
+/// name, so a name with a hash never equals one without.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Name {
     title: String,

@@ -13,8 +13,8 @@ const GREEN: &str = "green";
 const STATE_COLORS: [&str; 8] =
     ["#8e8e8e", "green", "yellow", "blue", "purple", "orange", "red", "super-light-blue"];
 
-/// A Grafana panel. A declared heat map becomes two panels, because Grafana cannot draw lines over
-/// its cells.
+/// A Grafana panel. A declared heat map becomes two panels, one for the heat map and one for its
+/// lines, because Grafana cannot draw lines over a heat map.
 #[derive(Debug)]
 pub(super) struct GrafanaPanel<'a> {
     panel: &'a Panel,
@@ -91,7 +91,7 @@ impl GrafanaPanel<'_> {
     /// Returns `fieldConfig.defaults`. `custom` is the part that is specific to the panel type.
     fn field_defaults(&self, custom: Value) -> Value {
         let mut field = json!({
-            "unit": unit(self.panel.unit),
+            "unit": unit_id(self.panel.unit),
             "custom": custom,
             "mappings": [],
             "thresholds": {"mode": "absolute", "steps": steps(&self.panel.thresholds)},
@@ -118,7 +118,7 @@ fn ref_id(index: usize) -> String {
 }
 
 /// Returns Grafana's ID for a unit.
-fn unit(unit: PanelUnit) -> &'static str {
+fn unit_id(unit: PanelUnit) -> &'static str {
     match unit {
         PanelUnit::Number => "short",
         PanelUnit::PerSecond => "cps",
@@ -171,6 +171,7 @@ fn lines_options() -> Value {
     })
 }
 
+/// Returns `fieldConfig.defaults.custom` for a time series panel.
 fn lines_custom(has_thresholds: bool) -> Value {
     json!({
         "drawStyle": "line", "lineInterpolation": "linear", "lineWidth": 1, "fillOpacity": 8, "showPoints": "never",
@@ -192,10 +193,11 @@ fn heatmap_options(panel: &Panel) -> Value {
         "rowsFrame": {"layout": "auto"},
         "showValue": "never",
         "tooltip": {"mode": "single", "yHistogram": true, "showColorScale": false},
-        "yAxis": {"axisPlacement": "left", "reverse": false, "unit": unit(panel.unit)},
+        "yAxis": {"axisPlacement": "left", "reverse": false, "unit": unit_id(panel.unit)},
     })
 }
 
+/// Returns `fieldConfig.defaults.custom` for a heat map.
 fn heatmap_custom() -> Value {
     json!({"hideFrom": {"legend": false, "tooltip": false, "viz": false}, "scaleDistribution": {"type": "linear"}})
 }

@@ -60,7 +60,7 @@ impl Scrape {
         /// Sets whether scraped series keep their own `job` and `instance` labels. By default,
         /// Prometheus replaces them.
         ///
-        /// Enable this when scraping a fleet, which serves the series of other processes.
+        /// Enable this when scraping `tacho fleet`, which serves the series of other processes.
         honor_labels(wanted: bool) => honor_labels;
     }
 

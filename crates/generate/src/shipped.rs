@@ -76,8 +76,8 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
 
 /// Returns `true` for a catalogue bundle, as opposed to an application's bundle of the same name.
 fn is_catalogue_bundle(bundle: &Bundle) -> bool {
-    let shipped = tachometer_catalogue::declarations();
-    shipped.iter().any(|other| (other.name(), other.title()) == (bundle.name(), bundle.title()))
+    let catalogue = tachometer_catalogue::declarations();
+    catalogue.iter().any(|other| (other.name(), other.title()) == (bundle.name(), bundle.title()))
 }
 
 /// Builds the fleet dashboard: targets, firing alerts, and the main consensus metrics by instance.
