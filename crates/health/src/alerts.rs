@@ -39,14 +39,14 @@ struct Candidates<'a> {
     pending: Vec<Candidate<'a>>,
     silenced: Vec<Candidate<'a>>,
     informational: Vec<Candidate<'a>>,
-    /// Whether all of the component's alerting rules fail or lack data. `None` if the component has
-    /// no alerting rules.
+    /// Whether every alerting rule of the component either fails or lacks data. `None` if the
+    /// component has no alerting rules.
     has_no_data: Option<bool>,
 }
 
 /// The components found so far, up to `MAX_HEALTH_COMPONENTS`.
 struct Components<'a, 'b> {
-    /// Components that always exist.
+    /// The components that appear in every report.
     declared: &'a BTreeSet<String>,
     found: BTreeMap<&'b str, Candidates<'b>>,
     /// The number of components in `found` that are neither declared nor `other`.
@@ -71,8 +71,8 @@ impl<'b> Components<'_, 'b> {
 }
 
 /// Summarizes the state of `rules` at `now_ms`. `elapsed` is the same time on the monotonic clock.
-/// `declared` has the components that always exist. `failing` is updated to the rules that fail
-/// now.
+/// `declared` has the components that appear in every report. On return, `failing` holds only the
+/// rules that failed in this evaluation.
 pub(super) fn summarize(
     rules: &Rules,
     now_ms: i64,
@@ -92,15 +92,15 @@ pub(super) fn summarize(
         tachometer_rules::status::groups(rules).iter().zip(rules.status())
     {
         let states = group_state.rules.iter().zip(statuses);
-        for (index, (rule, (state, status))) in group.rules().iter().zip(states).enumerate() {
+        for (index, (rule, (rule_state, status))) in group.rules().iter().zip(states).enumerate() {
             // A component whose name is a template is only discovered through its alerts.
             let component_label = rule.labels().find(|(name, _)| *name == "component");
             if let Some((_, name)) = component_label.filter(|(_, name)| !name.contains("{{")) {
                 let (component, _) =
                     components.get_or_insert(Some(name).filter(|name| !name.is_empty()));
                 if rule.is_alert() {
-                    let lacks_data = state.has_no_data
-                        || state.beyond_retention.is_some()
+                    let lacks_data = rule_state.has_no_data
+                        || rule_state.beyond_retention.is_some()
                         || status.last_error.is_some();
                     *component.has_no_data.get_or_insert(true) &= lacks_data;
                 }
@@ -116,11 +116,11 @@ pub(super) fn summarize(
                 components.get_or_insert(Some(METRICS)).0.issues.push(issue);
                 position += 1;
             }
-            for alert in state.alerts.values() {
+            for alert in rule_state.alerts.values() {
                 let (component, fits) = components.get_or_insert(alert.labels.get("component"));
                 counts.components_left_out += usize::from(!fits);
-                let severity = state_for_severity(alert.labels.get("severity"));
-                let state = severity.unwrap_or(HealthState::Warning);
+                let severity_state = state_for_severity(alert.labels.get("severity"));
+                let state = severity_state.unwrap_or(HealthState::Warning);
                 let is_silenced = || has_silences && rules.is_silenced(alert, now_ms);
                 let (list, count) = match alert.state {
                     // The rules keep resolved alerts for a while, so their component stays listed.
@@ -129,7 +129,7 @@ pub(super) fn summarize(
                     AlertState::Firing if is_silenced() => {
                         (&mut component.silenced, &mut counts.silenced)
                     }
-                    AlertState::Firing if severity == Some(HealthState::Healthy) => {
+                    AlertState::Firing if severity_state == Some(HealthState::Healthy) => {
                         (&mut component.informational, &mut counts.informational)
                     }
                     AlertState::Firing => {
@@ -138,7 +138,7 @@ pub(super) fn summarize(
                     }
                 };
                 *count += 1;
-                counts.unknown_severities += usize::from(severity.is_none());
+                counts.unknown_severities += usize::from(severity_state.is_none());
                 let (since_ms, kind) = (alert.active_at_ms, Kind::Alert(alert));
                 list.push(Candidate { state, since_ms, position, group, rule, kind });
                 position += 1;

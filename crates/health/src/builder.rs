@@ -39,8 +39,8 @@ impl HealthBuilder {
         }
     }
 
-    /// Adds a component that appears in every report, even if no rule or check refers to it. Such a
-    /// component is reported as [unknown](crate::ComponentReport::no_data).
+    /// Adds a component that appears in every report, even if no rule or check refers to it. If
+    /// none does, the component is reported as [unknown](crate::ComponentReport::no_data).
     pub fn component(mut self, name: impl Into<String>) -> HealthBuilder {
         self.components.insert(name.into());
         self
@@ -81,7 +81,8 @@ impl HealthBuilder {
         /// returns 503.
         unhealthy_from(state: HealthState) => unhealthy_from;
         /// Sets the state at or above which the node is not ready. Defaults to
-        /// [`Failing`](HealthState::Failing). Degraded monitoring never makes the node unready.
+        /// [`Failing`](HealthState::Failing). Problems with monitoring itself, such as dropped
+        /// data, never make the node unready.
         unready_from(state: HealthState) => unready_from;
     }
 
@@ -179,7 +180,7 @@ impl HealthBuilder {
                 format!("{interval:?} is below the minimum of {MIN_HEALTH_INTERVAL:?}"),
             );
         }
-        // One slot is reserved for `other`.
+        // One place within the component limit is reserved for the component `other`.
         let declared = self.components.iter().filter(|name| *name != OTHER).count();
         let (what, limit, advice) = if self.checks.len() > MAX_HEALTH_CHECKS {
             ("health checks", MAX_HEALTH_CHECKS, "combine several checks into one")

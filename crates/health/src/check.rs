@@ -144,9 +144,9 @@ impl Check {
             self.running.take().unwrap_or(RunningCall { started: now, timed_out: false });
         let (took, timeout) = (now.elapsed.saturating_sub(started.elapsed), self.spec.time_limit);
         let is_late = took > timeout;
-        let timed_out = is_late && !already_counted;
+        let is_new_timeout = is_late && !already_counted;
         self.report.panics += u64::from(panicked);
-        self.report.timeouts += u64::from(timed_out);
+        self.report.timeouts += u64::from(is_new_timeout);
         (self.report.answered_at_ms, self.report.took) = (Some(unix_ms(now)), Some(took));
         if is_late {
             let what = format!("the check took {took:?}, which exceeds its timeout of {timeout:?}");
@@ -154,7 +154,7 @@ impl Check {
         } else {
             self.record(outcome, now);
         }
-        (took, timed_out)
+        (took, is_new_timeout)
     }
 
     /// Fails the check if the call in progress has exceeded its timeout. Returns `true` only the
@@ -185,6 +185,8 @@ impl Check {
         (self.report.what, self.report.value, self.report.threshold) = (what, value, threshold);
     }
 
+    /// Returns the issue that the latest result raises, or `None` if there is no result or it is
+    /// healthy.
     pub(super) fn issue(&self) -> Option<Issue> {
         let CheckReport { name, state, what, since_ms, value, threshold, .. } = &self.report;
         let state = state.filter(|state| *state != HealthState::Healthy)?;

@@ -1,7 +1,7 @@
 //! Derives the health of a node's components for tachometer.
 //!
-//! Applications use `tachometer::health`, which has the overview. That module does not re-export
-//! the following items.
+//! Applications use this crate through `tachometer::health`, whose documentation gives an overview.
+//! That module does not re-export the following items.
 //!
 //! [`probe`] is for the HTTP listener and `tacho open`, and [`own_declarations`] for the metrics
 //! reference.

@@ -43,7 +43,7 @@ tachometer_engine::bundle! {
     }
 }
 
-/// Returns the declarations of this crate's own metrics.
+/// Returns the declarations of this crate's self-monitoring metrics.
 pub fn own_declarations() -> Vec<Bundle> {
     vec![
         ReportMetrics::declaration(),
@@ -99,7 +99,8 @@ impl HealthMetrics {
         metrics.unknown_severities.set(counts.unknown_severities as f64);
     }
 
-    /// Records a completed call of the check at `index`.
+    /// Records a completed call of the check at `index`. Set `timed_out` only if the timeout has
+    /// not been counted yet.
     pub(super) fn record_call(
         &self,
         index: usize,

@@ -65,8 +65,8 @@ pub struct HealthReport {
     /// A one-line description of what is wrong, or `None` if nothing is.
     pub why: Option<String>,
     /// Whether the node is ready: all first results have arrived, and the status is better than
-    /// [`HealthBuilder::unready_from`](super::HealthBuilder::unready_from). Degraded monitoring and
-    /// rules that fail or are overdue do not count.
+    /// [`HealthBuilder::unready_from`](super::HealthBuilder::unready_from). Readiness is not
+    /// affected by degraded monitoring, or by rules that fail or are overdue.
     pub ready: bool,
     /// Whether `/health` returns status 200.
     #[serde(skip)]
@@ -93,7 +93,8 @@ pub struct HealthReport {
     /// component. The list is omitted from the JSON if it is empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub degraded: Vec<DegradationReport>,
-    /// The components, sorted by name. They are omitted from the JSON of a summary.
+    /// The components, sorted by name. They are omitted from the JSON summary that clients without
+    /// credentials receive.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub components: Vec<ComponentReport>,
 }
@@ -104,7 +105,8 @@ pub struct HealthReport {
 pub struct DegradationReport {
     /// The affected part: `engine`, `history`, `rules`, `push`, `notify`, `source` or `http`.
     pub part: &'static str,
-    /// A description of the problem. It is omitted from the JSON of a summary.
+    /// A description of the problem. It is omitted from the JSON summary that clients without
+    /// credentials receive.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub what: String,
     /// The time the problem began, in milliseconds since the Unix epoch. Serialized as `since`, in
@@ -262,6 +264,7 @@ impl HealthReport {
 /// Serializes `summary` and splices in the cached JSON of the components, which rarely change.
 pub(super) fn json_with_components(summary: &HealthReport, components: &str) -> String {
     let mut json = summary.to_json();
+    // Remove the closing brace.
     json.pop();
     json.reserve(components.len() + 16);
     json.push_str(",\"components\":");

@@ -18,14 +18,14 @@ use tachometer_support::limits::MAX_HEALTH_ISSUES;
 /// The latest results of rules and checks, and the report that was last prepared from them.
 #[derive(Debug, Default)]
 pub(super) struct RollUp {
-    /// Components that always exist.
+    /// The components that appear in every report.
     pub(super) declared: Arc<BTreeSet<String>>,
     pub(super) checks: Vec<Check>,
     pub(super) rule_summary: Option<RuleSummary>,
     /// The expected interval between rule evaluations, if the application declared one.
     pub(super) rules_every: Option<Duration>,
-    /// The state of each component and the time at which it began. The empty name holds the overall
-    /// status.
+    /// The state of each component and the time at which that state began, in Unix milliseconds.
+    /// The entry with the empty name holds the overall status.
     state_since: BTreeMap<String, (HealthState, i64)>,
     /// Incremented whenever the results of rules or checks change.
     version: u64,
@@ -191,13 +191,17 @@ impl RollUp {
             component.checks.push(check.report.clone());
             component.issues.extend(check.issue());
         }
-        let metrics = get_or_insert(&mut by_name, METRICS);
+        let metrics_component = get_or_insert(&mut by_name, METRICS);
         if let Some(what) = vitals.issue() {
             readiness = HealthState::Failing;
-            metrics.issues.push(Issue::new(&what, HealthState::Failing, vitals.since_ms(onset_ms)));
+            metrics_component.issues.push(Issue::new(
+                &what,
+                HealthState::Failing,
+                vitals.since_ms(onset_ms),
+            ));
         }
         for degradation in &key.degradations {
-            metrics.issues.push(Issue::new(
+            metrics_component.issues.push(Issue::new(
                 &degradation.what,
                 HealthState::Warning,
                 unix_ms(degradation.since),
@@ -211,7 +215,7 @@ impl RollUp {
             let what = format!(
                 "rules have not been evaluated for more than three intervals of {interval:?}"
             );
-            metrics.issues.push(Issue::new(&what, HealthState::Failing, since_ms));
+            metrics_component.issues.push(Issue::new(&what, HealthState::Failing, since_ms));
         }
         let mut components: Vec<_> = by_name.into_values().collect();
         let mut status = HealthState::Healthy;
@@ -275,8 +279,8 @@ fn get_or_insert<'a, 'b>(
     by_name.entry(name).or_insert_with(unknown_component)
 }
 
-/// Updates a component's state, and sorts and truncates its issues. Call this after adding the
-/// issues from checks and from stale data to those from rules.
+/// Updates a component's state, and sorts and truncates its issues. Call this once the component
+/// has all of its issues: those from rules, from checks and from the state of the engine.
 fn finalize(component: &mut ComponentReport) {
     let issues = &mut component.issues;
     let worst = issues.iter().map(|issue| issue.state).max().unwrap_or_default();

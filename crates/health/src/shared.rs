@@ -14,8 +14,8 @@ use tachometer_engine::runtime::{EngineHandle, EngineStatus};
 use tachometer_support::sync::Mutex;
 
 pub(super) struct Shared {
-    /// Also used to detect a forked child process, where a lock may be held by a thread that no
-    /// longer exists.
+    /// The monitored engine. Its `is_foreign` method detects a forked child process, where a lock
+    /// may be held by a thread that no longer exists.
     pub(super) engine: EngineHandle,
     pub(super) rollup: Mutex<RollUp>,
     /// The check functions, if the engine has a manual clock. Otherwise this is empty, and each
@@ -43,6 +43,7 @@ impl Shared {
     fn prepare(&self, vitals: &Vitals, onset_ms: Option<i64>) -> Arc<PreparedReport> {
         let onset_ms = onset_ms.unwrap_or_else(|| unix_ms(vitals.now));
         if self.engine.is_foreign() {
+            // In a forked child, the `rollup` lock may never be released, so use a new `RollUp`.
             let declared = BTreeSet::from([METRICS.to_owned()]);
             return RollUp::new(declared, Vec::new(), None).prepare(vitals, onset_ms).0;
         }
@@ -121,6 +122,7 @@ impl Shared {
         }
     }
 
+    /// Records the result of the rule evaluation at `now_ms`.
     #[cfg(feature = "rules")]
     pub(super) fn evaluated(&self, now_ms: i64, rules: &tachometer_rules::Rules) {
         if self.engine.is_foreign() {
@@ -167,7 +169,8 @@ impl Shared {
         if self.engine.is_foreign() {
             return;
         }
-        // Return at once if the checks are already running. A check may itself call this method.
+        // Return at once if the checks are already running. Waiting would deadlock if a check
+        // itself calls this method.
         let Some(mut calls) = self.calls.try_lock() else { return };
         for (index, call) in calls.iter_mut().enumerate() {
             self.run_check(index, call);

@@ -21,7 +21,8 @@ pub(super) struct Vitals {
     pub(super) age: Option<Duration>,
     has_manual_clock: bool,
     pub(super) degradations: Vec<Degradation>,
-    /// The time between rule evaluations that the CPU budget imposes, or zero.
+    /// The minimum time between rule evaluations that the CPU budget allows, or zero if there is no
+    /// minimum.
     pub(super) min_rules_interval: Duration,
 }
 
