@@ -16,7 +16,7 @@ use tachometer_engine::columns::HistogramExt as _;
 
 /// The overhead of an allocation, in bytes.
 pub(crate) const ALLOCATION: usize = 16;
-/// The overhead of a reference-counted allocation, in bytes.
+/// The overhead of a reference-counted allocation, including its two counts, in bytes.
 pub(crate) const SHARED: usize = ALLOCATION + 16;
 
 /// How the first value of a [`Run`] relates to the series' value in the preceding row.
@@ -56,8 +56,9 @@ pub(crate) struct Runs {
 #[derive(Clone, Debug, Default)]
 struct ExtraRuns {
     runs: Vec<Run>,
-    /// The value of a histogram in the first row of each run of unknown origin, which cannot be
-    /// derived from the preceding gains.
+    /// For each run of unknown origin, its first row and the histogram's value in that row. The
+    /// value is stored because it cannot be derived from the preceding gains (the increases in
+    /// earlier rows).
     bases: Vec<(u16, Base)>,
 }
 
@@ -74,6 +75,7 @@ impl Runs {
         self.extra.as_mut().and_then(|extra| extra.runs.last_mut()).unwrap_or(&mut self.first)
     }
 
+    /// Adds `row`, either by extending the last run or by starting a new one.
     fn push(&mut self, row: u16, origin: Origin) {
         let last = self.last();
         if last.len == 0 {
@@ -99,7 +101,7 @@ impl Runs {
         bases.find(|(start, _)| usize::from(*start) == row).map(|(_, base)| base)
     }
 
-    /// Appends `rows` rows, each of which continues the previous one.
+    /// Appends `rows` rows starting at `row`, each of which continues the previous one.
     fn extend(&mut self, row: u16, rows: u16) {
         self.push(row, Origin::Continues);
         self.last().len += rows - 1;
@@ -110,10 +112,12 @@ impl Runs {
         first.into_iter().chain(self.extra.iter().flat_map(|extra| extra.runs.iter().copied()))
     }
 
+    /// The number of rows in all runs.
     pub(crate) fn len(&self) -> usize {
         self.iter().map(|run| usize::from(run.len)).sum()
     }
 
+    /// The heap memory that the runs use, in bytes.
     pub(crate) fn heap(&self) -> usize {
         let Some(ExtraRuns { runs, bases }) = self.extra.as_deref() else { return 0 };
         let lists =
@@ -142,7 +146,9 @@ pub(crate) enum Base {
     /// The histogram was empty, or did not exist yet.
     #[default]
     None,
+    /// The histogram as a snapshot holds it, uncompressed.
     Live(Arc<HistogramSnapshot>),
+    /// The histogram as encoded by [`Base::pack`].
     Packed(Arc<[u8]>),
 }
 

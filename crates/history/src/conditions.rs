@@ -32,7 +32,8 @@ struct LastReport {
     has_logged_limit: bool,
 }
 
-/// Tracks a count of data that was dropped before it expired.
+/// Tracks how often data was displaced, that is, dropped before it expired in order to stay within
+/// a size limit.
 #[derive(Debug, Default)]
 struct Displacement {
     count: u64,
@@ -41,7 +42,8 @@ struct Displacement {
 }
 
 impl Displacement {
-    /// Whether the count has risen within the last `quiet_period` milliseconds.
+    /// Records the current `count`, and returns whether it has risen within the last `quiet_period`
+    /// milliseconds.
     fn is_recent(&mut self, count: u64, now: i64, quiet_period: i64) -> bool {
         if std::mem::replace(&mut self.count, count) < count {
             self.last_increase = Some(now);
@@ -54,7 +56,9 @@ impl Displacement {
 /// logging can block.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Status {
+    /// The number of series that do not fit in memory.
     refused: usize,
+    /// Whether some of those series are read by rules.
     refuses_rule_inputs: bool,
     displaced: u64,
     max_bytes: usize,
@@ -65,7 +69,8 @@ pub(crate) struct Status {
     retention: i64,
     now: i64,
     /// How long a data loss continues to be reported, in milliseconds. A full history drops data
-    /// about once per block of its coarsest tier.
+    /// about once per block of its coarsest tier, so the period is two such blocks, but at most
+    /// that tier's span.
     quiet_period: i64,
 }
 
@@ -158,6 +163,7 @@ impl Conditions {
     }
 }
 
+/// Raises `condition` as a warning if `is_active` is set, and clears it otherwise.
 fn set(condition: &Condition, is_active: bool, describe: impl FnOnce() -> String) {
     if is_active { condition.raise(Level::Warn, describe()) } else { condition.clear() }
 }

@@ -1,10 +1,11 @@
 //! Stores a float histogram in the columns of an HDR histogram.
 //!
-//! A [`Gain`] identifies each bucket by its index, or *ordinal*. The explicit buckets, including
-//! `+Inf`, have the first ordinals, and the HDR buckets, called the *detail*, follow. The sum of a
-//! gain is the change in the *bits* of the `f64`, so all gains up to a row add up to exactly the
-//! sum in that row. The sum of a range of rows is the difference of two such floats; see
-//! [`SeriesData::float_sum`](crate::reading::SeriesData::float_sum).
+//! A [`Gain`], the increase of a histogram between two rows, identifies each bucket by its index,
+//! or *ordinal*. The explicit buckets, including `+Inf`, have the first ordinals, and the HDR
+//! buckets, called the *detail*, follow. A gain's `sum` field holds the change in the *bits* of the
+//! histogram's `f64` sum, so adding up that field over all gains up to a row gives exactly the bits
+//! of the sum in that row. The increase of the sum over a range of rows is the difference of two
+//! such floats; see [`SeriesData::float_sum`](crate::reading::SeriesData::float_sum).
 
 use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, bucket_count_of};
 use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;
@@ -66,6 +67,7 @@ pub(crate) fn complete(gain: &mut Gain, now: &ExplicitBuckets, before: &Explicit
     true
 }
 
+/// Returns the count of each explicit bucket on its own (not cumulative), including `+Inf`.
 fn per_bucket(explicit: &ExplicitBuckets) -> impl Iterator<Item = u64> {
     let mut below = 0;
     explicit.cumulative().iter().copied().chain([explicit.count()]).map(move |cumulative| {
@@ -77,12 +79,12 @@ fn per_bucket(explicit: &ExplicitBuckets) -> impl Iterator<Item = u64> {
 
 /// Puts the `counts` of the explicit buckets before the HDR buckets of `gain`.
 fn prepend(gain: &mut Gain, explicit: &ExplicitBuckets, counts: impl Iterator<Item = u64>) {
-    let (detail, offset) = (gain.buckets.len(), explicit.bounds().len() as u32 + 1);
+    let (detail_len, offset) = (gain.buckets.len(), explicit.bounds().len() as u32 + 1);
     for bucket in &mut gain.buckets {
         bucket.0 += offset;
     }
     gain.buckets.extend((0..).zip(counts).filter(|(_, count)| *count > 0));
-    gain.buckets.rotate_left(detail);
+    gain.buckets.rotate_left(detail_len);
 }
 
 /// The counts of a float histogram, separated into explicit and HDR buckets.

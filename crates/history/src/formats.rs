@@ -11,7 +11,8 @@ use tachometer_engine::columns::Gain;
 use tachometer_engine::resources::{Claim, Kept};
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
-/// Non-empty buckets as ascending `(ordinal, count)` pairs, and the sum.
+/// A histogram's value or increase: its non-empty buckets as ascending `(ordinal, count)` pairs,
+/// and the sum.
 pub type Part = (Vec<(u32, u64)>, u128);
 
 /// Maps any byte to a precision. Despite its name, `figures` is zero-based: 0 is one figure.
@@ -85,7 +86,8 @@ pub fn unpack_numbers(bytes: &[u8], count: usize) -> Vec<u64> {
     numbers::unpack(bytes, count)
 }
 
-/// Loads `segments` into a read-only history. Also returns the number of damaged segments.
+/// Loads `segments` into a read-only history. `tiers` holds the step and span of each tier, in
+/// milliseconds. Also returns the number of damaged segments.
 pub fn history(tiers: &[(i64, i64)], max_bytes: usize, segments: &[&[u8]]) -> (History, usize) {
     let mut store = Store::new(tiers, max_bytes);
     let damaged = log::load_slices(&mut store, segments);

@@ -1,8 +1,9 @@
 //! Stores the series of each snapshot in memory and on disk.
 //!
-//! Applications use `tachometer::history`, which has the overview. It does not re-export these
-//! items: `rules` is for `tachometer-rules`, [`check`] for `tachometer-config`, and
-//! [`own_declarations`] for the reference of metrics. [`formats`] is for tests and fuzz targets.
+//! Applications use this crate through `tachometer::history`, whose documentation gives an
+//! overview. That module does not re-export these items: `rules` is for `tachometer-rules`,
+//! [`check`] for `tachometer-config`, and [`own_declarations`] for the reference of metrics.
+//! [`formats`] is for tests and fuzz targets.
 //!
 //! # Terms
 //!
@@ -122,22 +123,23 @@ impl Subscriber for SharedStore {
         let before = (store.counts, store.axis.steps_back);
         let origin = store.first_origin;
         store.append(snapshot, origin);
-        let log = self.log.get().map(|log| {
-            log.queue
-                .count_dropped(dropped, (store.log.is_none() && store.backlog.is_none()).into());
+        let log_counts = self.log.get().map(|log| {
+            // This row is lost to the log if loading has ended and the log is not open.
+            let is_unwritten = store.log.is_none() && store.backlog.is_none();
+            log.queue.count_dropped(dropped, is_unwritten.into());
             log.queue.counts()
         });
         self.claim.hold(store.bytes());
         self.metrics.appended(
             &store,
             before,
-            (log.clone(), self.owner.load_report.get()),
+            (log_counts.clone(), self.owner.load_report.get()),
             start.elapsed(),
         );
         let status = Status::of(&store);
         drop(store);
         if let Some(conditions) = &self.conditions {
-            conditions.report(status, log.as_ref());
+            conditions.report(status, log_counts.as_ref());
         }
     }
 
@@ -206,7 +208,8 @@ impl History {
         self.store().slowest(from, to)
     }
 
-    /// Locks the store, after waiting for it to load unless the current query opts out.
+    /// Locks the store, after waiting for the persisted history to load. A query that asked not to
+    /// wait gets the data loaded so far.
     fn store(&self) -> MutexGuard<'_, Store> {
         #[cfg(feature = "promql")]
         if self.loaded(Duration::ZERO).is_err() && tachometer_query::current::skips_waiting() {
@@ -242,11 +245,15 @@ impl History {
         let read = |series| Some((series, store.read(series, &rows)?));
         let found: Vec<_> = named().filter(has_wanted_labels).filter_map(read).collect();
         // An upgrade may have changed the metric's definition. Use the most recent one.
-        if let Some((last, _)) =
+        if let Some((latest, _)) =
             found.iter().max_by_key(|(series, _)| (series.live, series.in_layout, series.last_seen))
         {
-            let last = last.key.definition.clone();
-            return Ok(Window::new(last, rows, found.into_iter().map(|(_, data)| data).collect()));
+            let definition = latest.key.definition.clone();
+            return Ok(Window::new(
+                definition,
+                rows,
+                found.into_iter().map(|(_, data)| data).collect(),
+            ));
         }
         let label_pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
         let advice = match (named().next(), named().find(has_wanted_labels)) {
@@ -313,6 +320,7 @@ impl History {
     /// [directory](HistoryBuilder::directory).
     pub fn persistence(&self) -> Option<Persistence> {
         let log = self.shared.log.get()?;
+        // Wait until loading has finished.
         drop(self.store());
         let (counts, load_report) = (log.queue.counts(), self.shared.owner.load_report.get());
         Some(Persistence {
@@ -333,6 +341,7 @@ impl History {
     /// with its file, offset and reason. The list has at most
     /// [`MAX_HISTORY_DAMAGE`](tachometer_support::limits::MAX_HISTORY_DAMAGE) entries.
     pub fn damage(&self) -> &[Damage] {
+        // Wait until loading has finished.
         drop(self.store());
         self.shared.owner.load_report.get().map_or(&[], |load_report| &load_report.damage)
     }

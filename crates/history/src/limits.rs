@@ -15,12 +15,13 @@ pub(crate) const HISTORY_PACKING_GENERATIONS: (u64, u64) = (200, 3_000);
 /// The maximum number of rows of scalars that are buffered before they are appended to their
 /// columns.
 pub(crate) const HISTORY_STAGED_ROWS: usize = 32;
-/// The minimum and maximum number of snapshots over which the work is spread of comparing the
-/// histograms of a coarser tier's row with their previous values. Within these bounds, the work
-/// ends one snapshot before the next row.
+/// When a coarser tier adds a row, each histogram must be compared with its previous value. This is
+/// the minimum and maximum number of snapshots over which that work is spread. Within these bounds,
+/// the work ends one snapshot before the next row.
 pub(crate) const HISTORY_HELD_GENERATIONS: (usize, usize) = (8, 16);
-/// The number of rows of the finest tier over which the histogram values at the start of a block
-/// are compressed. Until then, each keeps a whole snapshot alive.
+/// A block stores the value that each histogram had at its start. Compressing those values is
+/// spread over this many rows of the finest tier. Until a value is compressed, it keeps a whole
+/// `HistogramSnapshot` alive.
 pub(crate) const HISTORY_COMPACTION_ROWS: usize = 48;
 /// The number of snapshots over which the columns of an expired block are freed.
 pub(crate) const HISTORY_AGING_GENERATIONS: usize = 32;
@@ -33,8 +34,8 @@ pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
 pub(crate) const COARSE_SLOWEST_OPERATIONS: usize = 4;
 /// The slowest operations take at most the memory limit divided by this number.
 pub(crate) const SLOWEST_DIVISOR: usize = 8;
-/// The maximum number of operations that are read from a row. The histogram limit prevents a
-/// process from writing more.
+/// The maximum number of slowest operations that are read from a row of the log. A process cannot
+/// write more, because its number of histograms is limited.
 pub(crate) const MAX_ROW_OPERATIONS: usize = MAX_HISTOGRAMS * SLOWEST_OPERATIONS;
 
 const _: () = assert!(

@@ -1,5 +1,5 @@
-//! Columns of closed blocks. Their values are immutable and are shared with readers. Each snapshot
-//! compresses a few of the columns.
+//! Columns of closed blocks. Their values are immutable and are shared with readers. The columns
+//! are compressed gradually, a few each time a snapshot is stored.
 
 use crate::column::{ALLOCATION, Base, Origin, Run, Runs, SHARED};
 use crate::packing::dense::{self, Dense};
@@ -26,16 +26,17 @@ pub(crate) enum Body {
     Same(u64),
     /// One scalar per row, not yet compressed as a whole.
     Raw(Arc<Pieces>),
-    /// The pieces in a single allocation, as the finest tier stores them.
+    /// The contents of `Raw`, copied into a single allocation. The finest tier stores scalars this
+    /// way.
     Pieces(Arc<[u8]>),
-    /// Scalars, compressed as a whole. This is the most common variant, and a reference count would
-    /// be a significant part of its size.
+    /// Scalars, compressed as a whole. They are not reference-counted, because this is the most
+    /// common variant and the counts would be a significant part of its size.
     Packed(Box<[u8]>),
     /// A histogram's rows, as they were appended.
     Gains(Arc<Gains>),
     /// A histogram's rows without spare capacity, as the finest tier stores them.
     CompactGains(Arc<Gains>),
-    /// A histogram's rows in the dense encoding, which is the smallest but slower.
+    /// A histogram's rows in the dense encoding, which is smaller than the others but slower.
     DenseGains(Arc<[u8]>),
 }
 
@@ -53,7 +54,8 @@ impl Gains {
     }
 }
 
-/// The work of compressing a column of `rows` scalars.
+/// The work of compressing a column of `rows` scalars, which take eight bytes each. `dense` selects
+/// the smallest encoding.
 pub(crate) fn scalars_work(rows: usize, dense: bool) -> usize {
     if dense { 8 * rows } else { COMPACTION_WORK }
 }
@@ -128,7 +130,8 @@ impl Chunk {
             (Body::Same(current), Body::Same(next)) => current == next,
             _ => {
                 let both = self.plain_gains().zip(next.plain_gains());
-                // A histogram that restarted in the first block no longer has that block's base.
+                // Require a single run: if the histogram restarted in the first block, that block's
+                // base is not its value in later blocks.
                 usize::from(self.runs.first.len) == self.runs.len()
                     && both.is_some_and(|(current, next)| {
                         current.rows.is_empty() && next.rows.is_empty()
@@ -142,7 +145,7 @@ impl Chunk {
         joins
     }
 
-    /// Drops the blocks before `block`.
+    /// Drops the blocks before `block`, which has `rows` rows.
     pub(crate) fn advance(&mut self, block: u32, rows: usize) {
         if self.first < block {
             self.first = block;
@@ -185,7 +188,8 @@ impl Chunk {
     }
 
     /// Compresses the chunk in one step. If `dense` is set, scalars are converted to the smallest
-    /// encoding. In all other cases, this only frees spare capacity.
+    /// encoding. In all other cases, this only frees spare capacity. `floats` is whether the
+    /// scalars are the bits of floats.
     pub(crate) fn pack(&mut self, floats: bool, dense: bool) {
         self.body = match &self.body {
             Body::Raw(values) if !dense => Body::Pieces(values.compacted(floats)),

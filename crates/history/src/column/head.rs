@@ -8,8 +8,8 @@ use crate::packing::plain;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, prefetch};
 
-/// A column that is still growing. Its block is either open, or has closed since the series was
-/// last visited.
+/// A column that is still growing. Its block is either open, or has closed without this column
+/// having been converted to a [`Chunk`] yet.
 #[derive(Clone, Debug)]
 pub(crate) struct Head {
     /// The number of the column's block. Valid once the column has a row.
@@ -67,7 +67,8 @@ impl Head {
         }
     }
 
-    /// Adds a row with a scalar value.
+    /// Adds a row with a scalar value. Here and in the other methods, `floats` is whether the
+    /// column's scalars are the bits of floats.
     pub(crate) fn push_scalar(
         &mut self,
         (block, row): (u32, u16),
@@ -83,7 +84,7 @@ impl Head {
     }
 
     /// Adds one or more rows that continue the last one. Set `is_read_only` if the column will only
-    /// be read afterwards.
+    /// be read afterwards, so that the values need not be compressed.
     pub(crate) fn extend_scalars(
         &mut self,
         (block, row): (u32, u16),
@@ -143,8 +144,8 @@ impl Head {
         }
     }
 
-    /// Adds `rows` rows that continue the last one, in which a histogram did not change. `base` is
-    /// its cumulative value.
+    /// Adds `rows` rows in which a histogram did not change. They continue the last row. `base`
+    /// returns the histogram's cumulative value.
     pub(crate) fn repeat_histogram(
         &mut self,
         (block, row): (u32, u16),
@@ -180,8 +181,8 @@ impl Head {
     }
 
     /// Sets a histogram's increase in `row`, which must come after all rows that have one.
-    /// `stagger` differs between series and varies the buffer's growth, so that they do not all
-    /// reallocate in the same row.
+    /// `stagger` differs between series and varies the buffer's growth, so that their buffers are
+    /// not all reallocated in the same row.
     #[inline]
     fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
         if let OpenBody::Gains { rows, .. } = &mut self.body
@@ -191,6 +192,7 @@ impl Head {
             let needed = 4 * gain.buckets.len() + 24;
             let min_growth = if gain.buckets.len() > 2 { 256 } else { 64 };
             if rows.capacity() - rows.len() < needed {
+                // Grow by between a quarter and a half, depending on `stagger`.
                 let growth = rows.len() / 4 + rows.len() * (stagger % 64) / 256;
                 rows.reserve_exact(needed.max(growth).max(min_growth));
             }

@@ -23,7 +23,8 @@ pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
 }
 
 /// Writes the XOR of a float with the previous one, without its leading and trailing zero bytes.
-/// The first byte holds the numbers of those bytes, in four bits each.
+/// The first byte holds the number of omitted leading bytes in its high four bits, and the number
+/// of omitted trailing bytes in its low four bits.
 pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, last: u64) {
     let differing = bits ^ last;
     let lead = (differing.leading_zeros() / 8).min(7) as usize;
@@ -32,7 +33,8 @@ pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, last: u64) {
     out.extend_from_slice(&differing.to_be_bytes()[lead..8 - trail]);
 }
 
-/// Writes each bucket as the gap from the previous ordinal and a count, followed by the sum.
+/// Writes a histogram's increase: the number of buckets, then each bucket, then the sum. A bucket
+/// is written as the number of ordinals skipped since the previous bucket, followed by its count.
 pub(super) fn put_gain(out: &mut Vec<u8>, buckets: &[(u32, u64)], sum: u128) {
     put(out, buckets.len() as u64);
     let mut next = 0;
@@ -65,6 +67,7 @@ impl<'a> Input<'a> {
         Ok(taken)
     }
 
+    /// Reads a varint of up to `bits` bits.
     #[cold]
     fn long_varint(&mut self, bits: u32) -> Result<u128, &'static str> {
         let mut value = 0u128;
@@ -129,10 +132,11 @@ impl<'a> Input<'a> {
         std::str::from_utf8(self.take(length)?).map_err(|_| "a string is not valid UTF-8")
     }
 
+    /// Reads what [`put_float`] wrote. `last` and the result are the bits of floats.
     #[inline]
     pub(super) fn float(&mut self, last: u64) -> Result<u64, &'static str> {
-        let ends = self.byte()?;
-        let (lead, trail) = (usize::from(ends >> 4), usize::from(ends & 15));
+        let header = self.byte()?;
+        let (lead, trail) = (usize::from(header >> 4), usize::from(header & 15));
         if lead + trail >= 8 {
             return Err("a float has no bytes");
         }
@@ -145,9 +149,10 @@ impl<'a> Input<'a> {
     #[inline(always)]
     pub(super) fn short_gain(&mut self) -> Option<ShortGain<'a>> {
         let mut input = Input(self.0);
-        let more = u32::try_from(input.short_varint()?).ok()?.checked_sub(1)?;
+        let other_buckets = u32::try_from(input.short_varint()?).ok()?.checked_sub(1)?;
         let first = (u32::try_from(input.short_varint()?).ok()?, input.short_varint()?);
-        let rest = input.take((more as usize).checked_mul(2)?).ok()?;
+        let rest = input.take((other_buckets as usize).checked_mul(2)?).ok()?;
+        // `is_ascii` checks that every remaining gap and count is a one-byte varint.
         if first.1 == 0 || !rest.is_ascii() {
             return None;
         }

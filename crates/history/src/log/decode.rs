@@ -29,8 +29,8 @@ struct SeriesState {
 }
 
 impl SeriesState {
-    /// Validates and skips a histogram's gain, and returns its position in `payload`. `input` must
-    /// be the unread rest of `payload`.
+    /// Validates and skips a histogram's gain (its increase), adds the gain's count to `bits`, and
+    /// returns its position in `payload`. `input` must be the unread rest of `payload`.
     #[inline]
     fn gain(
         &mut self,
@@ -39,15 +39,17 @@ impl SeriesState {
     ) -> Result<Range<usize>, &'static str> {
         let (start, mut count) = (payload.len() - input.0.len(), u128::from(self.bits));
         if let Some(short) = input.short_gain() {
-            let (mut last, mut more, mut least) = (short.first.0 as usize, 0_u64, 1_u8);
-            for &[gap, count] in short.rest {
-                last += usize::from(gap) + 1;
-                (more, least) = (more + u64::from(count), least.min(count));
+            let (mut last_ordinal, mut rest_count, mut min_count) =
+                (short.first.0 as usize, 0_u64, 1_u8);
+            for &[gap, bucket_count] in short.rest {
+                last_ordinal += usize::from(gap) + 1;
+                rest_count += u64::from(bucket_count);
+                min_count = min_count.min(bucket_count);
             }
-            if last >= self.ordinals as usize || least == 0 {
+            if last_ordinal >= self.ordinals as usize || min_count == 0 {
                 return Err("a bucket is invalid");
             }
-            count += u128::from(short.first.1) + u128::from(more);
+            count += u128::from(short.first.1) + u128::from(rest_count);
         } else {
             input.gain(self.ordinals, |_, more| count += u128::from(more))?;
         }
@@ -67,6 +69,7 @@ pub(super) enum Content {
 /// A series that was added or reset.
 #[derive(Debug)]
 pub(super) struct Added {
+    /// The series number. A segment numbers its series in order of first appearance.
     pub(super) number: usize,
     pub(super) origin: Origin,
     /// The time of the series' first row, in milliseconds.
@@ -86,6 +89,7 @@ pub(super) struct Named {
     pub(super) is_summary_sum: bool,
 }
 
+/// A decoded row. `time` is in milliseconds, and series are identified by their series numbers.
 #[derive(Debug, Default)]
 pub(super) struct Row {
     pub(super) time: i64,
@@ -164,8 +168,8 @@ pub(super) struct Decoder {
 }
 
 impl Decoder {
-    /// Decodes a row into `row`, which holds the previous one. The decoder is unusable after an
-    /// error.
+    /// Decodes `payload` into `row`, which must hold the segment's previous row, if any. The
+    /// decoder is unusable after an error.
     pub(super) fn read(
         &mut self,
         payload: &[u8],
@@ -231,6 +235,7 @@ impl Decoder {
         Ok(*last as usize)
     }
 
+    /// Reads a series that was added or reset. `last` is as for [`Decoder::number`].
     fn added(
         &mut self,
         (payload, input): (&[u8], &mut Input<'_>),
