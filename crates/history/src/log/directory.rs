@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
 use tachometer_records::{LockedFile, create_private_directory, is_transient, open_or_create};
 
-/// The lock file. It marks the directory as a history's, and is locked while a process uses it.
+/// The lock file. It marks the directory as containing a history, and is locked while a process
+/// uses it.
 const LOCK: &str = "tachometer-history.lock";
 
 /// A segment to be read.
@@ -32,6 +33,7 @@ pub(crate) struct Directory {
     pub(super) segment_files: Vec<SegmentFile>,
     /// Unreadable segments, which still count towards the size limit.
     pub(super) unreadable: Vec<Segment>,
+    /// The number that the next new segment will get.
     pub(super) next_number: u64,
     pub(super) damage: Vec<Damage>,
 }
@@ -115,7 +117,8 @@ impl Directory {
         self.segment_files.last().map(|last| last.header.run)
     }
 
-    /// Reads the header of a segment.
+    /// Reads the header of a segment, and adds the segment to `segment_files` or reports it in
+    /// `damage`. Deletes a file whose header is truncated.
     fn read_header(&mut self, number: u64, path: PathBuf) -> Result<(), Error> {
         let read = |path: &Path| {
             let file = OpenOptions::new().read(true).write(true).open(path);
@@ -160,7 +163,7 @@ impl Directory {
 }
 
 /// Reads the process ID from a lock file.
-fn holder(lock: &Path) -> Option<u32> {
+fn holder_pid(lock: &Path) -> Option<u32> {
     let mut holder = String::new();
     File::open(lock).ok()?.take(32).read_to_string(&mut holder).ok()?;
     holder.trim().parse().ok()
@@ -186,7 +189,7 @@ fn lock(path: &Path) -> Result<Result<LockedFile, String>, Error> {
         if error.kind() != ErrorKind::WouldBlock {
             return io_error(&path, "lock", &error);
         }
-        let holder = holder(&path);
+        let holder = holder_pid(&path);
         let holder = holder.map_or("another process".to_owned(), |id| format!("process {id}"));
         let reason = format!(
             "{holder} keeps its history there: give each process its own directory, or stop the \

@@ -58,6 +58,7 @@ pub(super) const KINDS: [Kind; 9] = [
 pub(super) const UNITS: [Unit; 6] =
     [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio, Unit::Billionths];
 
+/// The code of `value` in the file, which is its index in `all`.
 fn code<T: PartialEq>(all: &[T], value: &T) -> u8 {
     all.iter().position(|other| other == value).unwrap_or(all.len()) as u8
 }
@@ -65,7 +66,7 @@ fn code<T: PartialEq>(all: &[T], value: &T) -> u8 {
 /// The value of a series in a row.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Value<'a> {
-    /// A number, and whether it is the bits of a float.
+    /// A value, and whether that value holds the bits of a float.
     Scalar(u64, bool),
     /// A histogram, and what it gained since the previous row.
     Histogram(&'a HistogramSnapshot, &'a Gain),
@@ -98,11 +99,12 @@ impl SeriesInLog {
     };
 }
 
-/// An encoded list of series, with the number of the last one for delta encoding.
+/// An encoded list of series, which is one part of a row.
 #[derive(Debug, Default)]
 struct SeriesList {
     bytes: Vec<u8>,
     count: u64,
+    /// The last series number that was written, or -1. The next one is encoded relative to it.
     number: i64,
 }
 
@@ -112,7 +114,7 @@ impl SeriesList {
         (self.count, self.number) = (0, -1);
     }
 
-    fn number(&mut self, number: u32) {
+    fn push_number(&mut self, number: u32) {
         put_signed(&mut self.bytes, i64::from(number) - self.number - 1);
         self.number = i64::from(number);
     }
@@ -123,17 +125,18 @@ impl SeriesList {
 pub(crate) struct Encoder {
     /// Indexed by the store's series ID.
     series: Vec<SeriesInLog>,
-    /// The segment's definitions by address. Holding the `Arc` keeps the address from being reused.
+    /// The definitions written to this segment, each with its number, keyed by address. Holding the
+    /// `Arc` keeps the address from being reused.
     definitions: HashMap<usize, (u32, Arc<Definition>), foldhash::fast::RandomState>,
     /// The number of segments started so far.
     segment: u32,
-    /// The number of series named in this segment.
+    /// How many series have their names in this segment. This is also the next series number.
     numbers: u32,
     /// The times of the segment's first row, of the previous row and of the current row.
     first_time: i64,
     last_time: i64,
     time: i64,
-    /// The size of the segment, and of its first row.
+    /// The size of the segment, and of its first row, in bytes.
     bytes: usize,
     first_row_bytes: usize,
     /// Whether a segment is open, and whether the current row will be written.
@@ -147,6 +150,8 @@ pub(crate) struct Encoder {
 impl Encoder {
     /// Whether a row at `time` needs a new segment.
     pub(super) fn needs_new_segment(&self, time: i64, max_duration: i64, max_bytes: usize) -> bool {
+        // The first row repeats all names, so a segment may grow to four times the size of that row
+        // even if that exceeds `max_bytes`.
         let full = self.bytes >= max_bytes.max(4 * self.first_row_bytes);
         !self.open || full || time.saturating_sub(self.first_time) >= max_duration
     }
@@ -181,14 +186,15 @@ impl Encoder {
         if self.has(id) {
             self.series[id as usize].is_present = false;
             self.removed.count += 1;
-            self.removed.number(self.series[id as usize].number);
+            self.removed.push_number(self.series[id as usize].number);
         }
     }
 
-    /// Adds a series to the row. Usually only its change is written. Its whole value is written if
-    /// `before`, the origin of the row, shows a restart. It is also written if `before` is `None`,
-    /// which means that the store has dropped the previous value. A series that the segment already
-    /// [has](Encoder::has) carries over to later rows, and needs this call only when it changes.
+    /// Adds a series to the row. Usually only its change is written. `before` tells how `value`
+    /// relates to the series' value in the previous row. The whole value is written if the series
+    /// has restarted, or if `before` is `None`, which means that the store has dropped the previous
+    /// value. A series that the segment already [has](Encoder::has) carries over to later rows, and
+    /// needs this call only when it changes.
     ///
     /// `key` is called only if the segment has no number for the series yet.
     pub(crate) fn add_series<'k>(
@@ -221,7 +227,7 @@ impl Encoder {
                 Value::Histogram(_, gain) if gain.is_empty() => {}
                 value => {
                     self.changed.count += 1;
-                    self.changed.number(state.number);
+                    self.changed.push_number(state.number);
                     let out = &mut self.changed.bytes;
                     match value {
                         Value::Histogram(_, gain) => put_gain(out, &gain.buckets, gain.sum),
@@ -249,7 +255,7 @@ impl Encoder {
                 self.numbers += 1;
                 encode_key(&mut self.added.bytes, &mut self.definitions, key);
             } else {
-                self.added.number(state.number);
+                self.added.push_number(state.number);
             }
             put(&mut self.added.bytes, self.time.saturating_sub(state.start_time) as u64);
             match value {

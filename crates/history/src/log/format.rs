@@ -24,13 +24,15 @@ pub(super) const VERSION: u32 = 3;
 const MAGIC: [u8; 8] = *b"tachhist";
 /// The size in bytes of the fields that all versions share.
 const PRELUDE: usize = 16;
-/// The size of a header, in bytes.
+/// The size of a header in bytes: the prelude, 33 bytes of fields, and their checksum.
 pub(super) const HEADER: usize = PRELUDE + 33 + 4;
 
 /// The header of a segment.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Header {
+    /// The interval between the tier's rows, in milliseconds.
     pub(super) step: i64,
+    /// How long the tier keeps its rows, in milliseconds.
     pub(super) span: i64,
     pub(super) finest: bool,
     pub(super) number: u64,
@@ -66,7 +68,7 @@ impl Header {
 
     /// Parses the header at the start of `bytes`.
     pub(super) fn read(bytes: &[u8]) -> Result<Header, HeaderError> {
-        let (Some(prelude), whole) =
+        let (Some(prelude), full_header) =
             (bytes.first_chunk::<PRELUDE>(), bytes.first_chunk::<HEADER>())
         else {
             let has_magic_prefix = MAGIC.starts_with(bytes.get(..8).unwrap_or(bytes));
@@ -86,7 +88,7 @@ impl Header {
         if !(1..=VERSION).contains(&version) {
             return Err(HeaderError::Version(version));
         }
-        let body = &whole.ok_or(HeaderError::Torn)?[PRELUDE..];
+        let body = &full_header.ok_or(HeaderError::Torn)?[PRELUDE..];
         let header = Header {
             step: i64::from_le_bytes(word(body)),
             span: i64::from_le_bytes(word(&body[8..])),

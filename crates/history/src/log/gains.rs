@@ -1,4 +1,6 @@
 //! Converts the histogram gains of a log to the rows of a column, and to cumulative counts.
+//!
+//! A *gain* is the increase of a histogram's buckets and sum from one row to the next.
 
 use super::codec::Input;
 use super::pending::Change;
@@ -11,6 +13,7 @@ use tachometer_engine::columns::Gain;
 /// Reads a gain that the decoder has validated.
 #[inline]
 pub(super) fn decode(input: &mut Input<'_>, gain: &mut Gain) {
+    // Peek at the number of buckets through a copy of the input.
     gain.buckets.resize(Input(input.0).count().unwrap_or_default(), (0, 0));
     let mut buckets = gain.buckets.iter_mut();
     let sum = input.gain(u32::MAX, |ordinal, count| {
@@ -23,18 +26,18 @@ pub(super) fn decode(input: &mut Input<'_>, gain: &mut Gain) {
 
 /// Returns `later` minus `earlier`, or `None` if any bucket decreased.
 pub(super) fn difference(later: &Gain, earlier: &Gain) -> Option<Gain> {
-    let mut before = earlier.buckets.iter().peekable();
+    let mut old_buckets = earlier.buckets.iter().peekable();
     let mut buckets = Vec::with_capacity(later.buckets.len());
     for &(ordinal, count) in &later.buckets {
-        match before.next_if(|then| then.0 <= ordinal) {
-            Some(then) if then.0 < ordinal || then.1 > count => return None,
-            Some(then) if then.1 == count => {}
-            Some(then) => buckets.push((ordinal, count - then.1)),
+        match old_buckets.next_if(|old| old.0 <= ordinal) {
+            Some(old) if old.0 < ordinal || old.1 > count => return None,
+            Some(old) if old.1 == count => {}
+            Some(old) => buckets.push((ordinal, count - old.1)),
             None => buckets.push((ordinal, count)),
         }
     }
     let sum = later.sum.wrapping_sub(earlier.sum);
-    before.next().is_none().then_some(Gain { buckets, sum })
+    old_buckets.next().is_none().then_some(Gain { buckets, sum })
 }
 
 /// Scratch buffers that all histograms share, so that they stay in the CPU's cache.
@@ -85,6 +88,7 @@ impl Transcoder {
         self.move_total_to(counts);
     }
 
+    /// Adds `total` to the cumulative `counts`, and leaves `total` empty.
     fn move_total_to(&mut self, counts: &mut Base) {
         if let Some(before) = counts.gain() {
             self.total.add(&before);

@@ -17,8 +17,8 @@ use tachometer_support::limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_DAMAGE};
 #[derive(Debug, Default)]
 pub(crate) struct LoadReport {
     pub(crate) damage: Vec<Damage>,
-    /// The total number of damaged segments and of skipped bytes, including entries that exceeded
-    /// the length limit of `damage`.
+    /// The total number of damaged segments and of skipped bytes, including the entries that were
+    /// dropped from `damage` to limit its length.
     pub(crate) damaged: usize,
     pub(crate) damaged_bytes: u64,
     pub(crate) rows: u64,
@@ -34,8 +34,8 @@ impl LoadReport {
     }
 }
 
-/// Loads a directory into the empty `store`, and attaches a log that continues there. Returns
-/// `None` if `is_cancelled` cancels the loading.
+/// Loads a directory into the empty `store`, and attaches a log that appends to the same directory.
+/// Returns `None` if `is_cancelled` cancels the loading.
 pub(super) fn load_directory(
     store: &mut Store,
     mut directory: Directory,
@@ -58,7 +58,7 @@ pub(super) fn load_directory(
         for mut found in directory.segment_files.extract_if(.., |found| is_in_tier(found)) {
             let length = found.segment.bytes;
             let target = (tier < tiers.len()).then_some((&mut replay, tier));
-            let (last, read) =
+            let (last, scanned) =
                 read(BufReader::new(&found.file), &found.bytes, length, target, &mut |_| {
                     is_cancelled()
                 });
@@ -66,12 +66,12 @@ pub(super) fn load_directory(
                 return None;
             }
             found.segment.last = last.unwrap_or(i64::MAX);
-            if let Some(stopped) = read.stopped {
+            if let Some(stopped) = scanned.stopped {
                 let file = found.segment.path.clone();
-                load_report.damage.push(Damage::new(file, read.end..length, &stopped));
+                load_report.damage.push(Damage::new(file, scanned.end..length, &stopped));
                 // Discard the partial record at the end.
-                if matches!(stopped, Stopped::Torn) && found.file.set_len(read.end).is_ok() {
-                    found.segment.bytes = read.end;
+                if matches!(stopped, Stopped::Torn) && found.file.set_len(scanned.end).is_ok() {
+                    found.segment.bytes = scanned.end;
                 }
             }
             files[tier].segments.push_back(found.segment);
@@ -166,7 +166,8 @@ pub(super) struct SegmentReader<'a> {
 }
 
 /// Loads segments into the empty `store`, and returns the number of rows. Calls `stopped` with the
-/// index and scan outcome of each damaged segment.
+/// index and scan outcome of each damaged segment, and `progress` with the numbers of bytes read so
+/// far and in total.
 pub(super) fn load_segments(
     store: &mut Store,
     mut readers: Vec<SegmentReader<'_>>,
@@ -183,15 +184,16 @@ pub(super) fn load_segments(
             let SegmentReader { header, bytes, length, rest } = &mut readers[index];
             if tier_of(header, &tiers) == tier {
                 let end = done + *length;
-                let mut report = |row: usize| {
-                    done = end.min(done + row as u64);
+                let mut report = |row_bytes: usize| {
+                    done = end.min(done + row_bytes as u64);
                     progress(done, total);
                     false
                 };
-                let (_, read) = read(rest, bytes, *length, Some((&mut replay, tier)), &mut report);
+                let (_, scanned) =
+                    read(rest, bytes, *length, Some((&mut replay, tier)), &mut report);
                 done = end;
-                if read.stopped.is_some() {
-                    stopped(index, read);
+                if scanned.stopped.is_some() {
+                    stopped(index, scanned);
                 }
             }
         }

@@ -5,13 +5,13 @@
 //! of one tier, and its first row has the names and full values of all series. Old segments can
 //! therefore be deleted as whole files, and damage loses at most the rest of one segment.
 //!
-//! - [`encode`], [`decode`]: the encoding of a row; [`codec`]: the numbers in it; [`slowest`]: its
-//!   operations.
+//! - [`encode`], [`decode`]: the encoding of a row; [`codec`]: the numbers in it; [`slowest`]: the
+//!   slowest operations that it stores.
 //! - [`format`]: a segment's header.
 //! - [`thread`]: opens and loads the directory, then runs the writer.
 //! - [`queue`], [`writer`]: move rows from the aggregator to the disk, within the size limit.
-//! - [`directory`], [`load`], [`replay`]: load a directory into the store; [`read_only`]: does so
-//!   read-only for another process's directory.
+//! - [`directory`], [`load`], [`replay`]: load a directory into the store; [`read_only`]: loads
+//!   another process's directory without writing to it.
 //! - [`resolve`], [`pending`], [`gains`]: find the series of a row, and turn rows into columns.
 
 mod codec;
@@ -55,6 +55,7 @@ pub(super) struct Log {
     pub(super) encoders: Vec<Encoder>,
     /// The maximum duration of a segment in each tier, in milliseconds.
     max_durations: Vec<i64>,
+    /// The size from which a segment is considered full.
     segment_bytes: usize,
     pub(super) queue: Arc<Queue>,
 }

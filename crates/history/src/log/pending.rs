@@ -1,6 +1,7 @@
 //! Transposes the rows of a log into columns.
 //!
-//! A *change* is the new value of a scalar, or a *gain*: the increase of a histogram's buckets.
+//! A *change* is either the new value of a scalar or the *gain* of a histogram, which is the
+//! increase of its buckets.
 //!
 //! Visiting a series for each of its changes would cost several cache misses. Changes are therefore
 //! appended to a *bin* that adjacent series share. Rows mostly list their series in order, so these
@@ -18,7 +19,7 @@ const BIN_GAIN_BYTES: usize = 256 << 10;
 /// prefetcher to track.
 const AHEAD_BYTES: usize = 256;
 
-/// Requests the memory to which `list` will soon grow.
+/// Prefetches the spare capacity of `list` that will soon be written.
 #[inline]
 fn prefetch_spare<T>(list: &mut Vec<T>) {
     if let Some(spare) = list.spare_capacity_mut().get(AHEAD_BYTES / size_of::<T>()) {
@@ -70,9 +71,9 @@ pub(super) struct Pending {
 }
 
 impl Pending {
-    /// Makes room for IDs below `series`.
-    pub(super) fn grow(&mut self, series: usize) {
-        self.bins.resize_with(series.div_ceil(BIN_SERIES), Bin::default);
+    /// Creates the bins for all series IDs below `series_count`.
+    pub(super) fn grow(&mut self, series_count: usize) {
+        self.bins.resize_with(series_count.div_ceil(BIN_SERIES), Bin::default);
     }
 
     /// The memory that all bins have allocated.
@@ -124,6 +125,7 @@ impl Pending {
         for change in &bin.changes {
             next[usize::from(change.series) % BIN_SERIES] += 1;
         }
+        // Replace each series' count with the index at which its changes start.
         next.iter_mut().fold(0, |start, next| start + std::mem::replace(next, start));
         self.sorted.resize(self.sorted.len().max(bin.changes.len()), Change::default());
         let sorted = self.sorted.as_mut_slice();

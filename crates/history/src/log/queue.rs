@@ -124,21 +124,22 @@ impl Queue {
         admitted.then_some(starts_segment)
     }
 
-    /// Waits until the queue is less than half full, for at most `limit`.
+    /// Waits until the queue is less than half full, for at most `timeout`.
     ///
     /// After a timeout it returns at once until the queue is empty, so that a disk that hangs does
     /// not delay every snapshot.
-    pub(crate) fn wait_for_capacity(&self, limit: Duration) {
+    pub(crate) fn wait_for_capacity(&self, timeout: Duration) {
         let must_wait = |state: &mut QueueState| {
             let is_half_full = state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS / 2
                 || state.queued_bytes > self.claim.limit() / 2;
             is_half_full && !state.has_stalled
         };
-        let mut state = self.progress.wait_timeout_while(self.lock(), limit, must_wait);
+        let mut state = self.progress.wait_timeout_while(self.lock(), timeout, must_wait);
         let timed_out = must_wait(&mut state);
         state.has_stalled = timed_out || state.has_stalled && !state.jobs.is_empty();
     }
 
+    /// Returns a buffer for the next row, reusing a spare one if possible.
     pub(super) fn buffer(&self) -> Vec<u8> {
         self.lock().spare.pop().unwrap_or_default()
     }
@@ -162,6 +163,7 @@ impl Queue {
             TierStatus { skipped: false, failed: true, reason: Some(reason), retry };
     }
 
+    /// Records that a row of `tier` was written, which ends any backoff.
     pub(super) fn written(&self, tier: usize, bytes: u64) {
         let mut state = self.lock();
         state.counts.written_bytes += bytes;
@@ -189,8 +191,8 @@ impl Queue {
         !self.work.wait_timeout_while(state, HISTORY_LOG_RETRY, is_idle).stop
     }
 
-    /// Counts rows that never reached the log, because the startup backlog was full or the log was
-    /// not open yet.
+    /// Counts rows that never reached the log, because the startup backlog was full (`waiting`) or
+    /// the log was not open yet (`failed`).
     pub(crate) fn count_dropped(&self, waiting: u64, failed: u64) {
         let mut state = self.lock();
         state.counts.dropped_waiting += waiting;
@@ -199,13 +201,14 @@ impl Queue {
 
     pub(crate) fn counts(&self) -> Counts {
         let state = self.lock();
-        let mut reason = state.tiers.iter().map(|status| &status.reason).chain([&state.last_error]);
-        Counts { failing: reason.find_map(Clone::clone), ..state.counts.clone() }
+        let mut reasons =
+            state.tiers.iter().map(|status| &status.reason).chain([&state.last_error]);
+        Counts { failing: reasons.find_map(Clone::clone), ..state.counts.clone() }
     }
 
     /// Waits until the writer is idle and, if `sync` is set, has synced. Returns `false` if that
-    /// takes longer than `limit`.
-    pub(crate) fn wait(&self, sync: bool, limit: Duration) -> bool {
+    /// takes longer than `timeout`.
+    pub(crate) fn wait(&self, sync: bool, timeout: Duration) -> bool {
         let mut state = self.lock();
         state.syncs_requested += u64::from(sync);
         let ticket = state.syncs_requested;
@@ -213,7 +216,7 @@ impl Queue {
         let is_busy = |state: &mut QueueState| {
             !state.jobs.is_empty() || state.busy || sync && state.syncs_completed < ticket
         };
-        let mut state = self.progress.wait_timeout_while(state, limit, is_busy);
+        let mut state = self.progress.wait_timeout_while(state, timeout, is_busy);
         !is_busy(&mut state)
     }
 }

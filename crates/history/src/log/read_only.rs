@@ -25,7 +25,8 @@ fn io_error(path: &Path, error: &io::Error) -> Error {
     }
 }
 
-/// Loads a directory into a new store, with the tiers that it was written with.
+/// Loads a directory into a new store, with the tiers that the directory was written with. Calls
+/// `progress` with the numbers of bytes read so far and in total.
 pub(crate) fn load_read_only(
     path: &Path,
     max_bytes: usize,
@@ -68,12 +69,12 @@ pub(crate) fn load_read_only(
     }
     let mut store = Store::new(&tiers(&segments), max_bytes);
     let lengths: Vec<u64> = segments.iter().map(|segment| segment.length).collect();
-    load_report.rows = load_segments(&mut store, segments, progress, |index, read| {
+    load_report.rows = load_segments(&mut store, segments, progress, |index, scanned| {
         // A partial last record is normal if the process is running or was killed.
-        if let Some(stopped) = read.stopped.filter(|reason| !matches!(reason, Stopped::Torn)) {
+        if let Some(stopped) = scanned.stopped.filter(|reason| !matches!(reason, Stopped::Torn)) {
             load_report.damage.push(Damage::new(
                 paths[index].clone(),
-                read.end..lengths[index],
+                scanned.end..lengths[index],
                 &stopped,
             ));
         }
@@ -98,13 +99,13 @@ fn open_segment(path: &PathBuf) -> io::Result<Result<SegmentReader<'static>, Hea
 
 /// The step and span of each tier, taken from its newest segment.
 fn tiers(segments: &[SegmentReader<'_>]) -> Vec<(i64, i64)> {
-    let mut newest: Vec<&Header> = segments.iter().map(|segment| &segment.header).collect();
-    newest.sort_by_key(|header| header.number);
+    let mut headers: Vec<&Header> = segments.iter().map(|segment| &segment.header).collect();
+    headers.sort_by_key(|header| header.number);
     let finest =
-        newest.iter().rev().find(|header| header.finest).map(|header| (header.step, header.span));
+        headers.iter().rev().find(|header| header.finest).map(|header| (header.step, header.span));
     let (step, span) = DEFAULT_HISTORY_TIERS[0];
     let finest = finest.unwrap_or((step.as_millis() as i64, span.as_millis() as i64));
-    let coarser: BTreeMap<i64, i64> = newest
+    let coarser: BTreeMap<i64, i64> = headers
         .iter()
         .filter(|header| !header.finest)
         .map(|header| (header.step, header.span))

@@ -1,9 +1,9 @@
 //! Replays the rows of a log into the store.
 //!
 //! Coarse tiers are replayed before finer ones, so that the store stays within its memory limit
-//! throughout. Afterwards the store is in the state that followed the writing process's last
-//! snapshot: a coarser tier still waits for the end of its step, and all series restart with the
-//! next snapshot.
+//! throughout. Afterwards the store is in the same state as after the last snapshot of the process
+//! that wrote the log: a coarser tier still waits for the end of its step, and all series restart
+//! with the next snapshot.
 //!
 //! Changes are [pending](super::pending) until many rows can be added to a column together. The
 //! store would treat a series with pending changes as idle, so its changes are flushed before the
@@ -88,8 +88,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Adds a row that was decoded from `payload`. `ids` has the ID of each series that its segment
-    /// has named.
+    /// Adds a row that was decoded from `payload`. `ids` maps the series numbers of the row's
+    /// segment to the store's IDs. The series whose names are in this row are appended to it.
     pub(super) fn row(
         &mut self,
         tier: usize,
@@ -156,6 +156,7 @@ impl<'a> Replay<'a> {
     fn add_series(&mut self, row: RowPosition, id: u32, added: &Added, payload: &[u8]) {
         let tier = self.tier;
         let Some(state) = self.states[tier].get_mut(id as usize) else { return };
+        // A series that was removed in this row was still present in the previous one.
         let is_present = state.is_present || state.end == row.number && row.number > 0;
         let start_origin = if added.is_start_unknown { Origin::Unknown } else { Origin::New };
         let mut origin = match (added.origin, self.last[tier]) {
@@ -170,8 +171,8 @@ impl<'a> Replay<'a> {
                 self.store.tiers[coarser].tracks.restart(id, start_origin);
             }
         }
-        let follows = self.store.tiers[tier].staged.state(id) != State::Stopped;
-        let continues = follows && origin == Origin::Continues;
+        let follows_tier = self.store.tiers[tier].staged.state(id) != State::Stopped;
+        let continues = follows_tier && origin == Origin::Continues;
         let bytes = match &added.content {
             Content::Scalar(value) if continues && *value == self.store.values[id as usize] => {
                 return;
@@ -198,8 +199,8 @@ impl<'a> Replay<'a> {
     fn scalar(&mut self, row: RowPosition, id: u32, origin: Origin, value: u64) {
         let Some(current) = self.store.values.get_mut(id as usize) else { return };
         *current = value;
-        let follows = self.store.tiers[self.tier].staged.state(id) != State::Stopped;
-        if origin != Origin::Continues || !follows {
+        let follows_tier = self.store.tiers[self.tier].staged.state(id) != State::Stopped;
+        if origin != Origin::Continues || !follows_tier {
             self.flush(id);
             self.push(row, id, origin, Base::None);
         } else if self.pending.push_scalar(id, row.index, value) {
@@ -224,7 +225,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// If a series has pending changes, adds them and those of its neighbours to their columns.
+    /// If a series has pending changes, adds the changes of all series in its bin to their columns.
     fn flush(&mut self, id: u32) {
         if !self.pending.contains(id) {
             return;
@@ -253,9 +254,9 @@ impl<'a> Replay<'a> {
         });
     }
 
-    /// Adds the first row of a block to every histogram that has columns, because each of its
-    /// columns starts with its cumulative value. Also adds it to scalars whose earlier rows were
-    /// dropped because of the memory limit.
+    /// Adds the first row of a block to every histogram that has columns, because a histogram's
+    /// column starts with its cumulative value in each block. Also adds that row to scalars whose
+    /// earlier rows were dropped because of the memory limit.
     fn begin_block(&mut self, row: RowPosition) {
         self.gain.clear();
         for id in 0..self.states[self.tier].len() as u32 {
@@ -304,7 +305,8 @@ impl<'a> Replay<'a> {
     }
 
     /// Records the time of a completed row. If a block is full or memory is short, flushes all
-    /// pending changes and enforces the memory limit. `ids` are those of the row's segment.
+    /// pending changes and enforces the memory limit. `ids` holds the IDs of the series in the
+    /// row's segment.
     fn finish_row(&mut self, time: i64, ids: &mut [u32]) {
         let (store, tier) = (&mut *self.store, self.tier);
         self.rows += 1;
@@ -370,7 +372,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Finishes loading a read-only store.
+    /// Finishes loading and ends all series. This is the last step for a read-only store.
     pub(super) fn finish(&mut self) {
         self.finish_tier();
         let store = &mut *self.store;
@@ -387,7 +389,8 @@ impl<'a> Replay<'a> {
     }
 
     /// Restores the store to its state after the last snapshot, so that more can be appended. Calls
-    /// `restore` with the tier, ID and start of each series.
+    /// `restore` with the tier, ID and start time of each series, and whether its value before that
+    /// time is unknown.
     pub(super) fn resume(mut self, mut restore: impl FnMut(usize, u32, i64, bool)) {
         self.finish();
         let Replay { store, states, stored_generation, .. } = self;

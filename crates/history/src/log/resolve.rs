@@ -17,7 +17,7 @@ use tachometer_engine::Definition;
 struct EncodedName {
     definition: Arc<Definition>,
     labels: Rc<[u8]>,
-    /// The ID of the series that was named after it.
+    /// The ID of the series that followed this one when it last appeared.
     next: u32,
 }
 
@@ -26,9 +26,9 @@ pub(super) struct Resolver {
     pub(super) names: Names,
     /// By ID.
     encoded: Vec<Option<EncodedName>>,
-    /// The ID of the stored series that was named last.
+    /// The ID of the stored series that was resolved most recently.
     previous: u32,
-    /// The definitions that [`Store::definitions`] includes.
+    /// The definitions whose size is already counted in `Store::definition_bytes`.
     definitions: HashSet<*const Definition, foldhash::fast::RandomState>,
 }
 
@@ -49,6 +49,7 @@ impl Resolver {
                 Arc::ptr_eq(&name.definition, definition) && *name.labels == *labels
             })
         };
+        // Try the series that followed the previous one last time, and then the next ID.
         let expected = [encoded(self.previous).map_or(0, |name| name.next), self.previous + 1];
         let id = match expected.into_iter().find(has_name) {
             Some(id) => id,

@@ -29,8 +29,8 @@ pub(crate) struct LogThread {
 }
 
 impl LogThread {
-    /// Starts the thread, which loads the directory into `owner` and then writes to it. If
-    /// `directory` is an error, the thread retries opening it.
+    /// Starts the thread, which loads the directory into `owner` and then writes new rows to disk.
+    /// If `directory` is an error, the thread retries opening it.
     pub(crate) fn start(
         owner: Arc<StoreOwner>,
         settings: LogSettings,

@@ -16,6 +16,7 @@ const MAX_SPARE_BUFFERS: usize = 4;
 /// The maximum capacity of a buffer that is kept for reuse.
 const MAX_SPARE_BYTES: usize = 4 << 20;
 
+/// A segment file on disk.
 #[derive(Clone, Debug)]
 pub(super) struct Segment {
     pub(super) path: PathBuf,
@@ -26,6 +27,7 @@ pub(super) struct Segment {
     pub(super) span: i64,
 }
 
+/// The segments of one tier. `step` and `span` are in milliseconds.
 #[derive(Debug)]
 pub(super) struct TierFiles {
     pub(super) step: i64,
@@ -43,7 +45,7 @@ impl TierFiles {
     }
 
     /// The oldest segment, unless it is being appended to.
-    fn oldest(&self) -> Option<&Segment> {
+    fn oldest_closed(&self) -> Option<&Segment> {
         self.segments.front().filter(|_| self.open.is_none() || self.segments.len() > 1)
     }
 }
@@ -55,14 +57,16 @@ pub(super) struct Writer {
     /// Finest first. The last entry holds segments of tiers that this history does not have.
     pub(super) tiers: Vec<TierFiles>,
     pub(super) next_number: u64,
+    /// The random ID of the registry, which is written to each header.
     pub(super) run: u64,
+    /// The limit on the total size of all segments.
     pub(super) disk_bytes: u64,
     pub(super) _lock: LockedFile,
 }
 
 impl Writer {
     pub(super) fn run(mut self) {
-        let mut synced = Instant::now();
+        let mut last_sync = Instant::now();
         let queue = self.queue.clone();
         let mut state = queue.lock();
         loop {
@@ -81,13 +85,13 @@ impl Writer {
                 queue.progress.notify_all();
             }
             let syncs_requested = state.syncs_requested;
-            let due = synced.elapsed() >= HISTORY_LOG_SYNC && !self.is_synced();
+            let is_sync_due = last_sync.elapsed() >= HISTORY_LOG_SYNC && !self.is_synced();
             let idle = state.jobs.is_empty();
             let stop = state.stop && idle;
-            if due || stop || idle && syncs_requested > state.syncs_completed {
+            if is_sync_due || stop || idle && syncs_requested > state.syncs_completed {
                 drop(state);
                 let result = self.sync();
-                synced = Instant::now();
+                last_sync = Instant::now();
                 state = queue.lock();
                 state.counts.errors += u64::from(result.is_err());
                 state.last_error = result.err().map(|error| format!("cannot sync: {error}"));
@@ -101,7 +105,7 @@ impl Writer {
                 continue;
             }
             if idle {
-                let remaining = HISTORY_LOG_SYNC.saturating_sub(synced.elapsed());
+                let remaining = HISTORY_LOG_SYNC.saturating_sub(last_sync.elapsed());
                 state = if self.is_synced() {
                     queue.work.wait(state)
                 } else {
@@ -111,6 +115,7 @@ impl Writer {
         }
     }
 
+    /// Updates the total size and the number of segments in `counts`.
     pub(super) fn report(&self, counts: &mut super::queue::Counts) {
         counts.bytes = self.bytes();
         counts.segments = self.tiers.iter().map(|tier| tier.segments.len()).sum();
@@ -161,6 +166,7 @@ impl Writer {
         job.record
     }
 
+    /// Appends a row to its tier's open segment or to a new one. Returns the bytes written.
     fn write(&mut self, job: &mut Job) -> io::Result<u64> {
         let tier = &mut self.tiers[job.tier];
         if !job.starts_segment
@@ -179,13 +185,13 @@ impl Writer {
             number: self.next_number,
             run: self.run,
         };
-        let mut first = header.write();
-        let mut checksum = Checksum::chained(&first);
+        let mut header_and_row = header.write();
+        let mut checksum = Checksum::chained(&header_and_row);
         seal(&mut job.record, &mut checksum);
-        first.extend_from_slice(&job.record);
+        header_and_row.extend_from_slice(&job.record);
         let path = self.directory.join(format::name(tier.step, self.next_number));
         self.next_number += 1;
-        let file = LogFile::create(&path, &first)?;
+        let file = LogFile::create(&path, &header_and_row)?;
         let bytes = file.length();
         tier.segments.push_back(Segment { path, bytes, last: job.time, span: tier.span });
         tier.open = Some((file, checksum));
@@ -216,7 +222,7 @@ impl Writer {
                 let retention = segment.span.saturating_add(segment.span / HISTORY_SPAN_SEGMENTS);
                 segment.last < now.saturating_sub(retention)
             };
-            while self.tiers[index].oldest().is_some_and(is_expired) {
+            while self.tiers[index].oldest_closed().is_some_and(is_expired) {
                 self.delete_oldest(index);
                 self.queue.lock().counts.expired_segments += 1;
             }
@@ -227,7 +233,8 @@ impl Writer {
     /// within the limit.
     fn free_space(&mut self, bytes: u64) -> Result<(), String> {
         while self.bytes() + bytes > self.disk_bytes {
-            let Some(index) = self.tiers.iter().rposition(|tier| tier.oldest().is_some()) else {
+            let Some(index) = self.tiers.iter().rposition(|tier| tier.oldest_closed().is_some())
+            else {
                 return Err(format!(
                     "a row of {bytes} bytes does not fit within disk_bytes ({}); raise disk_bytes",
                     self.disk_bytes
