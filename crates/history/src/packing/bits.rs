@@ -92,7 +92,7 @@ impl<'a> BitReader<'a> {
         let Some(eight) = self.rest.first_chunk::<8>() else { return self.fill_from_tail() };
         self.word |= u64::from_le_bytes(*eight) << self.valid_bits;
         self.rest = &self.rest[(63 - self.valid_bits) as usize / 8..];
-        // This adds as many whole bytes as fit.
+        // This counts the whole bytes that were just buffered, which gives 56 to 63 valid bits.
         self.valid_bits |= MIN_FILLED_BITS;
     }
 

@@ -1,10 +1,11 @@
-//! The smallest encoding of a histogram's block of rows, based on an adaptive range coder.
+//! The smallest encoding of a block of histogram rows, based on an adaptive range coder. Each row
+//! is a *gain*: the increase of the histogram's buckets and sum since the previous row.
 //!
-//! The histogram's value before the block and the preceding rows predict each bucket's share of the
-//! next values. A block is divided into segments of rows. The totals of all segments come first:
-//! the number of values, a flag for each non-empty *stretch* (a group of sixteen adjacent buckets),
-//! and the counts. The rows follow, with each [`Segment`] coded independently, so that a window
-//! decodes only the segments at its edges.
+//! Each bucket's share of the next recorded values is predicted from the preceding rows and from
+//! the *base*, which is the histogram's cumulative state before the block. A block is divided into
+//! segments of rows. The totals of all segments come first: the number of values, a flag for each
+//! non-empty *stretch* (a group of sixteen adjacent buckets), and the counts. The rows follow, with
+//! each [`Segment`] coded independently, so that a window decodes only the segments at its edges.
 //!
 //! The same code encodes and decodes; see [`Coder`]. It uses only integer arithmetic, so the result
 //! is the same on every machine.
@@ -30,8 +31,9 @@ use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The number of buckets in a stretch.
 pub(crate) const STRETCH: usize = 16;
-/// Each entry `(n, segments)` gives the number of segments in a block that has at least 2ⁿ values.
-/// With more values, a row takes longer to decode and the relative overhead of a segment is lower.
+/// The first matching entry `(n, segments)` gives the number of segments in a block that has at
+/// least 2ⁿ values. With more values, a row takes longer to decode and the relative overhead of a
+/// segment is lower.
 const SEGMENTS: [(u64, usize); 4] = [(17, 8), (14, 4), (12, 2), (0, 1)];
 /// A histogram whose base has more values than this keeps the plain encoding.
 const MAX_BASE_VALUES: u64 = 1 << 44;
@@ -47,7 +49,7 @@ impl Stretches {
         4 * self.0.capacity()
     }
 
-    /// The first bucket of a stretch.
+    /// The ordinal of the first bucket of the stretch at position `index` in this list.
     pub(crate) fn first_ordinal(&self, index: usize) -> u32 {
         self.0[index] * STRETCH as u32
     }
@@ -64,14 +66,16 @@ impl Stretches {
         let mut probabilities = [Probability::EVEN; 4];
         let input = std::mem::take(&mut self.0);
         let (mut input, mut before) = (input.into_iter().peekable(), before.0.iter().peekable());
-        let mut last = true;
+        let mut last_flag = true;
         for index in first as u32..end as u32 {
             while before.next_if(|stretch| **stretch < index).is_some() {}
             let was_present = before.peek() == Some(&&index);
             let present = input.next_if_eq(&index).is_some();
-            last = coder
-                .bit(&mut probabilities[usize::from(was_present) * 2 + usize::from(last)], present);
-            if last {
+            last_flag = coder.bit(
+                &mut probabilities[usize::from(was_present) * 2 + usize::from(last_flag)],
+                present,
+            );
+            if last_flag {
                 self.0.push(index);
             }
         }
@@ -112,9 +116,9 @@ impl Stretches {
 #[derive(Clone, Debug)]
 pub(crate) struct Sums {
     /// Whether the sum is within the range that the buckets imply.
-    regular: Probability,
+    is_in_range: Probability,
     /// For a sum outside the range that the buckets imply: whether it needs more than 64 bits, and
-    /// the length of its low word.
+    /// the six bits that give the number of leading zeros in its low word.
     is_wide: Probability,
     lengths: [Probability; 6],
     /// The range is divided into equal *places*. This codes the distance from the middle place.
@@ -124,7 +128,7 @@ pub(crate) struct Sums {
 impl Sums {
     pub(crate) fn new() -> Sums {
         let (is_wide, lengths) = (Probability::EVEN, [Probability::EVEN; 6]);
-        Sums { regular: Probability::of(0xff00, 8), is_wide, lengths, places: Numbers::NEW }
+        Sums { is_in_range: Probability::of(0xff00, 8), is_wide, lengths, places: Numbers::NEW }
     }
 
     pub(crate) fn code(
@@ -136,7 +140,7 @@ impl Sums {
     ) {
         let (min_sum, slack) = sum_range(&gain.buckets, precision);
         let above = gain.sum.wrapping_sub(min_sum);
-        if !coder.bit(&mut self.regular, above <= slack) || slack == u128::MAX {
+        if !coder.bit(&mut self.is_in_range, above <= slack) || slack == u128::MAX {
             // This is the usual case for a float histogram, whose sums are mostly of about the same
             // length.
             let (low, high) = (gain.sum as u64, (gain.sum >> 64) as u64);
@@ -183,19 +187,19 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
     let (mut counts, mut cells) = (Counts::new(), vec![0; stretches.0.len() * STRETCH]);
     stretches.for_each_bucket(&gain.buckets, |index, count| cells[index] = count);
     gain.buckets.clear();
-    let (mut last, mut before, mut total) = ([0u64; 3], None, 0u64);
+    let (mut recent_counts, mut previous_stretch, mut total) = ([0u64; 3], None, 0u64);
     for (&stretch, cells) in stretches.0.iter().zip(cells.chunks_exact_mut(STRETCH)) {
-        if before.is_some_and(|before: u32| before + 1 < stretch) {
-            last = [0; 3];
+        if previous_stretch.is_some_and(|previous_stretch: u32| previous_stretch + 1 < stretch) {
+            recent_counts = [0; 3];
         }
-        before = Some(stretch);
+        previous_stretch = Some(stretch);
         for (cell, ordinal) in cells.iter_mut().zip(stretch * STRETCH as u32..) {
-            let [a, b, c] = last;
+            let [a, b, c] = recent_counts;
             // The weighted mean (3a + 2b + c) / 6, plus 1/8, in units of 2⁻¹⁶.
             let predicted = ((3 * a + 2 * b + c) << 15) / 3 + (1 << 13);
             *cell = counts.code(coder, 0, predicted, (0, MAX_BASE_VALUES), *cell);
             total = total.saturating_add(*cell);
-            last = [*cell, a, b];
+            recent_counts = [*cell, a, b];
             if *cell > 0 {
                 gain.buckets.push((ordinal, *cell));
             }
@@ -249,11 +253,16 @@ fn rows_per_segment(values: u64) -> u32 {
 }
 
 /// Codes the number of non-empty rows in a segment, which is usually all of them.
-fn code_row_count(coder: &mut impl Coder, all: &mut Probability, segment: u32, rows: u64) -> u64 {
-    if coder.bit(all, rows == u64::from(segment)) {
-        return segment.into();
+fn code_row_count(
+    coder: &mut impl Coder,
+    is_full: &mut Probability,
+    segment_rows: u32,
+    rows: u64,
+) -> u64 {
+    if coder.bit(is_full, rows == u64::from(segment_rows)) {
+        return segment_rows.into();
     }
-    coder.one_of(segment, rows.min(u64::from(segment) - 1) as u32).into()
+    coder.one_of(segment_rows, rows.min(u64::from(segment_rows) - 1) as u32).into()
 }
 
 /// A packed block, opened for reading.
@@ -263,7 +272,7 @@ pub(crate) struct Dense<'a> {
     pub(crate) base: Option<Gain>,
     precision: Precision,
     reader: RangeReader<'a>,
-    /// The segments' rows.
+    /// The encoded rows, in one piece for each non-empty segment.
     pieces: &'a [u8],
 }
 
@@ -289,17 +298,18 @@ impl<'a> Dense<'a> {
         let (base, coder) = (self.base.as_ref(), &mut self.reader);
         let mut head = Head { values: 0, stretches: Stretches::default() };
         head.code(coder, self.precision, base);
-        let (segment, stretches) = (rows_per_segment(head.values), head.stretches.clone());
-        let (mut model, mut all) = (Model::new(self.precision, head, base), FULL_SEGMENT);
+        let (segment_rows, stretches) = (rows_per_segment(head.values), head.stretches.clone());
+        let (mut model, mut is_full) = (Model::new(self.precision, head, base), FULL_SEGMENT);
         let (mut whole, mut gain) = (Gain::default(), Gain::default());
-        for first in (0..(HISTORY_BLOCK_ROWS as u32).min(range.end)).step_by(segment as usize) {
-            let count = code_row_count(coder, &mut all, segment, 0);
+        for first in (0..(HISTORY_BLOCK_ROWS as u32).min(range.end)).step_by(segment_rows as usize)
+        {
+            let count = code_row_count(coder, &mut is_full, segment_rows, 0);
             if count == 0 {
                 continue;
             }
             whole.clear();
             model.code(coder, &mut whole);
-            let end = first + segment;
+            let end = first + segment_rows;
             let piece = take_piece(&mut self.pieces, end);
             if end <= range.start {
                 continue;
@@ -325,8 +335,9 @@ impl<'a> Dense<'a> {
 /// The initial probability that a segment has no empty rows.
 const FULL_SEGMENT: Probability = Probability::of(0xe000, 2);
 
-/// Takes the next piece, which covers the rows before `end`. All pieces but the block's last have a
-/// length prefix.
+/// Takes the next *piece*: an independently coded run of bytes. `end` is the row after the piece's
+/// segment, or 0 for the first piece, which holds the totals. Every piece has a length prefix,
+/// unless its segment ends the block.
 fn take_piece<'a>(bytes: &mut &'a [u8], end: u32) -> &'a [u8] {
     if end >= HISTORY_BLOCK_ROWS as u32 {
         return std::mem::take(bytes);

@@ -6,11 +6,11 @@
 //! 3. A *frame* of numbers stores their minimum, the greatest common divisor of the distances from
 //!    it, and each distance at the width of the largest. Using several short frames instead of one
 //!    limits the effect of outliers.
-//! 4. If it is smaller, a Rice code of each distance from the median, divided in the same way,
-//!    replaces the frames.
+//! 4. Alternatively, each distance from the median is divided by the common divisor and stored as a
+//!    Rice code. This replaces the frames if it takes fewer bits.
 //!
 //! The output begins with seven bits: three for the scale (the *mode*), two for the order, and two
-//! for the encoding. One initial value for each order follows.
+//! for the encoding. One initial value (a *head*) follows for each round of delta encoding.
 //!
 //! `docs/decisions/history.md` compares this with `pco`.
 
@@ -36,6 +36,7 @@ pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
     let first = differences(&numbers);
     let second = differences(&first);
     let orders = [numbers, first, second];
+    // The size in bits, the order and the encoding of the best candidate so far.
     let mut best = (usize::MAX, 0, Encoding::ShortFrames);
     for (order, numbers) in orders.iter().enumerate() {
         if order > 0 && orders[order - 1].is_empty() {
@@ -112,7 +113,7 @@ pub(crate) fn pack_frame<const N: usize>(
     *out = writer.finish();
 }
 
-/// Returns one of the numbers that [`pack_frame`] packed.
+/// Returns the value at `index` among those that [`pack_frame`] packed.
 pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
     let mut reader = BitReader::new(bytes);
     let (mode, order, _) = (reader.take(3), reader.take(2) as usize, reader.take(2));
@@ -121,8 +122,8 @@ pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
         *head = unzigzag(reader.varint());
     }
     let (lowest, divisor, width) = (unzigzag(reader.varint()), reader.varint(), reader.take(7));
-    // Each delta up to `index` contributes once or, in the second order, once for every row from
-    // its own onward.
+    // With order 1, each delta up to `index` is added once. With order 2, it is added once for
+    // every row from its own up to `index`.
     let count = (index + 1).saturating_sub(order) as u64;
     let distances = (0..if width == 0 { 0 } else { count }).map(|_| reader.take(width as u32));
     let (last, once, by_rows) = distances.fold((0, 0u64, 0u64), |(_, once, by_rows), distance| {
@@ -175,6 +176,7 @@ pub(crate) fn unpack_prefix(bytes: &[u8], count: usize, limit: usize) -> Vec<u64
     let limit = limit.min(count);
     let mut numbers = Vec::with_capacity(limit.max(order));
     numbers.resize(order, 0);
+    // 2 is the code of `Encoding::Rice`, and 3 is unused.
     if encoding >= 2 {
         let median = unzigzag(reader.varint());
         let divisor = reader.varint() as i64;
@@ -222,8 +224,8 @@ fn from_integer(mode: u64, number: i64) -> u64 {
     SCALES.get(mode as usize).map_or(number as u64, |scale| (number as f64 / scale).to_bits())
 }
 
-/// Converts floats to whole numbers of `10^-digits`, and returns the fewest digits with which that
-/// is exact.
+/// Multiplies floats by `10^digits` to turn them into integers. Returns the fewest `digits` for
+/// which that loses nothing, or `None` if no scale is exact.
 fn decimals(values: &[u64], numbers: &mut [i64]) -> Option<usize> {
     /// Adding this to a float of magnitude below 2⁵¹ leaves no fractional bits. That rounds it, and
     /// puts the integer in the lowest bits.
@@ -256,6 +258,7 @@ enum Encoding {
 }
 
 impl Encoding {
+    /// The two-bit code of the encoding in the output.
     fn number(self) -> u64 {
         match self {
             Encoding::Frame(_) => 0,
@@ -389,11 +392,12 @@ impl Frame {
         64 - (self.highest.abs_diff(self.lowest) / self.divisor.max(1)).leading_zeros()
     }
 
-    fn bits(self, numbers: usize) -> usize {
+    /// The size in bits of a frame of `count` numbers, including the 7 bits that store the width.
+    fn bits(self, count: usize) -> usize {
         varint_bits(zigzag(self.lowest))
             + varint_bits(self.divisor.max(1))
             + 7
-            + self.width() as usize * numbers
+            + self.width() as usize * count
     }
 
     fn write(self, numbers: &[i64], out: &mut BitWriter) {

@@ -1,7 +1,7 @@
 //! The numbers of one series in an open block or in the finest tier, packed in short pieces.
 //!
 //! A piece is quick to pack, and reading a number decodes only its piece. Pieces take somewhat more
-//! space than a block that is packed as a whole, as coarser tiers do when a block has closed.
+//! space than packing the block as a whole, which coarser tiers do once the block has closed.
 
 use crate::column::ALLOCATION;
 use crate::limits::HISTORY_STAGED_ROWS;
@@ -49,17 +49,17 @@ impl Pieces {
     /// slowly changing series.
     pub(crate) fn extend(&mut self, values: &[u64], floats: bool) {
         debug_assert!(self.tail().is_empty(), "a reader's copy must only grow through `append`");
-        let (offset, earlier) = (usize::from(self.last.0), usize::from(self.last.1));
+        let (offset, last_count) = (usize::from(self.last.0), usize::from(self.last.1));
         if values.is_empty() {
             return;
         }
-        if earlier == 0 || earlier.max(values.len()) >= FULL_PIECE {
+        if last_count == 0 || last_count.max(values.len()) >= FULL_PIECE {
             return self.pack(values, floats);
         }
         let mut buffer = [0; 2 * FULL_PIECE];
-        let joined = &mut buffer[..earlier + values.len()];
-        numbers::unpack_frame(&self.packed[offset + HEADER_BYTES..], &mut joined[..earlier]);
-        joined[earlier..].copy_from_slice(values);
+        let joined = &mut buffer[..last_count + values.len()];
+        numbers::unpack_frame(&self.packed[offset + HEADER_BYTES..], &mut joined[..last_count]);
+        joined[last_count..].copy_from_slice(values);
         self.packed.truncate(offset);
         self.count -= self.last.1;
         self.pack(joined, floats);
@@ -155,8 +155,8 @@ pub(crate) fn value(packed: &[u8], mut index: usize) -> Option<u64> {
     None
 }
 
-/// Offsets fit in 16 bits: an incompressible number takes eight bytes, and a piece's headers less
-/// than 56.
+/// Offsets fit in 16 bits: an incompressible number takes eight bytes, and the headers of a piece
+/// take less than 56 bytes.
 const _: () = assert!(64 * HISTORY_BLOCK_ROWS < u16::MAX as usize);
 
 #[cfg(test)]
@@ -165,60 +165,64 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-            #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig {
+            cases: 96,
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        })]
 
-            #[test]
-            fn appended_values_round_trip(
-                values in proptest::collection::vec((any::<u64>(), 0u32..64), 0..HISTORY_BLOCK_ROWS),
-                (same, times) in (any::<u64>(), 0usize..HISTORY_BLOCK_ROWS),
-                batch_lens in proptest::collection::vec(1..=HISTORY_STAGED_ROWS, 1..8),
-                floats in any::<bool>(),
-                order in 0..3,
-            ) {
-                let mut pieces = Pieces::default();
-                pieces.repeat(same, times, floats);
-                let mut expected = vec![same; times];
-                let noise = |(value, shift): (u64, u32)| value >> if order > 0 { 56 } else { shift };
-                let mut values: Vec<u64> = values.into_iter().map(noise).collect();
-                for _ in 0..order {
-                    for index in 1..values.len() {
-    values[index] += values[index - 1];
-    }
+        #[test]
+        fn appended_values_round_trip(
+            values in proptest::collection::vec((any::<u64>(), 0u32..64), 0..HISTORY_BLOCK_ROWS),
+            (same, times) in (any::<u64>(), 0usize..HISTORY_BLOCK_ROWS),
+            batch_lens in proptest::collection::vec(1..=HISTORY_STAGED_ROWS, 1..8),
+            floats in any::<bool>(),
+            order in 0..3,
+        ) {
+            let mut pieces = Pieces::default();
+            pieces.repeat(same, times, floats);
+            let mut expected = vec![same; times];
+            let noise = |(value, shift): (u64, u32)| value >> if order > 0 { 56 } else { shift };
+            let mut values: Vec<u64> = values.into_iter().map(noise).collect();
+            for _ in 0..order {
+                for index in 1..values.len() {
+                    values[index] += values[index - 1];
                 }
-                if floats && order > 0 {
-                    for value in values.iter_mut() {
-    *value = (*value as f64 / 100.0).to_bits();
-    }
-                }
-                let mut rest = &values[..];
-                for batch_len in batch_lens.into_iter().cycle() {
-                    if rest.is_empty() {
-                        break;
-                    }
-                    let (some, more) = rest.split_at(batch_len.min(rest.len()));
-                    pieces.extend(some, floats);
-                    expected.extend_from_slice(some);
-                    if batch_len % 4 == 0 {
-                        pieces.repeat(some[0], times, floats);
-                        expected.resize(expected.len() + times, some[0]);
-                    }
-                    prop_assert_eq!(pieces.len(), expected.len());
-                    rest = more;
-                }
-                prop_assert_eq!(pieces.values(), &expected[..]);
-                let compacted = pieces.compacted(floats);
-                prop_assert_eq!(super::values(&compacted, 0), &expected[..]);
-                for index in 0..=expected.len() {
-                    prop_assert_eq!(value(&compacted, index), expected.get(index).copied());
-                }
-                pieces.append(&values);
-                expected.extend_from_slice(&values);
-                for (index, value) in expected.iter().enumerate() {
-                    prop_assert_eq!(pieces.value(index), Some(*value));
-                }
-                prop_assert_eq!(pieces.values(), expected);
             }
+            if floats && order > 0 {
+                for value in values.iter_mut() {
+                    *value = (*value as f64 / 100.0).to_bits();
+                }
+            }
+            let mut rest = &values[..];
+            for batch_len in batch_lens.into_iter().cycle() {
+                if rest.is_empty() {
+                    break;
+                }
+                let (some, more) = rest.split_at(batch_len.min(rest.len()));
+                pieces.extend(some, floats);
+                expected.extend_from_slice(some);
+                if batch_len % 4 == 0 {
+                    pieces.repeat(some[0], times, floats);
+                    expected.resize(expected.len() + times, some[0]);
+                }
+                prop_assert_eq!(pieces.len(), expected.len());
+                rest = more;
+            }
+            prop_assert_eq!(pieces.values(), &expected[..]);
+            let compacted = pieces.compacted(floats);
+            prop_assert_eq!(super::values(&compacted, 0), &expected[..]);
+            for index in 0..=expected.len() {
+                prop_assert_eq!(value(&compacted, index), expected.get(index).copied());
+            }
+            pieces.append(&values);
+            expected.extend_from_slice(&values);
+            for (index, value) in expected.iter().enumerate() {
+                prop_assert_eq!(pieces.value(index), Some(*value));
+            }
+            prop_assert_eq!(pieces.values(), expected);
         }
+    }
 
     #[test]
     fn a_noisy_column_compresses_to_at_most_half_its_size() {

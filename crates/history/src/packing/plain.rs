@@ -8,7 +8,8 @@
 use std::ops::Range;
 use tachometer_engine::columns::Gain;
 
-/// The number of bits for an inline count in a row, whose buckets have few values each.
+/// The number of bits for an inline count in a row. It is small because a row adds few values to
+/// each bucket.
 const ROW_COUNT_BITS: u32 = 2;
 /// The number of bits for an inline count in a cumulative histogram.
 const WHOLE_COUNT_BITS: u32 = 11;
@@ -16,7 +17,7 @@ const WHOLE_COUNT_BITS: u32 = 11;
 const BUFFER_BYTES: usize = 64;
 
 /// An increase whose buckets after the first are close together and have small counts, as in nearly
-/// all rows. It is read from a log in place.
+/// all rows. It borrows its bytes from a log record.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShortGain<'a> {
     /// The ordinal and the count of the first bucket.
@@ -81,7 +82,7 @@ fn push_with(out: &mut Vec<u8>, rows: u32, write: impl FnOnce(&mut Vec<u8>)) {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Cursor {
     pub(crate) offset: usize,
-    /// The number of the row before it.
+    /// The number of the last non-empty row before this position.
     row: u32,
 }
 
@@ -116,7 +117,7 @@ pub(crate) fn rows_from(
     }
 }
 
-/// The total of the sums of these rows, whose buckets are skipped.
+/// Adds up the sums of the rows in `rows`, without decoding their buckets.
 pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
     let (mut row, mut sum) = (0_u32, 0_u128);
     while !bytes.is_empty() {
@@ -172,7 +173,7 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
     let (mut next, max_inline) = (0, (1 << BITS) - 1);
     let mut rest = gain.buckets.as_slice();
     while !rest.is_empty() {
-        let (mut some, mut used, mut done) = ([0; BUFFER_BYTES + 1], 0, 0);
+        let (mut buffer, mut used, mut done) = ([0; BUFFER_BYTES + 1], 0, 0);
         for &(ordinal, count) in rest.iter().take(BUFFER_BYTES / 2) {
             let (gap, more) = (ordinal - next, count - 1);
             if more >= max_inline || gap >= 1 << (14 - BITS) {
@@ -180,10 +181,10 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
             }
             let (bytes, length) = two_bytes(gap << BITS | more as u32);
             // The modulo never changes the index, but it eliminates the bounds check.
-            some[used % BUFFER_BYTES..][..2].copy_from_slice(&bytes);
+            buffer[used % BUFFER_BYTES..][..2].copy_from_slice(&bytes);
             (used, done, next) = (used + length, done + 1, ordinal + 1);
         }
-        out.extend_from_slice(&some[..used]);
+        out.extend_from_slice(&buffer[..used]);
         if let Some(&(ordinal, count)) = rest.get(done).filter(|_| done < BUFFER_BYTES / 2) {
             put_bucket::<BITS>(out, ordinal - next, count);
             (done, next) = (done + 1, ordinal + 1);
@@ -194,10 +195,10 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
 
 #[inline]
 fn put_bucket<const BITS: u32>(out: &mut Vec<u8>, gap: u32, count: u64) {
-    let (more, most) = (count - 1, (1 << BITS) - 1);
-    varint(out, (u64::from(gap) << BITS | more.min(most)).into());
-    if more >= most {
-        varint(out, (more - most).into());
+    let (more, max_inline) = (count - 1, (1 << BITS) - 1);
+    varint(out, (u64::from(gap) << BITS | more.min(max_inline)).into());
+    if more >= max_inline {
+        varint(out, (more - max_inline).into());
     }
 }
 

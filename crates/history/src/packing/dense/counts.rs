@@ -7,7 +7,8 @@
 use crate::packing::bits::{unzigzag, zigzag};
 use crate::packing::dense::range::{Coder, Numbers, Probability, length, mantissa};
 
-/// The log2 of the smallest expectation in units of 2⁻¹⁶. Lower ones are rounded up to it, 2⁻¹⁰.
+/// The smallest expected count is 2 to this power, in units of 2⁻¹⁶. That is a count of 2⁻¹⁰, and
+/// lower expectations are rounded up to it.
 const MIN_EXPONENT: u32 = 6;
 /// The number of classes of small expectations: four per power of two, up to an expectation of six.
 const SMALL: usize = 50;
@@ -50,15 +51,15 @@ const fn probability(fraction: f64, observations: u32) -> Probability {
     Probability::of((fraction * 65_536.0) as u32, observations)
 }
 
-/// The number of phases. A row that takes a fraction of a bucket's remaining values follows a
-/// binomial distribution, and the phase classifies that fraction. In the first phase it is small
-/// enough for the Poisson approximation.
+/// The number of *phases*. A row takes some fraction of its segment's remaining values, so its
+/// count in each bucket follows a binomial distribution. The phase classifies that fraction. In the
+/// first phase, the fraction is small enough for the Poisson approximation.
 pub(crate) const PHASES: usize = 3;
 /// An extra phase for buckets that have always been empty. It starts from Poisson probabilities and
 /// adapts separately.
 pub(crate) const ALWAYS_EMPTY: usize = PHASES;
 /// The typical fraction `p` of each phase, and `-ln(1 - p)`.
-const PARTS: [(f64, f64); PHASES + 1] =
+const PHASE_FRACTIONS: [(f64, f64); PHASES + 1] =
     [(0.0, 0.0), (0.2, 0.223_144), (0.5, std::f64::consts::LN_2), (0.0, 0.0)];
 
 /// The phase for taking `wanted` of the `rest` remaining values.
@@ -76,7 +77,7 @@ const SMALL_PROBABILITIES: [[[Probability; UNARY_COUNTS]; SMALL]; PHASES + 1] = 
     let mut index = 0;
     while index < all.len() * SMALL {
         all[index / SMALL][index % SMALL] =
-            probabilities_of(middle(index % SMALL), PARTS[index / SMALL]);
+            probabilities_of(middle(index % SMALL), PHASE_FRACTIONS[index / SMALL]);
         index += 1;
     }
     all
@@ -85,22 +86,23 @@ const SMALL_PROBABILITIES: [[[Probability; UNARY_COUNTS]; SMALL]; PHASES + 1] = 
 /// The entry of [`SMALL_PROBABILITIES`] for one expectation and phase.
 const fn probabilities_of(
     expected: f64,
-    (part, neg_log): (f64, f64),
+    (fraction, neg_log): (f64, f64),
 ) -> [Probability; UNARY_COUNTS] {
     let mut all = [Probability::EVEN; UNARY_COUNTS];
-    let poisson = part == 0.0;
-    let each = exp_neg(if poisson { expected } else { expected / part * neg_log });
-    let (mut index, mut each, mut rest) = (0, each, 1.0);
+    let poisson = fraction == 0.0;
+    let exactly = exp_neg(if poisson { expected } else { expected / fraction * neg_log });
+    // The probabilities that the count is exactly `index`, and that it is at least `index`.
+    let (mut index, mut exactly, mut at_least) = (0, exactly, 1.0);
     while index < UNARY_COUNTS {
-        let more = 1.0 - each / rest;
+        let more = 1.0 - exactly / at_least;
         all[index] = probability(if more > 0.0 { more } else { 0.0 }, 12);
-        rest = if rest - each > 1e-9 { rest - each } else { 1e-9 };
+        at_least = if at_least - exactly > 1e-9 { at_least - exactly } else { 1e-9 };
         let last = index as f64;
         index += 1;
-        each = if poisson {
-            each * expected / index as f64
-        } else if expected / part > last {
-            each * (expected / part - last) / index as f64 * part / (1.0 - part)
+        exactly = if poisson {
+            exactly * expected / index as f64
+        } else if expected / fraction > last {
+            exactly * (expected / fraction - last) / index as f64 * fraction / (1.0 - fraction)
         } else {
             0.0
         };
@@ -108,7 +110,8 @@ const fn probabilities_of(
     all
 }
 
-/// The expected count, in units of 2⁻¹⁶, from which a stretch is coded without an emptiness flag.
+/// A stretch whose expected count is at least this, in units of 2⁻¹⁶, is coded without a flag that
+/// tells whether it is empty.
 pub(crate) const MIN_UNFLAGGED_COUNT: u64 = 2 << 16;
 /// The number of classes in [`FIRST_NON_EMPTY`].
 pub(crate) const RATIOS: usize = 40;
@@ -120,14 +123,15 @@ pub(crate) const NON_EMPTY: [[Probability; class(MIN_UNFLAGGED_COUNT) + 1]; PHAS
     while index < PHASES * all[0].len() {
         let class = index % all[0].len();
         all[index / all[0].len()][class] =
-            probabilities_of(middle(class), PARTS[index / all[0].len()])[0];
+            probabilities_of(middle(class), PHASE_FRACTIONS[index / all[0].len()])[0];
         index += 1;
     }
     all
 };
 
-/// The probability that a bucket is the first non-empty one of its stretch, by the difference
-/// between its class and that of the rest of the stretch.
+/// The probability that a bucket is the first non-empty one of its stretch. The outer index grows
+/// with the stretch's expected count. The inner index is the difference between the bucket's class
+/// and that of the rest of the stretch.
 pub(crate) const FIRST_NON_EMPTY: [[Probability; RATIOS]; 4] = {
     let mut all = [[Probability::EVEN; RATIOS]; 4];
     let mut index = 0;
@@ -144,8 +148,11 @@ pub(crate) const FIRST_NON_EMPTY: [[Probability; RATIOS]; 4] = {
 #[derive(Clone, Debug)]
 pub(crate) struct Counts {
     small: [[[Probability; UNARY_COUNTS]; SMALL]; PHASES + 1],
+    /// Codes the part of a count that exceeds the unary range.
     escaped: Numbers,
+    /// For a large count: the bit length of its distance from the expectation, by phase and class.
     large: [[[Probability; 24]; LARGE]; PHASES + 1],
+    /// The two bits after the leading one of that distance, by bit length.
     heads: [[Probability; 3]; 65],
 }
 

@@ -1,4 +1,4 @@
-//! Predicts the distribution of a segment's values over the buckets from earlier values.
+//! Uses earlier values to predict how a segment's values are distributed over the buckets.
 
 use crate::packing::dense::counts::{
     ALWAYS_EMPTY, Counts, FIRST_NON_EMPTY, MIN_UNFLAGGED_COUNT, NON_EMPTY, RATIOS, class,
@@ -37,8 +37,9 @@ pub(super) struct Model {
     filled: Vec<bool>,
     /// Codes the number of values in a segment.
     totals: Counts,
-    /// The number of values in the previous segment, in units of 2⁻¹⁶.
-    mean: u64,
+    /// The expected number of values in the next segment, in units of 2⁻¹⁶. It starts as an
+    /// estimate of the block's average, and is then the number in the previous segment.
+    expected_total: u64,
     /// Codes the count of a bucket.
     counts: Counts,
     /// The probabilities that a stretch has any values.
@@ -51,13 +52,15 @@ pub(super) struct Model {
 impl Model {
     pub(super) fn new(precision: Precision, head: Head, base: Option<&Gain>) -> Model {
         let Head { values, stretches } = head;
-        let mean = (values << 16) / u64::from(HISTORY_BLOCK_ROWS as u32 / rows_per_segment(values));
+        let expected_total =
+            (values << 16) / u64::from(HISTORY_BLOCK_ROWS as u32 / rows_per_segment(values));
         let mut observed = vec![0; stretches.0.len() * STRETCH];
         stretches.for_each_bucket(base.map_or(&[], |base| &base.buckets), |bucket, count| {
             observed[bucket] = count
         });
         let before: u64 = observed.iter().sum();
         let most = MAX_BASE_WEIGHT.saturating_mul(values).clamp(1, 1 << 38);
+        // The factor that limits the weight of the base, in units of 2⁻²⁰.
         let scale = if before > most { (most << 20) / before } else { 1 << 20 };
         let scaled =
             |count: u64| ((u128::from(count) * u128::from(scale * VALUE_WEIGHT)) >> 20) as u64;
@@ -74,7 +77,7 @@ impl Model {
             observed,
             weight: 0,
             totals: Counts::new(),
-            mean,
+            expected_total,
             counts: Counts::new(),
             any: NON_EMPTY[0],
             firsts: FIRST_NON_EMPTY,
@@ -135,8 +138,8 @@ impl Model {
             total += count;
         });
         let most = if self.cells.is_empty() { 0 } else { MAX_BLOCK_VALUES };
-        let total = self.totals.code(coder, 0, self.mean, (0, most), total);
-        self.mean = total << 16;
+        let total = self.totals.code(coder, 0, self.expected_total, (0, most), total);
+        self.expected_total = total << 16;
         self.code_cells(coder, total);
         self.gather(&mut gain.buckets);
         self.sums.code(coder, self.precision, total, gain);
@@ -175,25 +178,25 @@ impl Model {
             }
             let own = u64::from(self.stretch_weights[stretch]);
             let mut share = Share::new(left, rest - own / 2);
-            let all = share.of(own);
-            let mut is_empty_so_far = all < MIN_UNFLAGGED_COUNT;
+            let expected = share.of(own);
+            let mut is_empty_so_far = expected < MIN_UNFLAGGED_COUNT;
             let has_flag = is_empty_so_far && stretch < last;
-            if has_flag && !coder.bit(&mut self.any[class(all)], self.filled[stretch]) {
+            if has_flag && !coder.bit(&mut self.any[class(expected)], self.filled[stretch]) {
                 rest -= own;
                 continue;
             }
             self.filled[stretch] = true;
-            let (mut within, density_class) = (own, class(all) / 12);
+            let (mut weight_left, density_class) = (own, class(expected) / 12);
             let observed = &self.observed[stretch * STRETCH..][..STRETCH];
             for (index, (cell, &weight)) in cells.iter_mut().zip(weights).enumerate() {
                 let predicted = share.of(weight.into());
-                let end = index + 1 == STRETCH;
-                let count = if end && stretch == last {
+                let is_last_bucket = index + 1 == STRETCH;
+                let count = if is_last_bucket && stretch == last {
                     left
                 } else if is_empty_so_far {
-                    let ratio = class(share.of(within)).saturating_sub(class(predicted));
+                    let ratio = class(share.of(weight_left)).saturating_sub(class(predicted));
                     let probability = &mut self.firsts[density_class.min(3)][ratio.min(RATIOS - 1)];
-                    if end || coder.bit(probability, *cell > 0) {
+                    if is_last_bucket || coder.bit(probability, *cell > 0) {
                         let count = self.counts.code(coder, 0, predicted, (1, left), *cell);
                         is_empty_so_far = false;
                         share = Share::new(left - count.min(left), rest - own / 2);
@@ -207,7 +210,7 @@ impl Model {
                 };
                 *cell = count.min(left);
                 left -= *cell;
-                within -= u64::from(weight);
+                weight_left -= u64::from(weight);
                 if left == 0 {
                     break;
                 }

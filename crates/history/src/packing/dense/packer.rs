@@ -37,10 +37,10 @@ pub(crate) struct Packer {
     coder: RangeWriter,
     model: Model,
     /// The probability that a segment has no empty rows.
-    all: Probability,
+    is_full: Probability,
     stretches: Stretches,
     /// The number of rows per segment.
-    segment: u32,
+    segment_rows: u32,
     /// The first row of the next segment.
     first: u32,
     /// The number of input bytes consumed, and the last row in them.
@@ -76,15 +76,15 @@ impl Packer {
             code_base(&mut coder, precision, &mut base.clone());
         }
         head.code(&mut coder, precision, base);
-        let (segment, stretches) = (rows_per_segment(head.values), head.stretches.clone());
+        let (segment_rows, stretches) = (rows_per_segment(head.values), head.stretches.clone());
         let model = Model::new(precision, head, base);
         Some(Packer {
             precision,
             coder,
             model,
-            all: FULL_SEGMENT,
+            is_full: FULL_SEGMENT,
             stretches,
-            segment,
+            segment_rows,
             first: 0,
             done: 0,
             row: 0,
@@ -94,21 +94,22 @@ impl Packer {
 
     /// Compresses segments until about `bytes` of work is done, counting each row's size plus
     /// [`ROW_WORK`]. `plain_rows` must be the same in every call. Returns the work done, which is 0
-    /// only if it had already finished.
+    /// only if the whole block was already compressed.
     pub(crate) fn advance(&mut self, plain_rows: &[u8], bytes: usize) -> usize {
         if self.first >= HISTORY_BLOCK_ROWS as u32 {
             return 0;
         }
-        let mut done = 0;
-        while self.first < HISTORY_BLOCK_ROWS as u32 && done < bytes {
-            done += self.pack_segment(plain_rows);
+        let mut work = 0;
+        while self.first < HISTORY_BLOCK_ROWS as u32 && work < bytes {
+            work += self.pack_segment(plain_rows);
         }
-        done.max(1)
+        work.max(1)
     }
 
+    /// Compresses the next segment, and returns the work done.
     fn pack_segment(&mut self, plain_rows: &[u8]) -> usize {
         let from = self.done;
-        let (mut next, end) = (self.first, self.first + self.segment);
+        let (mut next, end) = (self.first, self.first + self.segment_rows);
         self.first = end;
         let mut rows = Vec::new();
         while self.done < plain_rows.len() {
@@ -120,18 +121,22 @@ impl Packer {
             (self.row, self.done) = (row, plain_rows.len() - rest.len());
             rows.push((row, gain));
         }
-        let row_count =
-            code_row_count(&mut self.coder, &mut self.all, self.segment, rows.len() as u64);
+        let row_count = code_row_count(
+            &mut self.coder,
+            &mut self.is_full,
+            self.segment_rows,
+            rows.len() as u64,
+        );
         let work = self.done - from + ROW_WORK * rows.len();
         if row_count == 0 {
             return work;
         }
         let mut whole = whole(&self.stretches, &rows);
-        let mut part = Segment::new(self.precision, &self.stretches, row_count, &whole);
+        let mut segment = Segment::new(self.precision, &self.stretches, row_count, &whole);
         self.model.code(&mut self.coder, &mut whole);
         let mut coder = RangeWriter::new();
         for (row, gain) in &mut rows {
-            part.code(&mut coder, next, row, u32::MAX, gain);
+            segment.code(&mut coder, next, row, u32::MAX, gain);
             next = *row + 1;
         }
         self.pieces.push((end, coder.finish()));
@@ -149,7 +154,7 @@ impl Packer {
         out
     }
 
-    /// The memory held until it finishes, in bytes.
+    /// The memory that the packer holds until it finishes, in bytes.
     pub(crate) fn heap(&self) -> usize {
         let pieces: usize = self.pieces.iter().map(|(_, piece)| piece.capacity()).sum();
         size_of::<Packer>()

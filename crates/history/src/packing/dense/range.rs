@@ -7,8 +7,8 @@
 
 use crate::packing::bits::mask;
 
-/// The probability of a set bit in the upper 22 bits, and the number of observations in the lower
-/// 10.
+/// An adaptive estimate of the probability that a coded bit is set. The upper 22 bits of the word
+/// hold the probability, and the lower 10 hold the number of observations.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Probability(u32);
 
@@ -117,7 +117,8 @@ impl RangeWriter {
         }
     }
 
-    /// Makes the top `bytes` bytes (at most 2) pending. Only a carry can still change them.
+    /// Makes the top `bytes` bytes (at most 2) of the range's lower end pending. Only a carry can
+    /// still change them.
     fn shift(&mut self, bytes: u32) {
         if self.pending + bytes > MAX_PENDING {
             self.write();
@@ -167,6 +168,7 @@ impl RangeWriter {
 impl Coder for RangeWriter {
     fn bit(&mut self, probability: &mut Probability, yes: bool) -> bool {
         let bound = (self.range >> 16) * probability.yes();
+        // All ones if the bit is clear, and zero otherwise. Masking avoids a branch.
         let no = 0u32.wrapping_sub((!yes).into());
         self.low += u64::from(bound & no);
         self.range = (bound & !no) | (self.range - bound) & no;
@@ -188,6 +190,7 @@ pub(crate) struct RangeReader<'a> {
     bytes: &'a [u8],
     index: usize,
     range: u32,
+    /// The offset of the encoded number from the lower end of the range.
     code: u32,
 }
 
@@ -269,7 +272,8 @@ pub(crate) fn length(coder: &mut impl Coder, probabilities: &mut [Probability], 
     index
 }
 
-/// Codes a number that is known to have `length` bits.
+/// Codes a number that is known to have `length` bits. `heads` holds the probabilities of the two
+/// bits after the leading one.
 pub(crate) fn mantissa(
     coder: &mut impl Coder,
     heads: &mut [Probability; 3],

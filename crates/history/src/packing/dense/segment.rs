@@ -74,8 +74,9 @@ impl<'a> Segment<'a> {
         }
     }
 
-    /// Codes one row: its offset from `next`, its counts and its sum. Returns `false` if no rows
-    /// remain or the row is not before `until`.
+    /// Codes one row: the distance of its index `row` from `next`, its counts and its sum. `next`
+    /// is the lowest index that the row can have. Returns `false` if no rows remain or the row is
+    /// not before `until`.
     pub(crate) fn code(
         &mut self,
         coder: &mut impl Coder,
@@ -97,8 +98,8 @@ impl<'a> Segment<'a> {
             (self.cells[index], self.filled[index / STRETCH]) = (count, true);
             total += count;
         });
-        let last = self.rows == 1;
-        if last {
+        let is_last_row = self.rows == 1;
+        if is_last_row {
             total = self.all_left;
         } else {
             let predicted = (u128::from(self.all_left) << 16) / u128::from(self.rows);
@@ -106,7 +107,7 @@ impl<'a> Segment<'a> {
         }
         self.code_cells(coder, total);
         self.gather(&mut gain.buckets);
-        if last {
+        if is_last_row {
             gain.sum = self.sum;
         } else {
             self.sums.code(coder, self.precision, total, gain);
@@ -141,6 +142,8 @@ impl<'a> Segment<'a> {
     /// Codes the distribution of a row's values over the buckets. A bucket takes at most its
     /// remainder, and at least what the later buckets cannot hold.
     fn code_cells(&mut self, coder: &mut impl Coder, total: u64) {
+        // `wanted` counts the row's values that are not placed yet, and `rest` counts the segment's
+        // remaining values in the buckets that are not visited yet.
         let (mut wanted, mut rest) = (total, self.all_left);
         for index in 0..self.stretches.0.len() {
             if wanted == 0 {
@@ -151,16 +154,16 @@ impl<'a> Segment<'a> {
                 continue;
             }
             let share = Share::new(wanted, rest);
-            let (all, phase) = (share.of(own), phase(wanted, rest));
-            let has_flag = all < MIN_UNFLAGGED_COUNT && wanted <= rest - own;
-            if has_flag && !coder.bit(&mut self.any[phase][class(all)], self.filled[index]) {
+            let (expected, phase) = (share.of(own), phase(wanted, rest));
+            let has_flag = expected < MIN_UNFLAGGED_COUNT && wanted <= rest - own;
+            if has_flag && !coder.bit(&mut self.any[phase][class(expected)], self.filled[index]) {
                 self.filled[index] = false;
                 rest -= own;
                 continue;
             }
             self.filled[index] = true;
-            let density_class = (class(all) / 12).min(3);
-            let (mut within, mut is_empty_so_far, mut share) = (own, has_flag, share);
+            let density_class = (class(expected) / 12).min(3);
+            let (mut left_in_stretch, mut is_empty_so_far, mut share) = (own, has_flag, share);
             let cells = self.cells[index * STRETCH..][..STRETCH].iter_mut();
             for (cell, &left) in cells.zip(&self.left[index * STRETCH..][..STRETCH]) {
                 if left == 0 {
@@ -172,9 +175,9 @@ impl<'a> Segment<'a> {
                 let count = if least == most {
                     least
                 } else if is_empty_so_far && least == 0 {
-                    let ratio = class(share.of(within)).saturating_sub(class(predicted));
+                    let ratio = class(share.of(left_in_stretch)).saturating_sub(class(predicted));
                     let probability = &mut self.firsts[density_class][ratio.min(RATIOS - 1)];
-                    if within == left || coder.bit(probability, *cell > 0) {
+                    if left_in_stretch == left || coder.bit(probability, *cell > 0) {
                         self.counts.code(coder, phase, predicted, (1, most), *cell)
                     } else {
                         0
@@ -185,7 +188,7 @@ impl<'a> Segment<'a> {
                 *cell = count;
                 wanted -= count;
                 rest -= left;
-                within -= left;
+                left_in_stretch -= left;
                 if is_empty_so_far && count > 0 {
                     is_empty_so_far = false;
                     share = Share::new(wanted, rest);
