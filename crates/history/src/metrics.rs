@@ -1,4 +1,5 @@
-//! The history's self-monitoring metrics, which are registered if the engine has those enabled.
+//! The history's self-monitoring metrics, which are registered if the engine has self-monitoring
+//! enabled.
 
 use super::log;
 use super::store::{Counts, Store};
@@ -89,8 +90,8 @@ impl OwnMetrics {
         Ok(OwnMetrics(metrics?))
     }
 
-    /// Updates the metrics after a snapshot. `before` has the store's counts and number of backward
-    /// clock steps before that snapshot.
+    /// Updates the metrics after a snapshot. `before` holds two values from before that snapshot:
+    /// the store's counts, and how often the clock had stepped back.
     pub(super) fn appended(
         &self,
         store: &Store,

@@ -2,7 +2,7 @@
 //!
 //! The application keeps running during loading. Its snapshots are appended to a temporary store
 //! and also kept in a backlog. When loading finishes, the backlog is appended to the loaded store,
-//! which then replaces the temporary one. Readers wait for that.
+//! which then replaces the temporary one. Readers wait for this replacement.
 
 use crate::column::Origin;
 use crate::log::{LoadReport, Log};
@@ -18,9 +18,9 @@ use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 /// The backlog takes at most the history's memory limit divided by this number.
 const BACKLOG_DIVISOR: usize = 8;
 
-/// The number of waiting snapshots at which an engine with a manual clock waits for loading to
-/// finish. The log's thread queues their rows before it starts to write, so two such backlogs must
-/// fit into half of the queue.
+/// When the backlog has this many snapshots, an engine with a manual clock waits for loading to
+/// finish. The log's thread queues the backlog's rows before it starts to write, so two such
+/// backlogs must fit into half of the queue.
 const MANUAL_BACKLOG: usize = MAX_HISTORY_QUEUE_ROWS / (4 * MAX_HISTORY_TIERS);
 
 #[derive(Debug, Default)]
@@ -42,7 +42,7 @@ pub(crate) struct StartState {
     pub(crate) latest: Option<Arc<Snapshot>>,
     /// Whether everything in the first snapshot was recorded while this engine ran.
     pub(crate) fresh: bool,
-    /// The time from which the series count, if `fresh` is set.
+    /// The time at which the series started from zero, if `fresh` is set.
     pub(crate) start_time: StartTime,
     /// Whether the rows on disk come from the same registry.
     pub(crate) same_run: bool,
@@ -66,7 +66,7 @@ pub(crate) enum BacklogItem {
 }
 
 impl Backlog {
-    fn generations(&self) -> usize {
+    fn snapshot_count(&self) -> usize {
         self.items.iter().filter(|item| matches!(item, BacklogItem::Generation(_))).count()
     }
 }
@@ -102,11 +102,11 @@ impl StoreOwner {
             // An estimate: a word for each scalar, and 1 KiB for each histogram.
             let snapshot_bytes =
                 8 * latest.columns().scalars.len() + 1_024 * latest.columns().histograms.len();
-            backlog.generations() > (capacity / snapshot_bytes.max(1)).max(2)
+            backlog.snapshot_count() > (capacity / snapshot_bytes.max(1)).max(2)
         };
         let must_wait = |backlog: &Backlog| {
             backlog.engine.is_manual()
-                && (backlog.generations() == MANUAL_BACKLOG || is_full(backlog))
+                && (backlog.snapshot_count() == MANUAL_BACKLOG || is_full(backlog))
         };
         if store.backlog.as_ref().is_some_and(must_wait) {
             // An engine with a manual clock can take snapshots arbitrarily fast.
@@ -115,7 +115,7 @@ impl StoreOwner {
         }
         let Some(backlog) = &mut store.backlog else { return (store, 0) };
         backlog.items.push(BacklogItem::Generation(backlog.engine.latest()));
-        let (before, mut keep) = (backlog.generations(), false);
+        let (before, mut keep) = (backlog.snapshot_count(), false);
         if is_full(backlog) {
             // Snapshots are cumulative, so dropping every other one only lowers the resolution.
             backlog.items.retain(|item| {
@@ -123,12 +123,12 @@ impl StoreOwner {
                 keep
             });
         }
-        let dropped = (before - backlog.generations()) as u64;
+        let dropped = (before - backlog.snapshot_count()) as u64;
         (store, dropped)
     }
 
     /// Appends the backlog to the loaded store `loaded`, and makes that the current store. If the
-    /// current store has no backlog, it only takes over the log.
+    /// current store has no backlog, it stays current and only takes over the log of `loaded`.
     pub(crate) fn adopt(&self, mut loaded: Store, load_report: LoadReport) {
         let _ = self.load_report.set(load_report);
         let start = self.lock().backlog.as_ref().map(|backlog| backlog.start.clone());
@@ -146,7 +146,7 @@ impl StoreOwner {
             let items = backlog.map_or(Vec::new(), |backlog| std::mem::take(&mut backlog.items));
             // Keep the store locked, and finish, only if at most one snapshot and its recording
             // rule output remain. That bounds how long the application is blocked.
-            let last = (items.len() <= 2).then_some(store);
+            let final_guard = (items.len() <= 2).then_some(store);
             for item in items {
                 match item {
                     BacklogItem::Generation(generation) => {
@@ -156,7 +156,7 @@ impl StoreOwner {
                     BacklogItem::Recorded(samples) => loaded.record_all(&samples),
                 }
             }
-            let Some(mut store) = last else { continue };
+            let Some(mut store) = final_guard else { continue };
             #[cfg(feature = "promql")]
             {
                 *self.series_cache() = Default::default();
@@ -195,13 +195,13 @@ impl Store {
         let follows_other_process = self.replayed.is_some() && !same_run;
         // The series of an earlier process end before those of this process start.
         self.resumed_origin = if *same_run { Origin::Unknown } else { Origin::New };
-        let first = if follows_other_process { Origin::New } else { Origin::Unknown };
+        let origin = if follows_other_process { Origin::New } else { Origin::Unknown };
         self.start_time =
             Some(*start_time).filter(|_| *fresh && latest.is_none() && self.replayed.is_none());
         match latest {
-            Some(latest) => self.append(latest, first),
+            Some(latest) => self.append(latest, origin),
             // The time of updates made under an earlier engine is unknown.
-            None => self.first_origin = if *fresh { Origin::New } else { first },
+            None => self.first_origin = if *fresh { Origin::New } else { origin },
         }
     }
 }

@@ -20,6 +20,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_millis(250);
 /// The minimum time between two snapshots caused by panics.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
+/// An engine, and the history that stores its snapshots.
 type Watched = (EngineHandle, Weak<SharedStore>);
 
 static WATCHED: Mutex<Vec<Watched>> = Mutex::new(Vec::new());
@@ -39,8 +40,8 @@ pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
     watched.push((engine, Arc::downgrade(history)));
 }
 
-/// Takes a snapshot of each watched engine on another thread, and waits briefly until it is
-/// written.
+/// Takes a snapshot of each watched engine on another thread, and waits briefly until the snapshots
+/// are written.
 fn write() {
     static LAST: Mutex<Option<Instant>> = Mutex::new(None);
     let Some(watched) = WATCHED.try_lock().map(|watched| watched.clone()) else { return };
@@ -51,7 +52,7 @@ fn write() {
     }
     *last = Some(Instant::now());
     drop(last);
-    let (done, is_done) = mpsc::channel::<()>();
+    let (done_sender, done_receiver) = mpsc::channel::<()>();
     let writer = move || {
         for (engine, history) in watched {
             let Some(history) = history.upgrade() else { continue };
@@ -60,9 +61,9 @@ fn write() {
                 log.queue.wait(false, WRITE_TIMEOUT);
             }
         }
-        drop(done);
+        drop(done_sender);
     };
     if spawn_thread("tachometer-panic", writer).is_ok() {
-        let _ = is_done.recv_timeout(WRITE_TIMEOUT);
+        let _ = done_receiver.recv_timeout(WRITE_TIMEOUT);
     }
 }

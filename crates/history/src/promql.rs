@@ -42,9 +42,9 @@ use tachometer_query::{
 };
 use windows::WindowCache;
 
-/// The most bytes of one series' histograms that are kept before their total size is known. Further
-/// histograms are only measured. If the total fits within the request's memory limit, a second pass
-/// builds them again.
+/// When the histograms of one series are built, at most this many bytes of them are kept before
+/// their total size is known. Further histograms are measured and then dropped. If the total fits
+/// within the request's memory limit, a second pass builds the dropped ones again.
 const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
 
 /// A series of a history, as a query reads it. It holds the columns for the queried time range.
@@ -182,7 +182,7 @@ impl Source for History {
         Ok(self.parts(&store, matchers, samples.is_empty())?.is_none().then_some(samples))
     }
 
-    /// Lists all metric names by reading one series of each, instead of all series.
+    /// A request for all metric names reads only one series of each metric, instead of all series.
     fn label_values(
         &self,
         name: &str,
@@ -256,8 +256,8 @@ impl Source for History {
     }
 }
 
-/// The derived series of a histogram (such as `x_bucket`) that a selector matches, and the latest
-/// float histogram of that name.
+/// A selector for the series derived from a histogram (such as `x_bucket`), and the definition of
+/// the latest float histogram named `x`.
 type Parts = (classic::PartSelector, Option<Arc<Definition>>);
 
 impl History {
@@ -297,7 +297,8 @@ impl History {
 }
 
 impl QuerySeries {
-    /// Calls `each` with a histogram's cumulative value at each time. `add` accumulates the value.
+    /// Calls `each` with a histogram's cumulative value at each time. `add` adds a gain (the
+    /// increase in one row) to that value.
     fn each<T: Default>(
         &self,
         (from_ms, to_ms): (i64, i64),
@@ -311,17 +312,17 @@ impl QuerySeries {
         if let Some(scrapes) = &self.scrapes {
             let points = scrapes.within(from_ms, to_ms);
             let Some(first) = points.first() else { return };
-            let first = parts.partition_point(|part| part.times[part.hi - 1] < first.row);
+            let first_part = parts.partition_point(|part| part.times[part.hi - 1] < first.row);
             let mut time_of = times_of(points);
-            return self.reading.cumulative(first, add, |row, total| {
+            return self.reading.cumulative(first_part, add, |row, total| {
                 if let Some(time) = time_of(row) {
                     each(time, total);
                 }
             });
         }
-        let first = parts.partition_point(|part| part.times[part.hi - 1] < from_ms);
+        let first_part = parts.partition_point(|part| part.times[part.hi - 1] < from_ms);
         let mut zeros = self.zeros(from_ms, to_ms).peekable();
-        self.reading.cumulative(first, add, |time, total| {
+        self.reading.cumulative(first_part, add, |time, total| {
             if (from_ms..=to_ms).contains(&time) {
                 if let Some(zero) = zeros.next_if(|zero| *zero < time) {
                     each(zero, &T::default());
@@ -404,7 +405,7 @@ impl Series for QuerySeries {
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
         // If the request exceeds its memory limit, the evaluator reports that when it counts the
         // result.
-        let (mut has_capacity, mut bytes, mut rest_ms) = (true, 0, None);
+        let (mut has_capacity, mut bytes, mut first_dropped_ms) = (true, 0, None);
         let definition = &self.reading.key.definition;
         self.each((from_ms, to_ms), Total::add, |time, total| {
             if has_capacity {
@@ -414,12 +415,12 @@ impl Series for QuerySeries {
                 if bytes <= UNMEASURED_HISTOGRAM_BYTES {
                     out.push((time, Arc::new(histogram)));
                 } else {
-                    rest_ms.get_or_insert(time);
+                    first_dropped_ms.get_or_insert(time);
                 }
             }
         });
-        if let Some(rest_ms) = rest_ms.filter(|_| has_capacity) {
-            self.each((rest_ms, to_ms), Total::add, |time, total| {
+        if let Some(first_dropped_ms) = first_dropped_ms.filter(|_| has_capacity) {
+            self.each((first_dropped_ms, to_ms), Total::add, |time, total| {
                 out.push((time, Arc::new(total.distribution(definition))));
             });
         }

@@ -1,5 +1,5 @@
-//! Reads windows. Rows and columns are collected under the store's lock, and decoded after it is
-//! released.
+//! Reads time windows of series from the store. Rows and columns are collected under the store's
+//! lock, and decoded after it is released.
 
 mod histograms;
 mod scalars;
@@ -78,10 +78,10 @@ impl Store {
         let oldest = |tier: &usize| self.tiers[*tier].oldest();
         let tiers = || 0..self.tiers.len();
         let start = self.axis.to_axis_time(reader_after.saturating_sub(skipped_ms()));
-        let reaching = tiers().find(|tier| oldest(tier).is_some_and(|oldest| oldest <= start));
-        let furthest = || tiers().min_by_key(|tier| oldest(tier).unwrap_or(i64::MAX));
+        let covering_tier = tiers().find(|tier| oldest(tier).is_some_and(|oldest| oldest <= start));
+        let oldest_tier = || tiers().min_by_key(|tier| oldest(tier).unwrap_or(i64::MAX));
         let mut parts = Vec::new();
-        if let Some(tier) = reaching.or_else(furthest) {
+        if let Some(tier) = covering_tier.or_else(oldest_tier) {
             self.tiers[tier].parts(tier, after, to, true, &mut parts);
         }
         parts.reverse();
@@ -139,7 +139,8 @@ impl SeriesData {
         found
     }
 
-    /// Returns the rows just before and after each interruption that ends later than `after`.
+    /// Returns the rows just before and after each interruption that ends later than `after`. An
+    /// interruption is a time during which the history did not observe the series.
     fn gaps(&self, after: i64) -> impl Iterator<Item = (Cell<&Chunk>, Cell<&Chunk>)> {
         let stretches = if self.has_resumed { self.stretches(after, i64::MAX) } else { Vec::new() };
         let resumed = stretches.into_iter().filter(|stretch| stretch.origin == Origin::Unknown);

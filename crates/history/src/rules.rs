@@ -33,7 +33,7 @@ pub fn prioritize(history: &History, interest: Interest) -> Priority {
     history.shared.owner.lock().admission.interests.add(interest)
 }
 
-/// Stores what rules recorded after the latest snapshot.
+/// Stores the output of the recording rules that were evaluated for the latest snapshot.
 ///
 /// Histograms are skipped, and so are series whose names or labels an engine would refuse.
 pub fn record(history: &History, samples: &[Record]) {

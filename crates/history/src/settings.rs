@@ -66,7 +66,7 @@ impl HistoryBuilder {
     /// Also stores the history in a directory, so that it survives a restart. See "On disk"
     /// in the documentation of `tachometer::history`.
     ///
-    /// The directory is created if it does not exist. Only one history in one process can use it.
+    /// The directory is created if it does not exist. Only one history can use it at a time.
     pub fn directory(mut self, path: impl Into<PathBuf>) -> Self {
         self.directory = Some(path.into());
         self
@@ -126,8 +126,8 @@ impl HistoryBuilder {
         });
         // Each tier stores one snapshot per step, so consecutive rows are less than two steps
         // apart.
-        let coarsest = tiers.last().map_or(0, |(step, _)| step.unsigned_abs());
-        handle.keep_peaks_for(Duration::from_millis(2 * coarsest));
+        let coarsest_step_ms = tiers.last().map_or(0, |(step, _)| step.unsigned_abs());
+        handle.keep_peaks_for(Duration::from_millis(2 * coarsest_step_ms));
         let weak: Weak<SharedStore> = Arc::downgrade(&shared);
         let subscriber: Weak<dyn Subscriber> = weak;
         handle.subscribe(subscriber, |latest, fresh| {
@@ -160,20 +160,16 @@ impl HistoryBuilder {
     /// ```
     /// use std::time::Duration;
     /// use tachometer::{Engine, History, ManualClock, Registry};
-    /// # let folder = std::env::temp_dir().join(format!("tachometer-doc-open-{}", std::process::id()));
-    /// let registry = Registry::new();
-    /// let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-    /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-    /// let history = History::builder().directory(&folder).start(&engine)?;
-    /// registry.counter("jobs_total", "Jobs.")?.add(5);
-    /// clock.advance(Duration::from_secs(1));
-    /// engine.refresh();
-    /// history.flush(Duration::from_secs(5))?;
-    /// // In another process, while the first one is running:
-    /// let seen = History::builder().directory(&folder).open()?;
-    /// assert_eq!(seen.window("jobs_total", &[], Duration::from_secs(60))?.increase()?, 5);
-    /// # std::fs::remove_dir_all(folder)?;
-    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// # let folder = std::env::temp_dir().join(format!("tachometer-doc-open-{}",
+    /// std::process::id())); let registry = Registry::new(); let clock =
+    /// ManualClock::at(Duration::from_secs(1_700_000_000)); let engine =
+    /// Engine::builder().registry(&registry).manual(&clock).start()?; let history =
+    /// History::builder().directory(&folder).start(&engine)?; registry.counter("jobs_total",
+    /// "Jobs.")?.add(5); clock.advance(Duration::from_secs(1)); engine.refresh();
+    /// history.flush(Duration::from_secs(5))?; // In another process, while the first one is
+    /// running: let seen = History::builder().directory(&folder).open()?;
+    /// assert_eq!(seen.window("jobs_total", &[], Duration::from_secs(60))?.increase()?, 5); #
+    /// std::fs::remove_dir_all(folder)?; # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     ///
     /// # Errors

@@ -48,8 +48,8 @@ use tachometer_engine::{HistogramSnapshot, Snapshot};
 /// The number of series whose memory is loaded together, so that their cache misses overlap.
 pub(crate) const BATCH: usize = 16;
 
-/// While there are rules, the history evicts series rather than shorten its retention below this
-/// many milliseconds.
+/// The minimum retention while there are rules, in milliseconds. The history evicts series rather
+/// than keep its rows for less time.
 pub(crate) const SHORTEST_RETENTION: i64 = 60_000;
 
 /// The ID of a series that was refused.
@@ -67,8 +67,8 @@ pub(crate) struct Counts {
     pub(crate) expired: u64,
     /// Chunks dropped because of the memory limit.
     pub(crate) displaced: u64,
-    /// Ended series that no rule read, removed early to free memory. This does not degrade
-    /// monitoring.
+    /// Ended series that no rule reads, which were removed early to free memory. This does not
+    /// degrade monitoring.
     pub(crate) ended_evicted: u64,
     /// Series refused because of the memory limit.
     pub(crate) refused: u64,
@@ -94,7 +94,7 @@ pub(crate) struct Store {
     /// The layout of the last snapshot. Its ID is 0 before the first.
     pub(crate) layout: Arc<Layout>,
     ids: Ids,
-    /// The time of the last snapshot.
+    /// The time of the last snapshot, since the Unix epoch.
     last_unix: Duration,
     pub(crate) admission: Admission,
     /// The time at which the series of the first snapshot were zero, if it is known.
@@ -118,13 +118,14 @@ pub(crate) struct Store {
     #[cfg(feature = "promql")]
     pub(crate) has_scrapes: bool,
     pub(crate) axis: Axis,
-    /// The origin of the series in the first snapshot. Series that appear later are new.
+    /// The origin of series that first appear in the next snapshot. It is `Origin::New` for all
+    /// snapshots but the first.
     pub(crate) first_origin: Origin,
     /// The origin of loaded series that reappear in the next snapshot: new if another process wrote
     /// the log, and unknown otherwise.
     pub(crate) resumed_origin: Origin,
     /// Whether the last snapshot includes updates from before the history started. Every tier needs
-    /// it as a baseline.
+    /// that snapshot as a baseline.
     is_baseline: bool,
     /// The time of the last row loaded from a log.
     pub(crate) replayed: Option<i64>,
@@ -150,8 +151,8 @@ pub(crate) struct Store {
 impl Store {
     /// A store with tiers of these steps and spans, in milliseconds, finest first.
     pub(crate) fn new(tiers: &[(i64, i64)], max_bytes: usize) -> Self {
-        let dense = |index: usize| index > 0 || tiers.len() == 1;
-        let new = |(index, &(step, span))| Tier::new(step, span, index > 0, dense(index));
+        let is_dense = |index: usize| index > 0 || tiers.len() == 1;
+        let new = |(index, &(step, span))| Tier::new(step, span, index > 0, is_dense(index));
         let axis = Axis::new(tiers.last().map_or(0, |tier| tier.0));
         let tiers = tiers.iter().enumerate().map(new).collect();
         Store { tiers, axis, max_bytes, ..Store::default() }

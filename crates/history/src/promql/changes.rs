@@ -12,7 +12,8 @@ pub(super) struct Version {
     serial: u64,
 }
 
-/// The series that were added, removed, started or ended since a [`Version`].
+/// The series that were added, removed, started or ended since a [`Version`]. An ID can be reused,
+/// so it may now belong to another series than it did at that version.
 pub(super) struct Changes<'a> {
     store: &'a Store,
     ids: IndexSet,
@@ -39,7 +40,7 @@ impl<'a> Changes<'a> {
         self.ids.contains(id)
     }
 
-    /// Returns the series that had this ID, unless it was removed.
+    /// Returns the series that had this ID at the earlier version, unless it was removed.
     pub(super) fn retained(&self, id: u32) -> Option<&'a Series> {
         self.store.get(id).filter(|series| series.serial <= self.serial)
     }

@@ -15,6 +15,7 @@ use tachometer_query::{
 };
 use tachometer_support::sync::Mutex;
 
+/// The label that holds the upper bound of a bucket.
 const BOUND: &str = "le";
 
 /// The part of a histogram that a derived series exposes.
@@ -27,7 +28,7 @@ enum Part {
     Bucket(usize),
 }
 
-/// A selector for one of the derived series names.
+/// A selector that names a derived series, such as `x_bucket`.
 pub(super) struct PartSelector {
     part: Part,
     /// The matchers for the underlying histogram. The last one matches its name.
@@ -112,7 +113,8 @@ impl PartSelector {
 ///
 /// The log stores no bounds for HDR histograms, and version 1 of its format also stored float
 /// histograms as HDR histograms. If such a series is no longer live, it takes the bounds of its
-/// `successor`, so that each bucket continues as one series.
+/// `successor`, the latest float histogram of the same name, so that each bucket continues as one
+/// series.
 pub(super) fn with_bounds(
     series: &StoredSeries,
     successor: Option<&Arc<Definition>>,
@@ -195,9 +197,10 @@ impl Histogram {
                 rows.push(Row { time, cumulative: Some(cumulative.clone()) });
             }
         });
-        let mut ends = Vec::new();
-        self.histogram.floats(from_ms, to_ms, &mut ends);
-        rows.extend(ends.into_iter().map(|(time, _)| Row { time, cumulative: None }));
+        // The only float samples of a histogram are the staleness markers at which it ends.
+        let mut stale_markers = Vec::new();
+        self.histogram.floats(from_ms, to_ms, &mut stale_markers);
+        rows.extend(stale_markers.into_iter().map(|(time, _)| Row { time, cumulative: None }));
         rows.sort_by_key(|row| row.time);
         let rows: Arc<[Row]> = rows.into();
         *cached_rows = Some(((from_ms, to_ms), rows.clone()));

@@ -22,7 +22,8 @@ impl Store {
     /// Returns the time of the latest snapshot, if it is in the window and its values are the
     /// current ones.
     pub(super) fn current_time(&self, (from_ms, to_ms): (i64, i64)) -> Option<i64> {
-        // Without a layout, the rows were loaded from disk, and there are no current values.
+        // The layout's ID is 0 until a snapshot is appended. Any rows were then loaded from disk,
+        // and there are no current values.
         self.axis.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
     }
 
@@ -92,7 +93,8 @@ impl Store {
 pub(super) struct Window<'a> {
     store: &'a Store,
     parts: Vec<(&'a Part, Range<usize>)>,
-    /// The window's rows, if the query treats the initial zero of a counter as a sample.
+    /// The rows in which to look for the initial zero of a counter. `None` unless the query treats
+    /// that zero as a sample.
     pub(super) zeros: Option<&'a Rows>,
     /// Set if the window has rows, and they are in the finest tier.
     pub(super) extent: Option<Extent>,
@@ -148,16 +150,18 @@ impl<'a> Window<'a> {
         Window { store, extent: Extent::of(store, &parts), parts, zeros, stretches: Vec::new() }
     }
 
+    /// Calls `each` with the index and the ends of each entry that has samples. The result is as
+    /// for `Store::each_latest`.
     fn each(mut self, entries: &[Entry], mut each: impl FnMut(u32, &Ends)) -> Option<bool> {
         let store = self.store;
         // A full store drops the older rows of some series.
         let trimmed = store.trimmed.map_or(i64::MIN, |time| store.axis.to_reader_time(time));
-        let complete = self.extent.clone().filter(|extent| trimmed <= extent.first_ms);
-        // Returns the extent if a series has had its current value since before the window. Series
-        // that rules record are excluded, because their current value is not in a row yet.
+        let untrimmed_extent = self.extent.clone().filter(|extent| trimmed <= extent.first_ms);
+        // Returns the extent if a series has had its current value since before the window. The
+        // series of recording rules are excluded, because their current value is not in a row yet.
         let constant_extent = |entry: &Entry| {
             let staged = &store.tiers[0].staged;
-            let extent = complete.as_ref().filter(|_| entry.in_layout)?;
+            let extent = untrimmed_extent.as_ref().filter(|_| entry.in_layout)?;
             staged.is_idle_before(entry.id, extent.rows.start).then_some(extent)
         };
         let (mut previous, mut changed) = (None, Vec::new());
@@ -214,6 +218,7 @@ impl<'a> Window<'a> {
             None => (stretch.first.time, exported(stretch.first)),
         };
         let (first, last) = (start(found.first()?), found.last()?.last);
+        // The total of the counter's values just before each of its resets.
         let lost = is_counter(series.key.definition.kind).then(|| {
             found.windows(2).fold(0.0, |lost, pair| {
                 let before_gap = exported(pair[0].last);

@@ -18,7 +18,8 @@ const PREFETCHED_BYTES: usize = 96;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Entry {
     pub(super) id: u32,
-    /// The index of the series' labels. A series whose definition changed has several entries.
+    /// The index of the series' labels among the selection's distinct label sets. A series whose
+    /// definition changed has several entries with the same index.
     pub(super) index: u32,
     pub(super) kind: Kind,
     unit: Unit,

@@ -1,7 +1,7 @@
 //! The series that rules read. The store admits them first and retains them longest.
 //!
-//! The *reach* of a series is the longest lookback, in milliseconds, of the selectors that match
-//! it.
+//! The *reach* of a series is the longest lookback, in milliseconds, among the selectors that match
+//! that series.
 
 use crate::store::Store;
 use std::collections::HashMap;
@@ -15,6 +15,7 @@ use tachometer_query::{METRIC_NAME, Matcher};
 #[derive(Debug, Default)]
 pub struct Interest {
     by_name: HashMap<String, Vec<Selector>, foldhash::fast::RandomState>,
+    /// The selectors that do not require a specific metric name.
     unnamed: Vec<Selector>,
 }
 

@@ -5,8 +5,8 @@
 
 use tachometer_query::{Labels, MatchOp, Matcher};
 
-/// For a label without an equality matcher, the maximum number of values that are searched
-/// separately.
+/// If a label has no equality matcher, the label sets are split into runs with the same value of
+/// that label. At most this many runs are searched further; the remaining ones are kept whole.
 const MAX_RUNS: usize = 16;
 
 /// Whether all label sets have the same names.
@@ -32,7 +32,9 @@ pub(super) fn narrow<'a, T: AsRef<Labels>>(all: &'a [T], matchers: &[&Matcher]) 
     parts
 }
 
-/// Searches label sets that agree in their first `depth` labels.
+/// Searches label sets that agree in their first `depth` labels, and adds the candidates to
+/// `parts`. `values` holds the required value of each label by position, or `None` if any value is
+/// allowed.
 fn search<'a, T: AsRef<Labels>>(
     mut all: &'a [T],
     values: &[Option<&str>],
@@ -76,6 +78,7 @@ mod tests {
         let mut all: Vec<_> = (0..600).map(labels).collect();
         all.sort();
         assert!(is_uniform(&all) && !is_uniform(&[labels(0), Box::new(Labels::empty())]));
+        // The equality matchers, and the expected number of candidates.
         let cases: [(&[(&str, &str)], usize); 7] = [
             (&[], 600),
             (&[("a", "1"), ("b", "30")], 5),

@@ -1,4 +1,5 @@
-//! Stores the series that rules record in every tier and on disk, like the engine's own series.
+//! Stores the output of recording rules. Like the engine's own series, it is kept in every tier and
+//! on disk.
 //!
 //! Rules are evaluated after a snapshot has been appended, so their results are stored in the next
 //! row. Queries for the current value see them immediately. A series keeps its last recorded value
@@ -23,7 +24,7 @@ pub(crate) struct RecordedSeries {
     pub(crate) refused: usize,
     /// The memory that the stored series use, excluding their rows.
     bytes: usize,
-    /// Whether the next recording tries to admit refused series again.
+    /// Whether the next call of `Store::record_all` tries to admit refused series again.
     retry: bool,
     /// The definition of each metric name.
     definitions: BTreeMap<String, Arc<Definition>>,
@@ -31,7 +32,7 @@ pub(crate) struct RecordedSeries {
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    /// The ID of the series in the store.
+    /// The ID of the series in the store, or `REFUSED` if it is not stored.
     id: u32,
     /// The series' share of [`RecordedSeries::bytes`], or `None` if it was refused for lack of
     /// capacity.
@@ -53,7 +54,7 @@ impl RecordedSeries {
         }
     }
 
-    /// Tries to admit refused series again when they are next recorded.
+    /// Schedules another attempt to admit the refused series, for when they are next recorded.
     pub(crate) fn retry_refused(&mut self) {
         self.retry = true;
     }
@@ -137,8 +138,8 @@ impl Store {
         }
     }
 
-    /// Returns the ID for a newly recorded series: [`REFUSED`] if its labels cannot be stored, or
-    /// `None` if the store has no capacity for it.
+    /// Returns the ID for a newly recorded series. Returns [`REFUSED`] if its labels cannot be
+    /// stored, and `None` if the store has no capacity for it.
     fn admit_recorded(&mut self, labels: &Labels) -> Option<u32> {
         let Some(key) = self.recorded.key(labels) else { return Some(REFUSED) };
         match self.find(&key) {

@@ -1,9 +1,9 @@
 //! Assigns each sample of a scraped series the time of its scrape.
 //!
-//! The store has one row per snapshot, so a scrape appears in any number of rows, some time after
-//! it happened. Each source also has a [`SCRAPE_TIME`] series that changes together with its other
-//! series. This module calls that series the source's *clock*. Queries see one sample for each
-//! distinct scrape time.
+//! The store has one row per snapshot, so the values of a scrape first appear some time after it
+//! happened, and can repeat in many rows. Each scraped source also has a [`SCRAPE_TIME`] series
+//! that changes together with its other series. This module calls that series the source's *clock*.
+//! Queries see one sample for each distinct scrape time.
 
 use super::series_cache::SeriesCache;
 use crate::reading::{Rows, SeriesData};
@@ -22,7 +22,7 @@ const REPEAT_MS: i64 = 4 * 60_000;
 /// The maximum delay between a scrape and its row, in addition to the step of the coarsest tier.
 const DELAY_MS: i64 = 5 * 60_000;
 
-/// The ID of the series that holds another series' scrape times.
+/// The ID of the series that holds the scrape times of a scraped series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock(u32);
 
@@ -75,6 +75,7 @@ impl Store {
     }
 }
 
+/// Converts the stored value of a clock, the bits of a float in seconds, to milliseconds.
 fn scrape_ms(bits: u64) -> i64 {
     (f64::from_bits(bits) * 1e3).round() as i64
 }
@@ -86,6 +87,7 @@ pub(super) struct Point {
     pub(super) time: i64,
     /// The time of the last row that holds the sample's value.
     pub(super) row: i64,
+    /// Whether the sample comes from a new scrape, as opposed to repeating an earlier value.
     is_scrape: bool,
 }
 
@@ -93,6 +95,7 @@ pub(super) struct Point {
 #[derive(Debug, Default)]
 pub(super) struct Scrapes {
     points: Vec<Point>,
+    /// The times of the staleness markers.
     ends: Vec<i64>,
 }
 
@@ -106,19 +109,22 @@ impl Scrapes {
             let scrape = clock.next().flatten();
             let now = (row, scrape, value.is_some());
             let (last_row, last_scrape, was_present) = std::mem::replace(&mut before, now);
-            let new = scrape.filter(|_| scrape != last_scrape);
+            let new_scrape = scrape.filter(|_| scrape != last_scrape);
             if value.is_none() {
                 if was_present {
-                    let time = scrapes.assign_time(new, row);
+                    let time = scrapes.assign_time(new_scrape, row);
                     scrapes.ends.push(time);
                 }
                 return;
             }
             let repeats = |row: i64| scrape.map(|scrape| row.saturating_sub(scrape) / REPEAT_MS);
-            if new.is_some() || scrape.is_none() || !was_present || repeats(row) > repeats(last_row)
+            if new_scrape.is_some()
+                || scrape.is_none()
+                || !was_present
+                || repeats(row) > repeats(last_row)
             {
-                let time = scrapes.assign_time(new, row);
-                scrapes.points.push(Point { time, row, is_scrape: new.is_some() });
+                let time = scrapes.assign_time(new_scrape, row);
+                scrapes.points.push(Point { time, row, is_scrape: new_scrape.is_some() });
             } else if let Some(last) = scrapes.points.last_mut() {
                 last.row = row;
             }
@@ -210,9 +216,9 @@ impl<'a> Reader<'a> {
         self.times.entry(clock.id).or_insert_with(read).clone()
     }
 
-    /// Finds the scrape times of a series that was read from disk, where links are not stored. A
-    /// source matches if the series has all of the source's labels and changes only when the
-    /// source's scrape time does.
+    /// Finds the scrape times of a series that was read from disk, because the log does not store
+    /// which clock a series has. A source matches if the series has all of the source's labels and
+    /// changes only when the source's scrape time does.
     fn infer_times(&mut self, series: &Series, reading: &SeriesData) -> Option<Arc<[Option<i64>]>> {
         let shared_label_count = |clock: &Series| {
             let source_labels =

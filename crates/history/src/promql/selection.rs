@@ -1,5 +1,5 @@
-//! Binds a selector to the IDs of its series, and keeps them current from the store's log of
-//! changes.
+//! Binds a selector to the IDs of its series, and uses the store's log of changes to keep those IDs
+//! current.
 
 use super::QuerySeries;
 use super::changes::{Changes, Version};
@@ -41,7 +41,7 @@ struct SelectedSeries {
 
 impl SelectedSeries {
     /// Updates the entries of the series that were added, removed, started or ended since the last
-    /// call.
+    /// call. Returns `None` if selecting the series fails.
     fn update(&mut self, history: &History, store: &Store) -> Option<()> {
         if self.version == store.version() {
             return Some(());
@@ -66,6 +66,7 @@ impl SelectedSeries {
 
     /// Updates or removes the entries that have changed.
     fn refresh(&mut self, changes: &Changes<'_>) {
+        // Removed entries are marked with the ID `REFUSED`, and dropped below.
         let mut has_removed = false;
         for entry in self.entries.iter_mut().filter(|entry| changes.contains(entry.id)) {
             match changes.retained(entry.id) {
@@ -96,10 +97,11 @@ impl SelectedSeries {
             let position = entries.partition_point(|entry| shape[entry.index] <= labels);
             let previous =
                 entries[..position].last().into_iter().chain(new.last().map(|new| &new.1));
-            let shared = previous.map(|entry| entry.index).find(|index| shape[*index] == labels);
+            let existing_index =
+                previous.map(|entry| entry.index).find(|index| shape[*index] == labels);
             new.push((
                 position,
-                Entry::new(series, shared.unwrap_or_else(|| shape.insert(labels))),
+                Entry::new(series, existing_index.unwrap_or_else(|| shape.insert(labels))),
             ));
         }
         if !windows.is_empty() {
@@ -121,8 +123,8 @@ impl SelectedSeries {
         self.update(history, &store)?;
         let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
         let mut window = Window::of(&store, &rows);
-        // The windows of coarser tiers use the general evaluator, which reads them without the
-        // lock.
+        // A window in a coarser tier has no extent. It falls back to the general evaluator, which
+        // reads it without holding the store's lock.
         let extent = window.extent.clone()?;
         let (mut previous, mut has_data) = (None, false);
         let cache = history.shared.owner.series_cache().windows(&store);
@@ -163,8 +165,8 @@ impl SelectedSeries {
         self.found(history, &store, has_data)
     }
 
-    /// Completes a read. Returns `None` if the selector also matches a histogram's classic series,
-    /// such as `_bucket`.
+    /// Builds the result of a read. Returns `None` if the selector also matches a histogram's
+    /// classic series, such as `_bucket`.
     fn found(&self, history: &History, store: &Store, has_data: bool) -> Option<Found> {
         let parts = history.parts(store, &self.matchers, !has_data).ok()?;
         parts.is_none().then(|| Found { shape: self.shape.clone(), has_data })

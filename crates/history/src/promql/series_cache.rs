@@ -113,21 +113,22 @@ impl SeriesCache {
         (self.windows.clone(), max_bytes)
     }
 
-    /// The size limit of one part of the cache, if the cache is to grow by `extra_bytes` bytes.
+    /// The size limit of one part of the cache, in bytes, if the cache is to grow by `extra_bytes`.
     fn limit(&mut self, store: &Store, extra_bytes: usize, part: Part) -> usize {
         let has_rules = !store.admission.interests.is_empty();
         let shares = if has_rules { SHARES_WITH_RULES } else { SHARES_WITHOUT_RULES };
-        let (share, all) = (shares[part as usize], shares.iter().sum::<usize>());
+        let (share, total_shares) = (shares[part as usize], shares.iter().sum::<usize>());
         let sizes = [Part::Rules, Part::Others, Part::Windows].map(|part| self.bytes(part));
         let used: usize = sizes.iter().sum();
-        // The windows count twice to leave them space to grow after the store's lock is released.
+        // The window cache is counted twice, so that it has space to grow after the store's lock is
+        // released.
         let wanted = used + extra_bytes + sizes[Part::Windows as usize];
-        let allowed = self.allowance.ask(wanted, store.max_bytes / 64 * all);
+        let allowed = self.allowance.ask(wanted, store.max_bytes / 64 * total_shares);
         self.allowance.hold(used);
         // The allowance grows with the total size, so a part may exceed its share of the allowance
         // by using what the other parts leave unused.
         let left_by_others = allowed.saturating_sub(used - sizes[part as usize]);
-        (allowed / all * share).max(left_by_others).min(store.max_bytes / 64 * share)
+        (allowed / total_shares * share).max(left_by_others).min(store.max_bytes / 64 * share)
     }
 
     fn bytes(&self, part: Part) -> usize {
@@ -147,7 +148,7 @@ impl SeriesCache {
         let mut found = Vec::new();
         for series in all {
             let labels = self.interner.entry(series).labels;
-            // Share the memory of the cached set, if there is one.
+            // If the cache has an equal label set, share its memory.
             let metric = self.names.get(series.key.definition.name.as_str());
             found.push((
                 series,
@@ -208,8 +209,8 @@ impl SeriesCache {
         }
         if self.bytes(part) + bytes > max_bytes {
             if part == Part::Rules {
-                // Rules read all of their names in turn, so evicting one name for another would not
-                // help.
+                // Each round of rule evaluation reads all of these names, so evicting one name for
+                // another would not help.
                 return;
             }
             self.names.retain(|_, cached| cached.part == Part::Rules);
@@ -226,11 +227,11 @@ impl SeriesCache {
 
     /// Applies the additions and removals of series since the last call.
     fn update(&mut self, store: &Store) {
-        let version = std::mem::replace(&mut self.version, store.version());
-        if version == self.version {
+        let previous = std::mem::replace(&mut self.version, store.version());
+        if previous == self.version {
             return;
         }
-        match store.changes_since(version) {
+        match store.changes_since(previous) {
             Some(changes) => self.apply(&changes),
             None => self.names.clear(),
         }
@@ -334,7 +335,7 @@ mod tests {
     use crate::promql::interest::Interest;
 
     #[test]
-    fn the_names_of_rules_may_grow_to_their_whole_share() {
+    fn the_cache_of_metrics_that_rules_select_may_fill_its_whole_share() {
         let mut store = Store::new(&[(1_000, 300_000)], 64 << 20);
         let _priority = store.admission.interests.add(Interest::default());
         let (mut cache, share) = (SeriesCache::default(), 20 << 20);

@@ -25,7 +25,7 @@ const GRANULE: usize = 16;
 /// The window of one histogram, in the finest tier.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SlidingWindow {
-    /// The numbers of the window's rows in which the series has samples. Empty before the first
+    /// The row numbers, within the window, at which the series has samples. Empty before the first
     /// read.
     rows: Range<u64>,
     /// The times of the first and last of `rows`.
@@ -40,8 +40,8 @@ pub(super) struct SlidingWindow {
     buckets: Buckets,
     /// The block and position of the next row to leave the window, and of the next row to enter it.
     cursors: [(u32, Cursor); 2],
-    /// The end of the last window whose counts exceeded the capacity of [`Buckets`]. The counts are
-    /// not computed again until the window has moved past that row.
+    /// The exclusive end row of the last window whose counts exceeded the capacity of [`Buckets`].
+    /// The counts are not computed again until the window has moved past that row.
     overflow_end: u64,
 }
 
@@ -93,10 +93,10 @@ impl SlidingWindow {
         let mut is_valid = true;
         let add = |gain: &Gain| is_valid &= buckets.add(gain).is_some();
         each_gain(store, series, self.rows.end..rows.end, entering, add)?;
-        let total = buckets.total;
+        let total_before = buckets.total;
         let subtract = |gain: &Gain| is_valid &= buckets.subtract(gain).is_some();
         each_gain(store, series, old_start..start, leaving, subtract)?;
-        *initial = initial.wrapping_add(u64::from(total - buckets.total));
+        *initial = initial.wrapping_add(u64::from(total_before - buckets.total));
         buckets.shrink();
         is_valid.then_some(())
     }
@@ -242,8 +242,8 @@ impl Buckets {
         Some(())
     }
 
-    /// Drops the empty buckets at both ends once they are more than half of the range, as after an
-    /// outlier.
+    /// Drops the empty buckets at both ends once they are more than half of the range. That happens
+    /// when an outlier leaves the window.
     fn shrink(&mut self) {
         let is_empty = |granule: &&[u32]| granule.iter().all(|count| *count == 0);
         let start = GRANULE * self.counts.chunks(GRANULE).take_while(is_empty).count();

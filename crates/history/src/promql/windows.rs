@@ -1,4 +1,5 @@
-//! A cache of the histogram gains in recently queried windows.
+//! A cache of the *gain* of histograms (the increase of their buckets and sum) in recently queried
+//! windows.
 //!
 //! A rule queries the same span repeatedly, each time a second later, and a graph queries a series
 //! of overlapping windows. Nearly all rows of such a window were already summed for the previous
@@ -27,7 +28,8 @@ struct Cache {
     /// Keyed by the series' serial number and the window's span.
     windows: HashMap<(u64, i64), Window, foldhash::fast::RandomState>,
     bytes: usize,
-    /// The end time of the last window that found the cache full and triggered an eviction.
+    /// The end time of the last window whose insertion triggered an eviction because the cache was
+    /// full. Further windows with that end time do not repeat the eviction for this reason.
     full_at: Option<i64>,
     /// The number of windows that remained after the last eviction.
     retained: usize,
@@ -148,8 +150,9 @@ impl SeriesData {
     }
 
     /// Computes the gain of the `current` rows from the cached window `previous`, reading only the
-    /// rows in which they differ. Returns `None` if a block of `previous` is no longer covered, the
-    /// window moved backwards, or reading the whole window is no more work.
+    /// rows in which they differ. Returns `None` if `current` lacks a block of `previous`, if the
+    /// window moved backwards, or if the rows that differ are more than half as many as those of
+    /// `current`.
     fn advance(&self, previous: Window, current: &mut [RowRange]) -> Option<Gain> {
         let is_same = |a: &RowRange, b: &RowRange| (a.tier, a.block) == (b.tier, b.block);
         let mut kept = 0;
@@ -160,9 +163,9 @@ impl SeriesData {
             }
             kept += (new.start..old.rows.end).len();
         }
-        let [old, new] = [&previous.rows, &*current]
+        let [old_rows, new_rows] = [&previous.rows, &*current]
             .map(|ranges| ranges.iter().map(|range| range.rows.len()).sum::<usize>());
-        if 2 * (old + new - 2 * kept) > new {
+        if 2 * (old_rows + new_rows - 2 * kept) > new_rows {
             return None;
         }
         let (mut gained, mut new_buckets) = (previous.gained, Vec::new());

@@ -11,7 +11,7 @@ use crate::store::series::{Key, Series};
 use tachometer_engine::columns::is_cumulative;
 
 impl Series {
-    /// Whether the series has a zero before each of its starts.
+    /// Whether the series gets a synthetic zero sample each time that it starts or restarts.
     pub(crate) fn has_zeros(&self) -> bool {
         self.starts_at_zero && (is_cumulative(self.key.definition.kind) || self.key.is_summary_sum)
     }

@@ -15,7 +15,7 @@ impl SeriesData {
     /// converted to the definition `target`.
     pub(crate) fn gained_in_gaps(&self, after: i64, target: &Definition) -> Vec<HistogramSnapshot> {
         let definition = &self.key.definition;
-        let contents = |cell: Cell<&Chunk>| {
+        let cumulative_at = |cell: Cell<&Chunk>| {
             let (part, chunk, run, row) = self.locate(cell.time)?;
             let (start, mut total) = (usize::from(run.start), Total::default());
             if let Some(base) = chunk.base_at(start, run.origin, definition.precision) {
@@ -27,7 +27,7 @@ impl SeriesData {
             Some(total.converted(definition, target))
         };
         let gained = self.gaps(after).filter_map(|(last, first)| {
-            let (last, first) = (contents(last)?, contents(first)?);
+            let (last, first) = (cumulative_at(last)?, cumulative_at(first)?);
             // After a reset, `since` returns all of `first`, which the filter rejects.
             first
                 .since(&last)
@@ -37,7 +37,8 @@ impl SeriesData {
         gained.collect()
     }
 
-    /// The sum of the values that a float histogram gained in the rows after `after` up to `to`.
+    /// The sum of the values that a float histogram gained in the rows later than `after`, up to
+    /// and including `to`.
     pub(crate) fn float_sum(&self, after: i64, to: i64) -> f64 {
         self.cumulative_increase(after, to, |cell| {
             if let Some(latest) = self.latest_at(cell.time) {
@@ -60,8 +61,8 @@ impl SeriesData {
         Some((part, chunk, runs.filter(|run| usize::from(run.start) <= row).last()?, row))
     }
 
-    /// Returns a histogram's cumulative value at `time`, if that is the newest row of the tier and
-    /// contains the series.
+    /// Returns a histogram's cumulative value at `time`, if the row at that time is the newest of
+    /// its tier and contains the series.
     pub(crate) fn latest_at(&self, time: i64) -> Option<&HistogramSnapshot> {
         let last = self.rows.parts.last().and_then(|part| part.times.last())?;
         self.latest.as_deref().filter(|_| *last == time)
@@ -102,8 +103,8 @@ impl SeriesData {
         let mut total = Total::default();
         let base = |chunk: &Chunk| chunk.base(precision).unwrap_or_default();
         // The index of the part whose base (its cumulative value at the start of the block) must
-        // still be added. If that part would also subtract its base, the two cancel and the base is
-        // not decoded.
+        // still be added. If the base would then be subtracted again for that part, the two
+        // operations cancel and the base is not decoded.
         let mut pending_base = None;
         for (index, (part, chunk)) in self.parts().enumerate() {
             let Some(chunk) = chunk else { continue };
@@ -115,7 +116,8 @@ impl SeriesData {
             // For the last part, the tier's latest value takes the place of the next block's base.
             let is_last = index + 1 == self.columns.len() && hi == rows && self.is_unbroken(index);
             let latest = self.latest.as_ref().filter(|_| is_last);
-            // Decode whichever is fewer: the block's rows before the window, or those within it.
+            // Decode whichever rows are fewer: the block's rows before the window, or those within
+            // it.
             if (continues || latest.is_some()) && (has_pending_base || lo < rows / 2) {
                 // The increase up to the end of a block is the next block's base (or the latest
                 // value), minus this block's base and the increases in its rows before the window.

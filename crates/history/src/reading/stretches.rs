@@ -1,4 +1,4 @@
-//! Divides the rows of a series into stretches, within which it is never reset.
+//! Divides the rows of a series into *stretches*: consecutive rows without a reset of the series.
 
 use crate::column::chunk::Chunk;
 use crate::column::{Origin, Run};
@@ -60,12 +60,12 @@ pub(crate) fn stretches<'a, C: Column>(
 ) {
     let mut last = None;
     for (part, within, column) in parts {
-        let mut before = 0;
+        let mut values_before = 0;
         column.runs(part.block, part.times.len(), |run| {
             let cell = |row: usize| Cell {
                 time: part.times[row],
                 column,
-                index: before + row - usize::from(run.start),
+                index: values_before + row - usize::from(run.start),
             };
             let rows = usize::from(run.start).max(part.lo)..run.end().min(within.end);
             let first = rows.start.max(within.start);
@@ -84,7 +84,7 @@ pub(crate) fn stretches<'a, C: Column>(
             if !rows.is_empty() {
                 last = Some(cell(rows.end - 1));
             }
-            before += usize::from(run.len);
+            values_before += usize::from(run.len);
         });
     }
 }

@@ -1,8 +1,8 @@
 //! Decides which series to store when they do not all fit.
 //!
 //! Series, excluding their rows, may use two thirds of the memory limit. Ended series are evicted
-//! first, followed by those that no rule reads. Refused series are admitted as soon as there is
-//! capacity again. The series of alerts have an additional reserve.
+//! first, followed by live series that no rule reads. Refused series are admitted as soon as there
+//! is capacity again. The series of alerts have an additional reserve.
 
 use crate::column::Origin;
 #[cfg(feature = "promql")]
@@ -20,12 +20,13 @@ use tachometer_engine::columns::Identity;
 use tachometer_engine::external::SCRAPE_TIME;
 use tachometer_engine::naming::Labels;
 
-/// The number of generations between attempts to admit refused series.
+/// The number of snapshots between attempts to admit refused series.
 const RETRY_GENERATIONS: u64 = 60;
 /// Ended series may take a quarter of the memory limit, or this many bytes if that is more.
 const MIN_ENDED_BYTES: usize = 1 << 20;
-/// The reserve for alerts is the memory limit divided by this number. All series together stay
-/// below the three quarters at which [`Store::enforce_memory_limit`] evicts those that rules read.
+/// The reserve for alerts is the memory limit divided by this number. Even with this reserve, all
+/// series together stay below three quarters of the limit, above which
+/// [`Store::enforce_memory_limit`] evicts even series that rules read.
 const ALERT_RESERVE_DIVISOR: usize = 16;
 /// The tables that are indexed by ID grow by their length divided by this number.
 const GROWTH_DIVISOR: usize = 32;
@@ -38,7 +39,7 @@ fn is_alert(definition: &Definition) -> bool {
 pub(crate) struct Admission {
     #[cfg(feature = "promql")]
     pub(crate) interests: Interests,
-    /// The number of series of the layout that are refused.
+    /// The number of series in the engine's layout that are not stored for lack of capacity.
     pub(crate) refused: usize,
     /// Whether rules read any of the refused series.
     pub(crate) refuses_rule_inputs: bool,
@@ -57,7 +58,7 @@ pub(crate) struct Admission {
     retry_at: u64,
 }
 
-/// The highest class of series that an eviction may remove. Each includes the earlier ones.
+/// Which series an eviction may remove. Each variant also includes the series of the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Eviction {
     /// Series that have ended and are outside the range of every rule.
@@ -144,8 +145,8 @@ impl Store {
 
     /// The memory of the table entries of removed series, which are kept for new series.
     ///
-    /// The tables never shrink. If the memory limit was lowered after they grew, only two thirds of
-    /// it are counted, so that the history can still store something.
+    /// The tables never shrink. If the memory limit was lowered after they grew, the result is
+    /// capped at two thirds of the limit, so that the history can still store something.
     pub(crate) fn vacant_bytes(&self) -> usize {
         (self.free.len() * self.constant_cost()).min(self.max_bytes / 3 * 2)
     }
@@ -156,7 +157,7 @@ impl Store {
     }
 
     /// If the series leave less than a quarter of the usable memory for rows, returns the
-    /// [`Store::fixed_bytes`] to which they must be reduced. That happens because a series grows
+    /// [`Store::fixed_bytes`] to which they must be reduced. This can happen because a series grows
     /// when it first changes, and because the limit can shrink with the memory budget.
     pub(crate) fn eviction_target(&self) -> Option<usize> {
         let usable = self.usable_bytes();
@@ -212,8 +213,8 @@ impl Store {
         (has_changed || has_capacity) && self.admission.refused > 0
     }
 
-    /// Prepares an empty store for `count` series, because growing its index hashes all labels
-    /// again.
+    /// Reserves capacity for `count` series in an empty store, because growing its index later
+    /// would hash all labels again.
     pub(crate) fn expect_series(&mut self, count: usize) {
         if self.by_key.len() == 0 {
             let most = self.series_limit(false) / self.constant_cost();
@@ -221,7 +222,8 @@ impl Store {
         }
     }
 
-    /// Adds a series that is in no layout if it fits, and returns its ID or [`REFUSED`].
+    /// Adds a series that is not in the engine's layout. Returns its ID, or [`REFUSED`] if it does
+    /// not fit.
     pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
         let cost = self.max_cost(&key);
         let limit = self.series_limit(is_alert(&key.definition)) + self.reserve(&key.definition);
@@ -328,8 +330,8 @@ impl Store {
         }
     }
 
-    /// Removes series until they take at most `target` bytes, and returns how many of them were
-    /// live.
+    /// Removes series until they take at most `target` bytes, and returns how many of the removed
+    /// series were live.
     ///
     /// If live series were removed, [`Store::count_refused`] must be called afterwards.
     pub(crate) fn evict(&mut self, target: usize, max_eviction: Eviction) -> u64 {
@@ -337,16 +339,17 @@ impl Store {
             return 0;
         }
         let (now, step) = (self.counts.generations, self.tiers[0].step as u64);
+        // Series with lower ranks are evicted first.
         let rank = |series: &Series| {
             let is_in_range = now.saturating_sub(series.last_seen) * step < u64::from(series.reach);
             // Histograms have the largest rows. Removing the newest series first keeps older
             // metrics complete.
-            let live = (!series.key.is_histogram(), u64::MAX - series.serial);
+            let live_order = (!series.key.is_histogram(), u64::MAX - series.serial);
             match (series.live, series.reach) {
                 (false, _) if !is_in_range => (Eviction::Ended, 0, (false, series.last_seen)),
-                (true, 0) => (Eviction::Unread, 0, live),
+                (true, 0) => (Eviction::Unread, 0, live_order),
                 (false, _) => (Eviction::Unread, 1, (false, series.last_seen)),
-                (true, _) => (Eviction::All, 0, live),
+                (true, _) => (Eviction::All, 0, live_order),
             }
         };
         let ranked = self.series.iter().flatten().map(|series| (rank(series), series.id));
@@ -414,8 +417,8 @@ impl Store {
         self.admission.newly_ended_bytes = 0;
         let live_cost = |series: &Series| {
             let columns = self.tiers.iter().filter_map(|tier| tier.tracks.columns(series.id));
-            // The labels of a live series count only if a rule records it. Such labels are not
-            // shared.
+            // The labels of a live series count only if a recording rule produces the series. Such
+            // labels are not shared.
             let labels = if series.owns_labels { unshared_bytes(&series.key.labels) } else { 0 };
             self.constant_cost() + columns.count() * Columns::BYTES + labels
         };

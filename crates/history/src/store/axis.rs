@@ -4,9 +4,9 @@
 //! The engine's time can be behind the last snapshot, if a process starts with a different clock
 //! than its predecessor or a fast clock is corrected. Axis time then continues from the last
 //! snapshot, so rows stay in arrival order in memory and on disk. Readers see the engine's time:
-//! the last snapshot is now, and earlier rows are shifted by the same amount, back to a gap that is
-//! large enough to absorb the difference. Once the engine's time passes the axis, the two agree
-//! again.
+//! the last snapshot appears at the engine's current time, and earlier rows are shifted back by the
+//! same amount. Each gap absorbs as much of the shift as fits in it, so the rows before it are
+//! shifted less or not at all. Once the engine's time passes the axis, the two agree again.
 //!
 //! A gap is an interval longer than [`HISTORY_GAP`], caused by a stopped process, a suspended
 //! machine or a clock jump. However long it is, it ages rows by only one step of the coarsest tier,
@@ -22,6 +22,7 @@ const TOLERANCE: i64 = 10_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Axis {
+    /// The engine's time and the axis time of the last snapshot.
     last: Option<(Moment, i64)>,
     /// The number of times that the engine's time fell behind the last snapshot.
     pub(crate) steps_back: u64,
@@ -76,8 +77,8 @@ impl Axis {
         self.last = Some((now, time));
     }
 
-    /// Records a gap if two consecutive rows of a tier are far apart. Finer tiers, which are loaded
-    /// later, narrow its bounds.
+    /// Records a gap if two consecutive rows of a tier are far apart. If the gap is already known,
+    /// its bounds are narrowed. That happens when a finer tier is loaded after a coarser one.
     pub(crate) fn record_gap(&mut self, from: i64, to: i64) {
         // The rows of consecutive steps are at most two steps apart.
         if to.saturating_sub(from) <= millis(HISTORY_GAP).max(2 * self.step) {
@@ -120,12 +121,13 @@ impl Axis {
         reader_time.saturating_add(self.shift(|shift_ms| reader_time.saturating_add(shift_ms)))
     }
 
-    /// Returns the amount by which readers see a time shifted back. Walks the gaps from newest to
-    /// oldest until `time`, called with the shift so far, returns an axis time after the gap.
-    fn shift(&self, time: impl Fn(i64) -> i64) -> i64 {
+    /// Returns the amount by which readers see a time shifted back. `axis_time` converts a
+    /// candidate shift to the axis time in question. Each gap that ends after that time reduces the
+    /// shift, starting with the newest gap.
+    fn shift(&self, axis_time: impl Fn(i64) -> i64) -> i64 {
         let mut shift_ms = self.ahead;
         for gap in self.gaps.iter().rev() {
-            if shift_ms == 0 || time(shift_ms) >= gap.to {
+            if shift_ms == 0 || axis_time(shift_ms) >= gap.to {
                 break;
             }
             shift_ms = (shift_ms - (gap.to - gap.from - 1)).max(0);

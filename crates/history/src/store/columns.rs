@@ -118,7 +118,8 @@ impl Columns {
         size_change
     }
 
-    /// Writes the staged rows of a series in `state` to its columns, except for a held histogram.
+    /// Writes the staged rows of a series in `state` to its columns, except for a row that a
+    /// histogram still holds in a slot.
     pub(super) fn catch_up(&mut self, tier: &Tier, class: Class, state: State) -> SizeChange {
         self.catch_up_to(staged_end(tier, class, state), tier, class, state)
     }
@@ -220,8 +221,8 @@ impl Columns {
         size_change
     }
 
-    /// Adds a row in which a histogram has the value `now`, and gained `gain`. `stagger` differs
-    /// between series, so that they compact their columns in different rows.
+    /// Adds a row in which a histogram has the value `now`, and gained `gain`. `stagger` is a
+    /// number that differs between series, so that they compact their columns in different rows.
     pub(super) fn push_histogram(
         &mut self,
         (tier, row): (&Tier, RowPosition),
@@ -239,8 +240,8 @@ impl Columns {
                 })
             };
             columns.head.push_histogram((row.block, row.index), (gain, stagger), origin, base);
-            // In the finest tier all blocks begin with one snapshot, so each histogram packs its
-            // base at a different row.
+            // In the finest tier, the columns of all histograms begin with the same snapshot. To
+            // spread the work, each histogram packs its base at a different row.
             if columns.is_coarse || usize::from(row.index) > stagger % HISTORY_COMPACTION_ROWS {
                 columns.head.compact();
             }
@@ -339,19 +340,20 @@ impl Columns {
         self.close(tier.rows_of(self.head.block))
     }
 
+    /// Turns the growing column, whose block has `rows` rows, into a chunk.
     fn close(&mut self, rows: usize) -> SizeChange {
         let before = self.head.heap() + self.list_bytes();
-        let (mut chunks, mut closed) = (0, 0);
+        let (mut chunks, mut closed_bytes) = (0, 0);
         if let Some(chunk) = std::mem::replace(&mut self.head, Head::EMPTY).finish()
             && !self.chunks.last_mut().is_some_and(|last| last.extend(&chunk, rows))
         {
             if self.chunks.len() == self.chunks.capacity() {
                 self.chunks.reserve_exact(1 + self.chunks.len() / 16);
             }
-            (chunks, closed) = (1, chunk.heap());
+            (chunks, closed_bytes) = (1, chunk.heap());
             self.chunks.push(chunk);
         }
-        SizeChange { bytes: (self.list_bytes() + closed) as isize - before as isize, chunks }
+        SizeChange { bytes: (self.list_bytes() + closed_bytes) as isize - before as isize, chunks }
     }
 
     /// Drops the columns before `block`.

@@ -1,8 +1,8 @@
 //! The rows of a series whose value has not changed: a scalar, or an empty histogram.
 //!
 //! Most series of a large application never change. Instead of columns, they have one value and a
-//! [`Presence`]: the rows of the tier that contain them. Series that appear and end together share
-//! it, so a constant series takes no more memory as time passes.
+//! [`Presence`]: the rows of the tier that contain the series. Series that appear and end together
+//! share one presence, so a constant series takes no more memory as time passes.
 
 use crate::column::{ALLOCATION, Origin, Run};
 use crate::store::tier::{Span, Tier};
@@ -10,7 +10,8 @@ use foldhash::fast::RandomState;
 use hashbrown::HashTable;
 use std::hash::BuildHasher;
 
-/// A series that has more runs than this in the retained rows of a tier gets columns.
+/// A series that has more runs than this in the retained rows of a tier is stored in columns
+/// instead, even if its value is constant.
 const MAX_RUNS: usize = 8;
 
 /// Consecutive rows that contain a series, by their numbers in the tier. They can span blocks.
@@ -29,7 +30,7 @@ impl TierRun {
     }
 }
 
-/// The rows of a tier that contain a constant series, without those that are
+/// The rows of a tier that contain a constant series, excluding the rows that are
 /// [staged](super::staged).
 #[derive(Debug, Default)]
 pub(crate) struct Presence {

@@ -31,7 +31,7 @@ impl Index {
         self.ids.reserve(additional, hash);
     }
 
-    /// Adds a series whose key differs from those of `all`.
+    /// Adds a series. No series in `all` may have the same key.
     pub(super) fn insert(&mut self, series: &Series, all: &[Option<Series>]) {
         let hash = |&id: &u32| key_of(all, id).map_or(0, |key| self.hasher.hash_one(key));
         self.ids.insert_unique(self.hasher.hash_one(&series.key), series.id, hash);

@@ -1,6 +1,7 @@
 //! Counts the memory of the labels that the history keeps alive.
 //!
-//! Series share label sets, and sets share their parts. Each part counts once.
+//! Several series can share a label set. A set can be composed of other sets, its *parts*, which
+//! can also be shared. Each set is counted once.
 
 use crate::column::ALLOCATION;
 use foldhash::fast::RandomState;
@@ -8,7 +9,8 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use tachometer_engine::naming::Labels;
 
-/// The memory of an entry in [`OwnedLabels::sets`], which may be half empty.
+/// The memory of an entry in [`OwnedLabels::sets`]. It is doubled because the table may be half
+/// empty, and the extra byte is the table's control byte.
 const ENTRY_BYTES: usize = 2 * (size_of::<(usize, Set)>() + 1);
 
 #[derive(Debug, Default)]
@@ -40,7 +42,8 @@ impl OwnedLabels {
         self.bytes
     }
 
-    /// Adds the labels of a series, which must keep them until it has [removed](Self::remove) them.
+    /// Adds the labels of a series, which must keep them alive until they are
+    /// [removed](Self::remove).
     pub(super) fn add(&mut self, labels: &Labels) {
         match self.sets.entry(labels.address()) {
             Entry::Occupied(set) => set.into_mut().users += 1,

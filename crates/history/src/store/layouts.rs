@@ -1,5 +1,6 @@
 //! Adopts a new layout: finds its series in the store, admits new ones, and marks those that ended
-//! or restarted.
+//! or restarted. A *layout* is the engine's list of series, with the index of each one's value in a
+//! snapshot.
 
 use crate::column::Origin;
 use crate::store::admission::Eviction;
@@ -63,8 +64,8 @@ impl Ids {
 pub(super) struct Relayout<'a> {
     /// The IDs of the series that the store already has.
     pub(super) ids: Ids,
-    /// Each added series with its ID: `None` if it is unknown, and [`REFUSED`] if it was refused
-    /// before.
+    /// Each added series with its ID: `None` if the store does not know the series, and [`REFUSED`]
+    /// if it was refused before.
     added: Vec<(Entry<'a>, Option<u32>)>,
     removed: Vec<u32>,
 }
@@ -120,12 +121,12 @@ impl Store {
         let mut find = |(definition, series): Entry<'_>| {
             while let Some(&(old_definition, old)) = previous.peek() {
                 let is_shared = Arc::ptr_eq(old_definition, definition);
-                let names = if is_shared {
+                let name_order = if is_shared {
                     Ordering::Equal
                 } else {
                     old_definition.name.cmp(&definition.name)
                 };
-                let order = names.then_with(|| old.labels.cmp(&series.labels));
+                let order = name_order.then_with(|| old.labels.cmp(&series.labels));
                 if order.is_gt() {
                     break;
                 }
@@ -187,9 +188,10 @@ impl Store {
                 None => {}
             }
         }
-        // A series can move to another key: a histogram's first duration changes its unit, and a
-        // series loses the engine's labels while another series of its metric sets those labels
-        // explicitly. Its earlier values stay under the old key.
+        // A series can move to another key: the unit of a histogram changes when it records its
+        // first duration, and a series loses the labels that the engine adds for as long as another
+        // series of its metric sets those labels explicitly. The series' earlier values stay under
+        // the old key.
         removed.retain(|&id| self.get(id).is_some_and(|series| !series.live));
         let had_values = self.had_values(&removed);
         for (id, entry) in restarted {
@@ -272,7 +274,8 @@ impl Store {
             self.restart(id, if is_unknown || has_moved { Origin::Unknown } else { origin });
         }
         if has_moved {
-            // A value below that of the key's previous series is not a reset.
+            // Another series had this key before. Clear its value, so that a lower first value is
+            // not mistaken for a reset.
             self.values[id as usize] = 0;
         }
         if !continues {
