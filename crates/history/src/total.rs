@@ -1,4 +1,7 @@
-//! Sums of histogram gains, and their conversion to the histograms that readers see.
+//! Sums of histogram increases (*gains*), and their conversion to the histograms that readers see.
+//!
+//! A bucket is identified by its *ordinal*: its position among all buckets of the histogram. In a
+//! float histogram, the explicit buckets come before the HDR buckets.
 
 use crate::explicit::{self, Split};
 use crate::packing::plain::ShortGain;
@@ -17,18 +20,18 @@ pub(crate) fn distribution(
     definition: &Definition,
 ) -> Distribution {
     let (divisor, mut count) = (definition.unit.divisor() as f64, 0_u64);
-    let bucket = |(ordinal, bucket_count): (usize, u64)| {
+    let to_bucket = |(ordinal, bucket_count): (usize, u64)| {
         count = count.wrapping_add(bucket_count);
         let [lower, upper] = exported_bounds(definition, ordinal);
         Bucket { lower, upper, count: bucket_count as f64 }
     };
-    if let Some(buckets) = explicit::buckets(definition) {
-        let Split { counts, detail } = Split::new(populated, buckets);
+    if let Some(explicit_len) = explicit::buckets(definition) {
+        let Split { counts, detail } = Split::new(populated, explicit_len);
         let (bounds, detail) =
-            (definition.buckets.bounds(definition.unit), detail.into_iter().map(bucket));
+            (definition.buckets.bounds(definition.unit), detail.into_iter().map(to_bucket));
         return explicit_distribution(bounds, &counts, explicit::float(sum), detail.collect());
     }
-    let buckets: Vec<Bucket> = populated.map(bucket).collect();
+    let buckets: Vec<Bucket> = populated.map(to_bucket).collect();
     let sum = if count == 0 { 0.0 } else { sum as f64 / divisor };
     Distribution::new(count as f64, sum, buckets)
 }
@@ -49,7 +52,7 @@ pub(crate) struct Total {
     counts: Vec<u64>,
     /// All buckets outside this range are empty.
     used: Range<usize>,
-    /// For a float histogram, the bits of an `f64`.
+    /// The sum of the observations. For a float histogram, this holds the bits of an `f64`.
     pub(crate) sum: u128,
 }
 
@@ -152,7 +155,7 @@ impl Total {
     /// those of `from`.
     pub(crate) fn converted(&self, from: &Definition, to: &Definition) -> HistogramSnapshot {
         let [from_divisor, to_divisor] = [from, to].map(|definition| definition.unit.divisor());
-        let Some(buckets) = explicit::buckets(to) else {
+        let Some(explicit_len) = explicit::buckets(to) else {
             let (whole, rest) =
                 (self.sum / u128::from(from_divisor), self.sum % u128::from(from_divisor));
             let rest = rest * u128::from(to_divisor) / u128::from(from_divisor);
@@ -161,26 +164,28 @@ impl Total {
             let (precision, unit) = (to.precision, to.unit);
             return Parts { precision, unit, buckets, sums, extremes: None }.assemble();
         };
-        let mut counts = vec![0_u64; buckets];
+        let mut counts = vec![0_u64; explicit_len];
         let mut add =
             |index: usize, count: u64| counts[index] = counts[index].saturating_add(count);
         let (detail, sum) = match explicit::buckets(from) {
-            Some(buckets) => {
+            Some(from_explicit_len) => {
                 let [from_bounds, bounds] =
                     [from, to].map(|definition| definition.buckets.bounds(definition.unit));
-                let split = Split::new(self.populated(), buckets);
+                let split = Split::new(self.populated(), from_explicit_len);
                 for (upper, count) in from_bounds.iter().chain([&f64::INFINITY]).zip(split.counts) {
                     add(bounds.partition_point(|bound| bound < upper), count);
                 }
                 (split.detail, explicit::float(self.sum))
             }
             None => {
-                // As in a scrape, a bound counts the whole HDR bucket that it is in.
+                // As in a scrape, the count at an explicit bound includes the whole HDR bucket that
+                // contains the bound.
                 let bounds = recorded_bounds(&Definition { unit: from.unit, ..to.clone() });
-                let negative = to.buckets.bounds(to.unit).partition_point(|bound| *bound < 0.0);
+                let negative_bounds =
+                    to.buckets.bounds(to.unit).partition_point(|bound| *bound < 0.0);
                 for (ordinal, count) in self.populated() {
                     let (low, _) = ends(from.precision, ordinal);
-                    add(bounds.partition_point(|bound| *bound < low).max(negative), count);
+                    add(bounds.partition_point(|bound| *bound < low).max(negative_bounds), count);
                 }
                 (self.populated().collect(), self.sum as f64 / from_divisor as f64)
             }
@@ -193,7 +198,7 @@ impl Total {
     /// Converts the total to a histogram, whose minimum and maximum are derived from its buckets.
     pub(crate) fn histogram(&self, definition: &Definition) -> HistogramSnapshot {
         match explicit::buckets(definition) {
-            Some(buckets) => Split::new(self.populated(), buckets)
+            Some(explicit_len) => Split::new(self.populated(), explicit_len)
                 .histogram(definition, explicit::float(self.sum)),
             None => self.converted(definition, definition),
         }
@@ -214,11 +219,12 @@ fn convert_buckets(
     for (ordinal, count) in buckets {
         let (low, high) = ends(from.precision, ordinal);
         let value = (low as f64 + high as f64) / 2.0 * (to_divisor as f64 / from_divisor as f64);
-        let (mut index, mut after) = (0, bucket_count_of(to.precision) - 1);
-        while index < after {
-            let middle = (index + after) / 2;
+        // Binary search for the target bucket that contains `value`, the source bucket's midpoint.
+        let (mut index, mut last_candidate) = (0, bucket_count_of(to.precision) - 1);
+        while index < last_candidate {
+            let middle = (index + last_candidate) / 2;
             let is_before = (ends(to.precision, middle).1 as f64) < value.floor();
-            if is_before { index = middle + 1 } else { after = middle }
+            if is_before { index = middle + 1 } else { last_candidate = middle }
         }
         match converted_buckets.last_mut().filter(|last| last.0 == index) {
             Some(last) => last.1 = last.1.wrapping_add(count),

@@ -28,14 +28,14 @@ pub struct Window {
 pub struct WindowSeries<'a>(&'a SeriesData);
 
 /// Whether a series of the kind `earlier` belongs in a window of a metric that is now of the kind
-/// `last`.
-fn continues(earlier: Kind, last: Kind) -> bool {
-    match (earlier, last) {
+/// `current`.
+fn continues(earlier: Kind, current: Kind) -> bool {
+    match (earlier, current) {
         // Version 1 of the log format stored these kinds as gauges.
         (Kind::Gauge, Kind::Summary | Kind::FloatCounter) => true,
-        _ if is_counter(last) => is_counter(earlier),
-        _ if is_histogram(last) => is_histogram(earlier),
-        _ => earlier == last,
+        _ if is_counter(current) => is_counter(earlier),
+        _ if is_histogram(current) => is_histogram(earlier),
+        _ => earlier == current,
     }
 }
 
@@ -47,17 +47,19 @@ impl Window {
         mut series: Vec<SeriesData>,
     ) -> Window {
         series.retain(|data| continues(data.key.definition.kind, definition.kind));
-        let all = || series.iter().map(|data| &*data.key.definition);
-        // A histogram is in whole units until its first duration, and in version 1 of the log
-        // format a counter was in whole units until its first fraction.
-        let finer = all().find(|other| other.unit.divisor() > definition.unit.divisor());
+        let definitions = || series.iter().map(|data| &*data.key.definition);
+        // The series can differ in their unit, and then the window uses a finer one. A histogram is
+        // in whole units until it records its first duration. In version 1 of the log format, a
+        // counter was in whole units until its first fractional value.
+        let finer = definitions().find(|other| other.unit.divisor() > definition.unit.divisor());
         if let Some(finer) =
             finer.filter(|_| definition.kind == Kind::Counter || is_histogram(definition.kind))
         {
             Arc::make_mut(&mut definition).unit = finer.unit;
         }
-        // Only the counts at the bounds that all float histograms share are known.
-        let floats = all().filter(|stored| stored.kind == Kind::FloatHistogram);
+        // Float histograms can differ in their bucket bounds. A merged count is known only at the
+        // bounds that all of them share.
+        let floats = definitions().filter(|stored| stored.kind == Kind::FloatHistogram);
         let mut lists = floats.map(|stored| stored.buckets.bounds(stored.unit));
         if let Some(first) = lists.next() {
             let mut shared = first.to_vec();
@@ -71,14 +73,14 @@ impl Window {
         Window { definition, rows, series }
     }
 
-    /// Returns the times of the snapshot that the window starts after and of its last snapshot, as
-    /// durations since the Unix epoch.
+    /// Returns the window's start and end, as durations since the Unix epoch. The start is the time
+    /// of the snapshot just before the window's data, and the end is the time of its last snapshot.
     ///
     /// If the history does not reach back to the requested start, the window starts at the oldest
     /// available snapshot.
     pub fn bounds(&self) -> (Duration, Duration) {
-        let end = |time: Option<i64>| duration_from_millis(time.unwrap_or_default());
-        (end(self.times().next()), end(self.times().last()))
+        let since_epoch = |time: Option<i64>| duration_from_millis(time.unwrap_or_default());
+        (since_epoch(self.times().next()), since_epoch(self.times().last()))
     }
 
     fn times(&self) -> impl Iterator<Item = i64> {
@@ -164,9 +166,9 @@ impl Window {
     }
 
     /// Returns the counter's increase over the window, summed across all series. A series that was
-    /// reset counts from zero. The increase of an external series while its source could not be
-    /// read is included if the window starts before that interruption, and the process has not
-    /// restarted since.
+    /// reset counts from zero. An external series can increase while its source cannot be read.
+    /// That increase is included if the window starts before the interruption and the process has
+    /// not restarted since.
     ///
     /// For a float counter this is the whole part of [`Window::float_increase`].
     ///
@@ -209,10 +211,10 @@ impl Window {
             series.check("counter", is_counter)?;
             let divisor = self.definition.unit.divisor();
             let factor = divisor / series.definition().unit.divisor();
-            let own = series.0.increase(after).saturating_mul(factor);
-            let moved =
+            let in_series = series.0.increase(after).saturating_mul(factor);
+            let across_unit_change =
                 (self.increase_across_unit_change(series.0, after) * divisor as f64).round() as u64;
-            Ok(sum.wrapping_add(own).wrapping_add(moved))
+            Ok(sum.wrapping_add(in_series).wrapping_add(across_unit_change))
         })
     }
 
@@ -226,9 +228,9 @@ impl Window {
         };
         let is_finer =
             |other: &&SeriesData| divisor(other) > Some(1) && other.key.labels == whole.key.labels;
-        let can_move = divisor(whole) == Some(1)
+        let unit_may_have_changed = divisor(whole) == Some(1)
             && (self.definition.unit.divisor() > 1 || self.definition.kind == Kind::FloatCounter);
-        let finer = can_move.then(|| self.series.iter().find(is_finer)).flatten();
+        let finer = unit_may_have_changed.then(|| self.series.iter().find(is_finer)).flatten();
         let Some(finer) = finer else { return 0.0 };
         let factor = finer.key.definition.unit.divisor();
         let mut whole_values = Vec::new();
@@ -238,9 +240,9 @@ impl Window {
             // A coarser tier can have both series in one row.
             let before =
                 whole_values[row].or(whole_values[row.saturating_sub(1)]).filter(|_| time > after);
-            let starts = |stretch: &Stretch<_>| stretch.origin == Origin::Unknown;
+            let has_unknown_origin = |stretch: &Stretch<_>| stretch.origin == Origin::Unknown;
             if let Some((before, value)) = before.zip(value)
-                && finer.stretches(time - 1, time).first().is_some_and(starts)
+                && finer.stretches(time - 1, time).first().is_some_and(has_unknown_origin)
             {
                 gained = gained.wrapping_add(value.saturating_sub(before.saturating_mul(factor)));
             }

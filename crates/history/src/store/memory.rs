@@ -1,11 +1,11 @@
-//! Keeps the store within its memory limit: compresses closed columns incrementally, and drops old
-//! blocks.
+//! Keeps the store within its memory limit: compresses (*packs*) closed columns incrementally, and
+//! drops old blocks.
 //!
-//! A block expires after its tier's span, and its columns are freed over several snapshots. At the
-//! memory limit, these steps are taken in order until the store fits:
+//! A block expires after its tier's retention period, and its columns are freed over several
+//! snapshots. At the memory limit, these steps are taken in order until the store fits:
 //!
-//! 1. Drop the oldest closed block of the coarsest tier, unless it is a block of the finest tier
-//!    that rules read.
+//! 1. Drop the oldest closed block of the coarsest tier that has one. In the finest tier, this step
+//!    spares the blocks that rules read.
 //! 2. If there are rules, give up what they do not read: ended series, the open blocks of the
 //!    coarser tiers, each series' older blocks, and finally live series.
 //! 3. Drop the remaining closed blocks, and then all rows. The store restarts with the next
@@ -18,26 +18,26 @@ use crate::log::Log;
 use crate::store::admission::Eviction;
 use crate::store::columns::SizeChange;
 use crate::store::series::{Key, Series};
-use crate::store::tier::Tier;
+use crate::store::tier::{ExpirySweep, Tier};
 use crate::store::{SHORTEST_RETENTION, Store};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, Gains};
 
 impl Store {
+    /// The memory that counts against the limit, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        let times: usize = self.tiers.iter().map(Tier::heap).sum();
+        let tier_bytes: usize = self.tiers.iter().map(Tier::heap).sum();
         let log = self.log.as_ref().map_or(0, Log::heap);
         let packing: usize = self.packing.iter().map(Packing::heap).sum();
-        let other_bytes = self.gain.heap();
-        let other_bytes = other_bytes + self.axis.heap();
+        let other_bytes = self.gain.heap() + self.axis.heap();
         #[cfg(feature = "promql")]
         let other_bytes = other_bytes + self.recorded.heap();
         self.fixed_bytes()
             + self.vacant_bytes()
             + self.definition_bytes
             + self.column_bytes
-            + times
+            + tier_bytes
             + packing
             + log
             + other_bytes
@@ -50,7 +50,7 @@ impl Store {
             let is_expired = |last| self.axis.without_gaps(last) < cutoff;
             while self.tiers[tier].first_closed().is_some_and(is_expired) {
                 self.tiers[tier].drop_oldest();
-                self.tiers[tier].aging.1 = self.series.len();
+                self.tiers[tier].expiry.remaining = self.series.len();
             }
             let limit = self.series.len().div_ceil(HISTORY_AGING_GENERATIONS);
             self.counts.expired += self.drop_expired_chunks(tier, limit);
@@ -85,10 +85,11 @@ impl Store {
             self.axis.forget(now);
             self.release_buffers();
         }
+        // Step 4. Evicting series cannot help if the rest of the store alone exceeds the limit.
         let overhead = |store: &Store| store.bytes() - store.fixed_bytes() - store.definition_bytes;
         while self.bytes() > self.max_bytes
             && overhead(self) < self.max_bytes
-            && self.shed(self.fixed_bytes() / 8 * 7, Eviction::All)
+            && self.shed(self.next_shed_target(), Eviction::All)
         {
             self.count_definitions();
         }
@@ -124,6 +125,11 @@ impl Store {
         self.bytes() <= self.max_bytes
     }
 
+    /// The target for one step of eviction: an eighth less than the current [`Store::fixed_bytes`].
+    fn next_shed_target(&self) -> usize {
+        self.fixed_bytes() / 8 * 7
+    }
+
     /// Frees the buffers that are only kept for the next row.
     fn release_buffers(&mut self) {
         self.gain = Gain::default();
@@ -152,7 +158,7 @@ impl Store {
                 self.clear_tier(tier);
                 self.remove_expired_series();
             } else if has_rules
-                && (self.trim(now) || self.shed(self.fixed_bytes() / 8 * 7, Eviction::Unread))
+                && (self.trim(now) || self.shed(self.next_shed_target(), Eviction::Unread))
             {
                 continue;
             } else if self.tiers[0].first_closed().is_some() {
@@ -172,7 +178,7 @@ impl Store {
         for tier in 1..self.tiers.len() {
             self.log_pending(tier, now);
         }
-        self.shed(self.fixed_bytes() / 8 * 7, Eviction::Ended)
+        self.shed(self.next_shed_target(), Eviction::Ended)
     }
 
     /// Drops the oldest closed block of a tier.
@@ -186,21 +192,21 @@ impl Store {
             }
         }
         self.tiers[tier].drop_oldest();
-        self.tiers[tier].aging.1 = self.series.len();
+        self.tiers[tier].expiry.remaining = self.series.len();
         // Count at least one chunk, because constant series lose rows too but have no chunks.
         self.counts.displaced += self.drop_expired_chunks(tier, usize::MAX).max(1);
     }
 
-    /// Logs the values that a tier has not stored yet, because series that have ended would be in
-    /// no later row.
+    /// If there is a log, adds a row with the values that a tier has not stored yet. Otherwise the
+    /// final values of ended series would never be logged, because no later row contains them.
     fn log_pending(&mut self, tier: usize, now: i64) {
         if self.log.is_some() && self.tiers[tier].stored_generation < self.counts.generations {
             self.push_row(tier, now, &Gains::default());
         }
     }
 
-    /// Drops the finest tier's chunks that are older than any rule reads from their series. Returns
-    /// `true` if there were any.
+    /// Drops the finest tier's chunks that lie before the range in which rules read their series.
+    /// Returns `true` if there were any.
     fn trim(&mut self, now: i64) -> bool {
         let tier = &mut self.tiers[0];
         let mut size_change = SizeChange::default();
@@ -221,7 +227,7 @@ impl Store {
     /// Visits up to `max_series` series and drops their chunks before the tier's oldest block.
     /// Returns the number of chunks dropped.
     fn drop_expired_chunks(&mut self, tier: usize, max_series: usize) -> u64 {
-        let (mut next, remaining) = self.tiers[tier].aging;
+        let ExpirySweep { mut next, remaining } = self.tiers[tier].expiry;
         if remaining == 0 {
             return 0;
         }
@@ -245,7 +251,8 @@ impl Store {
             }));
             size_change.add(self.tiers[tier].drop_unneeded_columns(id, class));
         }
-        self.tiers[tier].aging = (next, remaining.saturating_sub(max_series));
+        self.tiers[tier].expiry =
+            ExpirySweep { next, remaining: remaining.saturating_sub(max_series) };
         let is_done = max_series >= remaining;
         self.apply_size_change(size_change);
         if is_done {
@@ -332,6 +339,7 @@ impl Store {
         self.packing.retain(|packing| packing.tier != tier);
     }
 
+    /// Drops all rows of all tiers.
     fn clear(&mut self) {
         for tier in 0..self.tiers.len() {
             self.clear_tier(tier);

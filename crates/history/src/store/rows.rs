@@ -14,9 +14,10 @@ use crate::store::track::Class;
 use crate::store::{BATCH, Store};
 use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
 
-/// A coarser tier [holds](super::staged) its histograms, which spreads the work of a row over later
-/// snapshots, if its rows are at least this many snapshots apart. If such a tier has to do all of
-/// the work at once, compression is skipped for that snapshot to compensate.
+/// If the rows of a coarser tier are at least this many snapshots apart, the tier
+/// [holds](super::staged) its histograms, which spreads the work of a row over later snapshots. If
+/// such a tier has to do all of the work at once, compression is skipped for that snapshot to
+/// compensate.
 pub(super) const MIN_HOLD_INTERVAL: u64 = 8;
 
 // Held histograms must reach their columns before the next row.
@@ -28,9 +29,9 @@ const STAGED_DIVISOR: usize = 16;
 const MIN_STAGED_ROWS: usize = 2;
 
 impl Store {
-    /// Adds a row with the current values of all series whose final value the tier has not stored
-    /// yet. `precomputed` has the histogram gains that the engine computed. Returns `true` if the
-    /// histograms are held.
+    /// Adds a row with the current values of all live series, and of the ended series whose final
+    /// value the tier has not stored yet. `precomputed` has the histogram increases (*gains*) that
+    /// the engine computed. Returns `true` if the histograms are held.
     pub(crate) fn push_row(&mut self, tier: usize, time: i64, precomputed: &Gains) -> bool {
         let stored_generation = self.tiers[tier].stored_generation;
         for index in 0..self.ending.len() {
@@ -50,11 +51,11 @@ impl Store {
         let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time));
 
         let mut changed = std::mem::take(&mut self.tiers[tier].changed);
-        let mut others = Vec::new();
+        let mut unstaged_ids = Vec::new();
         for id in changed.drain() {
             let (class, value) = (self.classes[id as usize], self.values[id as usize]);
             if class == Class::Histogram || !self.stage(tier, id, value) {
-                others.push(id);
+                unstaged_ids.push(id);
             } else if let Some(log) = &mut self.log {
                 let key = || Some(&self.series[id as usize].as_ref()?.key);
                 let value = Value::Scalar(value, class.is_float());
@@ -63,9 +64,9 @@ impl Store {
         }
         self.tiers[tier].changed = changed;
         if holds {
-            others.retain(|&id| !self.hold(tier, id));
+            unstaged_ids.retain(|&id| !self.hold(tier, id));
         }
-        for ids in others.chunks(BATCH) {
+        for ids in unstaged_ids.chunks(BATCH) {
             self.prefetch(tier, ids.iter().copied(), precomputed.is_empty());
             for &id in ids {
                 self.push_series(tier, row, id, precomputed);
@@ -166,7 +167,7 @@ impl Store {
         self.appended(tier_index, size_change);
     }
 
-    /// Adds the series that did not change to the first row of a segment.
+    /// Logs the series that did not change. The first row of a log segment must list them too.
     fn log_unchanged(&mut self, tier: usize) {
         let Some(log) = &mut self.log else { return };
         self.gain.clear();
@@ -185,7 +186,8 @@ impl Store {
     /// Completes the row that was started, and flushes the slots that are due.
     pub(crate) fn end_row(&mut self, tier: usize) {
         let staged = &self.tiers[tier].staged;
-        // The finest tier has the most rows, so it gains the most from flushing rarely.
+        // The finest tier has the most rows, so it benefits the most from flushing rarely. It gets
+        // three quarters of the budget, and the other tiers share the rest.
         let budget = self.max_bytes / STAGED_DIVISOR;
         let budget = match (tier, self.tiers.len()) {
             (_, 1) => budget,
@@ -224,11 +226,11 @@ impl Store {
         for id in histogram_ids.clone() {
             prefetch::value(&self.series[id as usize]);
         }
-        let all = ids.filter_map(|id| tracks.columns(id));
-        for columns in all.clone() {
+        let all_columns = ids.filter_map(|id| tracks.columns(id));
+        for columns in all_columns.clone() {
             prefetch::value(columns);
         }
-        for columns in all {
+        for columns in all_columns {
             columns.head.prefetch();
         }
         let histograms = histogram_ids.flat_map(|id| {
@@ -250,8 +252,8 @@ impl Store {
         }
     }
 
-    /// Adds the rows of a slot to its series' column, and releases the slot if the series has not
-    /// changed in them.
+    /// Adds the rows of a slot to its series' column, and releases the slot if the value did not
+    /// change in those rows.
     fn flush(&mut self, tier: usize, slot: usize) {
         let Tier { staged, tracks, .. } = &self.tiers[tier];
         let Some(id) = staged.owner(slot) else { return };

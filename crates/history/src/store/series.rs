@@ -24,12 +24,12 @@ pub(crate) struct Key {
 impl PartialEq for Key {
     fn eq(&self, other: &Key) -> bool {
         let (left, right) = (&self.definition, &other.definition);
-        let same = Arc::ptr_eq(left, right)
+        let same_definition = Arc::ptr_eq(left, right)
             || left.name == right.name
                 && (left.kind, left.unit, left.precision)
                     == (right.kind, right.unit, right.precision)
                 && (left.kind != Kind::FloatHistogram || left.buckets == right.buckets);
-        same && self.labels == other.labels
+        same_definition && self.labels == other.labels
     }
 }
 
@@ -89,9 +89,11 @@ pub(crate) struct Series {
     pub(crate) id: u32,
     /// The number of series that were inserted up to this one. Unlike `id`, it is never reused.
     pub(crate) serial: u64,
-    /// See [`Store::reach`](super::Store::reach).
+    /// How far back rules read the series, in milliseconds. See
+    /// [`Store::reach`](super::Store::reach).
     pub(crate) reach: u32,
-    /// Whether the history keeps its labels alive, because the engine does not have the series.
+    /// Whether the history keeps the series' labels allocated, because the engine does not have the
+    /// series.
     pub(crate) owns_labels: bool,
     /// Whether the series is known to start at zero. A scraped series is not.
     #[cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries need it"))]
@@ -102,7 +104,7 @@ pub(crate) struct Series {
     /// The series that holds this one's scrape times.
     #[cfg(feature = "promql")]
     pub(crate) clock: crate::promql::scrapes::Clock,
-    /// Whether the series is in the engine's last layout. A series that rules record is not.
+    /// Whether the series is in the engine's last layout. The output of a recording rule never is.
     pub(crate) in_layout: bool,
     pub(crate) class: Class,
     pub(crate) identity: Identity,
@@ -144,7 +146,8 @@ impl Series {
         tier.column(self.id, self.class, block)
     }
 
-    /// The value of a histogram in the last row of `tier`, if a snapshot of it is available.
+    /// The value of a histogram in the last row of `tier`, if the store still has that value as a
+    /// [`HistogramSnapshot`].
     pub(crate) fn latest(&self, tier: &Tier) -> Option<Arc<HistogramSnapshot>> {
         let latest = match (tier.staged.state(self.id), tier.tracks.columns(self.id)) {
             (State::Slot(_), _) => tier.staged.held(self.id),

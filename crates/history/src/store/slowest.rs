@@ -25,13 +25,15 @@ pub(crate) struct Slowest {
 }
 
 /// Estimates the size of a kept operation in bytes, assuming that its labels are not shared and
-/// that the queue is half empty.
+/// that only half of the capacity of `kept` is in use.
 fn bytes_of(operation: &SlowOperation) -> usize {
-    let label = |(name, value): (&str, &str)| name.len() + value.len() + 2 * size_of::<String>();
-    2 * size_of::<(i64, SlowOperation)>() + operation.labels().map(label).sum::<usize>()
+    let label_bytes =
+        |(name, value): (&str, &str)| name.len() + value.len() + 2 * size_of::<String>();
+    2 * size_of::<(i64, SlowOperation)>() + operation.labels().map(label_bytes).sum::<usize>()
 }
 
-/// Returns `operation` with a start that is later by `shift_ms` milliseconds.
+/// Returns `operation` with a start that is later by `shift_ms` milliseconds, or earlier if
+/// `shift_ms` is negative.
 fn shifted(operation: &SlowOperation, shift_ms: i64) -> SlowOperation {
     let parts = SlowOperationParts::of(operation).clone();
     let start = parts
@@ -47,9 +49,9 @@ impl Slowest {
         let mut all = std::mem::take(&mut self.pending);
         all.extend(operations);
         all.sort_by(|a, b| a.metric().cmp(b.metric()).then(b.duration().cmp(&a.duration())));
-        let metrics = all.chunk_by(|a, b| a.metric() == b.metric());
+        let by_metric = all.chunk_by(|a, b| a.metric() == b.metric());
         self.pending =
-            metrics.flat_map(|slowest| slowest.iter().take(max_count).cloned()).collect();
+            by_metric.flat_map(|slowest| slowest.iter().take(max_count).cloned()).collect();
     }
 
     pub(crate) fn take_pending(&mut self) -> Vec<SlowOperation> {
@@ -78,11 +80,14 @@ impl Slowest {
 impl Store {
     /// Adds the operations of a snapshot to the next row of each tier.
     pub(crate) fn offer_slowest(&mut self, operations: &[SlowOperation]) {
-        let ahead = self.axis.last().zip(self.axis.now()).map_or(0, |(last, now)| last - now);
+        let axis_ahead_ms =
+            self.axis.last().zip(self.axis.now()).map_or(0, |(last, now)| last - now);
         for (index, tier) in self.tiers.iter_mut().enumerate().filter(|_| !operations.is_empty()) {
             let max_count = if index == 0 { SLOWEST_OPERATIONS } else { COARSE_SLOWEST_OPERATIONS };
-            tier.slowest
-                .offer(operations.iter().map(|operation| shifted(operation, ahead)), max_count);
+            tier.slowest.offer(
+                operations.iter().map(|operation| shifted(operation, axis_ahead_ms)),
+                max_count,
+            );
         }
     }
 

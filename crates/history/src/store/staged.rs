@@ -9,8 +9,9 @@
 //! - A scalar that changes gets a *slot*. The last [`HISTORY_STAGED_ROWS`] rows of all slots are
 //!   kept side by side, and each new row flushes a fraction of the slots to the columns. A slot
 //!   whose value did not change since its last flush is released.
-//! - The histograms of a coarser tier's last row are *held*, and compared with their previous rows
-//!   over several snapshots.
+//! - The histograms of a coarser tier's last row are *held*, which means that they are kept whole.
+//!   The work of computing their increases and writing them to the columns is spread over the next
+//!   several snapshots.
 //!
 //! Readers and the memory accounting include all of these rows.
 
@@ -22,7 +23,8 @@ use tachometer_engine::HistogramSnapshot;
 
 /// The number of adjacent slots that are flushed together: one cache line of each row.
 const SLOTS_PER_LINE: usize = 8;
-/// The slots are renumbered once more than this many, and more than half of all, are free.
+/// The slots are renumbered when the number of free slots exceeds both this number and half of all
+/// slots.
 const MAX_FREE_SLOTS: usize = 64;
 
 /// The encoding of [`State::Stopped`].
@@ -45,12 +47,14 @@ pub(crate) enum State {
     Slot(usize),
 }
 
+/// The unwritten rows of all series of one tier.
 #[derive(Debug, Default)]
 pub(crate) struct Staged {
     /// The encoded [`State`] of each series, by ID.
     states: Vec<u32>,
     /// The ID of each slot's series.
     owners: Vec<u32>,
+    /// The slots that have no series.
     free: Vec<u32>,
     /// The value of each slot in the next row.
     next: Vec<u64>,
@@ -58,11 +62,11 @@ pub(crate) struct Staged {
     rows: VecDeque<Vec<u64>>,
     /// The total number of rows that the tier has completed.
     pub(crate) end: u64,
-    /// The number of rows after which each slot is flushed.
+    /// Each slot is flushed once in this many rows.
     pub(crate) period: usize,
     /// The histograms that changed in the last row, with their IDs.
     held: Vec<Option<(u32, Arc<HistogramSnapshot>)>>,
-    /// The size of the held histograms, counting shared data in full.
+    /// The size of the held histograms in bytes, counting shared data in full.
     held_bytes: usize,
 }
 
@@ -91,7 +95,8 @@ impl Staged {
     /// number, so that this row and all later ones repeat its value.
     #[inline]
     pub(crate) fn is_idle_before(&self, id: u32, row: u64) -> bool {
-        // The count wraps, which only makes the series appear to have been idle for less time.
+        // The row number is stored in 30 bits, so `idle_rows` can wrap. That only makes the series
+        // appear to have been idle for less time.
         let idle_rows = (self.end as u32).wrapping_sub(self.states[id as usize]) & IDLE_ROW;
         self.state(id) == State::Idle && u64::from(idle_rows) > self.end - row
     }
@@ -177,7 +182,7 @@ impl Staged {
         self.rows[self.rows.len() - (self.end - row) as usize][slot]
     }
 
-    /// Copies the values of a slot in these rows to `buffer`.
+    /// Copies the values of a slot in `rows` to `buffer`.
     pub(crate) fn values<'a>(
         &self,
         slot: usize,
@@ -229,8 +234,9 @@ impl Staged {
 
     /// Returns the memory use in bytes, excluding the state of each series.
     pub(crate) fn heap(&self) -> usize {
-        let row = |row: &Vec<u64>| if row.is_empty() { 0 } else { 8 * row.capacity() + ALLOCATION };
-        let rows: usize = self.rows.iter().chain([&self.next]).map(row).sum();
+        let row_bytes =
+            |row: &Vec<u64>| if row.is_empty() { 0 } else { 8 * row.capacity() + ALLOCATION };
+        let rows: usize = self.rows.iter().chain([&self.next]).map(row_bytes).sum();
         rows + self.rows.capacity() * size_of::<Vec<u64>>()
             + 4 * (self.owners.capacity() + self.free.capacity())
             + self.held.capacity() * size_of::<(u32, Arc<HistogramSnapshot>)>()
@@ -238,7 +244,7 @@ impl Staged {
     }
 }
 
-/// A set of series IDs.
+/// A set of series IDs, with one bit for each ID.
 #[derive(Debug, Default)]
 pub(crate) struct IdSet(Vec<u64>);
 

@@ -1,4 +1,6 @@
-//! One tier's rows: their times in blocks, shared by all series.
+//! A tier, which stores the history at one resolution. A *row* holds the values of the series at
+//! one time. Consecutive rows form *blocks*, of which only the newest is open. All series share the
+//! times of the rows.
 
 use crate::column::ALLOCATION;
 use crate::packing::numbers;
@@ -46,7 +48,7 @@ pub(crate) struct Tier {
     pub(crate) rows: u64,
     /// The generation of the snapshot in the last row.
     pub(crate) stored_generation: u64,
-    /// The generation in which the last block closed.
+    /// The generation of the snapshot at which the last block closed.
     pub(crate) closed_at: u64,
     /// The number of snapshots between the last two rows.
     pub(crate) pace: u64,
@@ -55,15 +57,24 @@ pub(crate) struct Tier {
     pub(crate) slowest: Slowest,
     /// The series that changed or started since the last row.
     pub(crate) changed: IdSet,
-    /// The progress of the sweep that drops expired blocks: the next series to visit, and the
-    /// number of series remaining.
-    pub(crate) aging: (usize, usize),
+    pub(crate) expiry: ExpirySweep,
+}
+
+/// The progress of the sweep that drops the chunks of expired blocks from each series.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ExpirySweep {
+    /// The ID of the next series to visit.
+    pub(crate) next: usize,
+    /// The number of series that are still to be visited.
+    pub(crate) remaining: usize,
 }
 
 /// The compressed times of a closed block. Evenly spaced times need almost no space.
 #[derive(Debug)]
 struct ClosedBlock {
+    /// The time of the first row.
     first: i64,
+    /// The time of the last row.
     last: i64,
     /// The number of its first row in the tier.
     start: u64,
@@ -96,6 +107,7 @@ pub(crate) struct RowPosition {
     /// The number of earlier rows in the tier.
     pub(crate) number: u64,
     pub(crate) block: u32,
+    /// The index of the row in its block.
     pub(crate) index: u16,
 }
 
@@ -180,7 +192,7 @@ impl Tier {
         Some(self.span_in(block, 0..self.rows)?.rows.start)
     }
 
-    /// The part of `rows` that is in the first block that still has any of them.
+    /// Finds the oldest retained block that overlaps `rows`, and returns the overlap.
     #[inline]
     pub(crate) fn first_span(&self, rows: Range<u64>) -> Option<Span> {
         if rows.is_empty() {
@@ -243,7 +255,7 @@ impl Tier {
         self.open = Vec::new();
         self.staged.clear();
         self.slowest.drop_while(|_, _| true);
-        self.aging = (0, 0);
+        self.expiry = ExpirySweep::default();
     }
 
     /// Returns the size in bytes of the times, the staged rows, the presences of constant series
@@ -280,7 +292,7 @@ impl Tier {
         self.blocks.get(index).map_or_else(|| from(&self.open), |closed| from(&closed.times()))
     }
 
-    /// The first row from `time` on that both tiers have.
+    /// The earliest time, at or after `time`, at which both tiers have a row.
     pub(crate) fn first_in_common(&self, coarser: &Tier, time: i64) -> Option<i64> {
         let mut row = coarser.row_from(time)?;
         loop {
@@ -293,17 +305,17 @@ impl Tier {
     }
 
     /// Appends the rows later than `after`, up to and including `to`, to `parts`, newest first. If
-    /// `before` is set, also includes the preceding row.
+    /// `with_preceding` is set, also includes the preceding row.
     pub(crate) fn parts(
         &self,
         tier: usize,
         after: i64,
         to: i64,
-        before: bool,
+        with_preceding: bool,
         parts: &mut Vec<Part>,
     ) {
-        let closed = self.blocks.len();
-        for index in (0..=closed).rev() {
+        // The index after the closed blocks stands for the open block.
+        for index in (0..=self.blocks.len()).rev() {
             let block = self.blocks.get(index);
             let first = block.map(|closed| closed.first).or_else(|| self.open.first().copied());
             if first.is_none_or(|first| first > to) {
@@ -312,7 +324,7 @@ impl Tier {
             let times: Arc<[i64]> =
                 block.map_or_else(|| self.open.as_slice().into(), ClosedBlock::times);
             let earlier_rows = times.partition_point(|&time| time <= after);
-            let lo = earlier_rows.saturating_sub(usize::from(before));
+            let lo = earlier_rows.saturating_sub(usize::from(with_preceding));
             let hi = times.partition_point(|&time| time <= to);
             if lo < hi {
                 parts.push(Part { tier, block: self.first_block + index as u32, times, lo, hi });

@@ -53,7 +53,7 @@ pub(crate) struct NextOrigin {
     /// The origin of the next row, if it does not continue the last one.
     origin: Option<Origin>,
     /// Whether `origin` is set only because all rows were dropped from memory. The log still has
-    /// them.
+    /// those rows, so it must not record this origin.
     cleared: bool,
 }
 
@@ -135,7 +135,7 @@ impl Tracks {
         prefetch::value(self.get(id));
     }
 
-    /// One more than the number of the series' last row that is not staged.
+    /// The number of the row after the last one in the series' track. Staged rows do not count.
     pub(crate) fn end(&self, id: u32) -> u64 {
         match self.get(id) {
             Track::Constant { presence, .. } => self.presences.get(*presence).end(),
@@ -197,7 +197,7 @@ impl Tracks {
         size_change
     }
 
-    /// Checks the counts of columns and of the users of presences.
+    /// Checks `with_columns` and the reference counts of the presences against the tracks.
     #[cfg(test)]
     pub(super) fn check_counts(&self) {
         let has_columns = |track: &&Track| matches!(track, Track::Columns(_));
@@ -260,7 +260,8 @@ impl Tier {
         })
     }
 
-    /// Adds the staged rows of a constant series to its presence.
+    /// Adds the staged rows of a constant series to its *presence*: the set of rows that contain
+    /// it.
     pub(super) fn catch_up_constant(&mut self, id: u32) {
         if let Track::Constant { value, .. } = *self.tracks.get(id)
             && self.staged.state(id) == State::Idle
@@ -273,6 +274,8 @@ impl Tier {
         }
     }
 
+    /// Adds `run` to a constant series. Returns `false` if the series has columns, or needs them
+    /// because its value differs or it has too many runs.
     fn append_constant(&mut self, id: u32, run: TierRun, new_value: u64) -> bool {
         let first_row = self.first_row();
         let Tracks { all, presences, .. } = &mut self.tracks;

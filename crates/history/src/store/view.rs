@@ -1,4 +1,4 @@
-//! A view of a column, which reads it in place under the store's lock instead of copying it.
+//! Views, which read a column in place instead of copying it. The store stays locked meanwhile.
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
@@ -11,6 +11,7 @@ use crate::store::staged::{Staged, State};
 use crate::store::tier::Tier;
 use crate::store::track::Track;
 
+/// The values of one series in one block.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum View<'a> {
     Closed(&'a Chunk),
@@ -21,6 +22,7 @@ pub(crate) enum View<'a> {
         value: u64,
         presence: &'a Presence,
         tier: &'a Tier,
+        /// Whether the series [follows](super::staged) the tier, and so is in its newest rows too.
         follows: bool,
     },
 }
@@ -36,8 +38,13 @@ pub(crate) struct PendingRows<'a> {
 
 #[derive(Clone, Copy, Debug)]
 enum Values<'a> {
+    /// All rows repeat this value.
     Same(u64),
-    Staged { staged: &'a Staged, slot: usize, first_row: u64 },
+    Staged {
+        staged: &'a Staged,
+        slot: usize,
+        first_row: u64,
+    },
 }
 
 impl PendingRows<'_> {
