@@ -4,9 +4,10 @@
 //! using it too. Its [`Binding`] holds a
 //! [`Route`]: one word with the slot and all other information that an update needs.
 //!
-//! The registration opens the slot's memory and then releases the route, and an update acquires it.
-//! So a thread that sees a slot also sees the open memory and, for a histogram, its shape. Racing
-//! registrations of one handle are harmless, because they get the same slot.
+//! The registration makes the slot's memory writable and then stores the route with release
+//! ordering. An update loads the route with acquire ordering. So a thread that sees a slot also
+//! sees the writable memory and, for a histogram, its shape. Racing registrations of one handle are
+//! harmless, because they get the same slot.
 
 use crate::limits::MAX_SCALARS;
 use crate::sync::weaken::{Site, order};
@@ -15,12 +16,13 @@ use crate::sync::{AtomicU32, Ordering};
 /// The bits below this hold the slot. A fast path accepts only values below its *gate*, which is a
 /// number of slots, so a route with any flag set fails every fast path.
 const SLOT_END: u32 = 1 << 22;
-/// The slot is a sink, which all refused metrics share. A handle that normally uses several
-/// adjacent slots must then use only this one.
+/// The slot is a sink, which is shared by all metrics whose registration was refused. A handle that
+/// normally uses several adjacent slots must then use only this one.
 const SINK: u32 = SLOT_END;
 /// The next use must take the slow path; see [`Binding::divert`].
 const DIVERTED: u32 = 1 << 23;
-/// No sink has the last slot, so this is not the route of any registered handle.
+/// The route of an unregistered handle: a sink in the highest slot. No real sink uses that slot, so
+/// no registered handle has this route.
 const UNBOUND: u32 = SINK | (SLOT_END - 1);
 /// The tag is the most significant byte of a route.
 const TAG_SHIFT: u32 = 24;

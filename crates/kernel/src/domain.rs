@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicBool, AtomicU8};
 const POOL_BYTES: usize = 256 << 10;
 /// The amount that is added to [`POOL_BYTES`] for each histogram of the process.
 const POOL_BYTES_PER_HISTOGRAM: usize = 512;
-/// The size of the head and blocks of a histogram whose values span five orders of magnitude, at
-/// the default precision.
+/// The pool memory, in bytes, of a histogram whose values span five orders of magnitude, at the
+/// default precision.
 const BUSY_HISTOGRAM_BYTES: usize = 10 << 10;
 /// The maximum size to which a shared pool is opened in advance, unless a thread was prepared
 /// explicitly. It is limited because a later `mlockall` makes all open memory resident.
@@ -37,7 +37,7 @@ pub(crate) struct Domain {
     pub(crate) opens_worst_case: AtomicBool,
     /// Whether any thread has made an update.
     pub(crate) has_recorded: AtomicBool,
-    /// The significant figures of each histogram. A slot keeps them when it is reused.
+    /// The significant figures of each histogram. A slot keeps its precision when it is reused.
     figures: [AtomicU8; MAX_HISTOGRAMS],
 }
 
@@ -122,11 +122,12 @@ impl Domain {
         Extent { scalars, histograms }
     }
 
-    /// Opens the `needed` slots in the shared storage and in every shard. Also opens the shared
-    /// pools, given that all histograms together can need `worst_bytes` of each pool.
+    /// Opens (makes writable) the `needed` slots in the shared storage and in every shard. Also
+    /// opens the shared pools. `worst_bytes` is the most that all histograms together can need in
+    /// one pool.
     ///
-    /// Returns `false` if the shared storage cannot be opened. A shard that cannot be opened uses
-    /// the shared banks instead. Calls must not be concurrent.
+    /// Returns `false` if the shared storage cannot be opened. If a shard cannot be opened, its
+    /// thread uses the shared banks instead. Calls must not be concurrent.
     pub(crate) fn open_slots(&self, shared: &Shared, needed: Extent, worst_bytes: usize) -> bool {
         // Sizes grow by a quarter, so that a million series do not need a million system calls.
         let grow = |open: usize, needed: usize, step: usize| match needed <= open {

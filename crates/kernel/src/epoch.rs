@@ -3,9 +3,9 @@
 
 use crate::sync::{AtomicU64, Ordering};
 
-/// The cut is closing the gates or keeps them closed, so no gate may open.
+/// The cut is closing the gates that enable the fast path, or keeps them closed. No gate may open.
 const CLOSING: u64 = 1;
-/// The cut has flipped, and either has not read the gauges yet or may flip again.
+/// The cut has flipped to this epoch, and either has not read the gauges yet or may flip again.
 const CUTTING: u64 = 2;
 /// The bits above the two flags count the flips.
 const NUMBER_SHIFT: u32 = 2;

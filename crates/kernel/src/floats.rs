@@ -1,8 +1,8 @@
 //! Tracks the scalar slots that are float cells.
 //!
 //! A float cell is a counter whose deltas and total are the bits of an `f64`. It is written, marked
-//! and drained like any other counter, so the protocol's claims hold for it, with one exception: an
-//! incomplete cut leaves out the deltas in banks that it cannot drain.
+//! and drained like any other counter, so the claims in the crate documentation hold for it, with
+//! one exception: an incomplete cut leaves out the deltas in banks that it cannot drain.
 
 use crate::slot_set::SlotSet;
 

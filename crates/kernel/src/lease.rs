@@ -12,9 +12,9 @@
 //! lease, makes a cut, and ends the lease if that cut is [settled](crate::cut::Cut::is_settled) and
 //! shows no change.
 //!
-//! The flip follows the revocation, so an update that found the lease live did not see the flip and
-//! is in the cut. Any other update finds the lease revoked. Then either the update's `claim` or the
-//! aggregator's `end` succeeds, but not both.
+//! The cut flips to a new epoch after the revocation, so an update that found the lease live did
+//! not see the flip and is in the cut. Any other update finds the lease revoked. Then either the
+//! update's `claim` or the aggregator's `end` succeeds, but not both.
 
 use crate::record::Inside;
 use crate::sync::weaken::{Site, is_weak};

@@ -1,10 +1,10 @@
 //! The lock-free core of tachometer: how threads record, and how a cut reads what they have
 //! recorded. It is used by `tachometer-engine`; applications use the crate `tachometer`.
 //!
-//! Modules depend only on those listed before them: `platform`, [`sync`], [`histogram`], `storage`,
-//! `bank`, `staging`, `shard`, `shared`, [`sizes`], `domain`, [`record`], [`slots`], [`table`],
-//! [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics are loom's, and `loom-tests`
-//! explores this code.
+//! Each of these modules depends only on those before it in the list: `platform`, [`sync`],
+//! [`histogram`], `storage`, `bank`, `staging`, `shard`, `shared`, [`sizes`], `domain`, [`record`],
+//! [`slots`], [`table`], [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics are loom's,
+//! and `loom-tests` explores this code.
 //!
 //! # Terms
 //!
@@ -34,8 +34,8 @@
 //!
 //! Only the owner of a shard opens its gates, and one cut runs at a time. A cut may flip several
 //! times (claims 5 and 6). From its second flip on, the new epoch begins with closing already
-//! announced. Unless the cut withdraws the announcement during a long wait, it ends such an epoch
-//! with the flip alone, and needs no barrier.
+//! announced, so no gate opens. The cut can end such an epoch with the flip alone, without a
+//! barrier, unless it has withdrawn the announcement during a long wait.
 //!
 //! *Claim 1: at the flip, no gate of an old bank lets a new update pass.* A thread that opens a
 //! gate then checks the epoch, with a fence between. The cut announces closing and then closes the
@@ -45,9 +45,10 @@
 //!
 //! *Claim 2: after the wait, nothing writes an old bank, and the cut sees all earlier writes.* A
 //! fast update sets the state before it loads the gate, and the cut closes the gate before it loads
-//! the state, with the asymmetric barrier between. So either the update sees the closed gate, or
-//! the cut waits for it. The same holds for a slow update and the flip, with fences, which suffices
-//! for an epoch in which no gate has opened. Clearing the state releases the writes.
+//! the state, with the light barrier between the first pair and the heavy barrier between the
+//! second. So either the update sees the closed gate, or the cut waits for it. The same holds for a
+//! slow update and the flip, with fences, which suffices for an epoch in which no gate has opened.
+//! Clearing the state releases the writes.
 //!
 //! *Claim 3: the cut is causal.* Let update X happen before update Y, and let X be in the new
 //! epoch. Then the flip happens before Y, and so does the closing of the gates. So Y cannot pass an
@@ -70,9 +71,9 @@
 //! for a gap between groups (claim 6) do not count towards the limit on torn flips.
 //!
 //! *Claim 6: if no group was [deferred](cut::Cut::deferred), a cut that contains an update also
-//! contains every group that sent a message which led to that update.* No group was open across the
-//! flip. So a group that is not in the cut began in the new epoch, and claim 3 applies to
-//! everything that the group sent.
+//! contains every group that sent a message which led to that update.* The condition means that no
+//! group was open across the flip. So a group that is not in the cut began in the new epoch, and
+//! claim 3 applies to everything that the group sent.
 //!
 //! Claim 6 cannot hold without its condition. If groups on different threads overlap without a gap
 //! and exchange messages, no set of whole groups is closed under causality, and a recorder that

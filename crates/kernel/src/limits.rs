@@ -19,8 +19,8 @@ pub const MAX_SCALARS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 22 };
 /// The maximum number of histograms in a process, over all registries. The limit is lower if
 /// address space is scarce.
 pub const MAX_HISTOGRAMS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 18 };
-/// With this many histograms, a thread's pool is too small for a burst that fills its journal, so
-/// journals are read between cuts.
+/// From this number of histograms on, journals are also read between cuts. Otherwise a burst could
+/// fill a thread's journal, and its pool of buckets would be too small for the remaining values.
 pub const MANY_HISTOGRAMS: usize = 128;
 /// The maximum number of values in a batch that are guaranteed to be in the same snapshot.
 pub const BATCH_VALUES: usize = 4_096;
@@ -31,5 +31,6 @@ pub const MAX_STRAGGLERS: usize = 8;
 pub const MAX_PREEMPTION: Duration = Duration::from_secs(10);
 /// The number of updates that a group is guaranteed to be able to hold back until it closes.
 ///
-/// All updates of the same counter or gauge count as one, and so do four values of a batch.
+/// All updates of the same counter or gauge count as one update. In a batch of histogram values,
+/// every four values count as one update.
 pub const MAX_STAGED_UPDATES: usize = if cfg!(tachometer_loom) { 2 } else { 1 << 18 };

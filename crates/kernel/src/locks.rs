@@ -24,7 +24,7 @@ static EXTERNAL: ForkLock<()> = ForkLock::new(());
 static CUTTER: ForkLock<Cutter> = ForkLock::new(Cutter::new(0));
 static SETUP: ForkLock<Slots> = ForkLock::new(Slots::new());
 /// The locks that were registered with [`join`].
-static OUTER_LOCKS: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
+static JOINED_LOCKS: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
 
 // Relaxed: changed only in a child that has one thread, or under the cutter's lock.
 static FORKS: AtomicU64 = AtomicU64::new(0);
@@ -94,13 +94,13 @@ pub fn reclaim_if_due() {
     }
 }
 
-/// Makes `fork` hold these locks too. Call it before one of them is taken. Only the first call has
-/// an effect.
+/// Makes `fork` hold these locks too. Call this function before any of them is taken. Only the
+/// first call has an effect.
 pub fn join(locks: &'static [&'static dyn AcrossForks]) {
-    if OUTER_LOCKS.get().is_none() {
+    if JOINED_LOCKS.get().is_none() {
         watch_forks();
         let _no_fork = RETIRED.lock();
-        let _ = OUTER_LOCKS.set(locks);
+        let _ = JOINED_LOCKS.set(locks);
     }
 }
 
@@ -119,23 +119,25 @@ pub fn watch_forks() {
     }
 }
 
-fn outer_locks() -> impl Iterator<Item = &'static dyn AcrossForks> {
-    OUTER_LOCKS.get().into_iter().flat_map(|locks| locks.iter().copied())
+fn joined_locks() -> impl Iterator<Item = &'static dyn AcrossForks> {
+    JOINED_LOCKS.get().into_iter().flat_map(|locks| locks.iter().copied())
 }
 
+/// Takes all locks before a fork.
 extern "C" fn prepare() {
     if PREPARE_DEPTH.replace(PREPARE_DEPTH.get() + 1) == 0 {
         EXTERNAL.hold();
         CUTTER.hold();
         SETUP.hold();
         RETIRED.hold();
-        outer_locks().for_each(|lock| lock.hold());
+        joined_locks().for_each(|lock| lock.hold());
     }
 }
 
+/// Releases all locks after a fork.
 extern "C" fn release() {
     if PREPARE_DEPTH.replace(PREPARE_DEPTH.get() - 1) == 1 {
-        outer_locks().for_each(|lock| lock.unlock());
+        joined_locks().for_each(|lock| lock.unlock());
         RETIRED.unlock();
         SETUP.unlock();
         CUTTER.unlock();
@@ -143,6 +145,7 @@ extern "C" fn release() {
     }
 }
 
+/// Counts the fork and releases all locks, in the child.
 extern "C" fn child() {
     if PREPARE_DEPTH.get() == 1 {
         FORKS.fetch_add(1, Ordering::Relaxed);

@@ -1,4 +1,5 @@
-//! The process of a loom model: its settings, and the state that is static in a real build.
+//! The simulated process in which a loom model runs: its settings, and the state that a real build
+//! keeps in statics.
 //!
 //! Loom runs all threads of a model on one operating system thread, so a thread-local of the
 //! standard library belongs to one model.

@@ -15,12 +15,13 @@
 //! # Correctness
 //!
 //! - **No two operations share a slot.** A claim is a compare-and-swap, which reads the newest
-//!   value of the word, so at most one claim succeeds between two ends. An end follows its own
-//!   claim in the word's modification order, because whatever passed the ticket to the ending
-//!   thread also ordered the two.
+//!   value of the word, so at most one claim succeeds between two ends. The store that frees a slot
+//!   follows the claim in the word's modification order, because handing the ticket to the ending
+//!   thread synchronizes the two threads.
 //! - **An operation that is open throughout a reading is counted exactly once.** It never moves, no
 //!   other operation writes its slot, and the reader loads each slot once.
-//! - **An operation that ended before a reading is not counted**, by the coherence of that word.
+//! - **An operation that ended before a reading is not counted**, because the reader's load of the
+//!   slot sees the store that freed it, or a later one.
 //! - An operation that begins or ends during a reading may or may not be counted. Each start time
 //!   that is read belongs to an operation that was open at some moment of the reading.
 //!
@@ -83,8 +84,8 @@ impl Table {
     fn search(&self, start: u64) -> Ticket {
         // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio.
         let (first, slots) = (start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40, self.slots.len());
-        let mut order = (0..slots).map(|step| (first as usize + step) & (slots - 1));
-        Ticket(order.find(|slot| self.claim(*slot, start)).unwrap_or_else(|| {
+        let mut candidates = (0..slots).map(|step| (first as usize + step) & (slots - 1));
+        Ticket(candidates.find(|slot| self.claim(*slot, start)).unwrap_or_else(|| {
             // Relaxed: a count that publishes nothing. `end` subtracts it again.
             self.untimed.fetch_add(1, Ordering::Relaxed);
             slots

@@ -27,10 +27,10 @@ pub fn value<T>(value: &T) {
 /// Prefetches a shared value and the reference counts before it.
 #[inline]
 pub fn shared<T: ?Sized>(value: &Arc<T>) {
-    let counts = 2 * size_of::<usize>();
+    let counts_bytes = 2 * size_of::<usize>();
     prefetch_bytes(
-        Arc::as_ptr(value).cast::<u8>().wrapping_sub(counts),
-        counts + size_of_val(&**value),
+        Arc::as_ptr(value).cast::<u8>().wrapping_sub(counts_bytes),
+        counts_bytes + size_of_val(&**value),
     );
 }
 

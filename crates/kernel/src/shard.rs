@@ -24,6 +24,7 @@ pub(crate) const TRIMMING: u64 = u64::MAX;
 /// The owner ID of a shard that no thread owns.
 const NO_OWNER: u32 = 0;
 
+/// The storage in which one thread records.
 #[derive(Debug)]
 pub(crate) struct Shard {
     pub(crate) arena: Arena,
@@ -31,6 +32,7 @@ pub(crate) struct Shard {
     pub(crate) sampling: Cells,
     /// The shard's position in the order of creation.
     pub(crate) index: usize,
+    /// The next shard in the list, which was created just before this one.
     next: Option<&'static Shard>,
     owner: AtomicU32,
     stamps: [AtomicU64; 2],
@@ -42,7 +44,7 @@ pub(crate) struct Shard {
     pub(crate) staging: Staging,
 }
 
-// SAFETY: the owner uses `staging`. The cut touches only its large log, and only while
+// SAFETY: the owner uses `staging`. The cut touches only the large log of `staging`, and only while
 // `Staging::loan` allows that. The shard and the large log each pass between threads with release
 // and acquire. The rest is immutable or atomic.
 unsafe impl Sync for Shard {}
@@ -67,7 +69,7 @@ impl Shard {
             && self.owner.compare_exchange(NO_OWNER, thread, acquire, Ordering::Relaxed).is_ok()
     }
 
-    /// Passes the shard to the next thread, which continues in the same banks.
+    /// Gives up ownership. The next thread that claims the shard continues in the same banks.
     pub(crate) fn release(&self) {
         self.prefaulted_journal.store(0, Ordering::Relaxed);
         self.is_prepared.store(false, Ordering::Relaxed);
@@ -190,7 +192,8 @@ impl Shards {
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &'static Shard> + use<> {
-        // SAFETY: null, or a shard that `add` has released and that is never freed.
+        // SAFETY: null, or a shard that `add` has published with release ordering and that is never
+        // freed.
         let newest = unsafe { self.0.load(Ordering::Acquire).as_ref() };
         std::iter::successors(newest, |shard| shard.next)
     }

@@ -4,10 +4,10 @@
 //! # Guests
 //!
 //! A thread that cannot use a bank of its own is a *guest*: it has no shard, or it is a signal
-//! handler that interrupted an update. A guest increments the count for the epoch's parity, passes
-//! a fence, and checks that the epoch has not changed. The cut flips, passes a fence, and waits for
-//! the old parity's count to reach zero. So either the guest sees the flip and tries again, or the
-//! cut waits for it.
+//! handler that interrupted an update. There is one count of guests for even epochs and one for odd
+//! epochs. A guest increments the count for its epoch's parity, passes a fence, and checks that the
+//! epoch has not changed. The cut flips, passes a fence, and waits for the old parity's count to
+//! reach zero. So either the guest sees the flip and tries again, or the cut waits for it.
 //!
 //! # Gauges
 //!
@@ -20,7 +20,8 @@
 //! A write of the old epoch can arrive after the save, and is then left to the next snapshot.
 //! Nothing in this snapshot depends on that write. Any later update finds its gate closed and
 //! passes a fence, so either the saving thread sees the write, or the later update sees the flip.
-//! Only a group must have all of its writes in one snapshot, so it *amends* the saved value.
+//! Only a group must have all of its writes in one snapshot, so a group *amends* the saved value:
+//! it applies its change to that value too.
 
 use crate::bank::{Pool, buckets, scalars};
 use crate::epoch::{EpochCell, parity};
@@ -46,7 +47,8 @@ pub enum Statistic {
 }
 
 /// A saved gauge is XORed with this NaN, so that zero means "not saved". A gauge with exactly these
-/// bits is saved as `UNSAVED + 1`: another NaN, or the next integer.
+/// bits is saved as `UNSAVED + 1`: another NaN for a float gauge, and one too high for an integer
+/// gauge.
 const UNSAVED: u64 = 0x7FF8_7461_6368_6F6D;
 
 /// The number of version counters. Several lines of scalars can share one.
@@ -102,7 +104,7 @@ impl Shared {
         self.statistics[statistic as usize].load(Ordering::Relaxed)
     }
 
-    /// The shared bank of an epoch.
+    /// The shared bank of an epoch, with its pool.
     pub(crate) fn pool(&self, epoch: u64) -> Pool<'_> {
         Pool { arena: &self.arena, bank: self.arena.banks[parity(epoch)] }
     }
@@ -144,8 +146,8 @@ impl Shared {
         if slot < self.arena.scalars() { self.gauges.load(8 * slot) } else { 0 }
     }
 
-    /// The total of an open counter, excluding the deltas that are still in banks. Read by
-    /// [`latest`](crate::cut::latest).
+    /// The total of a counter whose slot is open (writable), excluding the deltas that are still in
+    /// banks. Read by [`latest`](crate::cut::latest).
     #[inline]
     pub(crate) fn total(&self, slot: usize) -> &AtomicU64 {
         self.arena.column(Shared::TOTALS).word(8 * slot)
@@ -188,9 +190,10 @@ impl Shared {
         is_grouped: bool,
     ) -> bool {
         let before = cell.load();
-        // An ungrouped update of an earlier epoch does not save. Saving would hide the update from
-        // the cut that waits for it. Saving also marks the shared bank of the current epoch, so a
-        // guest that a cut has given up on would write that bank while the next cut drains it.
+        // An ungrouped update of an earlier epoch does not save the gauge. Saving would hide the
+        // update from the cut that waits for it. Saving also marks the shared bank of the current
+        // epoch, so a guest that a cut has given up on would write that bank while the next cut
+        // drains it.
         if before.is_cutting() && (before.number() == epoch || is_grouped) {
             self.save(before.number(), slot);
         }
@@ -269,6 +272,7 @@ impl Guests {
         }
     }
 
+    /// Counts a guest in `epoch`, without checking that the epoch is still current.
     pub(crate) fn join(&self, epoch: u64, section: SectionKind) {
         self.0[parity(epoch)].fetch_add(section as u64, Ordering::Relaxed);
     }

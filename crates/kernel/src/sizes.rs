@@ -16,15 +16,17 @@ pub const MIN_ARENA_BYTES: usize = 5_760 << 10;
 
 /// The smallest shard that has room for [`Extent::LARGE`].
 const LARGE_BYTES: usize = 128 << 20;
-/// The smallest shard that has room for [`Extent::MEDIUM`], and the largest after the first
-/// [`LARGE_SHARDS`].
+/// The smallest shard that has room for [`Extent::MEDIUM`]. It is also the maximum size once
+/// [`LARGE_SHARDS`] shards exist.
 const MEDIUM_BYTES: usize = 32 << 20;
+/// The number of shards that may be larger than [`MEDIUM_BYTES`].
 const LARGE_SHARDS: usize = 64;
-/// The smallest shard that is chosen automatically, and the largest after the first
-/// [`MEDIUM_SHARDS`].
+/// The smallest shard that is chosen automatically. It is also the maximum size once
+/// [`MEDIUM_SHARDS`] shards exist.
 const SMALL_BYTES: usize = 8 << 20;
-/// The number of shards that are opened on demand. Each takes about twenty of the process's limited
-/// number of memory mappings. Later shards are opened all at once, and take only one mapping each.
+/// The number of shards whose memory is made writable piece by piece, on demand. Each takes about
+/// twenty of the process's limited number of memory mappings. Later shards are made writable all at
+/// once, and take only one mapping each.
 pub(crate) const MEDIUM_SHARDS: usize = 1_024;
 
 // Relaxed: settings are made before other threads use them, and each shard keeps its own plan.
@@ -89,8 +91,9 @@ pub(crate) fn shard_plan(existing: usize) -> Plan {
         _ => SMALL_BYTES,
     });
     let plan = Plan::within(bytes, capacity(bytes), Shard::COLUMNS);
-    let in_gap = plan.gap().min((bytes - MIN_ARENA_BYTES) / 2 / POOL_UNIT * POOL_UNIT);
-    Plan { pool: plan.pool.max(in_gap), has_journal: bytes > MIN_ARENA_BYTES, ..plan }
+    // A small pool can lie in the unused space before the journal; see `Plan::gap`.
+    let pool_in_gap = plan.gap().min((bytes - MIN_ARENA_BYTES) / 2 / POOL_UNIT * POOL_UNIT);
+    Plan { pool: plan.pool.max(pool_in_gap), has_journal: bytes > MIN_ARENA_BYTES, ..plan }
 }
 
 /// The plans to try for the shared storage, largest first. The capacity of the chosen plan limits

@@ -8,9 +8,9 @@ pub(crate) static INHERITED: SlotSet = SlotSet::new();
 
 /// One bit for each scalar.
 ///
-/// Relaxed: a bit is set before its slot is handed out, so it happens before every update of the
-/// slot, and thus before the cut that acquires the update. The cut clears it before the slot can be
-/// allocated again.
+/// All accesses are relaxed. A bit is set before its slot is handed out, so setting it happens
+/// before every update of the slot, and thus before the cut that acquires the update. The cut
+/// clears the bit before the slot can be allocated again.
 #[derive(Debug)]
 pub(crate) struct SlotSet([AtomicU64; MAX_SCALARS.div_ceil(64)]);
 
@@ -26,7 +26,7 @@ impl SlotSet {
             .is_some_and(|word| word.load(Ordering::Relaxed) >> (slot % 64) & 1 == 1)
     }
 
-    /// Adds or removes an unused slot.
+    /// Adds or removes a slot. No series may be using the slot.
     pub(crate) fn set(&self, slot: usize, is_member: bool) {
         if self.contains(slot) != is_member {
             self.0[slot / 64].fetch_xor(1 << (slot % 64), Ordering::Relaxed);

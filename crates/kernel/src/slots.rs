@@ -70,7 +70,8 @@ pub struct Slots {
     worst_bytes: usize,
     /// The first slot of each free range, by class and length.
     free: BTreeMap<(Class, usize), Vec<usize>>,
-    /// The class and length that free ranges were last split for, if no range has been freed since.
+    /// The arguments of the last call of [`Slots::repartition_free`], or `None` if a range has been
+    /// freed since.
     last_partition: Option<(Class, usize)>,
     /// The callbacks that were passed to [`Slots::watch_histograms`].
     watchers: Vec<Weak<dyn Fn() + Send + Sync>>,
@@ -107,7 +108,8 @@ impl Slots {
 
     /// Prepares the calling thread to use `range`.
     pub fn prepare_for(&self, Range { class, slot, len }: Range) {
-        // A thread that adds one series to a large process should not pay for all the others.
+        // Only the new scalars are made resident: a thread that adds one series to a large process
+        // should not pay for all the others.
         let journal_bytes = self.used.histograms * JOURNAL_BYTES_PER_HISTOGRAM;
         let scalars = if class == Class::Scalar { slot..slot + len } else { 0..0 };
         prepare_thread().inspect(|shard| shard.prefault(scalars, journal_bytes));
@@ -220,7 +222,7 @@ impl Slots {
     }
 
     /// Registers `wake` to be called once when the process starts to [need
-    /// polls](Slots::needs_polls), unless it has been dropped by then.
+    /// polls](Slots::needs_polls), unless the callback has been dropped by then.
     pub fn watch_histograms(&mut self, wake: Weak<dyn Fn() + Send + Sync>) {
         self.watchers.retain(|wake| wake.strong_count() > 0);
         self.watchers.push(wake);
@@ -232,7 +234,7 @@ impl Slots {
     }
 
     /// Joins the neighbouring free slots of a class and splits them into ranges of `len`, so that
-    /// ranges of other lengths can be reused.
+    /// slots that were freed in ranges of other lengths can be reused.
     fn repartition_free(&mut self, class: Class, len: usize) {
         if self.last_partition.replace((class, len)) == Some((class, len)) {
             return;
@@ -242,9 +244,9 @@ impl Slots {
             free.extend(slots.drain(..).map(|slot| (slot, *len)));
         }
         free.sort_unstable();
-        free.dedup_by(|next, range| {
-            let is_adjacent = range.0 + range.1 == next.0;
-            range.1 += if is_adjacent { next.1 } else { 0 };
+        free.dedup_by(|(next_slot, next_len), (slot, joined_len)| {
+            let is_adjacent = *slot + *joined_len == *next_slot;
+            *joined_len += if is_adjacent { *next_len } else { 0 };
             is_adjacent
         });
         for (mut slot, mut remaining) in free {

@@ -6,8 +6,8 @@
 //! rejected with one load and one comparison.
 //!
 //! - **Offer:** compare with the floor · claim a free record (acquire) · write it · swap it into
-//!   the lowest rank if that is lower (release and acquire) · free the record that is left over
-//!   (release) · raise the floor.
+//!   the lowest rank if that rank's duration is shorter (release and acquire) · free the record
+//!   that is left over (release) · raise the floor.
 //! - **Take:** swap zero into each rank (acquire) · read its record · free it (release) · reset the
 //!   floor, with the next interval's number (release). One thread takes at a time.
 //!
@@ -20,19 +20,21 @@
 //!   that thread's swap succeeds and it owns the record that is there now, which has the same
 //!   duration.
 //! - **An operation is left out only if every rank held another operation that was at least as
-//!   slow.** Between two takes a rank only rises. So a rank that was the lowest in a scan, and is
-//!   unchanged at the swap, is still the lowest. A floor is the lowest value of a scan, and so no
-//!   higher than any rank. An offer that overlaps a take may be compared with the operations of
-//!   either interval.
+//!   slow.** Between two takes a rank only rises. So a rank that was the lowest in a scan of all
+//!   ranks, and is unchanged at the swap, is still the lowest. A floor is the lowest value of a
+//!   scan, and so no higher than any rank. An offer that overlaps a take may be compared with the
+//!   operations of either interval.
 //! - **A floor does not outlive its interval.** A thread loads the floor before the scan, and
 //!   raises it with a compare-and-swap. If the thread loaded the new interval's number, its scan
-//!   happens after the take. Otherwise the reset overwrites its value or makes its swap fail. The
-//!   number has 16 bits, so this assumes that no thread stays between those two steps for exactly a
-//!   multiple of 65,536 takes. The cost would be one interval with too high a floor.
+//!   happens after the take. Otherwise the reset overwrites the floor that the thread stored, or
+//!   makes the thread's swap fail. The number has 16 bits, so this assumes that no thread stays
+//!   between those two steps for exactly a multiple of 65,536 takes. The cost would be one interval
+//!   with too high a floor.
 //!
 //! An offer repeats its scan only if another thread has changed a rank, so it is lock-free. A
 //! thread that stops in an offer holds one record and delays no other thread. An offer that finds
-//! no free record is counted. The models are in `loom-tests/tests/models/slowest.rs`.
+//! no free record is dropped, and counted as missed. The models are in
+//! `loom-tests/tests/models/slowest.rs`.
 
 use crate::sync::weaken::{Site, is_weak, order};
 use crate::sync::{AtomicU64, Ordering};
@@ -153,10 +155,11 @@ impl<const WORDS: usize> Table<WORDS> {
         None
     }
 
-    /// Returns the record of `rank`, which the caller owns, to the pool.
-    fn release(&self, rank: u64) {
+    /// Returns a record that the caller owns to the pool. `rank_value` has the record's index in
+    /// its low bits.
+    fn release(&self, rank_value: u64) {
         // Release, pairs with `claim`.
-        self.free.fetch_or(1 << (rank & LOW_MASK), Ordering::Release);
+        self.free.fetch_or(1 << (rank_value & LOW_MASK), Ordering::Release);
     }
 
     /// Returns the lowest rank and its value.
@@ -232,9 +235,9 @@ mod tests {
     fn an_offer_without_a_free_record_is_counted() {
         let table = Table::new(1, 2);
         table.offer(1, || [1]);
-        let stopped = table.claim().unwrap();
+        let held_record = table.claim().unwrap();
         table.offer(2, || [2]);
-        table.release(stopped as u64);
+        table.release(held_record as u64);
         assert_eq!(take(&table), (vec![1], 1));
         assert_eq!(take(&table), (vec![], 0));
     }

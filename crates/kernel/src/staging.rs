@@ -18,17 +18,19 @@ use crate::update::{GaugeChange, Update};
 use log::{LONGEST_ENTRY, Log};
 use std::cell::Cell;
 
+/// Loom models use tiny logs, so that they can fill them.
 const MODEL: bool = cfg!(tachometer_loom);
 
-// The sizes of the two logs in words, including their indexes.
+// The sizes of the two logs in words. Each `_WORDS` total includes the log's hash index, whose size
+// is `_INDEX`.
 const SMALL_INDEX: usize = if MODEL { 1 } else { 512 };
 const SMALL_WORDS: usize = SMALL_INDEX + if MODEL { 4 } else { 3_520 };
 const LARGE_INDEX: usize = MAX_STAGED_UPDATES / 2;
 const LARGE_WORDS: usize = LARGE_INDEX + LONGEST_ENTRY * MAX_STAGED_UPDATES;
 
 // The states of `Staging::loan`. The large log is `ABSENT`, `WANTED` by the owner, or `IN_USE`. A
-// value from 1 to `KEPT_CUTS` means that the large log is empty, and is reclaimed after that many
-// more cuts.
+// value from 1 to `KEPT_CUTS` means that the large log is lent but empty, and is reclaimed after
+// that many more cuts.
 const ABSENT: u64 = 0;
 pub(crate) const KEPT_CUTS: u64 = if MODEL { 2 } else { 16 };
 const WANTED: u64 = u64::MAX - 1;
@@ -39,8 +41,8 @@ const IN_USE: u64 = u64::MAX;
 #[derive(Debug)]
 pub(crate) struct Staging {
     small: Log,
-    /// The large log and its reservation. The owner may access it while the loan is [`IN_USE`], and
-    /// the cut while it is [`ABSENT`] or [`WANTED`].
+    /// The reserved memory of the large log, and the log itself. The owner may access it while the
+    /// loan is [`IN_USE`], and the cut while it is [`ABSENT`] or [`WANTED`].
     large: Cell<Option<(Cells, Log)>>,
     /// The state of the large log.
     loan: AtomicU64,

@@ -1,8 +1,9 @@
 //! Dense buckets, which take a bounded amount of memory however many values are recorded.
 //!
 //! A histogram's *head* stores its minimum, its maximum and a directory with one entry for each
-//! position of a value's highest bit. An entry stores the sum of its values and the *layout* of its
-//! *block* of counts, so the fast path is the same for every precision.
+//! position of a value's highest bit. The bucket counts of one entry form a *block*. An entry
+//! stores the sum of its values and the *layout* of its block: the block's location and bucket
+//! width. The fast path reads the width from there, so it is the same for every precision.
 //!
 //! Counts in a thread's own bank are 32 bits wide, so that more of them fit in the CPU's caches.
 //! Once a count reaches 2³¹, further values go to a shared bank, whose counts are 64 bits wide. A
@@ -50,8 +51,9 @@ impl Layout {
 /// Returns the offset of the directory entry for `value`. Each position of the highest set bit has
 /// its own entry.
 ///
-/// CPUs without `lzcnt` execute it as `bsr`, which orders the entries differently but is equally
-/// correct. `bsr` is not used directly because it is slow on many AMD CPUs.
+/// On x86-64 this uses `lzcnt`. Older CPUs execute that instruction as `bsr`, which orders the
+/// entries differently but is equally correct. `bsr` is not used directly because it is slow on
+/// many AMD CPUs.
 #[inline(always)]
 fn entry_offset(value: u64) -> usize {
     let index: u64;
@@ -177,8 +179,8 @@ pub(crate) struct Block<'a> {
     pub(crate) extremes: Extremes,
 }
 
-/// Calls `each` for each block of a bank. Returns the number of blocks and the number of values in
-/// them.
+/// Calls `each` with every block of a bank. Returns the number of blocks and the number of values
+/// in them.
 pub(crate) fn read(
     pool: Pool<'_>,
     read_mode: ReadMode,

@@ -4,7 +4,8 @@
 //! Appending touches one cache line, whichever histogram the value is for. The aggregator sorts the
 //! values into buckets.
 //!
-//! The writer stores entries and then releases the head, which the reader acquires. The reader
+//! The *head* is the write position, and the *tail* is the read position. The writer stores entries
+//! and then the head, with release ordering, and the reader acquires the head. Likewise, the reader
 //! releases the tail, which the writer acquires before it reuses entries. So the aggregator can
 //! read between cuts, without a flip. One word always stays free, so equal positions mean that the
 //! ring is empty.

@@ -6,9 +6,9 @@
 //! - [`buckets`]: dense histogram buckets, for values that arrive faster than the journal is read.
 //! - [`exemplars`]: the traces of some values.
 //!
-//! Writers run inside an update. Accesses are relaxed unless documented otherwise: the end of the
-//! update publishes the writer's stores to the cut, and freeing the bank publishes the cut's stores
-//! to the writer.
+//! The writer functions may be called only inside an update, which a cut waits for. Accesses are
+//! relaxed unless documented otherwise: the end of the update publishes the writer's stores to the
+//! cut, and freeing the bank publishes the cut's stores to the writer.
 
 pub(crate) mod buckets;
 pub(crate) mod exemplars;

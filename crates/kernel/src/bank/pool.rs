@@ -63,11 +63,11 @@ impl Pool<'_> {
         Some((self.arena.plan.pool_start() - EMPTY) as u64 + used.ok()?)
     }
 
-    /// Returns the head of a histogram, allocating it on first use. The histogram's slot must be
-    /// open.
+    /// Returns the head of a histogram, allocating it on first use. The memory of the histogram's
+    /// slot must be accessible.
     pub(super) fn head(self, slot: usize) -> Option<Cells> {
-        let entry = self.bank.word(head(slot));
-        let link = match acquire(entry) {
+        let link_word = self.bank.word(head(slot));
+        let link = match acquire(link_word) {
             0 => {
                 // Add the head to the list before other threads can use it, so that the cut finds
                 // it even if this thread gets stuck.
@@ -81,7 +81,7 @@ impl Pool<'_> {
                         head.store(NEXT, next);
                         Some(link)
                     });
-                publish(entry, link)
+                publish(link_word, link)
             }
             link => link,
         };
@@ -109,7 +109,7 @@ impl Pool<'_> {
     }
 
     /// Frees everything. No thread may be writing the bank. A shard's pool may hold its journal, so
-    /// use [`journal::reset`](super::journal::reset) for it.
+    /// use [`journal::reset`](super::journal::reset) to free such a pool.
     pub(crate) fn clear(self) {
         self.heads().for_each(|(slot, _)| self.bank.store(head(slot), 0));
         self.bank.take(FIRST_HEAD);

@@ -1,5 +1,5 @@
-//! Counter deltas, and dirty marks. The cut reads only the marked *lines*, which are groups of
-//! [`LINE`] adjacent scalars.
+//! Counter deltas, and dirty marks. A *line* is a run of [`LINE`] adjacent scalars that share one
+//! mark. An update sets the mark, and the cut reads only the marked lines.
 
 use super::ReadMode;
 use crate::floats;
@@ -55,20 +55,21 @@ pub(crate) fn set_mark(bank: Cells, slot: usize) {
     }
 }
 
-/// Calls `line` with the first slot of each marked line among the first `scalars` slots. Draining
+/// Calls `each` with the first slot of each marked line among the first `scalars` slots. Draining
 /// also clears the marks.
 #[inline]
 pub(crate) fn for_each_marked(
     bank: Cells,
     scalars: usize,
     read_mode: ReadMode,
-    mut line: impl FnMut(usize),
+    mut each: impl FnMut(usize),
 ) {
+    // Each step reads one 8-byte word of marks.
     for first in (0..scalars).step_by(LINE * 8 / MARK_BYTES) {
         let marks = read_word(bank, mark(first), read_mode);
         let mut marks = if cfg!(tachometer_loom) { marks } else { u64::from_le(marks) };
         while marks != 0 {
-            line(first + marks.trailing_zeros() as usize / 8 * LINE);
+            each(first + marks.trailing_zeros() as usize / 8 * LINE);
             marks &= marks - 1;
         }
     }

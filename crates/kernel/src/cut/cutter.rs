@@ -21,12 +21,13 @@ use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The maximum number of flips that a cut makes to find a moment at which no group is open. The
-/// same limit applies separately to the flips that tear a group.
+/// The maximum number of flips that a cut makes to find a moment at which no group is open. Flips
+/// that tear a group are counted separately, against the same limit.
 const MAX_ROUNDS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
 /// A cut does not give up before this many flips have torn a group, even if its timeout has passed.
 const MIN_TORN_ROUNDS: u32 = 16;
-/// A pool is kept for the next epoch only if its blocks had more than this many values on average.
+/// A thread's pool of dense buckets is kept for the next epoch only if its blocks had more than
+/// this many values on average.
 const HOT_BLOCK_VALUES: u64 = 64;
 /// The largest pool that stays in the CPU's cache. Above this size, a thread records faster through
 /// its journal.
@@ -97,11 +98,12 @@ pub struct Cutter {
 struct Round {
     /// The epoch that the flip ended.
     epoch: u64,
-    /// The banks that their threads have left.
+    /// The banks in which no update is in progress any more.
     quiescent: Vec<StampedBank>,
     stuck: Stuck,
     /// The threads whose groups wrote on both sides of the flip. Zero stands for the guests.
     torn: Vec<u32>,
+    /// The number of staged groups that were open across the flip.
     deferred: usize,
 }
 
@@ -151,8 +153,8 @@ impl Cutter {
             let round = self.round(rounds, timeout, &mut cut);
             if !round.torn.is_empty() {
                 torn_rounds += 1;
-                // The torn group may have been too large to be staged, so provide the large logs
-                // that threads have requested.
+                // The torn group may have been too large to be staged, so provide the large staging
+                // logs that threads have requested.
                 for shard in domain().shards.iter() {
                     shard.staging.lend();
                 }
@@ -188,26 +190,26 @@ impl Cutter {
     /// Closes the gates, flips, and waits. `number` is the round's position in the cut, starting at
     /// one.
     ///
-    /// A cut that flips twice is likely to flip many times, so the gates then stay closed and the
-    /// next round needs no barrier. Closed gates send every update down the slow path, so they
-    /// reopen if the wait is long.
+    /// A cut that flips twice is likely to flip many times, so from the second round on the gates
+    /// stay closed, and the next round needs no barrier. Closed gates send every update down the
+    /// slow path, so they reopen if the wait is long.
     fn round(&mut self, number: u32, timeout: Duration, cut: &mut Cut) -> Round {
-        let (began, cell) = (Instant::now(), &domain().epoch);
-        let old = cell.load();
+        let (began, epoch_cell) = (Instant::now(), &domain().epoch);
+        let old = epoch_cell.load();
         let epoch = old.number();
         if !(old.is_closing() || number > 2 && is_weak(Site::KeepClosed)) {
-            cell.store(old.closing());
+            epoch_cell.store(old.closing());
             close_all_gates(epoch, cut);
         }
         let keeps_closed = number > 1 && !is_weak(Site::KeepClosed);
-        cell.store(if keeps_closed { old.flipped().closing() } else { old.flipped() });
+        epoch_cell.store(if keeps_closed { old.flipped().closing() } else { old.flipped() });
         if !is_weak(Site::FlipFence) {
             fence(Ordering::SeqCst);
         }
         let mut quiescent: Vec<_> = StampedBank::up_to(epoch).collect();
         let stuck = self.waiter.wait(&quiescent, epoch, timeout, || {
-            if cell.load().is_closing() {
-                cell.store(cell.load().reopened());
+            if epoch_cell.load().is_closing() {
+                epoch_cell.store(epoch_cell.load().reopened());
             }
         });
         cut.waited += began.elapsed();
@@ -215,9 +217,10 @@ impl Cutter {
         quiescent.retain(|bank| stuck.banks.iter().all(|(other, _)| other.key() != bank.key()));
 
         let shared = domain().shared().filter(|_| stuck.len() == 0);
-        let own = quiescent.iter().map(|bank| (bank.cells(), bank.shard.owner()));
+        let thread_banks = quiescent.iter().map(|bank| (bank.cells(), bank.shard.owner()));
         let (mut torn, mut deferred) = (Vec::new(), 0);
-        for (bank, thread) in own.chain(shared.map(|shared| (shared.pool(epoch).bank, 0))) {
+        for (bank, thread) in thread_banks.chain(shared.map(|shared| (shared.pool(epoch).bank, 0)))
+        {
             let overlap = bank.take(OVERLAP);
             torn.extend((overlap & TORN != 0).then_some(thread));
             deferred += usize::from(overlap & DEFERRED != 0);
@@ -247,35 +250,36 @@ impl Cutter {
         if is_last && !is_weak(Site::Flush) {
             self.histograms.flush();
         }
-        let stuck = round.stuck.banks.iter().map(|(bank, _)| pool(*bank));
-        let shared = shared.into_iter().flat_map(|shared| [0, 1].map(|epoch| shared.pool(epoch)));
-        for pool in stuck.chain(shared).filter(|_| is_stuck) {
+        let stuck_pools = round.stuck.banks.iter().map(|(bank, _)| pool(*bank));
+        let shared_pools =
+            shared.into_iter().flat_map(|shared| [0, 1].map(|epoch| shared.pool(epoch)));
+        for pool in stuck_pools.chain(shared_pools).filter(|_| is_stuck) {
             self.histograms.read_pool(pool, ReadMode::Peek);
         }
     }
 
     fn read_scalars(&mut self, round: &Round, shared: &Shared) {
-        let open = shared.arena.scalars();
+        let open_slots = shared.arena.scalars();
         let quiescent = round.quiescent.iter().map(|&bank| (bank, ReadMode::Drain));
         for (bank, read_mode) in
             quiescent.chain(round.stuck.banks.iter().map(|&(bank, _)| (bank, ReadMode::Peek)))
         {
             self.scalars.read(
                 bank.cells(),
-                open.min(bank.shard.arena.scalars()),
+                open_slots.min(bank.shard.arena.scalars()),
                 read_mode,
                 |_| (),
             );
         }
         if round.stuck.len() > 0 {
-            // A stuck thread can write to either shared bank, so neither is drained, and saved
-            // gauges may be stale.
+            // A stuck thread can write to either shared bank, so neither is drained, and the gauge
+            // values that were saved at the flip may be stale.
             for bank in shared.arena.banks {
-                self.scalars.read(bank, open, ReadMode::Peek, |_| ());
+                self.scalars.read(bank, open_slots, ReadMode::Peek, |_| ());
             }
             return self.scalars.read_gauges(shared, None);
         }
-        self.scalars.read(shared.pool(round.epoch).bank, open, ReadMode::Drain, |first| {
+        self.scalars.read(shared.pool(round.epoch).bank, open_slots, ReadMode::Drain, |first| {
             (first..first + LINE).for_each(|slot| shared.clear_saved(round.epoch, slot));
         });
         self.scalars.read_gauges(shared, Some(round.epoch));
@@ -432,15 +436,17 @@ fn close_all_gates(epoch: u64, cut: &mut Cut) {
     }
 }
 
-/// Returns the capacity that a journal should have in its next epoch. In the last one, it had
-/// `capacity` bytes and held at most `backlog`, while `values` values went to buckets that took
-/// `bucket_bytes`.
+/// Returns the capacity that a journal should have in its next epoch.
+///
+/// In the last epoch, the journal had a size of `capacity` bytes, of which at most `backlog` were
+/// in use. Another `values` values went to dense buckets, which took `bucket_bytes`.
 ///
 /// A burst that is spread over thousands of histograms fills each block with a few values. Such
 /// blocks take much more memory than journal entries, and much longer to read. So if the buckets
 /// were large and their values would have taken less space as entries, the journal is sized for all
 /// values plus a quarter. Otherwise it shrinks to at most twice its backlog.
 fn next_journal_bytes(capacity: usize, backlog: usize, values: u64, bucket_bytes: usize) -> usize {
+    // A journal entry takes 8 bytes.
     if bucket_bytes > JOURNAL_BYTES / 8 && (1..bucket_bytes as u64 / 8).contains(&values) {
         (backlog + 8 * values as usize) / 4 * 5
     } else {

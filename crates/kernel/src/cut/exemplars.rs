@@ -28,6 +28,7 @@ pub(super) struct Exemplars {
     /// The exemplars that are not published yet: at most one for each power-of-two range, in
     /// ascending order.
     pending: Vec<Traced>,
+    /// The list that was published last.
     latest: Option<Arc<[Exemplar]>>,
 }
 

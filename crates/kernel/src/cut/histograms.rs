@@ -12,7 +12,7 @@ use std::time::Duration;
 /// The number of histograms that share a *bin*. Journal values are buffered in bins, so that
 /// appending stays within the CPU's cache.
 const BIN: usize = 64;
-/// A bin is sorted into its histograms when it has this many values, and at each cut.
+/// The values in a bin are added to their histograms when there are this many, and at each cut.
 const BIN_VALUES: usize = 8_192;
 
 #[derive(Debug, Default)]
@@ -20,18 +20,21 @@ struct Histogram {
     counts: Option<SharedCounts>,
     /// The extremes since the histogram's engine last took them.
     recent: Extremes,
+    /// The value of [`Histograms::version`] at the last change.
     version: u64,
     exemplars: Option<Box<Exemplars>>,
 }
 
 #[derive(Debug)]
 pub(super) struct Histograms {
+    /// Indexed by slot.
     all: Vec<Histogram>,
-    /// Each element is a value times [`BIN`], plus the position of its histogram in the bin.
+    /// Each element of a bin is a value times [`BIN`], plus the position of its histogram in the
+    /// bin.
     bins: Vec<Vec<u64>>,
     scratch: Vec<u64>,
     /// The counts of each histogram as they were before the values of undrained banks were added.
-    /// They are restored before any other value is added.
+    /// The counts are restored to this state before any other value is added.
     provisional: Vec<(usize, Option<SharedCounts>)>,
     /// The version given to each histogram that changes before the end of the next cut.
     pub(super) version: u64,
@@ -151,7 +154,7 @@ impl Histograms {
     /// A cut may use [`ReadMode::Peek`] only after its last call of [`Histograms::flush`].
     pub(super) fn read_pool(&mut self, pool: Pool<'_>, read_mode: ReadMode) -> (u64, u64) {
         let mut scratch = std::mem::take(&mut self.scratch);
-        let read = buckets::read(pool, read_mode, &mut scratch, |block| {
+        let blocks_and_values = buckets::read(pool, read_mode, &mut scratch, |block| {
             if block.buckets.iter().all(|count| *count == 0) {
                 return;
             }
@@ -176,7 +179,7 @@ impl Histograms {
                 self.get(slot).exemplars.get_or_insert_default().add(traced);
             });
         }
-        read
+        blocks_and_values
     }
 
     /// Adds the values of one histogram to another of the same shape.

@@ -1,16 +1,16 @@
 //! Reading counters without a cut, and without waiting for one.
 //!
-//! Only a cut moves deltas from banks to the totals, one line of one bank at a time. It publishes
-//! each total in the shared storage, and makes the line's *version* odd for the duration of the
-//! move. A reader adds the total and the deltas, and starts again if the version was odd or has
-//! changed: a sequence lock. So it counts each update in the total or in one bank, and never in
-//! both.
+//! Only a cut moves deltas from banks to the totals, one *line* (a run of adjacent scalars) of one
+//! bank at a time. It publishes each total in the shared storage, and makes the line's *version*
+//! odd for the duration of the move. A reader adds the total and the deltas, and starts again if
+//! the version was odd or has changed. This is a sequence lock. So the reader counts each update in
+//! the total or in one bank, and never in both.
 //!
 //! An update that happens before the read has stamped its bank and stored its cell, and the loads
-//! here see those stores or later ones. A reader that finds a bank free has acquired the moves out
-//! of that bank, and so sees their versions. A reader writes no bank, so the recording protocol is
-//! unaffected. A move neither allocates nor blocks, so a reader waits only while the cutting thread
-//! is preempted during a move.
+//! here see those stores or later ones. A reader that finds a bank free has synchronized with the
+//! cut that drained it, and so sees the versions of that cut's moves. A reader writes no bank, so
+//! the recording protocol is unaffected. A move neither allocates nor blocks, so a reader waits
+//! only while the cutting thread is preempted during a move.
 
 use super::Cutter;
 use super::wait::StampedBank;
@@ -35,8 +35,8 @@ pub enum Banks {
     Shared,
 }
 
-/// The sum of the counters in `slots`, or the bits of one float cell, including every update that
-/// happens before this call.
+/// The sum of the counters in `slots`, including every update that happens before this call. If
+/// `slots` is one float counter, the result is the bits of an `f64`.
 ///
 /// The values of different slots do not form a consistent cut. Slots that are not open are zero.
 pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
@@ -45,7 +45,7 @@ pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
         return 0;
     };
     // Versions only increase, so an unchanged sum means that none of them changed.
-    let versions = |order| {
+    let version_sum = |order| {
         let lines = slots.start / LINE..slots.end.div_ceil(LINE);
         lines
             .map(|line| shared.version(line * LINE).load(order))
@@ -53,13 +53,13 @@ pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
     };
     let mut attempts = 0;
     loop {
-        if let Some(before) = versions(Ordering::Acquire) {
+        if let Some(before) = version_sum(Ordering::Acquire) {
             let totals = slots.clone().map(|slot| shared.total(slot).load(Ordering::Relaxed));
             let sum = sum_words(slots.start, totals.chain(deltas(shared, slots.clone(), banks)));
             // Pairs with the fence in `move_line`: if a load above has seen any part of a move, the
             // loads below see that move's version.
             fence(Ordering::Acquire);
-            if versions(Ordering::Relaxed) == Some(before) || is_weak(Site::ReadVersion) {
+            if version_sum(Ordering::Relaxed) == Some(before) || is_weak(Site::ReadVersion) {
                 return sum;
             }
         }
@@ -96,11 +96,15 @@ fn sum_words(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
 
 /// Returns the deltas of `slots` in each bank that can hold updates. The slots must be open.
 fn deltas(shared: &Shared, slots: Range<usize>, banks: Banks) -> impl Iterator<Item = u64> {
-    let own = (banks == Banks::All).then(|| StampedBank::up_to(domain().epoch.load().number()));
-    let own = own.into_iter().flatten().map(|bank| (bank.cells(), bank.shard.arena.scalars()));
-    own.chain(shared.arena.banks.map(|bank| (bank, usize::MAX))).flat_map(move |(bank, open)| {
-        (slots.start..slots.end.min(open)).map(move |slot| bank.load(cell(slot)))
-    })
+    let thread_banks =
+        (banks == Banks::All).then(|| StampedBank::up_to(domain().epoch.load().number()));
+    let thread_banks =
+        thread_banks.into_iter().flatten().map(|bank| (bank.cells(), bank.shard.arena.scalars()));
+    thread_banks.chain(shared.arena.banks.map(|bank| (bank, usize::MAX))).flat_map(
+        move |(bank, open)| {
+            (slots.start..slots.end.min(open)).map(move |slot| bank.load(cell(slot)))
+        },
+    )
 }
 
 impl Cutter {

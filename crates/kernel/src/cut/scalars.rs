@@ -15,6 +15,7 @@ use crate::storage::layout::LINE;
 use crate::sync::Ordering;
 use std::ops::Range;
 
+// `nonzero_gauges` has one byte for each line.
 const _: () = assert!(LINE <= u8::BITS as usize);
 
 /// Adds two words as floats if `slot` is a float cell, and otherwise as integers.
@@ -66,14 +67,14 @@ impl Scalars {
         }
     }
 
-    /// Adds the deltas of a bank whose first `open` scalars are accessible. Calls `marked` with the
-    /// first slot of each line that changed.
+    /// Adds the deltas of a bank whose first `open` scalars are accessible. Calls `on_marked` with
+    /// the first slot of each line that changed.
     pub(super) fn read(
         &mut self,
         bank: Cells,
         open: usize,
         read_mode: ReadMode,
-        mut marked: impl FnMut(usize),
+        mut on_marked: impl FnMut(usize),
     ) {
         let Some(shared) = domain().shared() else { return };
         scalars::for_each_marked(bank, open, read_mode, |first| {
@@ -81,7 +82,7 @@ impl Scalars {
             if !std::mem::replace(&mut self.is_marked[first / LINE], true) {
                 self.marked.push(first as u32);
             }
-            marked(first);
+            on_marked(first);
             match read_mode {
                 ReadMode::Drain => self.drain_line(shared, bank, first),
                 ReadMode::Peek => self.peek_line(bank, first),
@@ -99,8 +100,8 @@ impl Scalars {
                 shared.total(slot).store(self.values[slot], Ordering::Relaxed);
             }
         });
-        // Recording the changes allocates, and the allocator may read a counter, which waits for
-        // the move to end. So this must follow the move.
+        // Recording the changes allocates, and the allocator may read a counter. Such a read waits
+        // for `move_line` to finish, so it would deadlock inside the closure above.
         for (slot, _) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
             self.changes.push(slot);
         }
@@ -126,11 +127,12 @@ impl Scalars {
             for slot in (first..first + LINE).filter(|slot| *slot != SINK) {
                 let at_end = |epoch| shared.gauge_at_end(epoch, slot);
                 let value = epoch.map_or_else(|| shared.gauge(slot), at_end);
-                let (set, bit) = (&mut self.nonzero_gauges[first / LINE], 1 << (slot % LINE));
-                if value == 0 && *set & bit == 0 {
+                let (nonzero_bits, bit) =
+                    (&mut self.nonzero_gauges[first / LINE], 1 << (slot % LINE));
+                if value == 0 && *nonzero_bits & bit == 0 {
                     continue;
                 }
-                *set = if value == 0 { *set & !bit } else { *set | bit };
+                *nonzero_bits = if value == 0 { *nonzero_bits & !bit } else { *nonzero_bits | bit };
                 if std::mem::replace(&mut self.values[slot], value) != value {
                     self.changes.push(slot);
                 }

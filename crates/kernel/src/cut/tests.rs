@@ -17,6 +17,7 @@ fn changes_are_known_for_the_last_eight_cuts() {
     }
     assert_eq!((last(&changes, 8), last(&changes, 9)), (Some((2..10).collect()), None));
 
+    // Bring the last cut to exactly `MAX_CHANGES` changes. One more makes it untracked.
     (1..1 << 16).for_each(|slot| changes.push(slot));
     assert!(changes.changed_in_last(1).is_some());
     changes.push(0);
@@ -27,7 +28,7 @@ fn changes_are_known_for_the_last_eight_cuts() {
 #[test]
 fn the_largest_new_exemplar_of_a_magnitude_replaces_the_old_one() {
     let (trace_id, span_id) = (*b"0123456789abcdef", *b"ghijklmn");
-    let at =
+    let exemplar =
         |value, time| Exemplar { value, trace_id, span_id, unix_time: Duration::from_secs(time) };
     let mut exemplars = Exemplars::default();
     let mut latest = |values: &[u64], time| {
@@ -35,8 +36,8 @@ fn the_largest_new_exemplar_of_a_magnitude_replaces_the_old_one() {
         exemplars.latest(Duration::from_secs(time))
     };
     assert_eq!(latest(&[], 0), None);
-    assert_eq!(*latest(&[100, 5, 7, 6], 1).unwrap(), [at(7, 1), at(100, 1)]);
+    assert_eq!(*latest(&[100, 5, 7, 6], 1).unwrap(), [exemplar(7, 1), exemplar(100, 1)]);
     let second = latest(&[4, 0], 2).unwrap();
-    assert_eq!(*second, [at(0, 2), at(4, 2), at(100, 1)]);
+    assert_eq!(*second, [exemplar(0, 2), exemplar(4, 2), exemplar(100, 1)]);
     assert!(Arc::ptr_eq(&second, &latest(&[], 3).unwrap()));
 }

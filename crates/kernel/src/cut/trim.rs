@@ -32,12 +32,12 @@ pub(super) struct Trimmer {
     /// The banks that may have memory to release, by [`StampedBank::key`].
     banks: BTreeMap<(usize, usize), BankUsage>,
     /// Whether each shared pool has been used since it was last trimmed.
-    shared: [bool; 2],
+    is_shared_pool_used: [bool; 2],
 }
 
 impl Trimmer {
     pub(super) const fn new() -> Self {
-        Trimmer { banks: BTreeMap::new(), shared: [false; 2] }
+        Trimmer { banks: BTreeMap::new(), is_shared_pool_used: [false; 2] }
     }
 
     /// Records how much was read from a bank during or before `cut`.
@@ -61,9 +61,9 @@ impl Trimmer {
         self.banks.get_mut(&bank.key()).map_or(0, |usage| std::mem::take(&mut usage.backlog))
     }
 
-    /// Releases the memory of free banks that have been idle. If the thread has exited, all of it
-    /// is released. Otherwise only the histogram storage is released, and nothing is released for a
-    /// thread that was prepared with `Slots::prepare_thread`.
+    /// Releases the memory of free banks that have been idle. If a bank's thread has exited, all of
+    /// the bank's memory is released. Otherwise only the histogram storage is released, and nothing
+    /// is released for a thread that was prepared with `Slots::prepare_thread`.
     pub(super) fn trim(&mut self, cut: u64) {
         self.banks.retain(|_, usage| {
             let StampedBank { shard, index } = usage.bank;
@@ -96,7 +96,7 @@ impl Trimmer {
         let pool = shared.pool(epoch);
         let is_used = pool.used() > 0;
         pool.clear();
-        if std::mem::replace(&mut self.shared[parity(epoch)], is_used) && !is_used {
+        if std::mem::replace(&mut self.is_shared_pool_used[parity(epoch)], is_used) && !is_used {
             let start = shared.arena.plan.pool_start();
             pool.bank.release(start..start + shared.arena.pool());
         }

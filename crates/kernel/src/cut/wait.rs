@@ -65,8 +65,8 @@ impl Stuck {
         self.banks.len() + usize::from(self.guests.is_some())
     }
 
-    /// Removes the threads that have left, and acquires their writes. Returns `true` if any thread
-    /// remains.
+    /// Removes the threads that have left the epoch, and acquires their writes. Returns `true` if
+    /// any thread remains.
     fn poll(&mut self, epoch: u64) -> bool {
         self.banks.retain_mut(|(bank, state)| {
             *state = bank.cells().word(STATE).load(Ordering::Acquire);
@@ -123,7 +123,8 @@ impl Waiter {
         Waiter { banks: BTreeMap::new(), guests: [None, None] }
     }
 
-    /// Waits until every thread has left `banks` and every guest has left `epoch`, or is stuck.
+    /// Waits until the owners of `banks` and the guests of `epoch` have each either left that epoch
+    /// or become stuck.
     ///
     /// Calls `on_long_wait` before each sleep once the sleeps have grown to [`LONGEST_SLEEP`].
     pub(super) fn wait(
@@ -143,8 +144,8 @@ impl Waiter {
             if cfg!(tachometer_loom) && timeout.is_zero() {
                 break;
             }
-            // A loom model has no clock. It waits forever or not at all, and a wait counts as long
-            // from its third poll.
+            // A loom model has no clock. The model waits forever or not at all, and a wait counts
+            // as long from its third poll.
             if sleep == LONGEST_SLEEP || cfg!(tachometer_loom) && spins == 2 {
                 on_long_wait();
             }

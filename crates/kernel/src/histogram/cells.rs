@@ -112,11 +112,11 @@ fn for_each_change<A: Cell, B: Cell>(
             *differs = u8::from(now.get() != before.get());
         }
         let words = bytes.as_chunks().0.iter().rev();
-        let mut differs = words.fold(0, |bits, &word| (bits << 8) + pack(word));
-        while differs != 0 {
-            let index = differs.trailing_zeros() as usize;
+        let mut changed_bits = words.fold(0, |bits, &word| (bits << 8) + pack(word));
+        while changed_bits != 0 {
+            let index = changed_bits.trailing_zeros() as usize;
             changed(chunk * 64 + index, now[index].get(), before[index].get());
-            differs &= differs - 1;
+            changed_bits &= changed_bits - 1;
         }
     }
 }
@@ -187,7 +187,8 @@ impl CellVec {
         }
     }
 
-    /// Lowers the counts so that their sum fits in 64 bits. The sum of narrower cells always fits.
+    /// Caps each count at an equal share of `u64::MAX`, so that their sum fits in 64 bits. The sum
+    /// of narrower cells always fits.
     pub(super) fn limit(&mut self) {
         if let CellVec::U64(cells) = self {
             let max_count = u64::MAX / cells.len() as u64;

@@ -116,8 +116,8 @@ impl Counts {
         self.entries.iter().map(|entry| self.view(entry))
     }
 
-    /// The smallest value, the largest value and the count of each bucket that is not empty,
-    /// ascending.
+    /// The lower bound, upper bound and count of each bucket that is not empty, in ascending order.
+    /// Both bounds are inclusive.
     #[inline]
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> {
         self.octaves().flat_map(move |octave| {
@@ -234,7 +234,8 @@ impl Counts {
         self.entries.insert(position, Entry { octave: octave as u8, start, count: 0, sum: 0 });
     }
 
-    /// Limits the buckets if the total count has saturated, so that sums of counts do not overflow.
+    /// Caps the count of each bucket if the total count has saturated, so that sums of counts do
+    /// not overflow.
     #[inline]
     fn limit(&mut self) {
         if self.count < u64::MAX {

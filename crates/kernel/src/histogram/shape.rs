@@ -3,8 +3,8 @@
 /// The bucket layout of a histogram: that of the `hdrhistogram` crate, divided into *octaves*,
 /// which are power-of-two ranges of values.
 ///
-/// Octave 0 has `2^(half_bits + 1)` buckets, one for each value below that number. Octave `o > 0`
-/// covers `[2^(half_bits + o), 2^(half_bits + o + 1))` with `2^half_bits` buckets of width `2^o`.
+/// Octave 0 has `2^(half_bits + 1)` buckets, each of width 1. Octave `o > 0` covers
+/// `[2^(half_bits + o), 2^(half_bits + o + 1))` with `2^half_bits` buckets of width `2^o`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(C)]
 pub struct Shape {

@@ -188,7 +188,8 @@ impl SharedCounts {
         true
     }
 
-    /// Sets [`Inner::claimed`] to `end`, unless the log is closed or continues beyond this handle.
+    /// Sets [`Inner::claimed`] to `end`. Returns `false` instead if the log is closed, or if
+    /// another handle has appended beyond this handle's prefix.
     #[inline]
     fn claim(&self, end: usize) -> bool {
         let claimed = &self.inner.claimed;
@@ -257,11 +258,12 @@ impl SharedCounts {
     }
 }
 
-/// Returns the limit of a lineage's first log, which begins with `values` and has `len` entries.
+/// Returns how many of the `len` entries of a lineage's first log may be used. That log begins with
+/// `values`.
 ///
-/// When a log fills up, its buckets are copied, which doubles their memory for one snapshot.
-/// Deriving the limit from the values keeps histograms with equal rates from all being copied in
-/// the same snapshot.
+/// When a log fills up, the histogram's buckets are copied, which doubles their memory for one
+/// snapshot. The limit is a hash of the values, so that histograms with equal rates are not all
+/// copied in the same snapshot.
 fn first_limit(values: &[u64], len: usize) -> usize {
     let mix = |hash: u64, value: &u64| (hash ^ value).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     let hash = values.iter().fold(0, mix) >> 32;
@@ -324,11 +326,13 @@ mod tests {
             state % below
         };
         let bounds = [0, 255, 256, 1_000, 1 << 20, 1 << 40, u64::MAX];
+        // How often `logged_since` found the new values in the log.
         let mut logged = 0;
         for round in 0..40 {
             let shape = Shape::new(1 + round % 2);
             let mut all = vec![(SharedCounts::for_batches_of(shape, 1), Counts::new(shape))];
             for _ in 0..100 {
+                // Pick the last handle half of the time, and otherwise a random one.
                 let at = all.len() - 1 - (random(all.len() as u64) * random(2)) as usize;
                 let earlier = (random(3) > 0).then(|| all[at].clone());
                 let (shared, plain) = &mut all[at];
@@ -383,6 +387,7 @@ mod tests {
     #[test]
     fn a_sibling_with_the_same_count_is_not_a_prefix() {
         let mut left = SharedCounts::from(Counts::new(Shape::COMMON));
+        // Sharing the counts makes the next update copy them, and the copy gets a log.
         let _empty = left.clone();
         left.record_all(&[1]);
         let mut right = left.clone();

@@ -45,7 +45,8 @@ mod system {
     }
 }
 
-/// Reading a thread's registers makes the kernel stop that thread, which drains its store buffer.
+/// The macOS implementation. Reading a thread's registers makes the kernel stop that thread, which
+/// drains its store buffer.
 #[cfg(all(target_os = "macos", not(tachometer_portable)))]
 mod system {
     use libc::{kern_return_t, mach_port_t};
@@ -126,7 +127,9 @@ mod system {
         result == libc::KERN_SUCCESS
     }
 
-    /// An exiting thread returns various errors as its port is torn down. One of them,
+    /// Whether a thread has exited.
+    ///
+    /// Calls on an exiting thread return various errors as its port is torn down. One of them,
     /// `KERN_INVALID_ARGUMENT`, could also mean that the request for registers is unsupported, so
     /// this calls `thread_info`, which succeeds for every live thread.
     fn has_ended(thread: mach_port_t) -> bool {

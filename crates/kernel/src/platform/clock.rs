@@ -38,6 +38,7 @@ type GetTimes = unsafe extern "system" fn(
     *mut FILETIME,
 ) -> i32;
 
+/// Returns the system and user CPU time that `get` reports for a thread or process.
 #[cfg(all(windows, not(miri)))]
 fn cpu_time(get: GetTimes, handle: HANDLE) -> Duration {
     let [mut start, mut end, mut system, mut user] = [FILETIME::default(); 4];

@@ -1,7 +1,8 @@
 //! Address space that is reserved once and *opened* (made writable) on demand.
 //!
-//! Closed pages are not charged under strict overcommit, and `mlockall` does not make them
-//! resident. On Unix, every function here is async-signal-safe.
+//! Until then, pages are *closed*. Closed pages do not count against the commit limit under strict
+//! overcommit, and `mlockall` does not make them resident. On Unix, every function here is
+//! async-signal-safe.
 
 pub(crate) use system::*;
 
@@ -155,8 +156,8 @@ mod system {
     pub(crate) unsafe fn release(base: NonNull<u8>, range: Range<usize>) {
         let pages = range.start.next_multiple_of(PAGE)..range.end / PAGE * PAGE;
         if !pages.is_empty() {
-            // SAFETY: the caller's contract. The system ignores the protection, and keeps a page
-            // that is written again.
+            // SAFETY: the caller's contract. With `MEM_RESET`, the system ignores the protection
+            // argument, and does not discard a page that is written again.
             unsafe {
                 VirtualAlloc(
                     base.as_ptr().add(pages.start).cast(),

@@ -1,4 +1,5 @@
-//! Spawning threads, their IDs and scheduler states, and exit and fork hooks.
+//! Threads: spawning them, reading their IDs and scheduler states, and hooks for thread exit and
+//! for `fork`.
 //!
 //! Miri lacks most of these system calls, so it is treated like an unknown system.
 
@@ -136,8 +137,9 @@ pub(crate) fn activity(_: u32) -> Activity {
 /// token, and cannot fail.
 ///
 /// A thread-local destructor would allocate when it is registered, which a signal handler must not
-/// do. A pthread key does not allocate if it is among the first 32 of the process. The token is the
-/// key's value, because macOS frees thread-locals before it calls the hook.
+/// do. A pthread key does not allocate if it is among the first 32 of the process. The token is
+/// stored as the key's value rather than in a thread-local, because macOS frees thread-locals
+/// before it calls the hook.
 #[cfg(all(unix, not(miri)))]
 pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
     // Relaxed: the value never changes, and each thread stores it before it loads it.
@@ -164,6 +166,7 @@ pub(crate) fn prepare_exit_hooks() {
 #[cfg(all(unix, not(miri)))]
 static EXIT_HOOK: AtomicPtr<()> = AtomicPtr::new(std::ptr::null_mut());
 
+/// Returns the pthread key whose destructor calls the exit hook, creating it on first use.
 #[cfg(all(unix, not(miri)))]
 fn exit_key() -> Option<libc::pthread_key_t> {
     unsafe extern "C" fn run(value: *mut libc::c_void) {
@@ -220,7 +223,8 @@ pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
     HOOK.try_with(|current| current.0.set((hook, token))).is_ok()
 }
 
-/// Thread-locals outlive the hook on this platform, so nothing has to be recovered.
+/// Returns `None`. On this platform the caller's thread-locals outlive the exit hook, so the caller
+/// never needs the token to restore them.
 #[cfg(any(miri, not(unix)))]
 pub(crate) fn exit_token() -> Option<usize> {
     None

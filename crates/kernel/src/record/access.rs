@@ -76,14 +76,14 @@ impl Access {
     /// Begins an update inside the thread's open group, whose state is `state`.
     fn join(active: ActiveBank, state: u64) -> Access {
         active.bank.store(STATE, UPDATING);
-        // A cut that gives up on this group must see this store. Otherwise it would take the thread
-        // to be between two updates (see `Cut::is_settled`), and could expire the series that this
-        // update uses.
+        // A cut that gives up on this group must see this store. Otherwise the cut would assume
+        // that the thread is between two updates (see `Cut::is_settled`), and could expire the
+        // series that this update uses.
         barrier::light_in_any_mode();
         let gates = [SCALAR_GATE, HISTOGRAM_GATE].map(|gate| active.bank.load(gate) as usize);
         if usable_slots(active.shard) != (Extent { scalars: gates[0], histograms: gates[1] }) {
             // More slots were opened after the gates were set. The next group takes the slow path,
-            // which widens the gates.
+            // which raises the gates to include the new slots.
             active.bank.store(GAUGE_GATE, 0);
         }
         Access::new(Some(active), active.epoch(), Exit::State(state))
@@ -148,8 +148,9 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Writes the staged updates of `from`. `is_commit` must be set if the group is closing, in
-    /// which case no later step checks whether the writes straddle a flip.
+    /// Writes the staged updates of `from`. `is_commit` must be set if the group is closing. No
+    /// later step then checks whether the writes straddle a flip, so each gauge write has to check
+    /// that itself.
     pub(super) fn write_staged(self, from: ActiveBank, is_commit: bool) {
         from.shard.staging.drain(|update| self.write(update, is_commit));
     }
@@ -162,6 +163,7 @@ impl Target {
         }
     }
 
+    /// Writes one update. For `is_commit`, see [`Target::write_staged`].
     pub(super) fn write(self, update: Update, is_commit: bool) {
         // The first registration creates the shared storage. Without it, the slot cannot belong to
         // a series, so the update is dropped.

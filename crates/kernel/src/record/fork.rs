@@ -13,10 +13,11 @@ use std::mem::ManuallyDrop;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 thread_local! {
-    /// The state of the forking thread's bank, which the system wipes before the child can read it.
+    /// The state of the forking thread's bank, which is saved here because the system wipes the
+    /// bank before the child can read it.
     static STATE_AT_FORK: Cell<u64> = const { Cell::new(0) };
-    /// The slots and values of the gauges that the child keeps. The value has no destructor, so
-    /// that an exiting thread can still fork.
+    /// The slots and values of the gauges that the child keeps. This thread-local has no
+    /// destructor, so that an exiting thread can still fork.
     static GAUGES_AT_FORK: Cell<ManuallyDrop<Vec<(usize, u64)>>> = const { Cell::new(ManuallyDrop::new(Vec::new())) };
 }
 

@@ -1,12 +1,12 @@
 //! Groups: several updates that are in a snapshot together or not at all.
 //!
 //! A group is normally one long update of the current bank. If it is still open when the epoch
-//! flips, it may have received messages from the new epoch, so it reports the bank as torn and the
-//! cut flips again.
+//! flips, it may have observed the effects of updates in the new epoch, so it reports the bank as
+//! torn and the cut flips again.
 //!
 //! With threads that are nearly always inside groups, the cut could flip forever. So a group that
-//! opens during a cut is *staged*: its updates are held back, and written as one update when it
-//! closes, to the epoch of that moment.
+//! opens during a cut is *staged*: its updates are held back, and when it closes, they are written
+//! as one update to the epoch that is current then.
 
 use super::access::{Access, Exit, Target};
 use super::fast;
@@ -43,6 +43,7 @@ impl Group {
             // in a bank that the cut may be draining.
             bank.store(STATE, UPDATING);
             barrier::light();
+            // The gauge gate also controls the fast path of groups.
             if bank.is_open::<GAUGE_GATE>() {
                 compiler_fence(Ordering::SeqCst);
                 leave(bank, GROUPED);
@@ -57,11 +58,11 @@ impl Group {
     /// path.
     #[inline(always)]
     pub fn try_add(&self, slot: u32, n: u64) -> bool {
-        let is_open = self.bank.gate_admits::<SCALAR_GATE>(slot.into());
-        if is_open {
+        let is_admitted = self.bank.gate_admits::<SCALAR_GATE>(slot.into());
+        if is_admitted {
             self.add(slot as usize, n);
         }
-        is_open
+        is_admitted
     }
 
     /// Adds to a counter. A signal handler joins the group and may add to the same counter, so the
@@ -79,35 +80,35 @@ impl Group {
         }
     }
 
-    /// Records a value `n` times in a histogram, like [`Group::try_add`].
+    /// Records a value `n` times in a histogram. Returns `false` as [`Group::try_add`] does.
     #[inline(always)]
     pub fn try_record(&self, slot: u32, value: u64, n: u64) -> bool {
-        let is_open = self.try_enter_histogram(slot);
-        if is_open {
+        let is_admitted = self.try_enter_histogram(slot);
+        if is_admitted {
             fast::record(self.bank, slot as usize, value, n, GROUPED);
         }
-        is_open
+        is_admitted
     }
 
-    /// Records each of `values` once in a histogram, like [`Group::try_add`].
+    /// Records each of `values` once in a histogram. Returns `false` as [`Group::try_add`] does.
     pub fn try_record_all(&self, slot: u32, values: &[u64]) -> bool {
-        let is_open = self.try_enter_histogram(slot);
-        if is_open {
+        let is_admitted = self.try_enter_histogram(slot);
+        if is_admitted {
             fast::record_batch(self.bank, slot as usize, values);
             leave(self.bank, GROUPED);
         }
-        is_open
+        is_admitted
     }
 
     #[inline(always)]
     fn try_enter_histogram(&self, slot: u32) -> bool {
-        let is_open = self.bank.gate_admits::<HISTOGRAM_GATE>(slot.into());
-        if is_open {
+        let is_admitted = self.bank.gate_admits::<HISTOGRAM_GATE>(slot.into());
+        if is_admitted {
             // Prevents a signal handler from writing the journal.
             self.bank.store(STATE, UPDATING);
             compiler_fence(Ordering::SeqCst);
         }
-        is_open
+        is_admitted
     }
 
     /// Closes the group. Nested groups can be closed in any order; the last one ends them all.
@@ -144,7 +145,8 @@ extern "C" fn open_slow() -> Group {
         }
         (_, Some(active)) => {
             local.nested.set(local.nested.get() + 1);
-            // The outermost group must now close by the slow path, which tracks the nesting depth.
+            // Closing the gauge gate makes the outermost group close by the slow path, which tracks
+            // the nesting depth.
             active.bank.store(GAUGE_GATE, 0);
         }
         (_, None) => {

@@ -38,8 +38,8 @@ pub(super) struct Local {
     /// The bank that the thread entered last, or [`Cells::closed`].
     pub(super) bank: Cell<Cells>,
     pub(super) ownership: Cell<Ownership>,
-    /// Whether the thread is choosing a shard or a bank, which a signal handler must not interfere
-    /// with.
+    /// Whether the thread is choosing a shard or a bank, in which case a signal handler must not
+    /// choose one too.
     is_choosing: Cell<bool>,
     /// The number of groups that are open inside the outermost one.
     pub(super) nested: Cell<u32>,
@@ -111,7 +111,8 @@ impl Local {
         }
     }
 
-    /// Runs `choose`, unless this is a signal handler that has interrupted another call.
+    /// Runs `choose`, unless this is a signal handler that has interrupted another call of this
+    /// method.
     pub(super) fn exclusively<T>(&self, choose: impl FnOnce() -> Option<T>) -> Option<T> {
         if self.is_choosing.replace(true) {
             return None;
@@ -257,6 +258,7 @@ pub fn end_thread() {
             None => local.release(shard),
             Some(active) => {
                 local.ownership.set(Ownership::Orphaned(shard));
+                // Make the group close by the slow path, which releases the shard.
                 active.bank.store(GAUGE_GATE, 0);
             }
         }

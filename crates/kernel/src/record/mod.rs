@@ -4,8 +4,8 @@
 //! atomic, and [`local`] holds the thread's own state. The protocol and its proof are in the
 //! documentation of [the crate](crate).
 //!
-//! Slots are bounds-checked, so no slot can corrupt memory. The caller is responsible for passing
-//! the slot of the right series.
+//! Slots are bounds-checked, so a wrong slot number cannot corrupt memory. The caller is
+//! responsible for passing the slot of the right series.
 
 mod access;
 mod fast;

@@ -1,10 +1,10 @@
-//! Updates of counters that are too numerous and too rarely updated to justify memory in every
-//! thread's shard.
+//! *Sparse updates*, for counters that are too numerous and too rarely updated to justify memory in
+//! every thread's shard.
 //!
-//! They go to the shared bank of the thread's epoch, with an atomic addition. The thread enters its
-//! own bank as for any update, and the cut drains a shared bank only after it has waited for all
-//! threads of that epoch. So the protocol's claims hold for them. A slot can receive both sparse
-//! and regular updates, because the cut adds up all banks.
+//! These updates go to the shared bank of the thread's epoch, with an atomic addition. The thread
+//! enters its own bank as for any update, and the cut drains a shared bank only after it has waited
+//! for all threads of that epoch. So the claims in the crate documentation hold for sparse updates
+//! too. A slot can receive both sparse and regular updates, because the cut adds up all banks.
 
 use super::access::{Access, Exit, Target};
 use super::fast::Entry;

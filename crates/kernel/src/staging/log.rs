@@ -38,8 +38,8 @@ impl Kind {
         [Add, AddFloat, SetGauge, AddGauge, AddIntegerGauge, Values, Weighted, Traced]
     };
 
-    /// Whether entries of these kinds can be combined. Handles of several kinds share the sink, so
-    /// a slot does not imply a kind.
+    /// Whether entries of these kinds can be combined. All metrics that got no slot of their own
+    /// share one, the *sink*, so a slot does not imply a kind.
     fn combines_with(self, other: Kind) -> bool {
         let is_gauge =
             |kind| matches!(kind, Kind::SetGauge | Kind::AddGauge | Kind::AddIntegerGauge);
@@ -82,10 +82,10 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// Creates an empty log in zeroed `words`, the first `index` of which hold the hash index.
-    pub(super) fn new(words: &'static [Cell<u64>], index: usize) -> Log {
+    /// Creates an empty log in zeroed `words`, the first `index_len` of which hold the hash index.
+    pub(super) fn new(words: &'static [Cell<u64>], index_len: usize) -> Log {
         debug_assert!(words.len() < 1 << 24);
-        let (index, entries) = words.split_at(index);
+        let (index, entries) = words.split_at(index_len);
         Log { index, entries, len: 0, last: 0 }
     }
 

@@ -23,6 +23,7 @@ fn drain(staging: &Staging) -> Vec<Update> {
     updates
 }
 
+/// An update that records one histogram value.
 fn value(slot: u32, value: u64) -> Update {
     Update::Record { slot, value, n: 1 }
 }

@@ -1,4 +1,5 @@
-//! A reservation of address space with two banks, which tracks how much of it is open (writable).
+//! An *arena* is a reservation of address space that holds two banks. It tracks how much of that
+//! space is open (writable).
 //!
 //! Memory is opened before anything can refer to it, so an update never needs a system call to
 //! access it. The parts of an arena only grow, and opening is idempotent, so several threads may
@@ -11,7 +12,8 @@ use super::layout::{
 use crate::sync::{AtomicUsize, Ordering};
 use std::cell::Cell;
 
-/// The space for the structure that owns an arena. Its [scratch array](Arena::scratch) follows.
+/// The bytes at the start of an arena for its *owner*: the `Shard` or `Shared` that uses it. The
+/// owner's [scratch array](Arena::scratch) follows.
 const OWNER_BYTES: usize = 512;
 /// The space for the owning structure and its scratch array. It is always writable, so it is
 /// resident in a process that locks its memory.
@@ -94,8 +96,9 @@ pub(crate) struct Arena {
 }
 
 impl Arena {
-    /// Reserves an arena and moves its `owner` into it, so that nothing is allocated. Returns
-    /// `None` if there is no memory.
+    /// Reserves an arena and calls `owner` to build the structure that owns it. That structure is
+    /// stored in the arena itself, so that nothing is allocated on the heap. Returns `None` if
+    /// there is no memory.
     pub(crate) fn create<T: 'static>(
         plan: Plan,
         owner: impl FnOnce(Arena) -> T,

@@ -45,8 +45,8 @@ impl Counts {
                 added.add(now.index, buckets.drain(..), now.sum.saturating_sub(before.sum));
             }
         }
-        let ends = added.buckets().next().zip(added.bound_at_rank(added.count));
-        if let Some(((low, _, _), high)) = ends {
+        let first_bucket_and_high = added.buckets().next().zip(added.bound_at_rank(added.count));
+        if let Some(((low, _, _), high)) = first_bucket_and_high {
             added.extremes =
                 Extremes::new(low.max(!self.extremes.not_min), high.min(self.extremes.max));
         }

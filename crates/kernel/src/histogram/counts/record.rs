@@ -41,7 +41,8 @@ impl Counts {
     /// Adds `n` values that add up to `sum` to the bucket of `value`. The extremes grow to include
     /// the whole bucket.
     ///
-    /// This restores a stored histogram, so a total count of exactly `u64::MAX` is not limited.
+    /// This restores a stored histogram, so the buckets are capped only if the total count would
+    /// exceed `u64::MAX`, and not if it is exactly that.
     pub fn add_bucket(&mut self, value: u64, n: u64, sum: u128) {
         if n == 0 {
             return;
@@ -59,10 +60,10 @@ impl Counts {
     /// Adds the counts of consecutive `buckets` of one octave, the first of which has the lower
     /// bound `first`.
     ///
-    /// `sum` is the sum of their values modulo 2⁶⁴. The buckets bound the full sum, so it is
-    /// recovered exactly if the number of values times the width of a bucket is below 2⁶⁴, and is a
-    /// lower bound otherwise. A sum that is inconsistent with the buckets is replaced by the
-    /// nearest consistent sum.
+    /// `sum` is the sum of their values modulo 2⁶⁴. The bucket counts confine the true sum to a
+    /// range. So the true sum is recovered exactly if the number of values times the width of a
+    /// bucket is below 2⁶⁴. Otherwise the result is a lower bound. A sum that is inconsistent with
+    /// the buckets is replaced by the nearest consistent sum.
     ///
     /// If `settled`, `extremes` are the exact smallest and largest value. Otherwise the block was
     /// read in the middle of an update, and the extremes are fitted to the first and the last
@@ -109,8 +110,8 @@ fn record_in_place<T: Cell>(
     extremes: &mut Extremes,
     values: &[u64],
 ) -> usize {
-    // By octave: its position in `entries`, and what to add to `value >> octave` to get the index
-    // of the cell.
+    // For each octave: its position in `entries` (`u8::MAX` if it has none), and what to add to
+    // `value >> octave` to get the index of the cell.
     let mut positions = [u8::MAX; 64];
     let mut offsets = [0u32; 64];
     for (position, entry) in entries.iter().enumerate() {
@@ -138,12 +139,13 @@ fn record_in_place<T: Cell>(
 /// Returns the number in `min_sum..=min_sum + slack` that is nearest to `sum` modulo 2⁶⁴.
 fn recover_sum(sum: u64, min_sum: u128, slack: u64) -> u128 {
     let above = sum.wrapping_sub(min_sum as u64);
-    let is_behind = above.wrapping_neg() < above.saturating_sub(slack);
-    min_sum.saturating_add(if is_behind { 0 } else { above.min(slack).into() })
+    let is_nearer_to_min = above.wrapping_neg() < above.saturating_sub(slack);
+    min_sum.saturating_add(if is_nearer_to_min { 0 } else { above.min(slack).into() })
 }
 
-/// Clamps the minimum to the bounds of the `first` bucket, and the maximum to those of the `last`.
-/// An extreme that is missing becomes the lower bound of its bucket.
+/// Fits the minimum into the `first` bucket and the maximum into the `last`, which are given by
+/// their bounds. The maximum is clamped. A minimum outside its bucket, and an extreme that is
+/// missing, become the lower bound of the bucket.
 fn fit_extremes(extremes: Extremes, first: (u64, u64), last: (u64, u64)) -> Extremes {
     let min = Some(!extremes.not_min).filter(|min| (first.0..=first.1).contains(min));
     let min = min.filter(|_| !extremes.is_empty()).unwrap_or(first.0);

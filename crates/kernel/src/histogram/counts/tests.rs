@@ -29,8 +29,8 @@ fn counts_of(shape: Shape, values: &[(u64, u64)]) -> Counts {
 
 /// The bounds of the bucket of `value`, computed without `Shape::locate`.
 fn bucket(shape: Shape, value: u64) -> (u64, u64) {
-    let dropped = (64 - value.leading_zeros()).saturating_sub(shape.half_bits() + 1);
-    (value >> dropped << dropped, value | ((1 << dropped) - 1))
+    let dropped_bits = (64 - value.leading_zeros()).saturating_sub(shape.half_bits() + 1);
+    (value >> dropped_bits << dropped_bits, value | ((1 << dropped_bits) - 1))
 }
 
 /// Checks every query against a list of values and their weights.
@@ -98,12 +98,14 @@ fn matches_a_list_of_values() {
 fn cells_widen_when_a_count_needs_it() {
     for (max_count, width) in [(0xFF, 1), (0xFFFF, 2), (0xFFFF_FFFF, 4)] {
         let mut counts = counts_of(SHAPE, &[(1_000, max_count - 1), (5, 7)]);
+        // The value 5 is in octave 0, which has 256 buckets. Every other octave has 128.
         let heap = |width: usize| 2 * size_of::<Entry>() + (256 + 128) * width;
         counts.record_all(&[1_000]);
         assert_eq!((counts.heap(), counts.heap_bytes_at_full_width()), (heap(width), heap(8)));
         counts.record_all(&[4, 1_001, 6]);
         assert_eq!(counts.heap(), heap(2 * width));
         assert_matches(&counts, &[(1_000, max_count), (1_001, 1), (4, 1), (5, 7), (6, 1)]);
+        // The 9 checks that `append_to` keeps the existing contents.
         let mut cells = vec![9];
         counts.octaves().next().unwrap().cells.append_to(&mut cells);
         assert_eq!((cells.len(), &cells[..9]), (257, &[9, 0, 0, 0, 0, 1, 7, 1, 0][..]));
@@ -134,6 +136,7 @@ fn adding_nothing_changes_nothing() {
 #[test]
 fn adding_blocks_matches_recording_their_values() {
     let mut random = Random(1);
+    // The lower bound and the number of buckets of each block.
     let blocks = [(0, 2), (64, 64), (256, 128), (1 << 40, 128), (3 << 62, 64), (1 << 63, 128)];
     let (mut counts, mut model) = (Counts::new(SHAPE), Vec::new());
     for (first, len) in blocks.into_iter().cycle().take(24) {
@@ -159,6 +162,7 @@ fn adding_blocks_matches_recording_their_values() {
 fn sums_are_clamped_to_the_buckets() {
     // Three values in 516..=519.
     let (min_sum, max_sum) = (3 * 516, 3 * 519);
+    // Modulo 2⁶⁴, this is the last sum that is nearer to `max_sum` than to `min_sum`.
     let opposite = (1 << 63) + min_sum + 4;
     let cases =
         [(0, min_sum), (min_sum - 1, min_sum), (min_sum + 1, min_sum + 1), (max_sum + 1, max_sum)];
