@@ -51,8 +51,8 @@ impl<V> Table<V> {
     /// as it uses the result.
     #[inline(always)]
     fn array(&self) -> &[AtomicPtr<V>] {
-        // SAFETY: null, or a box that was released and is dropped only by `drop_later` or with the
-        // table.
+        // SAFETY: the pointer is null, or refers to a box that was published with a release store
+        // and is dropped only by `drop_later` or with the table.
         unsafe { self.array.load(Ordering::Acquire).as_ref() }.map_or(&[], |array| array)
     }
 
@@ -64,8 +64,8 @@ impl<V> Table<V> {
 }
 
 impl<V: Hashed> Table<V> {
-    /// Returns the array element that holds an entry, and the entry's pointer. The precondition is
-    /// the same as for [`Table::array`].
+    /// Finds the entry that has `hash` and satisfies `is_match`. Returns the array element that
+    /// holds it, and the entry's pointer. The precondition is the same as for [`Table::array`].
     #[inline(always)]
     fn search(&self, hash: u64, is_match: impl Fn(&V) -> bool) -> Option<(&AtomicPtr<V>, *mut V)> {
         let array = self.array();
@@ -74,8 +74,8 @@ impl<V: Hashed> Table<V> {
             let element = array.get(at & array.len().wrapping_sub(1))?;
             let pointer = element.load(order(Site::TablePublish, Ordering::Acquire));
             if pointer != tombstone() {
-                // SAFETY: null, or an entry that was released and is dropped only by `drop_later`
-                // or with the table.
+                // SAFETY: the pointer is null, or refers to an entry that was published with a
+                // release store and is dropped only by `drop_later` or with the table.
                 let entry = unsafe { pointer.as_ref() }?;
                 if entry.hash() == hash && is_match(entry) {
                     return Some((element, pointer));
@@ -85,7 +85,7 @@ impl<V: Hashed> Table<V> {
         }
     }
 
-    /// Finds an entry for an update.
+    /// Finds an entry without locking. The result is valid until the update ends.
     #[inline(always)]
     pub fn get<'a>(
         &'a self,
@@ -130,12 +130,15 @@ impl<V: Hashed> Table<V> {
         let mut used = lock(&self.used);
         if 4 * (*used + 1) > self.array().len() {
             *used = self.entries().count();
+            // Rebuilding drops the tombstones. The new array is at most a fifth full, which leaves
+            // space for further insertions.
             self.rebuild((5 * (*used + 1)).next_power_of_two());
         }
         store_entry(self.array(), entry.hash(), Arc::into_raw(entry).cast_mut());
         *used += 1;
     }
 
+    /// Moves the entries to a new array of `len` elements. The caller must hold the mutex.
     fn rebuild(&self, len: usize) {
         let array: Array<V> = (0..len).map(|_| AtomicPtr::new(null_mut())).collect();
         // SAFETY: the mutex is held.
@@ -149,12 +152,12 @@ impl<V: Hashed> Table<V> {
     /// Removes an entry, if the table has it.
     pub fn remove(&self, entry: &V) {
         let _used = lock(&self.used);
-        if let Some((element, entry)) =
+        if let Some((element, pointer)) =
             self.search(entry.hash(), |other| std::ptr::eq(other, entry))
         {
             element.store(tombstone(), Ordering::Relaxed);
             // SAFETY: takes over the array's reference.
-            drop_later(Box::new(unsafe { Arc::from_raw(entry) }));
+            drop_later(Box::new(unsafe { Arc::from_raw(pointer) }));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The description of one update, which is the input of the general path.
+//! The description of one update, which is the input of the general (slow) recording path.
 
 pub use crate::bank::exemplars::Traced;
 
@@ -23,9 +23,9 @@ pub enum Update {
 pub enum GaugeChange {
     /// Replaces the value with these bits.
     Set(u64),
-    /// Adds to the bits of an `f64`.
+    /// Adds to a gauge that holds an `f64`.
     Add(f64),
-    /// Adds to an integer, wrapping.
+    /// Adds to a gauge that holds an integer, wrapping.
     AddInteger(u64),
 }
 
@@ -34,7 +34,7 @@ impl GaugeChange {
     #[inline(always)]
     pub fn apply(self, bits: u64) -> u64 {
         match self {
-            GaugeChange::Set(bits) => bits,
+            GaugeChange::Set(new_bits) => new_bits,
             GaugeChange::Add(value) => (f64::from_bits(bits) + value).to_bits(),
             GaugeChange::AddInteger(n) => bits.wrapping_add(n),
         }

@@ -1,4 +1,7 @@
-//! A pointer into an arena.
+//! [`Cells`], a pointer into an arena, for targets that can reserve address space.
+//!
+//! Reserved memory is *closed*: it cannot be accessed until it is *opened*. A gate is open or
+//! closed in a different sense: an open gate lets updates take the fast path.
 
 use super::layout::GAUGES;
 use crate::platform::memory;
@@ -9,9 +12,10 @@ use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering};
 
 /// A position in an arena, whose words are addressed by byte offsets from it.
 ///
-/// The crate keeps this invariant: every offset that is accessed is aligned and open. It is a
-/// header word, the cell of a slot that was compared with a gate or with the arena's extent, or
-/// part of an allocation from the bank's pool. Arenas are never unmapped.
+/// The crate keeps this invariant: every offset that is accessed is aligned and lies in open
+/// memory. Such an offset refers to a header word, the cell of a slot that was compared with a gate
+/// or with the arena's extent, or part of an allocation from the bank's pool. Arenas are never
+/// unmapped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(transparent)]
 pub(crate) struct Cells(NonNull<u8>);
@@ -33,13 +37,13 @@ fn cold<T>(value: T) -> T {
 }
 
 impl Cells {
-    /// A bank that consists of a header whose gates never open.
+    /// Returns the *closed bank*, which consists only of a header whose gates never open.
     pub(crate) const fn closed() -> Cells {
         // SAFETY: the address of a static is not null.
         Cells(unsafe { NonNull::new_unchecked((&raw const CLOSED).cast_mut().cast()) })
     }
 
-    /// Reserves closed address space.
+    /// Reserves address space, which must be opened before it is accessed.
     pub(crate) fn reserve(bytes: usize) -> Option<Cells> {
         memory::reserve(bytes).map(Cells)
     }
@@ -50,7 +54,7 @@ impl Cells {
         unsafe { memory::unreserve(self.0, bytes) };
     }
 
-    /// Moves `value` to the open start of a reservation, for the rest of the process.
+    /// Moves `value` to the start of a reservation, which must be open. The value is never dropped.
     pub(crate) fn place<T>(self, value: T) -> &'static mut T {
         // SAFETY: the caller has opened enough page-aligned bytes that nothing else uses.
         unsafe {
@@ -80,8 +84,8 @@ impl Cells {
         unsafe { self.0.add(offset).cast().as_ref() }
     }
 
-    /// Reads a word as plain memory, which the compiler can use as an operand. Only for words of a
-    /// bank that the calling thread has entered, and that no other thread writes meanwhile.
+    /// Reads a word as plain memory, which the compiler can use as an operand. The word must belong
+    /// to a bank that the calling thread has entered, and no other thread may write it meanwhile.
     #[inline(always)]
     pub(crate) fn read_own(self, offset: usize) -> u64 {
         // SAFETY: the type's invariant, and there is no concurrent write.
@@ -173,8 +177,8 @@ impl Cells {
         unsafe { self.0.add(offset).cast().as_ref() }
     }
 
-    /// Like [`Cells::bump`], for a count of 32 bits and an `n` of at most 2³¹. Returns `false`
-    /// without an effect if the count has reached 2³¹, so it never wraps.
+    /// Like [`Cells::bump`], for a count of 32 bits and an `n` of at most 2³¹. If the count has
+    /// reached 2³¹, this changes nothing and returns `false`, so the count never wraps.
     #[inline(always)]
     pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
         let count = self.narrow(offset);
@@ -236,12 +240,14 @@ impl Cells {
     #[inline(always)]
     pub(crate) fn gauges(self) -> Cells {
         let pointer = std::ptr::with_exposed_provenance_mut(self.read_own(GAUGES) as usize);
-        // SAFETY: the address of a `Cells`.
+        // SAFETY: `set_gauges` took the address from a `Cells`, so it is not null.
         Cells(unsafe { NonNull::new_unchecked(pointer) })
     }
 
     /// Makes the pages of an open range resident without changing them.
     pub(crate) fn prefault(self, range: Range<usize>) {
+        // Touches one word in every 4 KiB, the smallest page size, and also the last word, in case
+        // the range does not begin at a page boundary.
         let last = range.end.checked_sub(8).filter(|last| *last > range.start);
         for offset in range.step_by(4096).chain(last) {
             let _ = self.word(offset).compare_exchange(0, 0, Ordering::Relaxed, Ordering::Relaxed);
@@ -262,13 +268,13 @@ impl Cells {
         unsafe { memory::release(self.0, range) };
     }
 
-    /// Spares `fork` the work of copying these bytes.
+    /// Spares `fork` the work of copying the first `bytes` bytes.
     pub(crate) fn exclude_from_forks(self, bytes: usize) {
         // SAFETY: see above.
         unsafe { memory::exclude_from_forks(self.0, bytes) };
     }
 
-    /// Makes these bytes closed and zero, in a forked child that has one thread.
+    /// Closes and zeroes the first `bytes` bytes, in a forked child that has one thread.
     pub(crate) fn reset(self, bytes: usize) {
         // SAFETY: see above. The caller opens the range again.
         unsafe { memory::reset(self.0, bytes) };

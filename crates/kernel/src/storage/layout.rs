@@ -10,19 +10,26 @@
 //! pool     heads, blocks of buckets, exemplars and an enlarged journal
 //! ```
 //!
-//! A small pool lies in the unused part of `HEADS` instead.
+//! If the pool is small, it lies in the unused part of `HEADS` instead of after `CELLS`.
+//!
+//! A *link* is the offset of an allocation in the pool. A histogram's *head* holds its extremes and
+//! a *directory* of its blocks of buckets. It is unrelated to the journal's head, which is the
+//! position of the next write.
 
 use crate::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
 
+/// Whether this is a build for the loom models, which use smaller sizes.
 const MODEL: bool = cfg!(tachometer_loom);
 
 /// The thread's state in this bank: zero, [`UPDATING`], [`GROUPED`] or [`STAGED`].
 pub(crate) const STATE: usize = 0;
-/// Counters below this slot may use the fast path. Zero closes a gate.
+/// The gate for counters: those whose slot is below this word may use the fast path. Like the other
+/// gates, it is closed while it is zero.
 pub(crate) const SCALAR_GATE: usize = 8;
-/// Gauges below this slot may use the fast path. Groups use the fast path while this gate is open.
+/// The gate for gauges: those whose slot is below this word may use the fast path. Groups use the
+/// fast path while this gate is open.
 pub(crate) const GAUGE_GATE: usize = 16;
-/// Histograms below this slot may use the fast path.
+/// The gate for histograms: those whose slot is below this word may use the fast path.
 pub(crate) const HISTOGRAM_GATE: usize = 24;
 /// Where the thread writes its next journal entry, relative to [`JOURNAL`].
 pub(crate) const JOURNAL_HEAD: usize = 32;
@@ -41,11 +48,12 @@ pub(crate) const POOL_USED: usize = 72;
 pub(crate) const POOL_EXHAUSTED: usize = 80;
 /// Flags for groups that were open across a flip: [`TORN`] and [`DEFERRED`].
 pub(crate) const OVERLAP: usize = 88;
-/// The start and the length of the journal if it lies in the pool, or else zero.
+/// The start and the length of the journal (in the upper and the lower 32 bits) if it lies in the
+/// pool, or else zero.
 pub(crate) const JOURNAL_RING: usize = 96;
 
-// The nonzero states are greater than every route and gate, so that one comparison checks both the
-// slot and the state.
+// The nonzero states are greater than every gate and every route (the word in which a handle stores
+// its slot), so that one comparison checks both the slot and the state.
 
 /// The thread is in the middle of an update.
 pub(crate) const UPDATING: u64 = 1 << 30;
@@ -65,6 +73,7 @@ pub(crate) const POSITIONS: usize = if MODEL { 3 } else { 64 };
 pub(crate) const DIRECTORY: usize = if MODEL { 40 } else { 64 };
 /// The size of one entry of the directory.
 pub(crate) const ENTRY_BYTES: usize = 16;
+/// The size of a head, including its directory.
 pub(crate) const HEAD_BYTES: usize = DIRECTORY + ENTRY_BYTES * POSITIONS;
 /// The size of a bucket's count in a thread's own bank. The loom model supports only whole words.
 pub(crate) const NARROW_BYTES: usize = if MODEL { 8 } else { 4 };
@@ -76,13 +85,14 @@ pub(crate) const EMPTY: usize = if MODEL { 104 } else { 128 };
 
 /// The number of scalars that share a mark: one cache line of cells.
 pub(crate) const LINE: usize = if MODEL { 2 } else { 8 };
+/// The size of a mark, which shows that a line of scalars has changed.
 pub(crate) const MARK_BYTES: usize = if MODEL { 8 } else { 1 };
 pub(crate) const MARKS: usize = EMPTY + HEAD_BYTES;
 
 /// A multiple of every page size.
 pub(crate) const ALIGNMENT: usize = if MODEL { 8 } else { 64 << 10 };
-// Parts begin at different offsets within a page, so that their first words do not compete for one
-// set of the CPU's cache.
+/// Padding that makes the parts of a bank begin at different offsets within a page, so that their
+/// first words do not compete for one set of the CPU's cache.
 const STAGGER: usize = if MODEL { 0 } else { 1024 };
 
 pub(crate) const HEADS: usize = mark(MAX_SCALARS).next_multiple_of(ALIGNMENT) + STAGGER;
@@ -108,7 +118,7 @@ pub(crate) const fn head(slot: usize) -> usize {
     HEADS + 8 * slot
 }
 
-/// A number of slots of each class.
+/// A number of scalar slots and a number of histogram slots.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Extent {
     pub(crate) scalars: usize,

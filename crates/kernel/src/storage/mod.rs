@@ -1,7 +1,7 @@
 //! The memory that threads record in.
 //!
 //! [`Cells`] does the pointer arithmetic, [`layout`] defines the offsets, and an [`arena`] is a
-//! reservation with two banks.
+//! reserved range of address space that holds two banks.
 
 pub(crate) mod arena;
 #[cfg(not(any(tachometer_loom, tachometer_portable)))]
@@ -68,8 +68,8 @@ impl Cells {
         self.store(offset, self.load_stable(offset).wrapping_add(n));
     }
 
-    /// Returns a word that no other thread writes now, and leaves zero. A word that is zero is not
-    /// written, so its page need not be resident.
+    /// Returns the value of a word that no other thread writes now, and sets the word to zero. A
+    /// word that is zero is not written, so its page need not be resident.
     #[inline(always)]
     pub(crate) fn take(self, offset: usize) -> u64 {
         let value = self.load_stable(offset);

@@ -24,8 +24,9 @@ static CLOSED: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
 /// A position in an arena, whose words are addressed by byte offsets from it.
 #[derive(Clone, Copy)]
 pub(crate) struct Cells {
-    /// Empty for the closed bank.
+    /// The pages of the whole reservation. Empty for [`Cells::closed`].
     pages: &'static [LazyPage],
+    /// The offset of this position from the start of the reservation, in bytes.
     start: usize,
 }
 

@@ -52,8 +52,8 @@ const MEMBARRIER: u8 = 2;
 /// The process uses [`Mode::Fence`].
 const FENCE: u8 = 3;
 
-// Relaxed throughout: a change after the first decision is published by the cut's next store to the
-// epoch.
+// All accesses are `Relaxed`. Once the mode is decided, only the cut changes it, and the cut's next
+// store to the epoch publishes that change.
 static MODE: AtomicU8 = AtomicU8::new(UNKNOWN);
 
 /// How long the cut waits in place of a `membarrier` that failed. A CPU drains its store buffer
@@ -98,7 +98,7 @@ pub(crate) fn heavy() -> bool {
     false
 }
 
-/// Registers the process for `membarrier`, which can sleep, without deciding the mode.
+/// Registers the process for `membarrier` without deciding the mode. The registration can sleep.
 pub(crate) fn prepare() {
     if MODE.load(Ordering::Relaxed) == UNKNOWN {
         advance(UNKNOWN, if system::register() { AVAILABLE } else { FENCE });
@@ -131,6 +131,7 @@ pub fn choose(wanted: Mode) -> bool {
     mode() == wanted
 }
 
+/// Sets [`MODE`] to `to` if it is still `from`.
 fn advance(from: u8, to: u8) {
     let _ = MODE.compare_exchange(from, to, Ordering::Relaxed, Ordering::Relaxed);
 }

@@ -1,5 +1,5 @@
-//! A mutex that is held across `fork`. It guards the few process-wide tables of registration and
-//! aggregation. Updates never take it.
+//! A mutex that is held across `fork`. It guards the few process-wide tables that registration and
+//! aggregation use. Updates never take it.
 //!
 //! `pthread_atfork` handlers take it before the fork and release it after, in the parent and in the
 //! child, so that a child never inherits a lock whose holder does not exist there.
@@ -21,6 +21,7 @@ pub trait AcrossForks: Sync {
 #[derive(Debug)]
 pub struct ForkLock<T: 'static> {
     inner: Mutex<T>,
+    /// The guard of `inner`, between the calls to `hold` and `unlock`.
     held: UnsafeCell<Option<Held<'static, T>>>,
 }
 

@@ -35,7 +35,7 @@ impl Drop for Busy {
     }
 }
 
-/// A lock that the calling thread holds.
+/// A mutex guard that also marks the calling thread as [`Busy`].
 #[derive(Debug)]
 pub struct Held<'a, T> {
     // Declared first so that it is dropped first, which keeps the thread busy for as long as it

@@ -1,8 +1,8 @@
 //! The substitute for `arc_swap::ArcSwap` under loom: a pointer with the orderings that arc-swap
 //! promises.
 //!
-//! Stored values are never freed, so the model can omit arc-swap's debt tracking. Verifying that
-//! mechanism is left to arc-swap.
+//! Stored values are never freed, so the model can omit the mechanism by which arc-swap keeps a
+//! value alive for its readers. Verifying that mechanism is left to arc-swap.
 
 use super::weaken::{Site, order};
 use super::{AtomicPtr, Ordering};

@@ -20,7 +20,8 @@ pub enum Site {
     FlipFence,
     /// Closing the gates before the flip.
     CloseGates,
-    /// Keeping the gates closed in an epoch that ends without a barrier.
+    /// Keeping the gates closed throughout an epoch that the cut will end without the heavy
+    /// barrier.
     KeepClosed,
     /// The release store that ends an update or a group.
     Leave,
@@ -52,7 +53,7 @@ pub enum Site {
     Straddle,
     /// Staging the groups that open during a cut.
     Stage,
-    /// Lending a large log to a thread whose group was too large to be staged.
+    /// Lending a large staging log to a thread whose group was too large to be staged.
     LendStaging,
     /// Adding to a float cell of a shared bank in one atomic step.
     SharedFloat,
@@ -62,7 +63,8 @@ pub enum Site {
     RollBack,
     /// Adding all values that were read from journals before a cut ends.
     Flush,
-    /// Merging a histogram also into the counts that the next cut restores.
+    /// When one histogram is merged into another, also merging it into the saved counts that the
+    /// next cut restores after an incomplete cut.
     MergeSaved,
     /// The extra round of a cut for a shared bank that could not be drained.
     SharedPending,
@@ -70,9 +72,9 @@ pub enum Site {
     Lease,
     /// The release that publishes an entry of a lookup table.
     TablePublish,
-    /// The second load of a line's version by a reader that makes no cut.
+    /// The second load of the version of a line of scalars, when a value is read without a cut.
     ReadVersion,
-    /// The swap of a snapshot.
+    /// The release and acquire by which a new snapshot is published.
     Publish,
     /// Taking the lock between publishing a snapshot and waking its waiters.
     WakeLock,
@@ -84,7 +86,8 @@ pub enum Site {
     OperationClaim,
     /// The swap that publishes the record of a slow operation.
     SlowestPublish,
-    /// The number that ties the floor of the slowest operations to its interval.
+    /// The interval number that is stored with the floor, the minimum duration for an operation to
+    /// count among the slowest.
     SlowestInterval,
 }
 

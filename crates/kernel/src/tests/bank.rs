@@ -20,6 +20,7 @@ fn pool(bytes: usize) -> Pool<'static> {
     Pool { arena, bank: arena.banks[1] }
 }
 
+/// Reads the journal. Returns its entries, as slot, value and weight, and their size in bytes.
 fn entries(bank: Cells) -> (Vec<(usize, u64, u64)>, usize) {
     let mut entries = Vec::new();
     let bytes = journal::read(bank, |slot, value, n| entries.push((slot, value, n)));
@@ -28,10 +29,12 @@ fn entries(bank: Cells) -> (Vec<(usize, u64, u64)>, usize) {
 
 #[test]
 fn journal_entries_wrap_around_at_any_word() {
-    let (bank, max_short) = (pool(0).bank, (1 << 44) - 1);
+    let (bank, max_short_value) = (pool(0).bank, (1 << 44) - 1);
+    // A short entry takes one word and holds a value of up to 44 bits with a weight of 1. Any other
+    // entry takes three words, so these five take 88 bytes.
     let written = [
-        (3, max_short, 1),
-        (MAX_HISTOGRAMS - 1, max_short + 1, 1),
+        (3, max_short_value, 1),
+        (MAX_HISTOGRAMS - 1, max_short_value + 1, 1),
         (0, 0, 1),
         (5, 7, 2),
         (1, !0, !0),
@@ -63,7 +66,7 @@ fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
         journal::reset(pool, wanted);
         assert_eq!(journal::capacity(pool.bank), capacity);
         assert_eq!(journal::bytes_in_pool(pool.bank), pool.used());
-        // The first round moves the positions, so that the others wrap around.
+        // The first round advances the journal's head and tail, so that later rounds wrap around.
         for limit in [1_000, usize::MAX, usize::MAX] {
             let mut queue = Vec::new();
             while queue.len() < limit {
@@ -132,7 +135,8 @@ fn only_marked_lines_of_scalars_are_read() {
     assert_eq!(read(ReadMode::Drain), [(0, [0; 8])]);
 }
 
-/// The counts of histogram 3, and the number of blocks and of values.
+/// Reads the pool, whose only histogram must be in slot 3. Returns its counts, and the number of
+/// blocks and of values that were read.
 fn counts(pool: Pool<'_>, shape: Shape, read_mode: ReadMode) -> (Counts, (u64, u64)) {
     let mut counts = Counts::new(shape);
     let read = buckets::read(pool, read_mode, &mut Vec::new(), |block| {

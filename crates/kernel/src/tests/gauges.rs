@@ -14,6 +14,7 @@ fn a_cut_has_the_gauges_as_of_its_flip() {
         for round in 1..5 {
             let value = f64::from(round);
             set(slot, value);
+            // The unfinished update keeps the cut waiting after its flip.
             blocker.run(begin_update);
             let running = begin_cut();
             set(slot, 100.0);
@@ -40,8 +41,10 @@ fn only_a_group_amends_a_saved_gauge() {
     let shared = Shared::create(plan).unwrap();
     assert!(shared.arena.open_slots(Extent { scalars: 8, histograms: 0 }));
     let cell = EpochCell(AtomicU64::new(0));
-    let change = |epoch, change, is_grouped| {
-        assert!(shared.change_gauge((&cell, epoch), 3, change, is_grouped));
+    // Changes the gauge in slot 3 from within `epoch`. Returns its value at the end of epoch 1, and
+    // its current value.
+    let change = |epoch, gauge_change, is_grouped| {
+        assert!(shared.change_gauge((&cell, epoch), 3, gauge_change, is_grouped));
         [shared.gauge_at_end(1, 3), shared.gauge(3)].map(f64::from_bits)
     };
     assert_eq!(change(1, GaugeChange::Add(1.0), true), [1.0, 1.0]);

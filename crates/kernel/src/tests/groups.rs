@@ -6,7 +6,7 @@ use crate::shared::SectionKind;
 use crate::staging::KEPT_CUTS;
 use crate::storage::layout::{DEFERRED, GROUPED, OVERLAP, STAGED, STATE, TORN};
 
-/// More updates than a thread can stage before a cut has lent it the large log.
+/// More updates than a thread can stage before a cut has lent it a large staging log.
 const MANY: u64 = 4_000;
 
 /// The state of the calling thread's current bank. The state of its other bank is zero.
@@ -57,7 +57,7 @@ fn the_second_group_after_a_registration_uses_the_fast_path_for_the_new_slots() 
 }
 
 #[test]
-fn the_last_of_nested_groups_ends_them_all() {
+fn nested_groups_stay_open_until_the_last_one_closes() {
     in_new_process(|| {
         let slot = scalar();
         let guest = Worker::guest();
@@ -75,18 +75,18 @@ fn the_last_of_nested_groups_ends_them_all() {
 }
 
 #[test]
-fn a_torn_group_brings_its_causes_into_the_cut() {
+fn a_cut_includes_the_updates_that_happened_before_a_torn_group() {
     in_new_process(|| {
         let (cause, effect) = (scalar(), scalar());
         let guest = Worker::guest();
         for (worker, sum) in [(guest, 1), (Worker::new(), 2)] {
             worker.run(open);
-            let (first, cut) = (epoch(), begin_cut());
+            let (first_epoch, cut) = (epoch(), begin_cut());
             add(cause, 1);
             worker.run(move || add(effect, 1));
             worker.run(close);
             assert!(cut.join().unwrap().is_complete());
-            assert_eq!((total(cause), total(effect), epoch()), (sum, sum, first + 2));
+            assert_eq!((total(cause), total(effect), epoch()), (sum, sum, first_epoch + 2));
         }
     });
 }
@@ -220,13 +220,13 @@ fn large_groups_are_staged_once_one_has_been_torn() {
 #[test]
 fn a_deferred_group_makes_the_cut_flip_again() {
     in_new_process(|| {
-        let (slot, gauge, torn) = (scalar(), scalar(), Worker::new());
-        torn.run(open);
+        let (slot, gauge, torn_worker) = (scalar(), scalar(), Worker::new());
+        torn_worker.run(open);
         let cut = begin_cut();
         open();
         add(slot, 1);
         add_to_gauge(gauge, 2.0);
-        torn.run(close);
+        torn_worker.run(close);
         wait_for_epoch(3, &cut);
         close();
         let cut = cut.join().unwrap();
@@ -290,6 +290,8 @@ fn the_flips_of_one_cut_are_limited() {
         scalar();
         let (guests, short_timeout) = (&domain().guests, Duration::from_nanos(1));
         let torn_while_looking_for_a_gap = [vec![DEFERRED; 63], vec![TORN, DEFERRED]].concat();
+        // Each case has the overlap that is reported at each flip, the timeout of the cut, and the
+        // expected `(moving, deferred)`.
         for (overlaps, timeout, outcome) in [
             (vec![TORN; 64], FOREVER, (1, 0)),
             (vec![TORN; 16], short_timeout, (1, 0)),
@@ -300,13 +302,13 @@ fn the_flips_of_one_cut_are_limited() {
             let (first, flips) = (epoch(), overlaps.len() as u64);
             guests.join(first, SectionKind::Update);
             let cut = thread::spawn(move || locks::cut(&mut locks::cutter(), timeout));
-            for (old, overlap) in (first..).zip(overlaps) {
-                wait_for_epoch(old + 1, &cut);
-                if old + 1 < first + flips {
-                    guests.join(old + 1, SectionKind::Update);
+            for (old_epoch, overlap) in (first..).zip(overlaps) {
+                wait_for_epoch(old_epoch + 1, &cut);
+                if old_epoch + 1 < first + flips {
+                    guests.join(old_epoch + 1, SectionKind::Update);
                 }
-                domain().shared().unwrap().pool(old).bank.store(OVERLAP, overlap);
-                guests.leave(old, SectionKind::Update);
+                domain().shared().unwrap().pool(old_epoch).bank.store(OVERLAP, overlap);
+                guests.leave(old_epoch, SectionKind::Update);
             }
             let cut = cut.join().unwrap();
             assert_eq!((epoch(), (cut.moving, cut.deferred)), (first + flips, outcome));

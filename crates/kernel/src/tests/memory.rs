@@ -70,8 +70,9 @@ fn a_fully_open_arena_stays_fully_open_after_it_is_wiped() {
     assert_eq!(closed_mappings(), 0);
 }
 
-/// The plans of the first shard and of the shared storage under `ulimit -v`. The limit is restored
-/// at once, because a sanitizer cannot allocate under it.
+/// The plans of the first shard and of the shared storage when the address space is limited to
+/// `bytes`, as with `ulimit -v`. The limit is restored at once, because a sanitizer cannot allocate
+/// under it.
 fn plans_within(bytes: u64) -> [Plan; 2] {
     let mut old = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
     // SAFETY: the calls access only their arguments.
@@ -87,6 +88,7 @@ fn plans_within(bytes: u64) -> [Plan; 2] {
 #[test]
 fn sizes_follow_the_number_of_shards_and_the_address_space() {
     in_new_process(|| {
+        // The size of a plan, rounded to the nearest MiB, and its capacity.
         let size = |plan: Plan| ((plan.bytes() + (1 << 19)) >> 20, plan.capacity);
         let (large, medium, small) = (Extent::LARGE, Extent::MEDIUM, Extent::SMALL);
         let shards = [0, 63, 64, 1_023, 1_024].map(sizes::shard_plan).map(size);
@@ -149,8 +151,8 @@ fn an_idle_bank_releases_its_histogram_storage() {
         let slot = histogram();
         let (kept, released) = (JOURNAL + (16 << 10) - 8, JOURNAL + JOURNAL_BYTES - (64 << 10));
         let pool = own_shard().arena.plan.pool_start() + (128 << 10);
-        // Each case has the number of journal values, the number of pool values, and whether the
-        // bank is then trimmed.
+        // Each case has the number of values for the journal, the number of values for the pool,
+        // and whether the bank's memory is then released.
         for (values, n, is_trimmed) in
             [(2_048, 0, false), (2_049, 0, true), (1, 0, false), (0, 99, true)]
         {
@@ -222,17 +224,17 @@ fn a_shared_pool_is_released_after_an_epoch_that_did_not_use_it() {
     in_new_process(|| {
         let (slot, guest) = (allot(Class::Histogram(3), 1), Worker::guest());
         let pool = domain().shared().unwrap().pool(epoch());
-        let far = pool.arena.plan.pool_start() + (256 << 10);
+        let far_offset = pool.arena.plan.pool_start() + (256 << 10);
         for (is_used, is_released) in
             [(false, false), (true, false), (true, false), (false, true), (false, false)]
         {
             if is_used {
                 guest.run(move || observe(slot, 1));
             }
-            pool.bank.store(far, 1);
+            pool.bank.store(far_offset, 1);
             cut();
             cut();
-            assert_eq!((pool.used(), pool.bank.take(far) == 0), (0, is_released));
+            assert_eq!((pool.used(), pool.bank.take(far_offset) == 0), (0, is_released));
         }
     });
 }

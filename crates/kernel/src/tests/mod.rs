@@ -94,7 +94,8 @@ impl Worker {
         Worker { steps: Some(steps), thread: Some(thread) }
     }
 
-    /// Creates a worker that is refused a shard. It does not retry for the next 1,024 updates.
+    /// Creates a worker that is refused a shard. It does not try to get one again for the next
+    /// 1,024 updates.
     fn guest() -> Worker {
         let (worker, limit) = (Worker::new(), sizes::max_shards());
         assert!(domain().shards.iter().all(Shard::is_owned));
@@ -104,6 +105,7 @@ impl Worker {
         worker
     }
 
+    /// Runs `step` on the worker's thread, and waits for it to finish.
     fn run(&self, step: impl FnOnce() + Send + 'static) {
         self.run_boxed(Box::new(step));
     }
@@ -156,11 +158,13 @@ fn begin_update() {
     ACCESS.set(Some(Access::enter()));
 }
 
+/// Finishes the update that [`begin_update`] started, by applying `update`.
 fn end_update(update: Update) {
     ACCESS.take().unwrap().apply(update);
 }
 
-/// Makes an update like a handle: by a fast path if possible. Returns whether a fast path was used.
+/// Applies an update as a handle would: by a fast path if possible. Returns whether a fast path was
+/// used.
 fn update(update: Update) -> bool {
     let is_fast = GROUPS.with_borrow(|groups| match (update, groups.first()) {
         (Update::Add { slot, n }, Some(group)) => group.try_add(slot, n),
@@ -198,6 +202,7 @@ fn has_fast_paths() -> bool {
     mode() == Mode::Membarrier
 }
 
+/// Allocates `len` adjacent slots, and returns the first.
 fn allot(class: Class, len: usize) -> u32 {
     locks::setup().allot(class, len).unwrap().slot as u32
 }
@@ -218,7 +223,7 @@ fn cut() -> Cut {
 }
 
 /// Starts a cut that waits for every thread, and returns once it has flipped. Some thread must be
-/// inside the current epoch.
+/// in an update or a group of the current epoch, so that the cut has to wait.
 fn begin_cut() -> JoinHandle<Cut> {
     let next = epoch() + 1;
     let cut = thread::spawn(|| locks::cut(&mut locks::cutter(), FOREVER));
@@ -237,6 +242,7 @@ fn epoch() -> u64 {
     domain().epoch.load().number()
 }
 
+/// The value of a scalar as of the last cut.
 fn total(slot: u32) -> u64 {
     locks::cutter().scalar(slot as usize)
 }

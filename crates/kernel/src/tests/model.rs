@@ -1,4 +1,5 @@
-//! Random updates by every path, compared with plain totals.
+//! Applies random updates by every recording path, and compares each cut with totals that the test
+//! computes itself.
 
 use super::*;
 use crate::histogram::{Counts, Extremes, Shape};
@@ -10,8 +11,8 @@ use crate::sync::barrier;
 /// journal.
 fn apply_by_path(path: usize, updates: &[Update]) {
     let apply_each = || {
-        for &one in updates {
-            update(one);
+        for &next in updates {
+            update(next);
         }
     };
     match path {
@@ -25,6 +26,7 @@ fn apply_by_path(path: usize, updates: &[Update]) {
             }
         }
         3 | 4 => {
+            // Opens one group for path 3, and two for path 4.
             (2..path).for_each(|_| open());
             apply_each();
             (2..path).for_each(|_| close());
@@ -45,7 +47,7 @@ fn compare_with_totals(seed: u64) {
     let guest = Worker::guest();
     let mut workers = [Worker::new(), Worker::new(), guest];
     for round in 1..=24 {
-        let (before, mut recent) = (totals, [Extremes::default(); 3]);
+        let (before, mut recent_extremes) = (totals, [Extremes::default(); 3]);
         let versions = histograms.map(|slot| locks::cutter().version(slot as usize));
         for _ in 0..random.below(6) {
             let mut updates = Vec::new();
@@ -55,7 +57,7 @@ fn compare_with_totals(seed: u64) {
                     let (at, n) = (at % 3, [1, 1, 1, 3][random.below(4)]);
                     let value = random.next() >> [63, 59, 55, 14][random.below(4)];
                     counts[at].record_n(value, n);
-                    recent[at].widen(Extremes::new(value, value));
+                    recent_extremes[at].widen(Extremes::new(value, value));
                     Update::Record { slot: histograms[at], value, n }
                 } else if at % 2 == 0 {
                     totals[at] = totals[at].wrapping_add(n);
@@ -71,6 +73,7 @@ fn compare_with_totals(seed: u64) {
                 });
             }
             let worker = random.below(3);
+            // Worker 2 is the guest, which has no journal to fill.
             let path = random.below(if worker == 2 { 5 } else { 7 });
             workers[worker].run(move || apply_by_path(path, &updates));
             match random.below(12) {
@@ -94,10 +97,10 @@ fn compare_with_totals(seed: u64) {
         for (at, slot) in histograms.map(|slot| slot as usize).into_iter().enumerate() {
             let expected = Some(&counts[at]).filter(|counts| counts.count() > 0);
             assert_eq!(cutter.counts(slot).map(|counts| &**counts), expected);
-            assert_eq!(cutter.take_extremes(slot), recent[at]);
+            assert_eq!(cutter.take_extremes(slot), recent_extremes[at]);
             assert_eq!(
                 cutter.version(slot),
-                if recent[at].is_empty() { versions[at] } else { round }
+                if recent_extremes[at].is_empty() { versions[at] } else { round }
             );
         }
     }

@@ -179,7 +179,7 @@ fn a_shard_is_released_after_its_thread_has_lost_its_thread_locals() {
             Worker::new().run(move || {
                 add(slot, 1);
                 record::lose_thread_locals();
-                // Another key's destructor can record before the exit hook runs.
+                // The destructor of another thread-local can record before the exit hook runs.
                 (0..updates_afterwards).for_each(|_| add(slot, 1));
             });
             assert_eq!(Usage::now().owned, owned);

@@ -1,4 +1,5 @@
-//! Where single updates go: the gates, the journal, the pool and the shared bank.
+//! Tests of single updates: when they pass the gates, and whether they go to the journal, the pool
+//! or the shared bank.
 
 use super::*;
 use crate::bank::journal;
@@ -15,6 +16,7 @@ fn one_of_each(counter: u32, gauge: u32, histogram: u32) -> [Update; 3] {
     ]
 }
 
+/// An observation with an exemplar. Every byte of its trace and span IDs is `id`.
 fn traced(slot: u32, value: u64, id: u8) -> Update {
     Update::Traced { slot, traced: Traced::new(value, [id; 16], [id; 8]) }
 }
@@ -54,8 +56,8 @@ fn slots_that_are_not_open_are_ignored() {
         let (_, histogram) = (scalar(), histogram());
         observe(histogram, 5);
         let open = domain().extent();
-        let edge = (open.scalars as u32, open.histograms as u32);
-        for (scalar, histogram) in [edge, (1 << 19, 1 << 16), (u32::MAX, u32::MAX)] {
+        let first_closed = (open.scalars as u32, open.histograms as u32);
+        for (scalar, histogram) in [first_closed, (1 << 19, 1 << 16), (u32::MAX, u32::MAX)] {
             let untraced = traced(histogram, 1, 0);
             for one in one_of_each(scalar, scalar, histogram).into_iter().chain([untraced]) {
                 assert!(!update(one));
@@ -68,7 +70,7 @@ fn slots_that_are_not_open_are_ignored() {
         update(Update::Record { slot: histogram, value: 9, n: 0 });
         cut();
         assert_eq!(
-            (total(edge.0), count_and_sum(edge.1), count_and_sum(histogram)),
+            (total(first_closed.0), count_and_sum(first_closed.1), count_and_sum(histogram)),
             (0, (0, 0), (1, 5))
         );
         assert_eq!(locks::cutter().take_extremes(histogram as usize).max, 5);
@@ -99,9 +101,10 @@ fn the_journal_grows_for_bursts_over_many_histograms_and_shrinks_after_them() {
         const HISTOGRAMS: u32 = 2_000;
         let first = allot(Class::Histogram(2), HISTOGRAMS as usize);
         let mut expected = (0, 0);
-        // Returns the journal's capacity, and whether the burst overflowed into buckets.
-        let mut burst = |values: u64| {
-            let values = Vec::from_iter((0..values).map(|index| 1_000 + 77 * index));
+        // Records `len` values in every histogram and takes a cut. Returns the journal's capacity,
+        // and whether the burst overflowed into buckets.
+        let mut burst = |len: u64| {
+            let values = Vec::from_iter((0..len).map(|index| 1_000 + 77 * index));
             for slot in first..first + HISTOGRAMS {
                 record::record_all(slot, &values);
             }
@@ -157,7 +160,7 @@ fn a_full_count_overflows_into_the_shared_bank() {
 }
 
 #[test]
-fn only_a_hot_pool_is_kept() {
+fn a_pool_is_kept_only_with_more_than_64_values_per_block() {
     in_new_process(|| {
         let slot = histogram();
         for (n, is_kept) in [(65, true), (64, false)] {
@@ -195,17 +198,17 @@ fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
         let slot = allot(Class::Histogram(3), 8);
         let fill = |slot| (10..50).for_each(|bit| observe(slot, 1 << bit));
         let burst = || with_full_journal(|| (slot..slot + 8).for_each(fill));
-        let open = own_shard().arena.pool();
-        assert_eq!(open, (256 << 10) + (512 + (10 << 10)) * 64);
+        let open_bytes = own_shard().arena.pool();
+        assert_eq!(open_bytes, (256 << 10) + (512 + (10 << 10)) * 64);
         burst();
         let overflowed = statistic(Statistic::OverflowRecords);
         assert!(overflowed > 0);
         cut();
-        assert_eq!(own_shard().arena.pool(), 2 * open);
+        assert_eq!(own_shard().arena.pool(), 2 * open_bytes);
         burst();
         cut();
         assert_eq!(count_and_sum(slot + 7), (80, 2 * ((1 << 50) - (1 << 10))));
-        assert_eq!(own_shard().arena.pool(), 2 * open);
+        assert_eq!(own_shard().arena.pool(), 2 * open_bytes);
         assert_eq!(statistic(Statistic::OverflowRecords), overflowed);
     });
 }

@@ -15,8 +15,8 @@ fn single_step(body: impl FnOnce(), handler: impl FnMut() + 'static) {
         HANDLER.with_borrow_mut(|handler| handler.as_mut().unwrap()());
     }
     HANDLER.set(Some(Box::new(handler)));
-    // SAFETY: the handler has the right signature. The assembly changes only the trap flag, which
-    // is clear inside a handler.
+    // SAFETY: the handler has the right signature. The assembly changes only the trap flag (bit 8
+    // of the flags register), which is clear inside a handler.
     unsafe {
         libc::signal(libc::SIGTRAP, on_trap as *const () as libc::sighandler_t);
         std::arch::asm!("pushfq", "bts qword ptr [rsp], 8", "popfq");

@@ -13,6 +13,7 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
     in_new_process(|| {
         let (before, counter) = (scalar(), allot(Class::Scalar, 2));
         let (gauge, after, kept, old) = (counter + 1, scalar(), histogram(), histogram());
+        // Scalar slot 0 and histogram slots 0 and 1 are reserved.
         assert_eq!([before, counter, after, kept, old], [1, 2, 4, 2, 3]);
         [before, counter, after].into_iter().for_each(|slot| add(slot, 1));
         set(gauge, 1.0);
@@ -36,7 +37,7 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
         assert_eq!((allot(Class::Histogram(1), 1), histogram()), (4, old));
         assert_eq!((allot(Class::Scalar, 2), allot(Class::Scalar, 2)), (counter, 7));
 
-        // The first slot that no cut has seen.
+        // Slot 8 was allocated after the last cut, so no cut has seen it yet.
         retire(Range { class: Class::Scalar, slot: 8, len: 1 });
         assert!(locks::reclaim(Duration::ZERO));
     });
@@ -84,6 +85,8 @@ fn slots_open_in_steps_in_every_shard() {
         scalar();
         worker.run(|| add(1, 1));
         assert_eq!(own_shard().arena.pool(), 0);
+        // Each case has the class and the number of the slots to allocate, followed by the numbers
+        // of scalar and histogram slots that are then open.
         for (class, len, scalars, histograms) in [
             (Class::Scalar, 510, 512, 0),
             (Class::Scalar, 1_488, 2_560, 0),
@@ -101,7 +104,7 @@ fn slots_open_in_steps_in_every_shard() {
 }
 
 #[test]
-fn preparing_a_thread_opens_the_worst_case() {
+fn preparing_a_thread_opens_enough_of_the_shared_pool_for_the_worst_case() {
     in_new_process(|| {
         use crate::bank::buckets::worst_case_bytes;
         use crate::histogram::Shape;

@@ -1,4 +1,4 @@
-//! Cuts that give up on a thread.
+//! Tests of cuts that stop waiting for a thread that is stuck in an update or a group.
 
 use super::*;
 use crate::limits::MAX_STRAGGLERS;
@@ -10,7 +10,9 @@ fn provisional_totals_are_counted_once() {
         let record = move || {
             add(counter, 1);
             add_to_gauge(gauge, 1.0);
-            [(first, 5), (first, 900), (second, 7)].into_iter().for_each(|(at, n)| observe(at, n));
+            [(first, 5), (first, 900), (second, 7)]
+                .into_iter()
+                .for_each(|(slot, value)| observe(slot, value));
         };
         let check = |n: u64| {
             assert_eq!((total(counter), gauge_value(gauge)), (n, n as f64));
@@ -49,8 +51,11 @@ fn a_stuck_guest_is_in_the_next_complete_cut() {
         let (slot, guest) = (scalar(), Worker::new());
         sizes::configure(None, 1);
         guest.run(begin_update);
-        let stuck = cut();
-        assert_eq!((stuck.moving, stuck.threads[0], stuck.is_settled()), (1, 0, false));
+        let incomplete = cut();
+        assert_eq!(
+            (incomplete.moving, incomplete.threads[0], incomplete.is_settled()),
+            (1, 0, false)
+        );
         // The current epoch now has the opposite parity to the guest's epoch.
         assert_eq!((cut().moving, epoch()), (1, 4));
         guest.run(move || end_update(Update::Add { slot, n: 1 }));
@@ -67,10 +72,10 @@ fn a_cut_gives_up_on_blocked_threads_and_names_up_to_max_stragglers() {
         let workers: Vec<_> = (0..=MAX_STRAGGLERS).map(|_| Worker::new()).collect();
         workers.iter().for_each(|worker| worker.run(open));
         workers[0].run(begin_update);
-        let stuck = locks::cut(&mut locks::cutter(), Duration::from_micros(100));
+        let incomplete = locks::cut(&mut locks::cutter(), Duration::from_micros(100));
         let newest: Vec<_> = workers[1..].iter().rev().map(Worker::id).collect();
-        assert_eq!((stuck.moving, &stuck.threads[..]), (workers.len(), &newest[..]));
-        assert!(!stuck.is_settled());
+        assert_eq!((incomplete.moving, &incomplete.threads[..]), (workers.len(), &newest[..]));
+        assert!(!incomplete.is_settled());
         workers[0].run(|| end_update(Update::Add { slot: 0, n: 0 }));
         assert!(cut().is_settled());
     });
@@ -123,8 +128,10 @@ fn half_written_extremes_are_fitted_to_the_buckets() {
         with_full_journal(|| observe(slot, 601));
         let (bank, start) = (own_bank(), own_shard().arena.plan.pool_start());
         begin_update();
-        let minimum = (start..start + 4_096).step_by(8).find(|&at| bank.load(at) == 601);
-        bank.store(minimum.unwrap(), u64::MAX);
+        // Finds the first word that holds the recorded value, and overwrites it to imitate extremes
+        // that are only partly updated.
+        let extreme_offset = (start..start + 4_096).step_by(8).find(|&at| bank.load(at) == 601);
+        bank.store(extreme_offset.unwrap(), u64::MAX);
         cut();
         let extremes = locks::cutter().counts(slot as usize).unwrap().extremes();
         assert_eq!((!extremes.not_min, extremes.max), (600, 601));

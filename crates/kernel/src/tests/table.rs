@@ -14,7 +14,7 @@ impl Hashed for Key {
 }
 
 #[test]
-fn matches_a_set() {
+fn a_table_behaves_like_a_set() {
     in_new_process(|| {
         let (table, mut random, mut is_present) = (Table::<Key>::new(), Random(2), [false; 24]);
         let keys: Vec<_> = (0..is_present.len()).map(|key| Arc::new(Key(key))).collect();

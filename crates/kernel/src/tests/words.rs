@@ -1,4 +1,5 @@
-//! Tests of the single-word protocols (epoch, guests, lease, route), the publisher and `Busy`.
+//! Tests of the types whose state is an atomic word (the epoch, the guest counts, a lease and a
+//! route), and of `Publisher` and `Busy`.
 
 use super::{FOREVER, in_new_process};
 use crate::binding::{Binding, Route};
@@ -33,7 +34,7 @@ fn guests_are_counted_by_parity() {
     let (guests, cell) = (Guests([0, 0].map(AtomicU64::new)), EpochCell(AtomicU64::new(0)));
     assert_eq!(guests.enter(&cell, SectionKind::Group), 1);
     assert_eq!(
-        [1, 2, 3].map(|at| guests.inside(at)),
+        [1, 2, 3].map(|epoch| guests.inside(epoch)),
         [Some(SectionKind::Group), None, Some(SectionKind::Group)]
     );
     guests.join(1, SectionKind::Update);
@@ -65,8 +66,8 @@ fn a_lease_is_either_claimed_or_ended() {
 #[test]
 fn only_a_ready_route_passes_a_gate() {
     let flags = |it: Route| [it.is_ready(), it.is_bound(), it.is_sink(), it.is_diverted()];
-    let (last, route) = (MAX_SCALARS as u32 - 1, Route::new(MAX_SCALARS - 1, 0xA5));
-    assert_eq!((route.slot(), route.histogram(), route.tag()), (last, last, 0xA5));
+    let (last_slot, route) = (MAX_SCALARS as u32 - 1, Route::new(MAX_SCALARS - 1, 0xA5));
+    assert_eq!((route.slot(), route.histogram(), route.tag()), (last_slot, last_slot, 0xA5));
     assert_eq!((flags(route), Route::new(5, 0).scalar()), ([true, true, false, false], 5));
     let sink = route.into_sink().into_sink().with_slot(3);
     assert_eq!((flags(sink), sink.slot(), sink.tag()), ([false, true, true, false], 3, 0xA5));
@@ -81,7 +82,7 @@ fn only_a_ready_route_passes_a_gate() {
     assert!(binding.resume() && !binding.resume());
     assert_eq!((binding.load(), route.resumed()), (route, route));
     for route in [Route::UNBOUND, sink, diverted] {
-        assert!(route.scalar() > last && route.histogram() > last);
+        assert!(route.scalar() > last_slot && route.histogram() > last_slot);
     }
 }
 

@@ -1,8 +1,8 @@
 //! `membarrier` under loom.
 //!
-//! Each thread has a word. The light half swaps the thread's own word, and the heavy half swaps all
-//! of them. So a light half is ordered before or after each heavy half, but not with a fence or
-//! with the light half of another thread.
+//! Each thread has an atomic word. The light half of the barrier swaps the thread's own word, and
+//! the heavy half swaps all of them. So a light half is ordered before or after each heavy half,
+//! but is not ordered relative to a fence or to the light half of another thread.
 
 use crate::storage::modelled::keep;
 use crate::sync::{AtomicU32, Ordering, fence};
@@ -13,23 +13,25 @@ const THREADS: usize = 4;
 
 thread_local! {
     static WORDS: Cell<&'static [AtomicU32]> = const { Cell::new(&[]) };
-    static TAKEN: Cell<usize> = const { Cell::new(0) };
+    static NEXT_INDEX: Cell<usize> = const { Cell::new(0) };
 }
-loom::thread_local!(static OWN: usize = TAKEN.replace(TAKEN.get() + 1));
+loom::thread_local!(static OWN_INDEX: usize = NEXT_INDEX.replace(NEXT_INDEX.get() + 1));
 
+/// Creates the words for a new execution of a model.
 pub(crate) fn begin() {
     WORDS.set(keep([0; THREADS].map(AtomicU32::new)));
-    TAKEN.set(0);
+    NEXT_INDEX.set(0);
 }
 
 pub(super) fn light() {
-    WORDS.get()[OWN.with(|own| *own)].swap(0, Ordering::AcqRel);
+    WORDS.get()[OWN_INDEX.with(|index| *index)].swap(0, Ordering::AcqRel);
 }
 
 pub(super) fn register() -> bool {
     true
 }
 
+/// The heavy half of the barrier. It always succeeds.
 pub(super) fn run() -> bool {
     for word in WORDS.get() {
         word.swap(0, Ordering::AcqRel);
