@@ -62,8 +62,8 @@ impl Buckets {
     }
 }
 
-/// Returns the union of both lists, or `None` if `additional` adds nothing or the union exceeds a
-/// limit.
+/// Returns the union of the bounds of `known` and `additional`. Returns `None` if `additional` adds
+/// nothing, if the union is not a valid list of bounds, or if too many lists are already stored.
 pub fn extended(known: Buckets, additional: Buckets, unit: Unit) -> Option<Buckets> {
     if known == additional {
         return None;

@@ -35,8 +35,8 @@ pub enum Kind {
     /// A distribution of `f64` values with [exact counts](crate::HistogramSnapshot::explicit) at
     /// explicit bounds.
     FloatHistogram,
-    /// The quantiles of a summary, with one series for each. Its count and sum are separate
-    /// metrics: the counter `NAME_count` and the gauge `NAME_sum`.
+    /// The quantiles of a summary, with one series for each. The summary's count and sum are
+    /// separate metrics: the counter `NAME_count` and the gauge `NAME_sum`.
     Summary,
 }
 
@@ -81,7 +81,7 @@ pub fn is_cumulative(kind: Kind) -> bool {
     is_counter(kind) || is_histogram(kind)
 }
 
-/// Adds two scalars of `kind`, given as their bits.
+/// Adds two values of `kind`, each given as the `u64` that a snapshot stores.
 #[inline]
 pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
     match kind {
@@ -91,8 +91,8 @@ pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
 }
 
 /// A float histogram's HDR buckets store values in billionths of its unit. If one of its bounds
-/// exceeds this value, they store whole units instead, because billionths would soon overflow 64
-/// bits.
+/// exceeds this value, the buckets store whole units instead, because billionths would soon
+/// overflow 64 bits.
 const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 
 /// Returns the unit of a float histogram's HDR buckets. `name` only chooses between nanoseconds and
@@ -357,6 +357,7 @@ impl Definition {
         let suffix = stem.rsplit('_').next().unwrap_or_default();
         (self.kind, self.unit) == (Kind::Histogram, Unit::Nanoseconds)
             && !["ns", "nanos", "nanoseconds", "bytes", "ratio"].contains(&suffix)
+            // The scale differs if the name ends in a unit of time other than seconds.
             && DurationScale::named(&self.name, Unit::Billionths) == DurationScale::NANOSECONDS
     }
 }
@@ -375,7 +376,8 @@ pub trait DefinitionExt {
     /// Returns the bounds that a histogram exports, in the recorded unit.
     fn recorded_bounds(&self) -> Box<[u64]>;
 
-    /// Returns the sample names that the metric exports, which no other metric may use.
+    /// Returns the names that the metric claims: those of the samples that it exports, which no
+    /// other metric may use.
     fn claims(&self) -> impl Iterator<Item = String> + '_;
 
     /// Converts an exported value to the `u64` that a snapshot stores: the count in the recorded
@@ -459,6 +461,7 @@ pub fn canonical_bound(bound: f64) -> String {
     }
     let scientific = format!("{bound:e}");
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
+    // Go switches to scientific notation below 1e-4 and from 1e6 up.
     match exponent.parse::<i32>() {
         Ok(exponent @ ..-4) => format!("{mantissa}e-{:02}", exponent.unsigned_abs()),
         Ok(exponent @ 6..) => format!("{mantissa}e+{exponent:02}"),

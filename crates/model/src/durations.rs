@@ -1,9 +1,9 @@
 //! How a histogram stores durations.
 //!
-//! A histogram records integers, so a histogram of whole seconds can store `record(3)`, but not 250
-//! ms. If a histogram's unit is a whole unit of time, each series therefore has a *pair* of
-//! adjacent slots: the first for integers, and the second for durations, in billionths of the unit.
-//! Each update writes only one of the two.
+//! A histogram records integers, so one that counts in seconds can store `record(3)`, but not 250
+//! ms. In a histogram that counts in seconds, milliseconds or a similar unit of time, each series
+//! therefore has a *pair* of adjacent slots: the first for integers, and the second for durations,
+//! in billionths of the unit. Each update writes only one of the two.
 //!
 //! Snapshots contain only the first slot, in the declared unit, until a cut finds a duration in any
 //! series of the metric. From then on they contain the sum of both slots in billionths, for as long
@@ -28,7 +28,7 @@ const TIME_UNITS: [(&[&str], u128); 6] = [
 ];
 
 /// How a duration is converted for a histogram, and which slot stores it. The scale is one byte, so
-/// that it fits in the tag of a handle's route.
+/// that a handle can store it in the same word as its slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DurationScale(pub u8);
 
@@ -52,17 +52,17 @@ impl DurationScale {
         }
     }
 
-    /// The scale of the histogram `name`.
+    /// The scale of a histogram that has this name and unit.
     pub fn named(name: &str, unit: Unit) -> DurationScale {
         let stem = name.strip_suffix("_total").unwrap_or(name);
         let suffix = stem.rsplit_once('_').map_or(stem, |(_, suffix)| suffix);
         let time_unit = TIME_UNITS.iter().position(|(names, _)| names.contains(&suffix));
         match (unit, time_unit) {
             (Unit::Bytes | Unit::Ratio, _) => Self::MISMATCH,
-            (Unit::None | Unit::Seconds, Some(unit)) => {
-                DurationScale(unit as u8 | Self::PAIRED_FLAG)
+            (Unit::None | Unit::Seconds, Some(index)) => {
+                DurationScale(index as u8 | Self::PAIRED_FLAG)
             }
-            (Unit::Billionths, Some(unit)) => DurationScale(unit as u8),
+            (Unit::Billionths, Some(index)) => DurationScale(index as u8),
             (Unit::Nanoseconds, _) | (_, None) => Self::NANOSECONDS,
         }
     }
@@ -103,8 +103,9 @@ impl DurationScale {
     /// The inverse of [`DurationScale::value`].
     pub fn duration(self, value: u64) -> Duration {
         let unit = TIME_UNITS.get(usize::from(self.0 & Self::UNIT_MASK));
-        let nanos =
-            unit.map_or(value.into(), |(_, unit)| u128::from(value) * unit / NANOS_PER_SECOND);
+        let nanos = unit.map_or(value.into(), |(_, unit_nanos)| {
+            u128::from(value) * unit_nanos / NANOS_PER_SECOND
+        });
         // The cast is lossless, because every unit is shorter than a billion seconds.
         Duration::new((nanos / NANOS_PER_SECOND) as u64, (nanos % NANOS_PER_SECOND) as u32)
     }
@@ -114,13 +115,13 @@ impl DurationScale {
     #[inline(never)]
     fn convert(self, duration: Duration) -> u64 {
         static MISMATCH_LOGGED: AtomicBool = AtomicBool::new(false);
-        let Some((_, unit)) = TIME_UNITS.get(usize::from(self.0 & Self::UNIT_MASK)) else {
+        let Some((_, unit_nanos)) = TIME_UNITS.get(usize::from(self.0 & Self::UNIT_MASK)) else {
             let message = "a duration was recorded, as nanoseconds, in a histogram of \
                            `Unit::Bytes` or `Unit::Ratio`; use a histogram of `Unit::Nanoseconds`";
             warn_once(&MISMATCH_LOGGED, message);
             return Self::NANOSECONDS.value(duration);
         };
-        saturate(duration.as_nanos() * NANOS_PER_SECOND / unit)
+        saturate(duration.as_nanos() * NANOS_PER_SECOND / unit_nanos)
     }
 }
 

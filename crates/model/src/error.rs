@@ -14,7 +14,7 @@ pub enum Error {
     InvalidName {
         /// The invalid name.
         name: String,
-        /// The violated rule, and what a valid name looks like.
+        /// The rule that the name violates, and what a valid name looks like.
         reason: String,
     },
     /// The metric is already registered with a different definition.
@@ -37,7 +37,8 @@ pub enum Error {
     OutOfAddressSpace,
     /// The registry already has a running engine.
     AlreadyRunning,
-    /// The engine was stopped, its thread died, or it belongs to the parent of a forked process.
+    /// The engine was stopped, its thread died, or this process is a forked child of the one that
+    /// started it.
     NotRunning(&'static str),
     /// A setting is out of range or was applied too late.
     InvalidSetting {

@@ -1,8 +1,8 @@
 //! Label sets that share their parts.
 //!
-//! A series' labels come from up to three places: its declaration, its scope and the engine's
-//! constant labels. Many series share each of these parts. To avoid copies, a set is either a list
-//! or the union of two shared sets.
+//! A series' labels come from up to three places: its declaration, the scope that it was registered
+//! in, and the engine's constant labels. Many series share each of these parts. To avoid copies, a
+//! set is either a list or the union of two shared sets.
 
 use once_cell::race::OnceBox;
 use std::cmp::Ordering;
@@ -29,6 +29,7 @@ enum Node {
     Union {
         first: Labels,
         second: Labels,
+        /// The labels of both sets, merged when the union is first dereferenced to a slice.
         list: OnceBox<Aliases>,
     },
 }
@@ -125,13 +126,13 @@ impl Labels {
     /// Returns the heap memory of the set without its [parts](Labels::parts), in bytes. Each
     /// allocation counts as `overhead` bytes larger than its contents.
     pub fn own_bytes(&self, overhead: usize) -> usize {
-        let list = |len: usize| overhead + len * size_of::<Pair>();
-        let text = |(name, value): &Pair| 2 * overhead + name.capacity() + value.capacity();
+        let list_bytes = |len: usize| overhead + len * size_of::<Pair>();
+        let text_bytes = |(name, value): &Pair| 2 * overhead + name.capacity() + value.capacity();
         let contents = match &*self.0 {
-            Node::List(all) => list(all.len()) + all.iter().map(text).sum::<usize>(),
-            Node::Union { list: aliases, .. } => {
-                aliases.get().map_or(0, |all| overhead + size_of::<Aliases>() + list(all.0.len()))
-            }
+            Node::List(all) => list_bytes(all.len()) + all.iter().map(text_bytes).sum::<usize>(),
+            Node::Union { list: aliases, .. } => aliases
+                .get()
+                .map_or(0, |all| overhead + size_of::<Aliases>() + list_bytes(all.0.len())),
         };
         // An `Arc` has two reference counts.
         overhead + 2 * size_of::<usize>() + size_of::<Node>() + contents
@@ -269,7 +270,7 @@ mod tests {
     fn list_and_union(all: &BTreeMap<String, (String, u8)>) -> (Vec<Pair>, Labels) {
         let pair = |(name, (value, _)): (&String, &(String, u8))| (name.clone(), value.clone());
         let part =
-            |part| all.iter().filter(|entry| entry.1.1 == part).map(pair).collect::<Labels>();
+            |index| all.iter().filter(|entry| entry.1.1 == index).map(pair).collect::<Labels>();
         let union = (0..4).map(part).fold(Labels::default(), |all, part| all.union(&part));
         (all.iter().map(pair).collect(), union)
     }

@@ -1,4 +1,5 @@
-//! The layout of a snapshot: its families and series, sorted by name, and the index of each value.
+//! The layout of a snapshot: its families (one for each metric, sorted by name), their series, and
+//! the index of each series' value.
 //!
 //! A new layout is built when the registry changes. Snapshots share it until the next change.
 
@@ -47,17 +48,18 @@ pub enum ValueSource {
         /// Whether the bits are an `i64` rather than a `u64`.
         is_signed: bool,
     },
-    /// One state of a state set. Its value is 1 if the gauge in the slot holds this state's index.
+    /// One state of a state set, given by the slot of a gauge and the state's index. Its value is 1
+    /// if the gauge holds that index.
     State(usize, u32),
     /// Always 1.
     One,
-    /// A callback of the application, called after the cut. The outer `Arc` is a thin pointer,
-    /// which keeps this type at two words.
+    /// A callback of the application, called after the cut. Unlike the inner `Arc`, the outer one
+    /// is a thin pointer, which keeps this type at two words.
     Callback(Arc<Arc<dyn Fn() -> f64 + Send + Sync>>),
     /// An external series, whose value is stored in a [`Page`](crate::page::Page).
     External(Arc<ExternalSeries>),
-    /// A series that continues an earlier registration. Its value is in its
-    /// [storage](ValueSource::storage).
+    /// A series that continues an earlier registration. Its value comes from the inner source,
+    /// which [`ValueSource::storage`] returns.
     Resumed(Arc<(ValueSource, Predecessor)>),
 }
 
@@ -169,10 +171,11 @@ pub struct Layout {
     pub unused: [Vec<usize>; 2],
     /// The differences from the previous layout, or `None` if this layout was built from scratch.
     pub changes: Option<Changes>,
-    /// Whether the constant labels were omitted from a series to keep it distinct from another.
+    /// Whether any series lacks the constant labels because they would have made it a duplicate of
+    /// another series.
     pub has_collisions: bool,
-    /// The index of each histogram's family. [`Layout::histogram_bounds`] builds it when it is
-    /// first needed.
+    /// For each histogram, the index of its family in `families`. [`Layout::histogram_bounds`]
+    /// builds it when it is first needed.
     pub histogram_families: OnceLock<Vec<u32>>,
 }
 
@@ -282,15 +285,16 @@ impl SeriesLayout {
         Predecessor { identity: self.identity(), created_ns: self.created_ns, baseline }
     }
 
-    /// Returns a number that identifies the source of a scraped series within this layout, or
-    /// `None` if the series is not scraped.
+    /// Returns a number that identifies, within this layout, the target that the series was scraped
+    /// from, or `None` if the series is not scraped.
     pub fn scraped_page(&self) -> Option<usize> {
         let ValueSource::External(external) = &self.source else { return None };
         let page = crate::page::Page::of(external);
         page.is_scraped().then(|| std::ptr::from_ref(page).addr())
     }
 
-    /// Returns `true` if this is the [`SCRAPE_TIME`](crate::page::SCRAPE_TIME) gauge of a source.
+    /// Returns `true` if this is the [`SCRAPE_TIME`](crate::page::SCRAPE_TIME) gauge of a scrape
+    /// target.
     pub fn is_scrape_time(&self) -> bool {
         self.has_role(Role::ScrapeTime)
     }

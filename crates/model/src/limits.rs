@@ -1,4 +1,5 @@
-//! Limits on names, labels and histograms. `tachometer::limits` describes what happens at each.
+//! Limits on names, labels and histograms. `tachometer::limits` describes what happens when each
+//! limit is reached.
 
 /// The maximum length of a metric or label name, in bytes.
 pub const MAX_NAME_BYTES: usize = 256;
@@ -17,5 +18,5 @@ pub const MAX_JSON_COUNT: u64 = 1 << 55;
 /// The maximum number of different lists of bucket bounds that are accepted from other processes.
 /// Histograms with further lists are exported with the default bounds, and a warning is logged.
 pub const MAX_RECEIVED_BUCKET_LISTS: usize = 1_024;
-/// The maximum number of stages of an operation.
+/// The maximum number of separately timed stages of an operation.
 pub const MAX_STAGES: usize = 8;

@@ -20,7 +20,8 @@ pub enum Level {
 
 /// Logs `message` as one line. Callers may be inside an update and hold locks.
 ///
-/// This is for one-time notices. A problem that lasts or recurs is reported through a `Condition`.
+/// This is for one-time notices. A problem that lasts or recurs is reported through the engine's
+/// `Condition` type instead.
 pub fn log_message(level: Level, message: impl Display) {
     let line = escape::escape(&message.to_string()).into_owned();
     #[cfg(any(feature = "log", feature = "tracing"))]

@@ -6,7 +6,8 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
     /// The time since the Unix epoch. An engine follows the wall clock, but ignores short-lived
-    /// jumps, and steps back only if its own time is more than 30 seconds ahead of the wall clock.
+    /// jumps, and moves its own time backwards only if that time is more than 30 seconds ahead of
+    /// the wall clock.
     pub unix: Duration,
     /// The monotonic time since the clock was created.
     pub elapsed: Duration,

@@ -12,8 +12,8 @@ use tachometer_kernel::sync::ArcSwap;
 /// The gauge with the time of a source's last scrape, in seconds since the Unix epoch. The history
 /// reads it to give that source's samples their timestamps.
 pub const SCRAPE_TIME: &str = "scrape_timestamp_seconds";
-/// The label of [`SCRAPE_TIME`] that names the source. Its other labels are those that the source
-/// adds to its series.
+/// The label of [`SCRAPE_TIME`] that names the source. The gauge's other labels are those that the
+/// source adds to all of its series.
 pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
 
 /// The value of [`ExternalSeries::read`] until a snapshot has read the series. No histogram has
@@ -45,8 +45,8 @@ pub enum Role {
 pub struct ExternalSeries {
     /// The page that holds the value.
     pub page: Arc<Page>,
-    /// A frozen copy of `page`, which takes its place if the series ends while `page` is still
-    /// being updated.
+    /// A frozen copy of `page`. It is read instead of `page` if the series ends while `page` is
+    /// still being updated.
     pub last_page: OnceBox<Page>,
     /// The scalar bits or the histogram version that the latest snapshot read, or [`UNREAD`].
     pub read: AtomicU64,
@@ -98,7 +98,8 @@ pub enum Baseline {
     Histogram(Arc<HistogramSnapshot>),
 }
 
-/// A histogram with a version number that is unique across all states of all histograms.
+/// A histogram with a version number. No other histogram, and no other state of this one, has the
+/// same number.
 #[derive(Clone, Debug)]
 pub struct Versioned {
     /// The values.
@@ -150,8 +151,8 @@ impl Page {
     }
 }
 
-// Accesses to `read` are `Relaxed`. A stale value only keeps a series for one more snapshot, and
-// the value is never stale while the lock for cuts is held.
+// Accesses to `read` are `Relaxed`. At worst, a stale value keeps an ended series for one more
+// snapshot. A thread that holds the lock for cuts never sees a stale value.
 impl ExternalSeries {
     /// Returns a number that changes whenever the series' value does.
     fn fingerprint_in(&self, values: &Values) -> u64 {
@@ -214,7 +215,8 @@ impl ExternalSeries {
     }
 }
 
-/// Loads each page only once, so that a snapshot sees all of an update or none of it.
+/// Reads pages for one snapshot. It loads each page only once, so that a snapshot sees all of an
+/// update or none of it.
 #[derive(Debug, Default)]
 pub struct PageReader(HashMap<*const Page, Arc<Values>>);
 

@@ -1,15 +1,16 @@
-//! Adds constant labels to the series of a layout.
+//! Adds constant labels, which an engine or a reader attaches to every series, to the series of a
+//! layout.
 
 use super::Labels;
 use foldhash::fast::RandomState;
 use std::collections::{HashMap, HashSet};
 
-/// Adds constant labels to label sets. Equal sets share their result.
+/// Adds constant labels to label sets. Clones of the same set share one result.
 #[derive(Debug)]
 pub struct Constants<'a> {
     constant: &'a Labels,
-    /// The results, keyed by the address of the input set. The address is not reused, because the
-    /// result keeps the input alive.
+    /// The results of [`Constants::extend`], keyed by the address of the input set. The address is
+    /// not reused, because the result keeps the input alive.
     extended: HashMap<usize, Labels, RandomState>,
     /// The results of [`Constants::extend_in`], keyed by the addresses of both input sets.
     joined: HashMap<[usize; 2], Labels, RandomState>,
@@ -55,7 +56,8 @@ impl<'a> Constants<'a> {
     }
 
     /// Like [`Constants::extend`], for the union of `scope` and `own`. The constant labels are
-    /// added once to the scope, so the result takes one allocation.
+    /// added to `scope` only once for all of its series, so each result usually takes one
+    /// allocation.
     pub fn extend_in(&mut self, scope: Option<&Labels>, own: &Labels) -> Labels {
         let Some(scope) = scope.filter(|scope| !scope.is_empty()) else { return self.extend(own) };
         if own.is_empty() {
@@ -81,12 +83,13 @@ impl<'a> Constants<'a> {
         series_labels: impl Iterator<Item = &'l Labels> + Clone,
     ) -> Vec<Labels> {
         let all: Vec<Labels> = series_labels.clone().map(|labels| self.extend(labels)).collect();
-        let has_every_constant = |(series_labels, all): (&Labels, &Labels)| {
+        let gained_every_constant = |(series_labels, all): (&Labels, &Labels)| {
             series_labels.len() + self.constant.len() == all.len()
         };
-        if self.constant.is_empty() || series_labels.clone().zip(&all).all(has_every_constant) {
+        if self.constant.is_empty() || series_labels.clone().zip(&all).all(gained_every_constant) {
             return all;
         }
+        // A series that gained no label cannot change, so it has priority in a collision.
         let unchanged =
             series_labels.clone().zip(&all).filter(|(series_labels, all)| series_labels == all);
         let mut taken: HashSet<Labels> = unchanged.map(|(_, all)| all.clone()).collect();

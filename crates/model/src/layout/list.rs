@@ -11,7 +11,8 @@ const MAX_CHUNK_LEN: usize = if cfg!(test) { 4 } else { 64 };
 
 /// A list of series, sorted by their labels.
 ///
-/// The list is a tree of three levels. An edited copy shares the unchanged parts with the original.
+/// The list is a tree of three levels: the root holds branches, a branch holds leaves, and a leaf
+/// holds series. An edited copy shares the unchanged parts with the original.
 #[derive(Clone, Debug, Default)]
 pub struct SeriesList {
     branches: Vec<Branch>,
@@ -42,7 +43,8 @@ trait Item: Clone {
     /// Assigns `items` their offsets within their parent, and returns their total number of series.
     fn assign_offsets(items: &mut [Self]) -> usize;
 
-    /// Appends the edited `items`, whose first series has the index `start`, to `out`.
+    /// Applies `edits` to a copy of `items`, and appends the result to `out`. `start` is the index
+    /// of the first series of `items` in the whole list.
     fn edit(items: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>);
 }
 
@@ -53,6 +55,7 @@ impl Item for SeriesLayout {
 
     fn edit(series: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>) {
         out.reserve(series.len() + 1);
+        // The final `None` lets series be added after the last one.
         for (at, item) in (start..).zip(series.iter().map(Some).chain([None])) {
             out.extend(
                 std::iter::from_fn(|| edits.added.next_if(|entry| entry.0 == at))
@@ -96,8 +99,8 @@ impl<T: Item> Item for Chunk<T> {
 /// Moves `items` to the end of `out`, in chunks of about equal length.
 fn drain_into_chunks<T: Item>(items: &mut Vec<T>, out: &mut Vec<Chunk<T>>) {
     let mut rest = items.drain(..);
-    for chunks in (1..=rest.len().div_ceil(MAX_CHUNK_LEN)).rev() {
-        let next = (0..rest.len() / chunks)
+    for chunks_left in (1..=rest.len().div_ceil(MAX_CHUNK_LEN)).rev() {
+        let next = (0..rest.len() / chunks_left)
             .map(|_| rest.next().expect("the range is no longer than `rest`"));
         let mut items: Arc<[T]> = next.collect();
         let len =
@@ -144,7 +147,8 @@ impl SeriesList {
     }
 
     /// Returns a copy without the series at the indices in `removed`, and with each series in
-    /// `added` inserted before its index. Both lists must be in ascending order.
+    /// `added` inserted before the index that it is paired with. All indices refer to `self`. Both
+    /// lists must be in ascending order.
     pub fn edited(&self, removed: &[usize], added: Vec<(usize, SeriesLayout)>) -> Self {
         if self.is_empty() {
             return Vec::from_iter(added.into_iter().map(|(_, item)| item)).into();
@@ -249,11 +253,13 @@ mod tests {
     proptest! {
         #[test]
         fn an_edited_list_behaves_like_a_sorted_slice(
-            states in prop::collection::vec(prop::collection::btree_set(0..150_usize, 0..100), 1..6),
-            toggles in prop::collection::vec(0..150_usize, 0..30),
+            toggle_sets in
+                prop::collection::vec(prop::collection::btree_set(0..150_usize, 0..100), 1..6),
+            single_toggles in prop::collection::vec(0..150_usize, 0..30),
         ) {
             let (mut list, mut model) = (SeriesList::default(), Vec::new());
-            for toggled in states.into_iter().chain(toggles.into_iter().map(|item| [item].into())) {
+            let singletons = single_toggles.into_iter().map(|item| BTreeSet::from([item]));
+            for toggled in toggle_sets.into_iter().chain(singletons) {
                 let positions = toggled.iter().map(|&value| (model.binary_search(&value), value));
                 let removed = Vec::from_iter(positions.clone().filter_map(|(at, _)| at.ok()));
                 let added = positions.filter_map(|(at, value)| Some((at.err()?, series(value))));

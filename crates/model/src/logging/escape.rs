@@ -1,8 +1,8 @@
 //! Escapes characters that a terminal or a log viewer would act on instead of showing them.
 //!
-//! The escapes are those of JSON: `\n`, `\r`, `\t` and `\u001b`. Escaping a JSON text with
-//! [`escape_lines`] therefore keeps its value. Backslashes stay as they are, so escaping twice
-//! changes nothing.
+//! The escapes are those of JSON: `\n`, `\r`, `\t` and `\u001b`. A JSON text that is escaped with
+//! [`escape_lines`] therefore still parses to the same value. Backslashes stay as they are, so
+//! escaping twice changes nothing.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -24,14 +24,14 @@ pub fn escape_lines(text: &str) -> Cow<'_, str> {
     escape_if(text, |c| needs_escape(c) && !matches!(c, '\n' | '\t'))
 }
 
-fn escape_if(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
-    if !text.contains(&is_escaped) {
+fn escape_if(text: &str, should_escape: impl Fn(char) -> bool) -> Cow<'_, str> {
+    if !text.contains(&should_escape) {
         return Cow::Borrowed(text);
     }
     let mut out = String::with_capacity(text.len() + 8);
     for c in text.chars() {
         match c {
-            c if !is_escaped(c) => out.push(c),
+            c if !should_escape(c) => out.push(c),
             '\n' | '\r' | '\t' => out.extend(c.escape_default()),
             // Writing to a string cannot fail.
             c => _ = write!(out, "\\u{:04x}", u32::from(c)),

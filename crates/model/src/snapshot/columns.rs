@@ -12,8 +12,8 @@ use std::sync::{Arc, OnceLock};
 use tachometer_kernel::histogram::Extremes;
 use tachometer_kernel::prefetch;
 
-/// The columns of a snapshot. `SeriesLayout::value` is the index among the scalars, or among the
-/// histograms.
+/// The columns of a snapshot. `SeriesLayout::value` is the index of a series in `scalars` or, for a
+/// histogram, in each of the histogram columns.
 #[derive(Debug, Default)]
 pub struct Columns {
     /// The series, and the index of each in the other columns.
@@ -30,7 +30,8 @@ pub struct Columns {
     pub cumulative: Vec<OnceLock<Arc<[u64]>>>,
     /// The version of each histogram. Equal versions imply equal counts.
     pub versions: Vec<u64>,
-    /// The extremes of the values that each histogram recorded since the previous snapshot.
+    /// The minimum and maximum of the values that each histogram recorded since the previous
+    /// snapshot.
     pub extremes: Vec<Extremes>,
     /// The latest exemplars that are known, by histogram.
     pub exemplars: Vec<Option<Arc<[Exemplar]>>>,
@@ -52,8 +53,8 @@ pub struct Demand {
     buckets: AtomicBool,
 }
 
-/// The allocations of the rows that [`Columns::catch_up`] replaced. They are kept for reuse,
-/// because the next snapshot is likely to change about as many rows.
+/// The allocations of the [rows](HistogramRow) that [`Columns::catch_up`] replaced. They are kept
+/// for reuse, because the next snapshot is likely to change about as many rows.
 #[derive(Debug, Default)]
 pub struct SpareRows {
     histograms: VecDeque<Arc<HistogramSnapshot>>,
@@ -107,7 +108,7 @@ pub struct HistogramRow {
     pub histogram: Arc<HistogramSnapshot>,
     /// Changes whenever the histogram does.
     pub version: u64,
-    /// The recent minimum and maximum.
+    /// The minimum and maximum of the values recorded since the previous snapshot.
     pub extremes: Extremes,
     /// The latest exemplars.
     pub exemplars: Option<Arc<[Exemplar]>>,
@@ -152,7 +153,8 @@ impl Columns {
         std::mem::replace(&mut self.histograms[at], row.histogram)
     }
 
-    /// Returns the number of values of histogram `at` at or below each of its exported bounds.
+    /// For the histogram with the index `at`, returns the number of values up to each of its
+    /// exported bounds.
     #[inline]
     pub fn cumulative(&self, at: usize) -> &[u64] {
         self.cumulative[at].get_or_init(|| {
@@ -176,6 +178,7 @@ impl Columns {
         }
         if self.demand.buckets.load(Ordering::Relaxed) {
             for histogram in &self.histograms {
+                // The call is made for its effect: it computes the buckets and caches them.
                 histogram.cells();
             }
         }
@@ -215,7 +218,8 @@ impl Columns {
         }
     }
 
-    /// Copies the layout from `newer`, and at least the scalars of added and removed series.
+    /// Copies the layout from `newer`. Also copies the scalars of added and removed series, or all
+    /// scalars if the differences between the layouts are unknown.
     fn copy_layout_from(&mut self, newer: &Columns) {
         let old = std::mem::replace(&mut self.layout, newer.layout.clone());
         match &newer.layout.changes {
@@ -241,7 +245,7 @@ impl Columns {
         }
     }
 
-    /// Returns the histogram at index `at`.
+    /// Returns the row of the histogram at index `at`.
     pub fn histogram(&self, at: usize) -> HistogramRow {
         HistogramRow {
             histogram: self.histograms[at].clone(),

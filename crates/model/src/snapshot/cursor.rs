@@ -36,8 +36,8 @@ pub struct Cursor {
     matching: Matching,
 }
 
-/// The values that a [`Cursor`] retains from a snapshot. Other values are always reported as
-/// [`Change::Started`].
+/// The values that a [`Cursor`] retains from a snapshot. A series whose value is not retained is
+/// always reported as [`Change::Started`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tracked {
     /// Only which series exist.
@@ -50,6 +50,7 @@ pub enum Tracked {
     Values,
 }
 
+/// The parts of one snapshot that a cursor retains.
 #[derive(Debug, Default)]
 struct State {
     /// The layout's ID is zero before the first commit.
@@ -79,8 +80,8 @@ pub enum Change {
 }
 
 impl Change {
-    /// Returns `true` if the increase counts from the committed snapshot, and `false` if from the
-    /// start of the series.
+    /// Returns `true` if the increase is measured from the committed snapshot, and `false` if it is
+    /// measured from the start of the series.
     pub fn is_continued(self) -> bool {
         matches!(self, Change::Increased | Change::Unchanged)
     }
@@ -116,7 +117,7 @@ impl<T: Copy + Default + PartialOrd + std::ops::Sub<Output = T>> CounterIncrease
 }
 
 impl Cursor {
-    /// Creates a cursor before the first snapshot.
+    /// Creates a cursor that has not committed any snapshot yet.
     pub fn new(tracked: Tracked) -> Cursor {
         let (committed, staged, matching) = Default::default();
         Cursor { tracked, committed, staged, has_staged: false, matching }
@@ -169,8 +170,8 @@ impl Cursor {
             && self.staged.generation == snapshot.generation()
     }
 
-    /// Rolls back one series of the staged snapshot, so that its next increase includes the one
-    /// that was lost. `at` is its index in the columns.
+    /// Rolls back one series of the staged snapshot, so that its next increase also covers the
+    /// increase that was not delivered. `at` is the series' index in the columns.
     pub fn rollback_series(&mut self, kind: Kind, at: usize) {
         let Cursor { committed, staged, matching, .. } = self;
         matching.update(&committed.layout, &staged.layout);
@@ -261,8 +262,8 @@ impl<'a> Diff<'a> {
         self.committed.generation + 1 == self.snapshot.generation()
     }
 
-    /// Returns the series of the [earlier layout](Diff::earlier_layout) that have ended, in its
-    /// order.
+    /// Returns the series of the [earlier layout](Diff::earlier_layout) that have ended, in the
+    /// order of that layout.
     pub fn ended(self) -> &'a [Ended] {
         self.matching.ended()
     }
@@ -283,6 +284,7 @@ impl<'a> Diff<'a> {
         CounterIncrease::new(earlier, now, now.is_nan() || earlier == Some(now))
     }
 
+    /// Returns the bits of the value to count from, if there is one, and of the current value.
     #[inline]
     fn scalars(self, at: usize) -> (Option<u64>, u64) {
         (self.committed.scalar(self.matching, at), self.snapshot.columns.scalars[at])

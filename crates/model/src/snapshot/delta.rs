@@ -63,10 +63,10 @@ impl<'a> Delta<'a> {
         self.increases(name, labels).map(|(integer, float)| integer as f64 + float)
     }
 
-    /// Returns the increase as an integer and as a float. The one that does not match the counter's
-    /// type is zero.
+    /// Returns the total increase of the matching integer counters, and that of the matching float
+    /// counters. A metric has only one type, so at least one of the two is zero.
     fn increases(&self, name: &str, labels: &[(&str, &str)]) -> Result<(u64, f64), Error> {
-        // Return the snapshot's error if there is no such series.
+        // This call only checks that a matching series exists.
         self.later.float_counter_with(name, labels)?;
         let (mut integer, mut float) = (0_u64, 0.0);
         for (definition, series) in self.later.matching(name, labels) {
@@ -126,8 +126,9 @@ impl<'a> Delta<'a> {
         Ok(total)
     }
 
-    /// Returns the value of the same series in the earlier snapshot, or else its baseline. Another
-    /// series with the same labels does not match.
+    /// Returns the value of the same series in the earlier snapshot, or else its baseline: the
+    /// value that it had before an interruption. Another series with the same labels does not
+    /// match.
     fn earlier_value(
         &self,
         definition: &'a Definition,
@@ -142,6 +143,7 @@ impl<'a> Delta<'a> {
             }
             value => value,
         });
+        // Ignore an earlier value if only one of the two is an integer counter.
         let same = same.filter(|value| {
             matches!(value, Value::Counter(_)) == (definition.kind == Kind::Counter)
         });

@@ -7,9 +7,9 @@ use crate::layout::{FamilyLayout, Layout, SeriesLayout};
 use std::sync::Arc;
 
 impl Snapshot {
-    /// Returns a snapshot with only the series for whose name and labels `keep` returns `true`. The
-    /// generation, time and completeness are unchanged. For the updates of refused handles
-    /// ([`Snapshot::rejected_records`]), `keep` is called once with
+    /// Returns a snapshot with only the series for which `keep(name, labels)` returns `true`. The
+    /// generation, time and completeness are unchanged. To decide whether
+    /// [`Snapshot::rejected_records`] are included, `keep` is called once with
     /// `tachometer_rejected_records_total` and no labels.
     ///
     /// This calls `keep` for each series and copies those that it selects. Histograms are shared,

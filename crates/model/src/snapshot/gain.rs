@@ -1,4 +1,4 @@
-//! The increase in histogram buckets between two snapshots.
+//! A histogram's *gain*: the increase of its buckets between two snapshots.
 
 use super::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;
@@ -65,6 +65,8 @@ fn append_increases(
         return None;
     }
     let shape = later.counts().shape();
+    // If the histogram still has a log of the individual new values, no buckets need to be
+    // compared.
     if let Some(values) = later.counts().logged_since(earlier.counts()) {
         append_values(shape, values.clone(), buckets);
         return Some(values.map(u128::from).sum());
@@ -76,11 +78,12 @@ fn append_increases(
         let first = shape.first_ordinal(now.index);
         let mut push = |index: usize, count| buckets.push(((first + index) as u32, count));
         match before.next_if(|old| old.index == now.index) {
-            // Counts only rise, so an octave with the same totals has not changed.
+            // Counts only rise, so an octave (a power-of-two range of buckets) with the same totals
+            // has not changed.
             Some(old) if (old.count, old.sum) == (now.count, now.sum) => {}
-            Some(old) => now.cells.for_each_change(old.cells, |index, now, old| {
-                has_decreased |= now < old;
-                push(index, now.wrapping_sub(old));
+            Some(old) => now.cells.for_each_change(old.cells, |index, new_count, old_count| {
+                has_decreased |= new_count < old_count;
+                push(index, new_count.wrapping_sub(old_count));
             }),
             None => {
                 for (index, count) in now.cells.non_empty() {
@@ -129,8 +132,9 @@ pub struct Gains {
     /// its lower half. If the increase does not fit in 16 bits, the lower half is zero and the next
     /// two words hold the increase.
     words: Vec<u32>,
+    /// One entry for each histogram, by its index in the snapshot.
     entries: Vec<GainEntry>,
-    /// The buckets of the histogram that is being added.
+    /// Scratch space for the histogram that [`Gains::push`] is adding.
     buckets: Vec<(u32, u64)>,
 }
 
@@ -139,7 +143,7 @@ struct GainEntry {
     /// The address of the earlier histogram, or 0 if the gain is unknown. The address is unique
     /// while a reader holds that histogram.
     since: usize,
-    /// The end of this histogram's entries in `Gains::words`.
+    /// The end of this histogram's words in `Gains::words`.
     end: usize,
     sum: u128,
 }

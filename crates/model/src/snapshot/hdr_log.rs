@@ -104,7 +104,8 @@ impl HdrInterval {
                 Tag::new(tag)
                     .ok_or_else(|| invalid(format!("the tag {tag:?} contains a separator")))
             });
-            // Readers with signed integers refuse the 64-bit range of `to_hdr`.
+            // `to_hdr` is not used, because readers with signed integers refuse its 64-bit range.
+            // `hdrhistogram` requires a highest value of at least 2.
             let (highest, figures) =
                 (histogram.max().unwrap_or(0).max(2), histogram.precision().figures());
             let mut hdr = hdrhistogram::Histogram::<u64>::new_with_bounds(1, highest, figures)
@@ -144,8 +145,9 @@ impl<'a> Line<'a> {
         if let Some(comment) = line.strip_prefix('#') {
             return Self::parse_comment(comment);
         }
-        // A tag can contain a semicolon, but the final Base64 field cannot, so the last separator
-        // character is the one that separates the fields.
+        // Fields are separated by commas, semicolons or tabs. A tag can also contain a semicolon,
+        // but the final Base64 field contains none of the three, so the last one in the line is the
+        // separator.
         let separator = line.chars().rfind(|c| matches!(c, ',' | ';' | '\t')).unwrap_or(',');
         let mut fields = Vec::from_iter(line.split(separator).map(unquote));
         while fields.pop_if(|field| field.is_empty()).is_some() {}
@@ -169,8 +171,9 @@ impl<'a> Line<'a> {
     fn parse_comment(text: &str) -> Result<Self, String> {
         let header = text.trim_start().strip_prefix('[').and_then(|rest| rest.split_once(':'));
         let Some((key, rest)) = header else { return Ok(Line::Ignored) };
-        let time = rest.trim_start().split(|c: char| c.is_whitespace() || "(]".contains(c)).next();
-        let time = || parse_seconds(time.unwrap_or_default().trim_end_matches(','));
+        let time_text =
+            rest.trim_start().split(|c: char| c.is_whitespace() || "(]".contains(c)).next();
+        let time = || parse_seconds(time_text.unwrap_or_default().trim_end_matches(','));
         Ok(match &*key.to_ascii_lowercase() {
             "starttime" => Line::StartTime(time()?),
             "basetime" => Line::BaseTime(time()?),

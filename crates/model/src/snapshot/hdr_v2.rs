@@ -17,7 +17,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};
 
-/// The magic numbers that begin the uncompressed and the compressed form.
+/// The magic numbers ("cookies") that begin the uncompressed and the compressed form.
 const COOKIE: u32 = 0x1C84_9313;
 const COMPRESSED_COOKIE: u32 = 0x1C84_9314;
 const HEADER_LEN: usize = 40;
@@ -83,7 +83,8 @@ fn write_payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     // Two bytes suffice for most counts, so the buffer rarely grows when counts do.
     out.reserve(HEADER_LEN + 2 * histogram.cells().stored_buckets());
     out.extend_from_slice(&COOKIE.to_be_bytes());
-    // A placeholder for the length, and the index offset, which is always zero.
+    // Four bytes as a placeholder for the length of the counts, and four for the index offset,
+    // which is always zero.
     out.extend_from_slice(&[0; 8]);
     out.extend_from_slice(&u32::from(histogram.precision().figures()).to_be_bytes());
     // The lowest discernible value.
@@ -95,15 +96,15 @@ fn write_payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     out.extend_from_slice(&highest.to_be_bytes());
     // The ratio for converting integers to doubles.
     out.extend_from_slice(&1f64.to_be_bytes());
-    let mut next = 0;
+    let mut next_ordinal = 0;
     for (ordinal, count) in histogram.cells().ordinals() {
-        match ordinal - next {
+        match ordinal - next_ordinal {
             0 => {}
             1 => write_integer(out, 0),
             zeros => write_integer(out, -(zeros as i64)),
         }
         write_integer(out, count.min(i64::MAX as u64) as i64);
-        next = ordinal + 1;
+        next_ordinal = ordinal + 1;
     }
     let length = (out.len() - HEADER_LEN) as u32;
     out[4..8].copy_from_slice(&length.to_be_bytes());
@@ -131,7 +132,7 @@ type DecodeError = String;
 pub struct Decoded {
     /// The histogram's precision.
     pub precision: Precision,
-    /// Ordinals and counts of the buckets that are not empty.
+    /// The ordinal (the index among all buckets) and the count of each non-empty bucket.
     pub buckets: Vec<(usize, u64)>,
     /// The size of the decompressed form.
     pub inflated_bytes: usize,
@@ -215,6 +216,7 @@ fn read_u32(bytes: &[u8]) -> Result<(u32, &[u8]), DecodeError> {
     Ok((u32::from_be_bytes(*word), rest))
 }
 
+/// Decompresses zlib data, and fails if the result is larger than any valid histogram.
 fn inflate(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let max_len = HEADER_LEN + MAX_INTEGER_LEN * bucket_count_of(Precision::Three);
     let mut out = Vec::with_capacity((compressed.len() * 4).clamp(HEADER_LEN, max_len + 1));
@@ -223,6 +225,7 @@ fn inflate(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
         let progress = (decompress.total_in() as usize, out.len());
         let status =
             decompress.decompress_vec(&compressed[progress.0..], &mut out, FlushDecompress::None);
+        // The arms with an empty body lead to the error below, for data that is too large.
         match status.map_err(|error| format!("zlib: {error}"))? {
             Status::StreamEnd if out.len() > max_len => {}
             Status::StreamEnd if decompress.total_in() as usize == compressed.len() => {
@@ -270,12 +273,13 @@ fn read_buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u6
     Ok(all)
 }
 
+/// Splits an integer that [`write_integer`] encoded off the start of `bytes`.
 fn read_integer(bytes: &[u8]) -> Result<(i64, &[u8]), DecodeError> {
     let mut value = 0u64;
     for (at, &byte) in bytes.iter().enumerate().take(MAX_INTEGER_LEN) {
-        let last = at == MAX_INTEGER_LEN - 1;
-        value |= u64::from(if last { byte } else { byte & 0x7F }) << (7 * at);
-        if last || byte < 0x80 {
+        let is_last = at == MAX_INTEGER_LEN - 1;
+        value |= u64::from(if is_last { byte } else { byte & 0x7F }) << (7 * at);
+        if is_last || byte < 0x80 {
             return Ok(((value >> 1) as i64 ^ -((value & 1) as i64), &bytes[at + 1..]));
         }
     }

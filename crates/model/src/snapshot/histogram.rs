@@ -64,7 +64,7 @@ impl HistogramSnapshot {
         self.explicit.as_ref()
     }
 
-    /// The explicit buckets, if the HDR buckets do not hold all values.
+    /// The explicit buckets, if the detail is incomplete: the HDR buckets do not hold all values.
     fn explicit_without_detail(&self) -> Option<&ExplicitBuckets> {
         self.explicit().filter(|explicit| explicit.count() != self.counts.count())
     }
@@ -92,10 +92,10 @@ impl HistogramSnapshot {
     }
 
     /// Returns the unit of the metric's definition, which does not depend on the recorded values.
-    /// Divide by its [`divisor`](Unit::divisor) to get exported values.
+    /// Divide values by the unit's [`divisor`](Unit::divisor) to get exported values.
     ///
-    /// There is one exception: a histogram that was declared in whole units of time changes to a
-    /// finer unit with its first duration.
+    /// There is one exception: a histogram that counts whole seconds, milliseconds or similar units
+    /// changes to a finer unit when it records its first duration.
     pub fn unit(&self) -> Unit {
         self.unit
     }
@@ -162,12 +162,12 @@ impl HistogramSnapshot {
         }
         let rank = ((q.clamp(0.0, 1.0) * self.count() as f64).ceil() as u64).clamp(1, self.count());
         if let Some(explicit) = self.explicit_without_detail() {
-            // Without a bound, nothing is known about the values.
+            // A histogram without bounds has only a count and a sum, and so no quantiles.
             explicit.bounds().first()?;
-            let mut below = 0_u64;
+            let mut cumulative = 0_u64;
             return explicit.upper_bounds(self.unit).find_map(|(value, count)| {
-                below = below.saturating_add(count);
-                (below >= rank).then_some(value)
+                cumulative = cumulative.saturating_add(count);
+                (cumulative >= rank).then_some(value)
             });
         }
         if q <= 0.0 {
@@ -292,8 +292,8 @@ pub trait HistogramExt {
     /// Infers from the metric's `name` which unit of time [`Unit::Billionths`] subdivides.
     fn set_time_unit(&mut self, name: &str);
 
-    /// Converts the histogram to `unit`. Returns `None` unless it is in whole units and `unit` is
-    /// billionths of them.
+    /// Converts a histogram of whole units to `unit`, which must be billionths of those units.
+    /// Returns `None` for any other pair of units, and for a float histogram.
     ///
     /// The count, sum, minimum and maximum stay exact. Each bucket always maps to the same target
     /// bucket, so a converted snapshot can be subtracted from a later one of the same series.
@@ -417,7 +417,7 @@ pub fn recorded_bounds(definition: &Definition) -> Box<[u64]> {
     definition.recorded_bounds()
 }
 
-/// Returns the smallest and largest value of bucket `index` in `octave`.
+/// Returns the smallest and largest value of bucket `index` in the power-of-two range `octave`.
 #[inline]
 pub fn bucket_bounds(shape: Shape, octave: usize, index: usize) -> (u64, u64) {
     shape.bounds(octave, index)

@@ -40,10 +40,10 @@ pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 
 /// The values of all metrics at one moment.
 ///
-/// It contains every update that happened before the call that took it, such as `Engine::refresh`.
-/// If it [is complete](Snapshot::is_complete), it is also causally consistent: if one update
-/// happened before another, it never has the later one without the earlier one. That includes
-/// gauges, except those that are read from a callback.
+/// A snapshot contains every update that happened before the call that took it, for example a call
+/// to `Engine::refresh`. If it [is complete](Snapshot::is_complete), it is also causally
+/// consistent: if one update happened before another, it never has the later one without the
+/// earlier one. That includes gauges, except those that are read from a callback.
 #[derive(Debug)]
 pub struct Snapshot {
     pub(crate) generation: u64,
@@ -88,8 +88,9 @@ impl Snapshot {
     /// Returns the number of threads whose open `Group` was deferred to the next snapshot. It is
     /// nearly always zero.
     ///
-    /// If it is zero, a complete snapshot that contains the effect of a message also contains the
-    /// group that sent the message. The number is zero only if there was a moment when no group was
+    /// The number matters if a thread sends a message from inside a group, and the receiver records
+    /// an update in response. If the number is zero, a complete snapshot that contains that update
+    /// also contains the group. The number is zero only if there was a moment when no group was
     /// open. The engine waits for such a moment until the cut timeout, and may not find one if some
     /// thread is nearly always inside a group. To avoid depending on this, send messages after
     /// closing the group.
@@ -102,8 +103,9 @@ impl Snapshot {
         self.moving
     }
 
-    /// Returns the slowest operations that `Stages` recorded since the engine's previous snapshot,
-    /// slowest first. Each operation is in one snapshot only; a history collects them all.
+    /// Returns the slowest operations that were timed with `Stages` since the engine's previous
+    /// snapshot, slowest first. Each operation is in one snapshot only; a history collects them
+    /// all.
     pub fn slowest(&self) -> &[SlowOperation] {
         &self.slowest
     }
@@ -323,8 +325,8 @@ impl Snapshot {
         Error::NoSuchSeries { asked, advice }
     }
 
-    /// Returns the name and the recorded count of each `static` handle that could not be
-    /// registered. Gauges and up-down counters have no count.
+    /// Returns the name of each `static` handle that could not be registered, with the count that
+    /// was recorded through it. Gauges and up-down counters have no count.
     pub fn rejected_records(&self) -> &[(String, u64)] {
         &self.rejected
     }
@@ -374,7 +376,7 @@ pub trait SnapshotExt {
     /// Returns a snapshot with the same metadata and the given columns.
     fn with_columns(&self, columns: Columns) -> Snapshot;
 
-    /// Returns the values of all series, so that a snapshot without readers can be reused.
+    /// Returns the columns for modification, so that a snapshot without readers can be reused.
     fn columns_mut(&mut self) -> &mut Columns;
 
     /// Returns the value of one of the snapshot's series.

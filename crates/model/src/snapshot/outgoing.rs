@@ -1,11 +1,12 @@
 //! Prepares snapshots for a reader that skips some of them, or that receives series from several
-//! processes.
+//! processes and so needs constant labels to tell them apart.
 //!
-//! A counter or histogram that was removed since the reader's last snapshot appears in the next one
-//! with its final value, so that its last updates are not lost. If a new series has taken its
-//! labels, the new series is deferred by one snapshot. A removed gauge also appears once more,
-//! unless the reader already has its final value or a successor exists. A removed summary appears
-//! with all of its parts, so that encoders can still export it as a summary.
+//! A counter or histogram that was removed since the reader's last snapshot appears in the reader's
+//! next snapshot with its final value, so that its last updates are not lost. If a new series has
+//! taken its labels, the new series is deferred by one snapshot. A removed gauge also appears once
+//! more, unless the reader already has its final value or a new gauge has taken its labels. A
+//! removed summary appears with all of its parts, so that encoders can still export it as a
+//! summary.
 
 use super::columns::HistogramRow;
 use super::cursor::{Cursor, Matching};
@@ -21,8 +22,8 @@ use crate::{Definition, Kind, Precision, Unit};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The final values of removed series, by name and labels. Successive counters and histograms with
-/// the same labels are summed. For gauges, the last value is kept.
+/// The final values of removed series, by name and labels. If several counters or histograms had
+/// the same labels one after another, their values are summed. For gauges, the last value is kept.
 #[derive(Clone, Debug, Default)]
 pub struct RemovedSeries {
     /// The series that accumulate: counters, histograms and the sums of summaries.
@@ -120,9 +121,9 @@ impl RemovedSeries {
         limit: usize,
         is_excluded: impl Fn(&Layout, &FamilyLayout, &SeriesLayout) -> bool,
     ) {
-        let (earlier_columns, now) = (&before.columns, &now.columns.layout);
-        let (mut matching, mut later) = (Matching::default(), RemovedSeries::default());
-        matching.update(&earlier_columns.layout, now);
+        let (earlier_columns, later_layout) = (&before.columns, &now.columns.layout);
+        let (mut matching, mut removed) = (Matching::default(), RemovedSeries::default());
+        matching.update(&earlier_columns.layout, later_layout);
         for ended in matching.ended().iter().filter(|ended| !ended.is_renamed) {
             let Position { family, at } = ended.position;
             let family = &earlier_columns.layout.families[family];
@@ -138,11 +139,11 @@ impl RemovedSeries {
                 let value = StoredValue::read(earlier_columns, definition.kind, series.value);
                 let (definition, bounds) = (definition.clone(), bounds.clone());
                 let key = (definition.name.clone(), series.labels.clone());
-                let all = if accumulates { &mut later.series } else { &mut later.gauges };
+                let all = if accumulates { &mut removed.series } else { &mut removed.gauges };
                 all.insert(key, FinalValue { definition, bounds, series, value, accumulates });
             }
         }
-        self.join(later, limit);
+        self.join(removed, limit);
     }
 
     /// Returns the lowest `limit` at which all of these series are kept.
@@ -228,8 +229,8 @@ fn is_internal_counter(definition: &Definition) -> bool {
     definition.kind == Kind::Counter && definition.name.starts_with("tachometer_")
 }
 
-/// Removes the series of an internal counter that are still zero and were registered in a batch,
-/// which gives them the same registration ID.
+/// Removes the series of an internal counter that are still zero and were registered together with
+/// others. Series that are registered together have the same registration ID.
 fn remove_zero_series(family: &mut FamilyDraft, scalars: &[u64]) {
     let mut registration_sizes: BTreeMap<u64, usize> = BTreeMap::new();
     for member in &family.series {
@@ -248,8 +249,8 @@ impl Outgoing {
     }
 
     /// Returns `now` with the final values in `removed_series` added, and whether any live series
-    /// was deferred to the next snapshot. If `is_final` is set, no series is deferred: its value is
-    /// added to that of the removed series with the same labels.
+    /// was deferred to the next snapshot. If `is_final` is set, nothing is deferred. Instead, the
+    /// value of a live series is added to that of the removed series with the same labels.
     pub fn of(
         &mut self,
         now: &Arc<Snapshot>,
@@ -263,8 +264,8 @@ impl Outgoing {
             .iter()
             .filter(|family| is_internal_counter(&family.definition))
             .flat_map(|family| &family.series);
-        let unused = internal.filter(|series| all.scalars[series.value] == 0).count();
-        if removed_series.is_empty() && self.constant.is_empty() && unused == 0 {
+        let zero_series = internal.filter(|series| all.scalars[series.value] == 0).count();
+        if removed_series.is_empty() && self.constant.is_empty() && zero_series == 0 {
             return (now.clone(), false);
         }
         let mut columns = Columns {
@@ -281,7 +282,9 @@ impl Outgoing {
             gains: Gains::default(),
         };
         let mut has_deferred = false;
-        if !removed_series.is_empty() || (self.last.0, self.last.1) != (all.layout.id, unused) {
+        let (cached_source_id, cached_zero_series, _) = self.last;
+        let is_cached = (cached_source_id, cached_zero_series) == (all.layout.id, zero_series);
+        if !removed_series.is_empty() || !is_cached {
             let draft = |FamilyLayout { definition, bounds, series }: &FamilyLayout| FamilyDraft {
                 definition: definition.clone(),
                 bounds: bounds.clone(),
@@ -315,8 +318,8 @@ impl Outgoing {
             let families = families.into_iter().map(finish).collect();
             let (scalars, histograms) = (columns.scalars.len(), columns.histograms.len());
             columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
-            let source = if removed_series.is_empty() { all.layout.id } else { 0 };
-            self.last = (source, unused, columns.layout.clone());
+            let source_id = if removed_series.is_empty() { all.layout.id } else { 0 };
+            self.last = (source_id, zero_series, columns.layout.clone());
         }
         (Arc::new(now.with_columns(columns)), has_deferred)
     }

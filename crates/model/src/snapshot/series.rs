@@ -65,7 +65,7 @@ pub enum Value<'a> {
     /// A count that can increase and decrease.
     UpDownCounter(i64),
     /// A value that was set, or a quantile of a summary. It is 1 for an info metric, and 0 or 1 for
-    /// a state.
+    /// a state of a state set.
     Gauge(f64),
     /// A distribution of integers or of floats.
     Histogram(&'a Arc<HistogramSnapshot>),

@@ -1,4 +1,4 @@
-//! An operation that was among the slowest of its interval.
+//! The slowest operations that were timed between two snapshots.
 
 use crate::labels::Labels;
 use crate::limits::MAX_STAGES;
@@ -20,7 +20,7 @@ impl SlowOperation {
         self.0.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// Returns the ID with which the operation was finished.
+    /// Returns the ID that the application gave the operation when it finished.
     pub fn id(&self) -> u64 {
         self.0.id
     }

@@ -1,5 +1,5 @@
-//! Threads for which a cut timed out. A thread's name is looked up only after a timeout, at no cost
-//! to recording.
+//! Stragglers: threads that a cut stopped waiting for. A thread's name is looked up only after such
+//! a timeout, so recording does not pay for it.
 
 use super::Snapshot;
 use std::fmt;
@@ -17,7 +17,8 @@ pub struct Straggler {
     /// The system's thread ID, as shown by debuggers and `top -H`, or 0 for a thread without its
     /// own shard.
     pub thread: u32,
-    /// The time of that snapshot, on the engine's monotonic clock.
+    /// The time of the first snapshot that timed out waiting for the thread, on the engine's
+    /// monotonic clock.
     pub since: Duration,
 }
 

@@ -1,4 +1,7 @@
-//! Subtracts two states of a histogram without allocating.
+//! Computes the difference between two states of a histogram without allocating.
+//!
+//! The *detail* of a histogram is its HDR buckets. A float histogram also has explicit buckets, and
+//! its detail can omit values.
 
 use super::Change;
 use crate::snapshot::histogram::HistogramExt as _;
@@ -13,7 +16,7 @@ pub struct HistogramIncrease {
     sum: f64,
     earlier_sum: f64,
     cumulative: Vec<u64>,
-    /// The number of values in `cells`.
+    /// The number of new values that the HDR buckets hold: the sum of `cells`.
     detail_count: u64,
     /// The index of each power-of-two range (octave), and the position of its buckets in `cells`.
     octaves: Vec<(usize, Range<usize>)>,
@@ -120,8 +123,8 @@ impl HistogramIncrease {
         let pairs = now.cumulative().iter().zip(earlier.cumulative());
         self.cumulative.extend(pairs.map(|(now, earlier)| now.saturating_sub(*earlier)));
         self.count = now.count().saturating_sub(earlier.count());
-        // If the sum is NaN or infinite, an empty interval adds nothing. A finite sum can lag
-        // behind the count, so its difference is kept.
+        // Without new values, a difference that is NaN or infinite counts as zero. A finite
+        // difference is kept even then, because the sum can lag behind the count.
         let sum = now.sum() - earlier.sum();
         self.sum = if self.count == 0 && !sum.is_finite() { 0.0 } else { sum };
         true

@@ -1,7 +1,8 @@
-//! Matches the series of two layouts, to find the new index of each and those that have ended.
+//! Matches the series of two layouts, to find the index that each series had in the earlier layout,
+//! and which series have ended.
 //!
-//! If the later layout was derived from the earlier one, its list of changes is used. Otherwise
-//! both layouts are walked in order.
+//! If the later layout was derived from the earlier one, the list of changes that it carries is
+//! used. Otherwise both layouts are walked in order.
 
 use crate::definition::is_counter;
 use crate::definition::is_histogram;
@@ -31,7 +32,7 @@ pub struct Ended {
 #[derive(Debug)]
 struct Column<T> {
     /// For each index of the later column, the index in the earlier one, or `None` if the series is
-    /// new. It is not filled in if both layouts are the same.
+    /// new. This list is not filled in if both layouts are the same.
     earlier: Vec<Option<u32>>,
     /// For each new series that resumes an interrupted one, the last value of the interrupted
     /// series.
@@ -102,18 +103,20 @@ impl Matching {
         for (family, FamilyLayout { definition, series, .. }) in earlier.families.iter().enumerate()
         {
             for (at, earlier_series) in series.iter().enumerate() {
-                let order = |(other_definition, other): &(&Definition, &SeriesLayout)| {
-                    other_definition
-                        .name
-                        .cmp(&definition.name)
-                        .then_with(|| other.labels.cmp(&earlier_series.labels))
-                };
-                unmatched_later
-                    .extend(std::iter::from_fn(|| rest.next_if(|entry| order(entry).is_lt())));
+                let compare_to_earlier =
+                    |(other_definition, other): &(&Definition, &SeriesLayout)| {
+                        other_definition
+                            .name
+                            .cmp(&definition.name)
+                            .then_with(|| other.labels.cmp(&earlier_series.labels))
+                    };
+                unmatched_later.extend(std::iter::from_fn(|| {
+                    rest.next_if(|entry| compare_to_earlier(entry).is_lt())
+                }));
                 let same = rest.next_if(|entry| {
                     entry.1.identity() == earlier_series.identity()
                         && is_same_type(entry.0, definition)
-                        && order(entry).is_eq()
+                        && compare_to_earlier(entry).is_eq()
                 });
                 match same {
                     Some((other_definition, same)) => {
@@ -129,8 +132,9 @@ impl Matching {
         }
         unmatched_later.extend(rest);
 
-        // The remaining series have started, ended or changed their labels.
-        // Maps each identity to its index in `unmatched_earlier`, and to whether it was renamed.
+        // The remaining series have started, ended or changed their labels. `by_identity` maps each
+        // unmatched earlier series to its index in `unmatched_earlier`, and to whether it was
+        // renamed.
         let mut by_identity: HashMap<Identity, (usize, bool)> = unmatched_earlier
             .iter()
             .enumerate()
@@ -226,7 +230,7 @@ impl Matching {
 }
 
 /// Whether values of one definition can continue those of the other. The units of histograms may
-/// differ, because the first duration changes the unit.
+/// differ, because a histogram's unit can change when it records its first duration.
 fn is_same_type(left: &Definition, right: &Definition) -> bool {
     left.kind == right.kind && (left.unit == right.unit || is_histogram(left.kind))
 }

@@ -31,6 +31,7 @@ fn stored_gains_keep_large_counts_and_the_highest_bucket() {
     let (mut gains, mut gain) = (Gains::default(), Gain::default());
     gains.push(0, &now, &before);
     assert!(gains.copy_into(0, &before, &mut gain));
+    // 56,319 is the last ordinal at three significant figures.
     assert_eq!(gain.buckets, [(2, 0xFFFF), (3, 0x1_0000), (4, 0x5_0000_0007), (56_319, 1)]);
 }
 
@@ -38,17 +39,17 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn reported_gains_match_a_comparison_of_snapshots(
-        figures in 0usize..3,
+    fn stored_gains_match_a_comparison_of_snapshots(
+        precision_index in 0usize..3,
         steps in vec(vec((values(), any::<bool>()), 3), 1..8),
     ) {
-        let precision = [Precision::One, Precision::Two, Precision::Three][figures];
+        let precision = [Precision::One, Precision::Two, Precision::Three][precision_index];
         let empty = Arc::new(HistogramSnapshot::empty(precision, Unit::None));
-        let (mut all, mut before) = ([0; 3].map(|_| empty.clone()), Gains::default());
+        let (mut all, mut previous_gains) = ([0; 3].map(|_| empty.clone()), Gains::default());
         let mut gains = Gains::default();
         for step in &steps {
             let last = all.clone();
-            gains.reset(all.len(), &before);
+            gains.reset(all.len(), &previous_gains);
             for (histogram, (values, is_reset)) in all.iter_mut().zip(step) {
                 let more = snapshot(precision, values);
                 if *is_reset {
@@ -71,12 +72,13 @@ proptest! {
                 let other = Arc::new(HistogramSnapshot::clone(last));
                 prop_assert!(!gains.copy_into(at, &other, &mut Gain::default()), "the gain since another histogram is unknown");
             }
-            std::mem::swap(&mut before, &mut gains);
+            std::mem::swap(&mut previous_gains, &mut gains);
         }
     }
 
     #[test]
     fn logged_values_are_counted_by_bucket(values in values()) {
+        // An arbitrary existing entry, which must be left alone.
         let mut buckets = vec![(7, 7)];
         let expected = snapshot(Precision::One, &values);
         append_values(expected.counts().shape(), values.iter().copied(), &mut buckets);
@@ -90,7 +92,8 @@ proptest! {
         let counts: std::collections::HashMap<_, _> = after.cells().ordinals().collect();
         let is_monotonic = before.cells().ordinals().all(|(at, count)| counts.get(&at).is_some_and(|now| *now >= count));
         // An engine never produces a power-of-two range in which one bucket falls and another rises
-        // while the count and the sum stay the same.
+        // while the count and the sum stay the same. `Gain::set` does not detect that case, so the
+        // test skips it.
         let totals = |histogram: &HistogramSnapshot| -> std::collections::HashMap<usize, (u64, u128)> {
             histogram.counts().octaves().map(|octave| (octave.index, (octave.count, octave.sum))).collect()
         };

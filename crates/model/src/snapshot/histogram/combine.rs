@@ -9,7 +9,7 @@ use tachometer_kernel::histogram::Counts;
 impl HistogramSnapshot {
     /// Adds another histogram's values.
     ///
-    /// The units must be equal, or have the same [divisor](Unit::divisor) while one of them is
+    /// The units must be equal, or else have the same [divisor](Unit::divisor), with one of them
     /// dimensionless. For example, [`Unit::None`] is compatible with [`Unit::Bytes`], but not with
     /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and
     /// adopts the unit of `other`, so it can serve as an accumulator.
@@ -51,15 +51,16 @@ impl HistogramSnapshot {
         Ok(())
     }
 
-    /// Adds the cumulative counts of the two histograms at each bound where both are known. Returns
-    /// `None` if all values are in HDR buckets.
+    /// Adds the cumulative counts of the two histograms at each bound where both counts are known.
+    /// Returns `None` if all values are in HDR buckets.
     fn plus_at_common_bounds(&self, other: &Self) -> Option<ExplicitBuckets> {
         let candidates =
             self.explicit_without_detail().or(other.explicit_without_detail())?.bounds();
         let (mut bounds, mut cumulative) = (Vec::new(), Vec::<u64>::new());
         for &bound in candidates {
             if let Some((left, right)) = self.count_up_to(bound).zip(other.count_up_to(bound)) {
-                // A count from HDR buckets can exceed the exact one at the next bound.
+                // A count from HDR buckets is approximate, and can exceed the exact count at the
+                // next bound. Cumulative counts must not decrease.
                 let below = cumulative.last().copied().unwrap_or(0);
                 bounds.push(bound);
                 cumulative.push(left.saturating_add(right).max(below));

@@ -92,9 +92,9 @@ impl ExplicitBuckets {
     pub(super) fn ranges(&self, unit: Unit) -> impl Iterator<Item = (u64, u64, u64)> {
         let highs =
             self.bounds.iter().map(move |&bound| to_recorded_unit(bound, unit)).chain([u64::MAX]);
-        let mut next = 0;
+        let mut next_low = 0;
         let all = highs.zip(self.per_bucket()).map(move |(high, count)| {
-            (std::mem::replace(&mut next, high.saturating_add(1)).min(high), high, count)
+            (std::mem::replace(&mut next_low, high.saturating_add(1)).min(high), high, count)
         });
         all.filter(|(_, _, count)| *count > 0)
     }
@@ -104,8 +104,8 @@ impl ExplicitBuckets {
         (self.sum * unit.divisor() as f64).round() as u128
     }
 
-    /// The upper bound and the count of each non-empty bucket. The `+Inf` bucket is placed just
-    /// above the last bound.
+    /// The upper bound and the count of each non-empty bucket. For the `+Inf` bucket, the first
+    /// value above the last bound is used instead.
     pub(super) fn upper_bounds(&self, unit: Unit) -> impl Iterator<Item = (u64, u64)> {
         self.ranges(unit)
             .map(|(low, high, count)| (if high == u64::MAX { low } else { high }, count))
@@ -115,13 +115,16 @@ impl ExplicitBuckets {
     /// and the sum stay exact.
     pub(super) fn to_counts(&self, precision: Precision, unit: Unit) -> Counts {
         let mut counts = Counts::new(precision.shape());
-        let mut rest = self.recorded_sum(unit);
+        let mut remaining_sum = self.recorded_sum(unit);
         for (value, count) in self.upper_bounds(unit) {
             let is_last = counts.count().saturating_add(count) >= self.count;
-            let bucket_sum =
-                if is_last { rest } else { rest.min(u128::from(value) * u128::from(count)) };
+            let bucket_sum = if is_last {
+                remaining_sum
+            } else {
+                remaining_sum.min(u128::from(value) * u128::from(count))
+            };
             counts.add_bucket(value, count, bucket_sum);
-            rest -= bucket_sum;
+            remaining_sum -= bucket_sum;
         }
         counts
     }

@@ -120,6 +120,8 @@ fn distribute_sum(counts: &Counts, total: u128) -> Vec<u128> {
         rest -= taken;
         taken
     };
+    // Each octave first gets the smallest sum that its count allows, and then as much as possible
+    // up to the largest. Any remainder goes to the last octave.
     let minimum_sums = counts
         .octaves()
         .map(|octave| u128::from(shape.low(octave.index)) * u128::from(octave.count));
@@ -145,9 +147,9 @@ pub fn ends(precision: Precision, ordinal: usize) -> (u64, u64) {
 #[inline]
 fn locate(precision: Precision, ordinal: usize) -> (usize, usize) {
     let half_bits = precision.shape().half_bits();
-    // Octave 0 has twice as many buckets as the others.
+    // Each octave has 2^`half_bits` buckets, except octave 0, which has twice as many.
     match ordinal >> half_bits {
         0 | 1 => (0, ordinal),
-        half => (half - 1, ordinal & ((1 << half_bits) - 1)),
+        high_bits => (high_bits - 1, ordinal & ((1 << half_bits) - 1)),
     }
 }

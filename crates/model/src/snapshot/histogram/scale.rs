@@ -17,21 +17,21 @@ impl HistogramSnapshot {
         }
         let factor = u128::from(unit.divisor());
         let scale = |value: u64| saturate(u128::from(value) * factor);
-        let total = |value: u64, count: u64| u128::from(value) * u128::from(count);
+        let sum_of = |value: u64, count: u64| u128::from(value) * u128::from(count);
         let shape = self.counts.shape();
         let mut counts = Counts::new(shape);
         for octave in self.counts.octaves() {
             let buckets = || {
                 octave.cells.non_empty().map(|(index, n)| (shape.bounds(octave.index, index), n))
             };
-            let minimum_sum: u128 = buckets().map(|((low, _), count)| total(low, count)).sum();
+            let minimum_sum: u128 = buckets().map(|((low, _), count)| sum_of(low, count)).sum();
             // The amount by which the sum of this power-of-two range exceeds `minimum_sum`. It is
             // distributed over the buckets, so that the total stays exact.
             let mut rest = octave.sum.saturating_sub(minimum_sum);
             for ((low, high), count) in buckets() {
-                let excess = rest.min(total(high - low, count));
+                let excess = rest.min(sum_of(high - low, count));
                 rest -= excess;
-                let sum = (total(low, count) + excess).saturating_mul(factor);
+                let sum = (sum_of(low, count) + excess).saturating_mul(factor);
                 counts.add_bucket(scale(low + (high - low) / 2), count, sum);
             }
         }
