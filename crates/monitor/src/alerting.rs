@@ -41,6 +41,7 @@ impl AlertingOptions {
     }
 }
 
+/// The running history, rule manager and notifier, and the watchers that reload the rules.
 #[derive(Debug)]
 pub(crate) struct Alerting {
     pub(crate) rules: Arc<RuleManager>,
@@ -69,10 +70,10 @@ impl Alerting {
         observers.extend(notifier.clone().map(|notifier| notifier as Arc<dyn RuleObserver>));
 
         let fingerprint = Fingerprint::read(&config.rules);
-        let configured = config.rule_manager().map_err(in_section("rules"))?;
+        let configured_builder = config.rule_manager().map_err(in_section("rules"))?;
         let watches_bundles = defaults.is_none();
-        let evaluates_bundles = configured.is_none() && watches_bundles;
-        let mut builder = configured
+        let evaluates_bundles = configured_builder.is_none() && watches_bundles;
+        let mut builder = configured_builder
             .unwrap_or_else(|| config.rules.builder().files(defaults.unwrap_or_default()))
             .files(files.clone())
             .external_labels(external_labels);
@@ -151,8 +152,8 @@ fn start_notifier(
     builder.map(|builder| builder.start().map(Arc::new)).transpose()
 }
 
-/// Runs a [`BundleReloader`] when the registry gains a bundle, or the last copy of a bundle is
-/// unregistered.
+/// Runs a [`BundleReloader`] when the registry gains a bundle, or when the last metrics of a bundle
+/// are unregistered.
 #[derive(Debug)]
 struct BundleWatch {
     /// The [`registered_flags`] at the last snapshot.
@@ -164,6 +165,8 @@ struct BundleWatch {
     reloader: Arc<BundleReloader>,
 }
 
+/// Updates the rules after the registry's bundles have changed, or logs that their rules are not
+/// evaluated.
 #[derive(Debug)]
 struct BundleReloader {
     registry: Registry,
@@ -176,7 +179,8 @@ struct BundleReloader {
 /// How the rules of bundles are handled.
 #[derive(Debug)]
 enum Mode {
-    /// The bundles' rules are evaluated together with these rules of the application.
+    /// The bundles' rules are evaluated. The first field holds the application's own rules, which
+    /// are evaluated with them.
     Evaluate(Vec<RuleFile>, BundleRules),
     /// Configured rules replace the bundles' rules, and a message says so once per bundle. Holds
     /// the IDs of the bundles that were already checked.
@@ -231,7 +235,8 @@ impl BundleWatch {
     fn reload_if_changed(&self, in_background: bool) {
         let mut last = self.last_registered_flags.lock();
         let current = registered_flags(&self.reloader.registry);
-        if std::mem::replace(&mut *last, current) == *last {
+        let previous = std::mem::replace(&mut *last, current);
+        if previous == *last {
             return;
         }
         let (reloader, (finished, reload_finished)) = (self.reloader.clone(), channel());

@@ -115,8 +115,9 @@ impl MonitorBuilder {
         self
     }
 
-    /// Exports only the [worst](Worst) values of a label, and a remainder, unless the configuration
-    /// sets `worst.label`, which takes precedence.
+    /// Exports separate series only for the [worst](Worst) values of a label, and combines the
+    /// other values into a remainder. If the configuration sets `worst.label`, that setting takes
+    /// precedence.
     pub fn export_worst(mut self, worst: Worst) -> Self {
         self.worst = Some(worst);
         self
@@ -136,8 +137,8 @@ impl MonitorBuilder {
         self
     }
 
-    /// Sets whether to export the process's CPU time, memory and I/O. The default is `true` except
-    /// on Windows, which is not supported.
+    /// Sets whether to export the process's CPU time, memory and I/O. The default is `true` on
+    /// Unix. These metrics are not supported on Windows.
     pub fn process_metrics(mut self, enabled: bool) -> Self {
         self.process_metrics = enabled;
         self
@@ -169,7 +170,7 @@ impl MonitorBuilder {
         self
     }
 
-    /// Sends alerts to `handler` in addition to those in `[notify]`.
+    /// Sends alerts to `handler`, in addition to the handlers in `[notify]`.
     ///
     /// If there is no handler and no [observer](Self::observer), alerts are logged.
     pub fn notify(mut self, name: impl Into<String>, handler: impl Into<Handler>) -> Self {
@@ -295,6 +296,8 @@ fn load(
 
 /// Returns an error if a configured section needs a feature that is not compiled in.
 fn check_features(config: &Config) -> Result<(), StartError> {
+    // Each entry has a section, the feature that it needs, and whether the section is configured
+    // without that feature.
     let requirements = [
         ("targets", "push", !config.targets.is_empty() && cfg!(not(feature = "push"))),
         ("sources", "source", !config.sources.is_empty() && cfg!(not(feature = "source"))),

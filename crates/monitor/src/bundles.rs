@@ -1,4 +1,5 @@
-//! The rules of a registry's bundles.
+//! The rules of a registry's bundles. A *bundle* is a set of metrics that is declared together with
+//! its alerts.
 
 use std::collections::BTreeMap;
 use tachometer_engine::declare::Bundle;
@@ -11,7 +12,8 @@ use tachometer_rules::RuleFile;
 #[derive(Debug)]
 pub(crate) struct BundleRules {
     engine: EngineHandle,
-    /// For each bundle whose rules have been invalid, by ID, the condition that reports it.
+    /// The conditions that report invalid rules, by bundle ID. A bundle gets an entry when its
+    /// rules are first found to be invalid.
     invalid: BTreeMap<String, Condition>,
 }
 
@@ -61,6 +63,7 @@ pub(crate) fn registered_flags(registry: &Registry) -> Vec<bool> {
     registry.bundles().iter().map(|bundle| has_metrics(registry, bundle)).collect()
 }
 
+/// Whether any metric of `bundle` is still registered.
 fn has_metrics(registry: &Registry, bundle: &Bundle) -> bool {
     bundle.series().iter().any(|series| is_registered(registry, series.full_name()))
 }

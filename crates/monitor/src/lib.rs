@@ -25,8 +25,9 @@ use std::path::PathBuf;
 /// and serves `/metrics`, the query API, the health endpoints and the dashboard, whose URL it
 /// logs. `TACHOMETER_*` environment variables override any setting, including the address.
 ///
-/// Keep the returned [`Monitor`] until the program ends, or call [`Monitor::keep_running`].
-/// `let _ = …` would drop and stop it, which logs a warning if the program keeps running.
+/// Keep the returned [`Monitor`] until the program ends, or call [`Monitor::keep_running`]. `let _
+/// = …` would drop the monitor at once, which stops it and logs a warning if the program keeps
+/// running.
 ///
 /// ```
 /// use tachometer::Counter;

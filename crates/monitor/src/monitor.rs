@@ -178,14 +178,16 @@ impl Monitor {
     /// [`std::process::exit`], which runs no destructors. Further calls return the same result.
     pub fn stop(&self) -> bool {
         *self.flushed.get_or_init(|| {
-            // Stop the listener first, so that no probe sees the stopped engine as a failure.
+            // Stop the listener first, so that no health probe sees the stopped engine as a
+            // failure.
             if let Some(listener) = &self.listener {
                 listener.stop();
             }
             let timeout =
                 self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
             let started = Instant::now();
-            // The two steps before the shutdown may each use a quarter of the timeout.
+            // Loading new bundles and evaluating the rules may each use a quarter of the timeout.
+            // The engine is foreign if it was inherited through `fork`.
             if let Some(alerting) = &self.alerting
                 && !self.engine.handle().is_foreign()
             {
@@ -222,8 +224,9 @@ impl Drop for Monitor {
     }
 }
 
-/// Warns, after a delay, that the monitor was dropped early. A short program does that on purpose,
-/// at the end of `main`, but it exits before the delay is over.
+/// Warns, after a delay, that the monitor was dropped early. A short program drops its monitor
+/// early on purpose, at the end of `main`. It exits before the delay is over, so it gets no
+/// warning.
 fn warn_unless_process_exits() {
     let warn = |_: &Mailbox| {
         std::thread::sleep(EARLY_DROP_WINDOW);
