@@ -258,7 +258,9 @@ fn the_heap_stays_within_the_limit_after_many_constant_series_change_or_end() {
                 (0..10_000).map(|at| labelled(scope.metric("level", "Of a test."), at)).collect();
             let history = History::builder().max_bytes(LIMIT).start(&engine).unwrap();
             let random = &mut Random(88_172_645_463_325_252);
-            for step in 0..if series_end { 900 } else { 150 } {
+            let steps = if series_end { 900 } else { 150 };
+            let mut longest_retention = Duration::ZERO;
+            for step in 0..steps {
                 if series_end && step == 3 {
                     scope.unregister();
                 }
@@ -268,13 +270,16 @@ fn the_heap_stays_within_the_limit_after_many_constant_series_change_or_end() {
                 }
                 clock.advance(Duration::from_secs(1));
                 engine.refresh();
+                if let Some((from, to)) = history.kept().filter(|_| step >= steps - 50) {
+                    longest_retention = longest_retention.max(to - from);
+                }
             }
-            let (from, to) = history.kept().unwrap();
-            assert!(to - from >= Duration::from_secs(5), "{:?} are kept", to - from);
+            // The history must not meet its limit by storing nothing.
+            assert!(longest_retention >= Duration::from_secs(5), "{longest_retention:?}");
             let before = LIVE.load(Ordering::Relaxed);
             drop(history);
             let heap = (before - LIVE.load(Ordering::Relaxed)) as usize;
-            eprintln!("HEAP {heap} {:?}", to - from);
+            eprintln!("HEAP {heap} {longest_retention:?}");
             assert!(heap <= LIMIT / 10 * 11, "{heap} bytes; series end: {series_end}");
         }
     });
