@@ -61,8 +61,8 @@ struct Fingerprints {
 }
 
 impl FileWatch {
-    /// Starts watching. The fingerprint `loaded` must have been computed before `rules` read the
-    /// files.
+    /// Starts watching. `loaded` is the fingerprint of the files that `rules` holds. It must have
+    /// been computed before those files were loaded, so that no change is missed.
     pub(crate) fn start(
         config: &RulesConfig,
         loaded: Fingerprint,
@@ -79,17 +79,20 @@ impl FileWatch {
             reload_failure,
             fingerprints,
         });
-        let weak = Arc::downgrade(&reloader);
+        let weak_reloader = Arc::downgrade(&reloader);
         if engine.is_manual() {
-            engine.subscribe(weak, |_, _| {});
+            engine.subscribe(weak_reloader, |_, _| {});
             return Ok(FileWatch { _thread: None, _reloader: reloader });
         }
         let poll = move || {
-            weak.upgrade().filter(|_| engine.current_status() != EngineStatus::Stopped)?.poll();
+            weak_reloader
+                .upgrade()
+                .filter(|_| engine.current_status() != EngineStatus::Stopped)?
+                .poll();
             Some(POLL_INTERVAL)
         };
-        let attempt = "start the thread that watches the rule files";
-        let thread = Caller::start("tachometer-files", attempt, poll)?;
+        let operation = "start the thread that watches the rule files";
+        let thread = Caller::start("tachometer-files", operation, poll)?;
         Ok(FileWatch { _thread: Some(thread), _reloader: reloader })
     }
 }

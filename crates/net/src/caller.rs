@@ -29,8 +29,8 @@ impl Caller {
     /// Starts a thread that calls `call`, waits for the delay that it returns, and repeats until it
     /// returns `None`.
     ///
-    /// `attempt` describes the operation in the error if spawning fails. It has the form "start the
-    /// thread that …".
+    /// If the thread cannot be spawned, the error quotes `attempt` as the operation that failed. It
+    /// has the form "start the thread that …".
     pub fn start(
         name: &str,
         attempt: &str,

@@ -15,7 +15,7 @@ use crate::limits::MAX_PEM_BYTES;
 const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(2);
 
 /// A value that is reloaded when its files change. The last valid value is kept while the files are
-/// missing or invalid, as they may be halfway through a rotation.
+/// missing or invalid, which can happen halfway through a rotation.
 ///
 /// Each access compares the files' metadata. After a change, each access also reads their contents,
 /// until the metadata has been stable for long enough that any further write would change it.
@@ -114,13 +114,13 @@ impl<T> std::fmt::Debug for Reloading<T> {
     }
 }
 
-/// The metadata of a file that changes when it is written or replaced.
+/// The parts of a file's metadata that change when the file is written or replaced.
 #[derive(PartialEq)]
 struct Stamp {
     length: u64,
     modified: Option<SystemTime>,
-    /// The device, the inode number and the `ctime` in seconds and nanoseconds. Unlike the
-    /// modification time, a copy cannot preserve these.
+    /// The device, the inode number and the `ctime` in seconds and nanoseconds. A copy of a file
+    /// can preserve its modification time, but not these.
     #[cfg(unix)]
     inode: (u64, u64, i64, i64),
     #[cfg(not(unix))]
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn contents_are_read_only_until_the_metadata_has_settled() {
+    fn contents_are_not_read_again_once_the_metadata_has_settled() {
         let (directory, value) = token_file("settled");
         let start = value.state.lock().changed_at.unwrap();
         // Simulates a write that leaves the metadata unchanged.
@@ -197,7 +197,8 @@ mod tests {
         fs::remove_dir_all(directory).unwrap();
     }
 
-    /// Kubernetes links `token` to `data/token`, and replaces the link `data`.
+    /// In Kubernetes, `token` is a link to `data/token`, and `data` is a link to a directory. A
+    /// secret is rotated by pointing `data` at a new directory.
     #[test]
     fn a_swapped_link_is_followed_even_if_size_and_time_are_equal() {
         let (directory, value) = token_file("link");

@@ -106,7 +106,8 @@ pub fn read_secret(path: &Path) -> Result<String, String> {
 pub struct Redactor(Vec<Secret>);
 
 impl Redactor {
-    /// Shorter secrets are only replaced as whole words, so that `a` does not match every letter.
+    /// Secrets shorter than this are only replaced as whole words, so that the secret `a` is not
+    /// redacted from every word that contains that letter.
     const MIN_SUBSTRING_BYTES: usize = 6;
 
     /// Adds a secret.

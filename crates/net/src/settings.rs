@@ -6,7 +6,7 @@ use std::path::PathBuf;
 /// Credentials, TLS files and the proxy of an HTTP client.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// If a name appears twice, the last header is sent.
+    /// The headers to send with each request. If a name appears twice, the last one is sent.
     pub headers: Vec<Header>,
     /// A PEM file with the certificate authorities to trust instead of the system's.
     pub ca: Option<PathBuf>,
@@ -55,7 +55,7 @@ impl Settings {
         self.headers.push(Header { name: "Authorization".to_owned(), scheme, secret });
     }
 
-    /// Returns the name of a TLS setting that is in use.
+    /// Returns the name of one of the TLS settings that are set, or `None` if none is.
     pub fn tls_setting(&self) -> Option<&'static str> {
         let ca = self.ca.is_some().then_some("ca_file");
         ca.or_else(|| self.identity.is_some().then_some("client_certificate"))

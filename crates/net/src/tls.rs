@@ -1,4 +1,5 @@
-//! Reads certificates and keys from PEM files, for rustls with ring. Requires the `tls` feature.
+//! Reads certificates and keys from PEM files, for use with rustls and its `ring` cryptography
+//! provider. Requires the `tls` feature.
 
 #[cfg(feature = "client")]
 mod client;
@@ -22,7 +23,7 @@ pub fn provider() -> Arc<CryptoProvider> {
 }
 
 /// Reads a PEM file and puts each `BEGIN` marker on its own line, because `cat` may have joined
-/// files that lack a final newline.
+/// files that lack a final newline. `what` is "certificate" or "key", for error messages.
 fn read_pem(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
     let bytes = read_file(path, MAX_PEM_BYTES)
         .map_err(|error| read_error(what, path, &pem::Error::Io(error)))?;

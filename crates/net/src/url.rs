@@ -114,9 +114,9 @@ impl Authority {
                 .to_owned());
         }
         let (host, port) = (parsed.host(), &parsed.as_str()[parsed.host().len()..]);
-        let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+        let ipv6 = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let is_hostname_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-        let is_valid = match address {
+        let is_valid = match ipv6 {
             Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
             None => {
                 (1..=MAX_HOST_BYTES).contains(&host.len()) && host.bytes().all(is_hostname_byte)
@@ -135,7 +135,7 @@ impl Authority {
                 .filter(|port| *port > 0)
                 .ok_or("its port is not a number from 1 to 65535")?,
         };
-        Ok(Authority { host: address.unwrap_or(host).to_owned(), port })
+        Ok(Authority { host: ipv6.unwrap_or(host).to_owned(), port })
     }
 }
 

@@ -30,8 +30,8 @@ use tachometer_support::limits::{DEFAULT_NOTIFY_RESEND_DELAY, MAX_NOTIFY_BATCH};
 /// `$externalLabels` and `$externalURL` come from [`RuleSettings`](tachometer_rules::RuleSettings).
 /// The labels are added to each alert that lacks them, as are those that [identify the
 /// process](super::NotifierBuilder::external_label). The URL is the prefix of the alert's
-/// `generatorURL`, which contains the rule's expression as written, whereas Prometheus reformats
-/// it.
+/// `generatorURL`. That link contains the rule's expression as written, whereas Prometheus
+/// reformats the expression.
 ///
 /// ```
 /// use std::time::Duration;

@@ -53,7 +53,7 @@ macro_rules! impl_from_handlers {
 
 impl_from_handlers!(Alertmanager, Webhook, Log, Callback);
 
-/// Returns the first invalid setting of `handler`, without reading any file.
+/// Returns an error for the first invalid setting of `handler`, without reading any file.
 pub fn check_settings(handler: &Handler) -> Result<(), Error> {
     match &handler.kind {
         Kind::Alertmanager(handler) => {
@@ -208,6 +208,7 @@ fn external_labels(
     mut application_labels: Vec<(String, String)>,
     engine: &EngineHandle,
 ) -> Result<Labels, Error> {
+    // Only the validation is needed. Alert labels follow the same rules as those of a gauge.
     checked_labels(application_labels.clone(), tachometer_engine::Kind::Gauge)?;
     let engine_labels = engine.labels();
     add_instance(&mut application_labels, &engine_labels);
@@ -227,7 +228,7 @@ fn create_endpoints(
     subscriptions: &mut Subscriptions,
 ) -> Result<(NotificationKind, Vec<Endpoint>), Error> {
     delivery.check()?;
-    let endpoint = |address: &str, deliver: Box<dyn Deliver>| {
+    let new_endpoint = |address: &str, deliver: Box<dyn Deliver>| {
         let scope = [("handler", name), ("endpoint", address)];
         let metrics = register_own_metrics(registry, |internal| {
             EndpointMetrics::register(&internal.scope(scope)?)
@@ -238,10 +239,10 @@ fn create_endpoints(
     subscriptions.pending |= delivery.pending;
     let notices = NotificationKind::Notices { pending: delivery.pending };
     match kind {
-        Kind::Log(log) => Ok((notices, vec![endpoint("log", Box::new(log))?])),
+        Kind::Log(log) => Ok((notices, vec![new_endpoint("log", Box::new(log))?])),
         Kind::Callback(callback) => Ok((
             notices,
-            vec![endpoint("callback", Box::new(callback.with_watchdog(name, engine)))?],
+            vec![new_endpoint("callback", Box::new(callback.with_watchdog(name, engine)))?],
         )),
         Kind::Alertmanager(handler) => {
             let (mut endpoints, mut origins) = (Vec::new(), Vec::new());
@@ -253,7 +254,7 @@ fn create_endpoints(
                         format!("{origin} is listed twice; add a separate handler for each path");
                     return Err(Error::InvalidSetting { setting: "urls", reason });
                 }
-                endpoints.push(endpoint(&origin, Box::new(alertmanager::Sender(client)))?);
+                endpoints.push(new_endpoint(&origin, Box::new(alertmanager::Sender(client)))?);
                 origins.push(origin);
             }
             subscriptions.resend_delays_ms.push(millis(handler.checked_resend_delay()?));
@@ -267,7 +268,7 @@ fn create_endpoints(
             options.secrets.add_query(url.query.as_deref().unwrap_or_default());
             let client = Client::new(&url, &handler.http, options)?;
             let deliver = Box::new(webhook::Sender { client, receiver: name.to_owned() });
-            Ok((NotificationKind::Groups, vec![endpoint(&url.origin(), deliver)?]))
+            Ok((NotificationKind::Groups, vec![new_endpoint(&url.origin(), deliver)?]))
         }
     }
 }

@@ -49,7 +49,7 @@ impl Callback {
         }
     }
 
-    /// Makes the handler report a call that does not return to `engine`. Does nothing if the engine
+    /// Makes the handler report to `engine` when a call takes too long. Does nothing if the engine
     /// has a manual clock, which cannot measure how long a call takes.
     pub(super) fn with_watchdog(mut self, name: &str, engine: &EngineHandle) -> Callback {
         self.watchdog = (!engine.is_manual()).then(|| {
@@ -70,6 +70,7 @@ impl Deliver for Callback {
             if let Some((condition, message)) = &self.watchdog {
                 condition.raise_after(DEFAULT_NOTIFY_TIME_LIMIT, message);
             }
+            // A panic is caught only to clear the condition. The worker then catches and counts it.
             let result = catch_unwind(AssertUnwindSafe(|| (self.function)(notice)));
             if let Some((condition, _)) = &self.watchdog {
                 condition.clear();

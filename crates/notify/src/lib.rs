@@ -43,9 +43,9 @@ use tracker::{DueNotifications, Tracker};
 /// Delivers alerts to handlers. See the documentation of `tachometer::notify`.
 ///
 /// `Notifier` implements [`RuleObserver`], so the code that evaluates the rules passes each
-/// evaluation to it. On that thread, the notifier inspects every firing or recently resolved alert,
-/// checks the silences for those that are due, and copies the due notifications. It does not send
-/// anything or wait for a handler there.
+/// evaluation to it. On the evaluating thread, the notifier inspects every firing or recently
+/// resolved alert. If a notification is due and the alert is not silenced, the notifier queues a
+/// copy. It does not send anything or wait for a handler on that thread.
 ///
 /// If the engine records its own metrics, the notifier adds these to the same registry, with the
 /// labels `handler` and `endpoint`:

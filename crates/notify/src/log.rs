@@ -28,7 +28,7 @@ use tachometer_support::limits::MAX_NOTIFY_LINE_BYTES;
 pub struct Log {
     writer: Box<dyn Write + Send>,
     pub(super) delivery: DeliverySettings,
-    /// The notice that `line` describes.
+    /// The notice that `line` was formatted from.
     current: Option<Arc<Notice>>,
     /// The current line. Only its first `written` bytes have been output.
     line: Vec<u8>,

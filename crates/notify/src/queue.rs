@@ -52,7 +52,8 @@ impl Message {
     }
 }
 
-/// Identifies copies of an Alertmanager alert: its labels, its start time and whether it resolved.
+/// Identifies an Alertmanager alert by its labels, its start time and whether it has resolved.
+/// Notifications with the same key are copies of each other.
 type Key = (Labels, i64, bool);
 
 impl Notification {
@@ -102,7 +103,8 @@ impl Notification {
 
 #[derive(Debug)]
 pub(super) struct Queue {
-    /// Woken when entries are added, the final flush begins or the queue closes.
+    /// The worker waits on this mailbox. It is woken when entries are added, the final flush begins
+    /// or the queue closes.
     pub(super) state: Mailbox<State>,
     /// `None` if the engine does not record its own metrics.
     metrics: Option<EndpointMetrics>,
@@ -419,8 +421,8 @@ impl State {
         batch
     }
 
-    /// Ends an attempt and returns the number of entries removed. With `retry`, an entry stays
-    /// queued unless it has a newer copy.
+    /// Ends an attempt, removes the entries that were in flight, and returns how many it removed.
+    /// With `retry`, it removes only those for which a newer copy is queued.
     fn finish_attempt(&mut self, retry: bool) -> u64 {
         let Some(last_in_flight) = self.last_in_flight.take() else { return 0 };
         let positions: Vec<u64> =

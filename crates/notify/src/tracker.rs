@@ -15,7 +15,7 @@ use tachometer_query::Labels;
 use tachometer_rules::status::{groups, millis};
 use tachometer_rules::{Alert, AlertState, Evaluation, Rules, Transition};
 
-/// The notifications that the handlers need.
+/// The kinds of notification that the handlers need, and the labels to add to them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Subscriptions {
     /// The resend delay of each Alertmanager handler, in milliseconds.
@@ -46,8 +46,9 @@ pub(super) struct Tracker {
     evaluation_number: u64,
 }
 
-/// Identifies a rule across reloads. `occurrence` counts the group's earlier rules of the same
-/// name, so the ID does not change when other rules are added or removed.
+/// Identifies a rule across reloads. `occurrence` is the number of earlier rules in the group that
+/// have the same name. Unlike an index, it does not change when rules with other names are added or
+/// removed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct RuleId {
     file: String,
@@ -103,7 +104,7 @@ impl Tracker {
                 let (group, name) = (group_state.group.name().to_owned(), rule.name().to_owned());
                 let rule_id =
                     RuleId { file: group_state.file.clone(), group, occurrence, rule: name };
-                let generator_link = OnceCell::new();
+                let cached_link = OnceCell::new();
                 let context = RuleContext {
                     now_ms,
                     rules,
@@ -115,7 +116,7 @@ impl Tracker {
                     generator_link: &|| {
                         let external_url = &rules.settings().external_url;
                         let url = || generator_url(external_url, rule.query().text());
-                        generator_link.get_or_init(url).clone()
+                        cached_link.get_or_init(url).clone()
                     },
                 };
                 let tracked = self.alerts.entry(rule_id.clone()).or_default();
@@ -210,10 +211,13 @@ struct RuleContext<'a> {
     now_ms: i64,
     rules: &'a Rules,
     missed: &'a HashSet<Labels>,
+    /// The external labels.
     external: &'a Labels,
+    /// The evaluation interval of the rule's group.
     interval_ms: i64,
     evaluation_number: u64,
     rule_id: &'a RuleId,
+    /// Returns the link to the rule's expression, which is built on first use.
     generator_link: &'a dyn Fn() -> Arc<str>,
 }
 
@@ -223,7 +227,7 @@ impl RuleContext<'_> {
     fn process_alert(
         &self,
         subscriptions: &Subscriptions,
-        tracked: &mut HashMap<Labels, TrackedAlert>,
+        tracked_alerts: &mut HashMap<Labels, TrackedAlert>,
         alert: &Alert,
         due: &mut DueNotifications,
         changed: &mut ChangesByGroup,
@@ -233,7 +237,7 @@ impl RuleContext<'_> {
             AlertState::Resolved => false,
             AlertState::Pending | AlertState::Inactive => return,
         };
-        let tracked = tracked.entry(alert.labels.clone()).or_insert_with(|| TrackedAlert {
+        let tracked = tracked_alerts.entry(alert.labels.clone()).or_insert_with(|| TrackedAlert {
             last_seen: 0,
             fired_at_ms: alert.fired_at_ms,
             reported: None,

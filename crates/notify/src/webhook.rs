@@ -179,13 +179,13 @@ impl<'a> WebhookAlert<'a> {
     }
 }
 
-/// Returns a summary in Slack's message format, with one line for each of the first alerts.
+/// Returns a summary in Slack's message format, with one line per alert, up to a fixed limit.
 fn summary(alerts: &[WebhookAlert<'_>]) -> String {
     // Slack truncates messages at 40,000 characters. These limits stay below that, even if escaping
     // makes each line five times as long.
     const MAX_LINES: usize = 20;
     const MAX_LINE_BYTES: usize = 380;
-    let line = |item: &WebhookAlert<'_>| {
+    let format_line = |item: &WebhookAlert<'_>| {
         let name = item.labels.get("alertname").unwrap_or_default();
         let description =
             ["summary", "description"].into_iter().find_map(|key| item.annotations.get(key));
@@ -199,7 +199,7 @@ fn summary(alerts: &[WebhookAlert<'_>]) -> String {
         let line = truncate(&line, MAX_LINE_BYTES).replace(char::is_control, " ");
         line.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
     };
-    let mut lines: Vec<_> = alerts.iter().take(MAX_LINES).map(line).collect();
+    let mut lines: Vec<_> = alerts.iter().take(MAX_LINES).map(format_line).collect();
     if alerts.len() > MAX_LINES {
         lines.push(format!("and {} more", alerts.len() - MAX_LINES));
     }

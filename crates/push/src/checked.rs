@@ -63,7 +63,8 @@ pub(super) fn with_target_name(mut error: Error, name: &str) -> Error {
 pub(super) struct Destination {
     pub(super) route: Route,
     pub(super) http: settings::Settings,
-    /// The query of the URL as configured. Its values may be tokens.
+    /// The query of the URL as configured. Its values may be tokens, so they are redacted from the
+    /// server's responses.
     pub(super) secret_query: String,
     pub(super) environment: Environment,
 }

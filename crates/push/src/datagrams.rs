@@ -17,7 +17,7 @@ pub(super) fn send(
     deadline: Deadline,
 ) -> Result<Outcome, Failure> {
     let socket = connect(&dialer.addresses(deadline)?)?;
-    let mut sent = 0;
+    let mut sent_bytes = 0;
     let mut send_all = || {
         loop {
             socket.set_write_timeout(Some(deadline.remaining()?))?;
@@ -25,12 +25,12 @@ pub(super) fn send(
                 if dialer.is_aborted() {
                     return Err(ErrorKind::ConnectionAborted.into());
                 }
-                if sent < lines.len() {
-                    sent += socket
-                        .send(&lines[sent..][..whole_lines_len(&lines[sent..], max_bytes)])?;
+                if sent_bytes < lines.len() {
+                    let unsent = &lines[sent_bytes..];
+                    sent_bytes += socket.send(&unsent[..whole_lines_len(unsent, max_bytes)])?;
                 }
             }
-            if sent == lines.len() {
+            if sent_bytes == lines.len() {
                 return io::Result::Ok(());
             }
             std::thread::sleep(PUSH_DATAGRAMS_PAUSE);
@@ -40,14 +40,14 @@ pub(super) fn send(
     // If some datagrams were sent, report how many bytes, so that a retry skips them.
     let failure = Failure::of_io(&error, "while sending datagrams");
     let outcome = match failure.kind {
-        _ if sent == 0 => return Err(failure),
+        _ if sent_bytes == 0 => return Err(failure),
         FailureKind::Closed => Outcome::Failed(metrics::Failure::Partial, failure.message),
         _ => failure.into(),
     };
-    Ok(Outcome::PartlySent(sent, Box::new(outcome)))
+    Ok(Outcome::PartlySent(sent_bytes, Box::new(outcome)))
 }
 
-/// Returns a socket for the first address that has a route.
+/// Returns a socket for the first address to which the operating system has a network route.
 fn connect(addresses: &[SocketAddr]) -> Result<UdpSocket, Failure> {
     let mut last_error = String::new();
     for address in addresses {

@@ -326,7 +326,7 @@ impl Target {
 }
 
 /// Defines setters for options of one format. Calling such a setter on a target of another format
-/// is an error when the pusher starts.
+/// is an error when the pusher starts, and `$only` is the message of that error.
 macro_rules! options {
     ($format:ident, $only:literal: $($(#[$doc:meta])* $name:ident($($value:ident: $type:ty),*) => |$options:ident| $set:expr;)+) => { $(
         $(#[$doc])*

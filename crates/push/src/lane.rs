@@ -36,8 +36,8 @@ pub(super) struct Lane {
     /// `None` if the engine does not record its own metrics.
     metrics: Option<metrics::TargetMetrics>,
     backoff: Backoff,
-    /// When to *prepare* the next snapshot, that is, to encode it as payloads. `None` after the
-    /// final one.
+    /// When to *prepare* the next snapshot, that is, to encode it as payloads. `None` once the
+    /// pusher is stopping.
     due: Option<Instant>,
     /// A snapshot to encode once the earlier payloads are *settled*, that is, delivered or dropped.
     deferred: Option<DueSnapshot>,
@@ -46,6 +46,7 @@ pub(super) struct Lane {
     /// Selects and sums series as the `export_worst` setting specifies. `None` without that
     /// setting.
     sums: Option<LabelSums>,
+    /// Adds the target's labels and the ended series to each snapshot before it is encoded.
     outgoing: Outgoing,
     /// The final values of series that have ended, to include in the next payloads.
     ended: RemovedSeries,
@@ -143,6 +144,7 @@ impl Lane {
         [retry, self.due].into_iter().flatten().min()
     }
 
+    /// Returns `true` if an attempt can start now.
     fn is_ready(&self, now: Instant) -> bool {
         self.attempt_started.is_none()
             && self.spool.first().is_some()
@@ -197,9 +199,11 @@ impl Lane {
         }
     }
 
-    /// Returns the series to export. With `export_worst`, the set of worst groups changes only in
-    /// this call. The target therefore receives the first and last value of a group's series when
-    /// the group enters or leaves the set.
+    /// Returns the series to export.
+    ///
+    /// With the `export_worst` setting, only the worst groups of series are exported individually.
+    /// That selection changes only in this call, so the target receives the first value of a
+    /// group's series when the group is selected, and the last value when it is deselected.
     fn select_series(&mut self, due_snapshot: &DueSnapshot) -> Arc<Snapshot> {
         match (&mut self.sums, &due_snapshot.sum_state) {
             (Some(sums), Some(sum_state)) => sums.of_state(sum_state),

@@ -192,7 +192,8 @@ impl Inner {
     /// See [`Pusher::stop`].
     fn stop(&self) -> Flush {
         if self.thread.is_forked() || self.thread.is_current() {
-            // A protocol that stops its own pusher cannot wait for it.
+            // A forked child does not have the pusher's thread. A protocol that calls `stop` runs
+            // on that thread, which cannot wait for itself.
             return Flush::default();
         }
         let stop = || {

@@ -20,7 +20,9 @@ pub(super) struct ConnectOrder(Arc<Mutex<Option<Receiver<()>>>>);
 /// A request's place in a [`ConnectOrder`].
 #[derive(Debug)]
 pub(super) struct Ticket {
+    /// Closes when the previous request has connected or failed.
     previous: Option<Receiver<()>>,
+    /// Dropping this lets the next request start.
     next: Sender<()>,
 }
 

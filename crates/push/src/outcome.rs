@@ -16,6 +16,7 @@ pub(super) enum Outcome {
     /// The server will never accept the payload.
     #[cfg(feature = "grpc")]
     Refused(String),
+    /// The attempt failed and is retried. Holds the kind of failure and its message.
     Failed(Failure, String),
     /// The attempt failed after this many bytes had been sent as datagrams.
     PartlySent(usize, Box<Outcome>),

@@ -81,8 +81,8 @@ pub enum Verdict {
         /// The target's explanation.
         message: String,
     },
-    /// Send this payload instead, once. Use this to fall back when the server supports only an
-    /// older version of the format.
+    /// Send this payload in place of the original. It is normally not replaced a second time. Use
+    /// this to fall back when the server supports only an older version of the format.
     Instead(Payload),
     /// The target permanently rejected the payload.
     Refused,
@@ -147,8 +147,9 @@ pub trait Protocol: Send + fmt::Debug {
 
     /// Called when an HTTP target has rejected `part` with `status`.
     ///
-    /// If this method returns a payload, it is sent instead, once. Use this to fall back when the
-    /// server supports only an older version of the format.
+    /// If this method returns a payload, it is sent in place of the rejected one, and is not
+    /// replaced a second time. Use this to fall back when the server supports only an older version
+    /// of the format.
     fn refused(&mut self, _part: Part, _status: u16) -> Option<Payload> {
         None
     }

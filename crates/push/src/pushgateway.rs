@@ -5,7 +5,7 @@ use tachometer_engine::Kind;
 use tachometer_engine::naming::check_label_name;
 use tachometer_net::url::{Url, base64, percent_encode};
 
-/// The job, followed by the other grouping labels.
+/// A grouping key as pairs of label name and value: `job`, followed by the other labels.
 #[derive(Clone, Debug)]
 pub(super) struct Group(Vec<(String, String)>);
 
@@ -49,8 +49,8 @@ impl Group {
             if value.is_empty() {
                 base.path.push_str("@base64/=");
             } else if value.contains('/') || matches!(value.as_str(), "." | "..") {
-                // A slash ends the segment even if it is percent-encoded, and dots form relative
-                // paths.
+                // These values need Base64. A slash ends the segment even if it is percent-encoded,
+                // and `.` and `..` would be read as relative paths.
                 base.path.push_str("@base64/");
                 base64(value.as_bytes(), &mut base.path);
             } else {

@@ -47,8 +47,8 @@ fn payload(version: RemoteWriteVersion, body: Vec<u8>) -> Payload {
     Payload { body, headers: headers.into(), query: String::new() }
 }
 
-/// Returns the version of a payload from its headers, since an earlier process may have prepared
-/// it.
+/// Returns the version of a payload from its headers. It can differ from the encoder's version, for
+/// example if an earlier process prepared the payload.
 fn version_of(payload: &Payload) -> RemoteWriteVersion {
     let [content_type, ..] = RemoteWriteVersion::V2.headers();
     let is_v2 = payload.headers.iter().any(|(name, value)| (&**name, &**value) == content_type);

@@ -52,7 +52,7 @@ impl Shared {
             *limit = latest.len().max(*limit);
             for ended in ended.iter_mut() {
                 ended.add_except(latest, &snapshot, *limit, |layout, family, series| {
-                    tracker.as_ref().is_some_and(|it| it.combines(layout, family, series))
+                    tracker.as_ref().is_some_and(|tracker| tracker.combines(layout, family, series))
                 });
             }
             if let Some(tracker) = tracker {

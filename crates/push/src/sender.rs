@@ -131,13 +131,13 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    /// Starts the thread, which reports the outcome of each attempt to `events`, tagged with
-    /// `lane`.
+    /// Starts the thread, which reports the outcome of each attempt to `events`. Each event carries
+    /// `lane_index`, the index of this target in the scheduler.
     pub(super) fn start(
         transport: Transport,
         order: ConnectOrder,
         timeout: Duration,
-        lane: usize,
+        lane_index: usize,
         events: mpsc::Sender<Event>,
     ) -> Result<Sender, Error> {
         let (payloads, queue) = mpsc::channel();
@@ -155,7 +155,7 @@ impl Sender {
                 // Let the next request start, even if this attempt failed before it connected.
                 transport.dialer().inspect(|dialer| dialer.drop_on_connect(None));
                 // This only fails once the pusher has stopped.
-                let _ = events.send(Event::Finished(lane, outcome));
+                let _ = events.send(Event::Finished(lane_index, outcome));
             }
         };
         // The thread is not joined, because connecting cannot be interrupted.

@@ -133,6 +133,7 @@ pub(super) struct Settings {
 pub(super) enum Address {
     Url(Secret, UrlKind),
     Lines(String),
+    /// The address and the maximum datagram size in bytes.
     Datagrams(String, usize),
 }
 
@@ -398,7 +399,7 @@ impl Address {
     /// string, which is empty if there is none.
     fn route(&self, http: &settings::Settings) -> Result<(Route, String), Error> {
         let invalid = |setting| move |reason| Error::InvalidSetting { setting, reason };
-        let address = |text: &str| {
+        let parse_non_http = |text: &str| {
             let header = http.headers.first().map(|_| "header");
             if let Some(setting) =
                 header.or(http.tls_setting()).or(http.proxy.as_ref().map(|_| "proxy"))
@@ -409,14 +410,16 @@ impl Address {
                 .map_err(|reason| invalid("address")(format!("bad address {text:?}: {reason}")))
         };
         let (url, url_kind) = match self {
-            Address::Lines(text) => return Ok((Route::Lines(address(text)?), String::new())),
+            Address::Lines(text) => {
+                return Ok((Route::Lines(parse_non_http(text)?), String::new()));
+            }
             Address::Datagrams(_, 0) => {
                 return Err(invalid("datagram_bytes")(
                     "the value must be greater than 0".to_owned(),
                 ));
             }
             Address::Datagrams(text, bytes) => {
-                return Ok((Route::Datagrams(address(text)?, *bytes), String::new()));
+                return Ok((Route::Datagrams(parse_non_http(text)?, *bytes), String::new()));
             }
             Address::Url(url, url_kind) => (url, url_kind),
         };

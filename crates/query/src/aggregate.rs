@@ -254,14 +254,15 @@ fn top_k(
     groups: impl Iterator<Item = Members>,
     k_at: impl Fn(usize) -> usize,
 ) -> Result<Vec<StepSeries>> {
-    let largest = expr.op == AggregateOp::Topk;
+    let largest_first = expr.op == AggregateOp::Topk;
     let mut out: Vec<StepSeries> = Vec::new();
     // `output_index` maps an input index to its index in `out`. `counted_series` is the number of
     // output series whose memory has already been counted.
     let (mut output_index, mut counted_series): (HashMap<usize, usize>, _) = (HashMap::new(), 0);
     for members in groups {
         let bytes_before = evaluation.request.bytes();
-        // The lists grow by doubling, so each entry is charged twice its size.
+        // For each step, the value and input index of each series. These lists grow by doubling, so
+        // each entry is charged twice its size against the memory limit.
         let mut by_step: Vec<Vec<(f64, usize)>> = evaluation.by_step()?;
         for member in members {
             evaluation.count_work(vector[member].points.len())?;
@@ -287,9 +288,9 @@ fn top_k(
             // tie.
             values.sort_by(|(a, _), (b, _)| match (a.is_nan(), b.is_nan()) {
                 (false, false) if a == b => Ordering::Equal,
-                (false, false) if largest => b.total_cmp(a),
+                (false, false) if largest_first => b.total_cmp(a),
                 (false, false) => a.total_cmp(b),
-                (a, b) => a.cmp(&b),
+                (a_is_nan, b_is_nan) => a_is_nan.cmp(&b_is_nan),
             });
             for (value, member) in values.into_iter().take(k_at(step)) {
                 let position = *output_index.entry(member).or_insert_with(|| {
@@ -374,6 +375,7 @@ fn hash_fraction(labels: &Labels) -> f64 {
     });
     hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     hash = (hash ^ (hash >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    // Keep the top 53 bits, which an `f64` represents exactly.
     ((hash ^ (hash >> 31)) >> 11) as f64 / (1u64 << 53) as f64
 }
 
@@ -387,6 +389,8 @@ fn series_limit(param: f64) -> Result<usize> {
     Ok(param.max(0.0) as usize)
 }
 
+/// Evaluates `count_values`: counts the series that have each value, and puts that value in the
+/// label named `label`.
 fn count_values(
     evaluation: &mut Evaluation<'_>,
     expr: &Aggregate,
@@ -405,6 +409,7 @@ fn count_values(
     for series in &vector {
         let group = expr.grouping.key(&series.labels);
         evaluation.count_work(series.points.len())?;
+        // The previous point's value and output labels, to reuse while the value stays the same.
         let mut last: Option<(&Sample, Labels)> = None;
         for point in &series.points {
             let labels = match &last {
@@ -419,8 +424,8 @@ fn count_values(
             let index = match indices.get(&labels) {
                 Some(index) => *index,
                 None => {
-                    // The constant covers the entries in `counts` and `indices`, and the first
-                    // B-tree node.
+                    // The 384 bytes cover the entries in `counts` and `indices`, and the first node
+                    // of the `BTreeMap`.
                     evaluation.request.charge(labels.bytes() + 384)?;
                     counts.push((labels.clone(), BTreeMap::new()));
                     indices.insert(labels, counts.len() - 1);

@@ -121,7 +121,8 @@ impl Query {
         Ok(Query { text: text.to_owned(), root, uses_step_or_range, language, names: names.into() })
     }
 
-    /// Makes `context` and this query's metric names available to sources on this thread.
+    /// Makes `context` and this query's metric names available to sources on this thread, until the
+    /// returned guard is dropped.
     pub(crate) fn enter(&self, context: &Context) -> current::Entered {
         Scope { names: Some(self.names.clone()), ..Scope::of(context) }.enter()
     }
@@ -248,8 +249,8 @@ impl Query {
         let root = self.resolve(step_ms, span)?;
         let steps = Steps { start_ms, step_ms, count: count as usize };
         let mut evaluation = Evaluation::new(source, context, &self.text, steps, Some(end_ms));
-        let response = context.request.response_limit();
-        let mut ranges = match evaluation.eval_estimated(&root, response.as_ref())? {
+        let response_limit = context.request.response_limit();
+        let mut ranges = match evaluation.eval_estimated(&root, response_limit.as_ref())? {
             Value::Scalar(values) => {
                 let floats = steps.times().zip(values).collect();
                 vec![SampleRange { labels: Labels::empty(), floats, histograms: Vec::new() }]

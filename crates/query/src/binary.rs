@@ -81,8 +81,8 @@ fn arithmetic(op: Op, lhs: f64, rhs: f64) -> f64 {
     }
 }
 
-/// Applies an arithmetic operator or a comparison. Returns `None` if a comparison filters the
-/// floats out.
+/// Applies an arithmetic operator or a comparison to two floats. Returns `None` if a comparison
+/// without `bool` is false, which filters the sample out.
 #[inline]
 pub(crate) fn apply_to_floats(expr: &Binary, lhs: f64, rhs: f64) -> Option<f64> {
     if !expr.op.is_comparison() {
@@ -180,7 +180,7 @@ fn with_scalar(
     // A comparison keeps the vector's sample, whichever side the vector is on.
     let is_filter = expr.op.is_comparison() && !expr.return_bool;
     let is_trim = matches!(expr.op, Op::TrimAbove | Op::TrimBelow);
-    let result = |point: &Point| {
+    let apply_to_point = |point: &Point| {
         let scalar = Sample::Float(scalar[point.step as usize]);
         let (lhs, rhs) =
             if is_scalar_left { (&scalar, &point.value) } else { (&point.value, &scalar) };
@@ -190,7 +190,7 @@ fn with_scalar(
         let mut kept = 0;
         // The points can be updated in place because their number never grows.
         for index in 0..points.len() {
-            let Some(value) = result(&points[index]) else { continue };
+            let Some(value) = apply_to_point(&points[index]) else { continue };
             if !is_filter {
                 evaluation.request.charge(value.bytes())?;
                 points[index].value = value;
@@ -246,6 +246,7 @@ impl<'a> StepCursor<'a> {
     }
 }
 
+/// Evaluates `and`, `or` or `unless`.
 fn set_operation(
     evaluation: &mut Evaluation<'_>,
     expr: &Binary,
@@ -296,7 +297,8 @@ fn set_operation(
     Ok(from_lhs)
 }
 
-/// Returns the labels of the result for a matched pair of series.
+/// Returns the labels of the result for a matched pair of series. `many` and `one` are the labels
+/// of the series on each side of a many-to-one match.
 fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
     let Matching { labels, side, include, .. } = &expr.matching;
     let mut result = many.clone();
@@ -367,7 +369,9 @@ fn match_vectors(
         for &(index, value) in &many_points {
             let signature = many_signatures[index];
             let other = match (seen[signature], &one_fill) {
-                ((at, other, value), _) if at == step + 1 => Operand { index: Some(other), value },
+                ((last_seen, index, value), _) if last_seen == step + 1 => {
+                    Operand { index: Some(index), value }
+                }
                 (_, Some(fill)) => Operand { index: None, value: fill },
                 _ => continue,
             };
@@ -435,7 +439,8 @@ impl Matches<'_> {
         let (lhs, rhs) =
             if side == ManySide::Right { (one.value, many.value) } else { (many.value, one.value) };
         // A pair whose operation is undefined does not count as a match. A pair that a comparison
-        // filters out does count, except in Prometheus 2.
+        // filters out does count, except in Prometheus 2, whose behavior applies when `left_open`
+        // is off.
         let Ok(result) = apply(evaluation, self.expr, lhs, rhs) else { return Ok(()) };
         if result.is_none() && !evaluation.settings.left_open {
             return Ok(());

@@ -30,7 +30,8 @@ pub struct Dialer {
     /// The most recent connection, which `abort` shuts down.
     latest_stream: Mutex<Weak<TcpStream>>,
     is_aborted: AtomicBool,
-    /// The sender that `drop_on_connect` holds.
+    /// Dropped when the next connection is established, which wakes its receiver. It is set by
+    /// `drop_on_connect`.
     on_connect: Mutex<Option<mpsc::Sender<()>>>,
 }
 
@@ -152,8 +153,8 @@ impl Dialer {
         Err(Failure::new(FailureKind::Connect, format!("cannot connect to {peer}{last_error}")))
     }
 
-    /// Holds `sender` until the next TCP connection is established. Dropping it then wakes the
-    /// receiver. Any earlier sender is dropped now.
+    /// Holds `sender` until the next TCP connection is established, and then drops it, which wakes
+    /// its receiver. Any earlier sender is dropped now.
     pub fn drop_on_connect(&self, sender: Option<mpsc::Sender<()>>) {
         *self.on_connect.lock() = sender;
     }
@@ -162,7 +163,7 @@ impl Dialer {
     /// the proxy if one is needed.
     fn prepare(&self, stream: TcpStream, deadline: Deadline) -> Result<Socket, Failure> {
         self.drop_on_connect(None);
-        // Ignore a failure, which only adds latency.
+        // Ignore an error, because without this option requests only take longer.
         let _ = stream.set_nodelay(true);
         let stream = Arc::new(stream);
         *self.latest_stream.lock() = Arc::downgrade(&stream);

@@ -10,7 +10,7 @@ use tachometer_support::limits::MAX_NOTIFY_MESSAGE_BYTES;
 pub struct Failure {
     /// The kind of failure.
     pub kind: FailureKind,
-    /// A description that does not name the server.
+    /// A description that does not include the server's URL.
     pub message: String,
 }
 
@@ -65,7 +65,7 @@ impl Failure {
         }
     }
 
-    /// Classifies an error of `ureq`, whose own messages may contain the URL.
+    /// Classifies an error of `ureq`. Its message is replaced, because it may contain the URL.
     pub(super) fn from_ureq(error: &ureq::Error) -> Failure {
         const DURING: &str = "before the response was complete";
         match error {

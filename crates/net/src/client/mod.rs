@@ -1,4 +1,5 @@
-//! The blocking HTTP client of push targets, sources, notifications and the query backend.
+//! The blocking HTTP client that is used by push targets, sources, notifications and the query
+//! backend.
 //!
 //! The client does not follow redirects, because they could send credentials to another server or
 //! turn a `POST` into a `GET`.
@@ -149,8 +150,8 @@ impl Client {
     }
 
     /// Sends a request to the client's URL followed by `suffix`. Invalid entries of `headers` are
-    /// skipped, and the configured headers override the others. `timeout` includes reading the
-    /// response body.
+    /// skipped. A header from the client's settings replaces an entry of the same name. `timeout`
+    /// includes reading the response body.
     ///
     /// # Errors
     /// Returns an error if there is no response. A response with an error status is `Ok`.
@@ -186,6 +187,7 @@ impl Client {
         })
     }
 
+    /// Puts all of the request's headers into `map`, and returns a redactor for the response.
     fn fill_headers(&self, map: &mut HeaderMap, headers: &[(&str, &str)]) -> Redactor {
         let proxy = self.dialer().and_then(Dialer::forwarding_proxy);
         let proxy_auth = proxy.and_then(|proxy| proxy.authorization.as_ref());
@@ -239,8 +241,8 @@ impl ClientResponse {
         self.response.status().as_u16()
     }
 
-    /// Returns `true` if the server rejected credentials that come from a file. The request may
-    /// succeed once their rotation is complete.
+    /// Returns `true` if the server rejected credentials that come from a file. They may be in the
+    /// middle of a rotation, so the request may succeed later.
     pub fn awaits_credentials(&self) -> bool {
         self.credentials_can_change && matches!(self.status(), 401 | 403)
     }
@@ -264,7 +266,8 @@ impl ClientResponse {
     /// Reads the whole body.
     ///
     /// # Errors
-    /// Returns an error if it is larger than `limit` bytes, is incomplete, or the timeout expires.
+    /// Returns an error if the body is incomplete or larger than `limit` bytes, or if the timeout
+    /// expires.
     pub fn body(&mut self, limit: usize) -> Result<Vec<u8>, Failure> {
         let body = read_at_most(self.response.body_mut().as_reader(), limit);
         body.map_err(|error| Failure::from_ureq(&error.into()))?.ok_or_else(|| {

@@ -101,8 +101,8 @@ fn bypasses(target: &Authority, list: &str) -> bool {
         }
         let name = entry.strip_suffix(&format!(":{}", target.port)).unwrap_or(entry);
         let name = name.trim_matches(['*', '.', '[', ']']).to_ascii_lowercase();
-        let rest = host.strip_suffix(&name).filter(|_| !name.is_empty());
-        entry == "*" || rest.is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+        let subdomain = host.strip_suffix(&name).filter(|_| !name.is_empty());
+        entry == "*" || subdomain.is_some_and(|text| text.is_empty() || text.ends_with('.'))
     };
     address.is_some_and(|address| address.is_loopback() || address.is_unspecified())
         || list.split([',', ' ']).chain(["localhost"]).any(matches)

@@ -1,7 +1,8 @@
 //! Resolves a hostname within a deadline, and caches the result until a request fails or the result
 //! expires.
 //!
-//! The system resolver cannot be interrupted, so it runs on its own thread, at most one per name.
+//! The system resolver cannot be interrupted, so each lookup runs on its own thread. A `Resolver`
+//! has at most one lookup in progress.
 
 use super::socket::Deadline;
 use super::{Failure, FailureKind};
@@ -80,8 +81,8 @@ impl Resolver {
         Ok(addresses)
     }
 
-    /// Makes the next connection resolve the name again. After a timeout, it also starts with
-    /// another address, so that an unresponsive one does not hide the others.
+    /// Makes the next connection resolve the name again. After a timeout, that connection also
+    /// tries another address first, so that an unresponsive address does not hide the others.
     pub(super) fn invalidate(&self, timed_out: bool) {
         let mut state = self.shared.state.lock();
         state.expires = None;
@@ -92,11 +93,11 @@ impl Resolver {
         let (lookup, shared) = (self.lookup.clone(), self.shared.clone());
         let Authority { host, port } = self.authority.clone();
         let resolve = move || {
-            let lookup = || match &lookup {
+            let run_lookup = || match &lookup {
                 Some(lookup) => lookup(&host, port),
                 None => Ok((&*host, port).to_socket_addrs()?.collect()),
             };
-            let result = catch_unwind(AssertUnwindSafe(lookup))
+            let result = catch_unwind(AssertUnwindSafe(run_lookup))
                 .unwrap_or_else(|_| Err(io::Error::other("the resolver panicked")));
             let is_usable = result.as_ref().is_ok_and(|found| !found.is_empty());
             let mut state = shared.state.lock();

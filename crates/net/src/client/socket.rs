@@ -14,7 +14,7 @@ pub struct Deadline(Instant);
 impl Deadline {
     /// Returns the deadline `timeout` from now.
     pub fn after(timeout: Duration) -> Deadline {
-        // Longer timeouts could overflow the clock.
+        // The timeout is capped at about 68 years, because a longer one could overflow `Instant`.
         Deadline(Instant::now() + timeout.min(Duration::from_secs(1 << 31)))
     }
 
@@ -70,7 +70,8 @@ impl Socket {
         }
     }
 
-    /// Returns `true` if the peer has neither closed this idle connection nor sent anything on it.
+    /// Returns `true` if the peer has neither closed this connection nor sent any data that is
+    /// still unread. Always returns `false` for a Unix socket.
     pub(super) fn is_idle(&self) -> bool {
         self.tcp().is_some_and(|tcp| {
             let peeked = tcp.set_nonblocking(true).and_then(|()| tcp.peek(&mut [0]));

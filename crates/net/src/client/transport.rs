@@ -80,7 +80,7 @@ impl Connector for Route {
     }
 }
 
-/// Does nothing, because the [`Dialer`] resolves names.
+/// A resolver for `ureq` that does nothing, because the [`Dialer`] resolves names.
 #[derive(Debug)]
 pub(super) struct NoResolver;
 
@@ -164,8 +164,9 @@ impl Transport for Connection {
         }
         self.stream.socket().deadline = deadline(timeout);
         let output = &self.buffers.output()[..amount];
-        let path = self.origin.take().zip(output.iter().position(|byte| *byte == b'/'));
-        let written = match path {
+        // The first slash in the request line is the start of the path.
+        let insertion = self.origin.take().zip(output.iter().position(|byte| *byte == b'/'));
+        let written = match insertion {
             Some((origin, at)) => {
                 self.stream.write_all(&[&output[..at], origin.as_bytes(), &output[at..]].concat())
             }

@@ -94,8 +94,8 @@ fn config(
             .with_client_auth_cert(certificates(certificate)?, key(key_path)?)
             .map_err(|error| unusable(certificate, key_path, &error))?,
     };
-    let name = if protocol == Protocol::Http2 { "h2" } else { "http/1.1" };
-    config.alpn_protocols = vec![name.into()];
+    let alpn_name = if protocol == Protocol::Http2 { "h2" } else { "http/1.1" };
+    config.alpn_protocols = vec![alpn_name.into()];
     Ok(config)
 }
 
@@ -126,8 +126,9 @@ fn listed_roots(listed: &[CertificateDer<'static>], path: &Path) -> Result<RootC
     Ok(roots)
 }
 
-/// Verifies like rustls, but also accepts a certificate that is listed in `ca_file` and marked as
-/// an authority, which is what `openssl req -x509` creates.
+/// Verifies a server's certificate as rustls does, with one exception. rustls rejects a server
+/// certificate that is marked as an authority, like the self-signed ones that `openssl req -x509`
+/// creates. This verifier accepts such a certificate if it is listed in `ca_file`.
 #[derive(Debug)]
 struct Verifier {
     webpki: Arc<WebPkiServerVerifier>,

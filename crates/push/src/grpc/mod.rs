@@ -2,9 +2,9 @@
 //!
 //! `h2` runs on a single-threaded runtime that exists for the duration of the call.
 //!
-//! Responses are bounded before they are stored: the headers by [`MAX_PUSH_RESPONSE_HEAD_BYTES`],
-//! and the stored part of the message and both flow-control windows by [`MAX_PUSH_RESPONSE_BYTES`].
-//! `h2` itself closes connections that flood it with frames.
+//! The memory for a response is bounded. [`MAX_PUSH_RESPONSE_HEAD_BYTES`] limits the headers.
+//! [`MAX_PUSH_RESPONSE_BYTES`] limits the stored part of the message, and the flow-control windows
+//! of the stream and the connection. `h2` itself closes connections that flood it with frames.
 
 pub(crate) mod details;
 mod status;
@@ -154,7 +154,8 @@ fn request(uri: &Uri, payload: &Payload, remaining: Duration) -> http::Request<(
     if compressed {
         headers.insert("grpc-encoding", HeaderValue::from_static("gzip"));
     }
-    // gRPC allows at most eight digits, and some servers treat zero as no timeout.
+    // The suffix `m` means milliseconds. gRPC allows at most eight digits, and some servers treat
+    // zero as no timeout.
     if let Ok(timeout) =
         HeaderValue::try_from(format!("{}m", remaining.as_millis().clamp(1, 99_999_999)))
     {
@@ -178,8 +179,8 @@ async fn connect_and_call(
     let (sender, mut connection) = builder.handshake(stream).await?;
     let mut exchange = pin!(send_request(sender, request, payload, call));
     poll_fn(|cx| {
-        // Poll the call before the connection to queue its frames, and after it to read the
-        // response.
+        // The call is polled twice. The first poll queues its frames for the connection to send,
+        // and the second reads the response that the connection has received.
         if let Poll::Ready(result) = exchange.as_mut().poll(cx) {
             return Poll::Ready(result);
         }

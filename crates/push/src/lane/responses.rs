@@ -29,7 +29,8 @@ impl Lane {
             Err(panic) => Err(panic),
         };
         // A payload is normally replaced only once. A 5xx response allows a second replacement,
-        // because a server may first reject the protocol version and then the native histograms.
+        // because a server may first reject the remote write version, and then reject the
+        // replacement's native histograms with a 5xx status.
         let max_replacements = if response.status < 500 { 1 } else { 2 };
         // The server responded, so there is no need to back off.
         self.backoff.reset();

@@ -91,9 +91,9 @@ impl Target {
     pub(crate) fn with_otel_defaults(mut self) -> Target {
         let Address::Url(url, url_kind) = &mut self.address else { return self };
         if url.reveal().is_empty() {
-            let (name, endpoint) = endpoint(url_kind);
+            let (variable_name, endpoint) = endpoint(url_kind);
             *url = tachometer_net::secret::Secret::new(endpoint);
-            self.environment.endpoint = name;
+            self.environment.endpoint = variable_name;
             self.environment.disabled_by = disabled_by();
         }
         if url.reveal().to_ascii_lowercase().starts_with("https://") {
@@ -106,14 +106,14 @@ impl Target {
             self.http.ca = path("CERTIFICATE");
             self.http.identity = path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY"));
         }
-        let headers = exporter_variable("HEADERS");
-        for (name, value) in parse_variable(&headers, parse_pairs).unwrap_or_default() {
+        let headers_variable = exporter_variable("HEADERS");
+        for (name, value) in parse_variable(&headers_variable, parse_pairs).unwrap_or_default() {
             self = self.header(name, value);
         }
         if let Address::Url(_, url_kind) = &self.address
             && check_headers(&self.http.headers, url_kind).is_err()
         {
-            warn_invalid(&headers);
+            warn_invalid(&headers_variable);
             self.http.headers.clear();
         }
         for (key, value) in
@@ -174,6 +174,7 @@ fn disabled_by() -> Option<&'static str> {
     exporters.eq_ignore_ascii_case("none").then_some("OTEL_METRICS_EXPORTER=none")
 }
 
+/// Returns the trimmed value of an environment variable, or `None` if it is unset or empty.
 fn variable(name: &str) -> Option<String> {
     let value = std::env::var(name).ok()?.trim().to_owned();
     (!value.is_empty()).then_some(value)
@@ -199,6 +200,7 @@ fn parse_variable<T>(name: &str, parse: impl FnOnce(&str) -> Option<T>) -> Optio
     value
 }
 
+/// Reads a variable whose value is a number of milliseconds.
 fn duration_variable(name: &str) -> Option<Duration> {
     let parse = |text: &str| text.parse().ok().map(Duration::from_millis);
     parse_variable(name, |text| parse(text).filter(|duration| *duration >= MIN_PUSH_INTERVAL))

@@ -9,7 +9,7 @@ use tachometer_engine::{Buckets, Kind, Snapshot, Unit};
 use tachometer_export::fields::{Fields, varint};
 use tachometer_export::wire::Wire as _;
 
-/// The bounds of each histogram, by name.
+/// The explicit bucket bounds of each histogram, by metric name.
 #[derive(Debug, Default)]
 pub(super) struct Bounds {
     /// The ID of the snapshot layout that `by_name` was built from.
@@ -73,15 +73,17 @@ impl Converter<'_> {
 
     /// Returns one count for each bound, and one for larger values.
     ///
-    /// A bound can fall inside an exponential bucket. With `is_exact`, that bucket counts as below
-    /// the bound, which includes the values that equal the bound. Otherwise it counts as above, so
-    /// that no cumulative count decreases when later requests have finer buckets.
+    /// A bound can fall inside an exponential bucket. With `is_exact`, that whole bucket counts as
+    /// below the bound, so that values equal to the bound are counted below it. Otherwise the
+    /// bucket counts as above the bound, so that no cumulative count decreases when later requests
+    /// have finer buckets.
     fn counts(&self, point: &Exponential, bounds: &[f64]) -> Vec<u64> {
         let mut counts = vec![0; bounds.len() + 1];
         counts[bounds.partition_point(|bound| *bound < 0.0)] = point.zero_count;
-        let edge = |index: i64| (index as f64 * (-point.scale as f64).exp2()).exp2();
+        let lower_edge = |index: i64| (index as f64 * (-point.scale as f64).exp2()).exp2();
         for (index, count) in (point.offset..).zip(&point.counts).filter(|(_, count)| **count > 0) {
-            let value = if self.is_exact { edge(index).next_up() } else { edge(index + 1) };
+            let value =
+                if self.is_exact { lower_edge(index).next_up() } else { lower_edge(index + 1) };
             counts[bounds.partition_point(|bound| *bound < value)] += count;
         }
         counts
@@ -118,7 +120,9 @@ impl Converter<'_> {
             match field.number {
                 // `attributes`
                 1 => write_message(&mut out, 9, value.bytes().ok()?),
+                // `scale`
                 6 => buckets.scale = value.sint().ok()?,
+                // `zero_count` is a `fixed64`, which has the same wire type as a `double`.
                 7 => buckets.zero_count = value.double().ok()?.to_bits(),
                 // `positive`, whose fields are 1 `offset` and 2 `bucket_counts`
                 8 => {
@@ -147,6 +151,7 @@ impl Converter<'_> {
         Some(out)
     }
 
+    /// Converts a whole JSON request in place.
     fn json(&self, request: &mut Json) -> Option<()> {
         let scopes = array_items(request, "resourceMetrics")
             .flat_map(|resource| array_items(resource, "scopeMetrics"));
@@ -159,15 +164,15 @@ impl Converter<'_> {
             for point in array_items(&mut histogram, "dataPoints") {
                 let fields = point.as_object_mut()?;
                 let mut remove_field = |key| fields.remove(key).unwrap_or_default();
-                let count =
+                let parse_count =
                     |count: &Json| count.as_str().and_then(|text| text.parse().ok()).unwrap_or(0);
                 let mut positive = remove_field("positive");
                 let buckets = Exponential {
                     scale: remove_field("scale").as_i64().unwrap_or(0),
-                    zero_count: count(&remove_field("zeroCount")),
+                    zero_count: parse_count(&remove_field("zeroCount")),
                     offset: positive["offset"].as_i64().unwrap_or(0),
                     counts: array_items(&mut positive, "bucketCounts")
-                        .map(|value| count(value))
+                        .map(|value| parse_count(value))
                         .collect(),
                 };
                 point["bucketCounts"] =

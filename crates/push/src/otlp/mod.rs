@@ -68,8 +68,9 @@ impl OtlpProtocol {
 
 impl Protocol for OtlpProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
-        // A snapshot without metrics produces no request. The limit applies before the conversion
-        // to explicit buckets, which can take several times as many bytes as exponential ones.
+        // A snapshot without metrics produces no request. The size limit is applied before the
+        // conversion to explicit buckets. Those can take several times as many bytes as exponential
+        // ones, so the limit is divided to leave a margin.
         let limit = MAX_OTLP_REQUEST_BYTES / if self.is_explicit { 16 } else { 1 };
         let bodies = self.requests.encode(snapshot, limit);
         self.bounds.update(snapshot);
@@ -124,10 +125,13 @@ fn is_json(payload: &Payload) -> bool {
 }
 
 /// Parses the number of rejected points and the message from a protobuf response. Returns `None` if
-/// they are absent or the body is invalid, because the status has already confirmed delivery.
+/// they are absent. An invalid body is not an error, because the status has already confirmed
+/// delivery.
 fn parse_protobuf(body: &[u8]) -> Option<(u64, String)> {
     let (mut rejected, mut message, mut is_present) = (0, String::new(), false);
-    // In protobuf, the last value of a repeated scalar wins, and repeated messages are merged.
+    // Field 1 is `partial_success`, whose fields are 1 `rejected_data_points` and 2
+    // `error_message`. If a field occurs more than once, protobuf keeps the last value of a scalar
+    // and merges messages.
     for partial in Fields::of(body).filter_map(|field| field.bytes(1)) {
         is_present = true;
         for field in Fields::of(partial) {

@@ -17,8 +17,9 @@ use tachometer_support::limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
 pub(super) struct SpoolFile {
     pub(super) log: LogFile,
     path: PathBuf,
-    /// A lock on the spool file itself. It excludes earlier releases, which do not check
-    /// `PATH.lock`. Fields are dropped in order, so this lock is released first.
+    /// A lock on the spool file itself. It keeps out processes that run earlier releases, which do
+    /// not check `PATH.lock`. Fields are dropped in order, so this lock is released before
+    /// `_owner`.
     lock: LockedFile,
     /// The lock on `PATH.lock`.
     _owner: WriteLock,
@@ -74,8 +75,8 @@ impl SpoolFile {
         Ok(())
     }
 
-    /// Reclaims the space of settled payloads if that is worthwhile. `waiting` lists the other
-    /// payloads, and `bytes` is their size. On failure, the file is unchanged.
+    /// Reclaims the space of settled payloads if that is worthwhile. `waiting` lists the payloads
+    /// that are still queued, and `bytes` is their total size. On failure, the file is unchanged.
     pub(super) fn compact<'a>(
         &mut self,
         bytes: usize,

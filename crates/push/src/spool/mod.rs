@@ -6,8 +6,9 @@
 //! counted as lost.
 //!
 //! If the file is unusable (locked by another process, or on a full, read-only or missing disk),
-//! payloads are queued in memory only. Each new payload retries the file. Once it opens, its
-//! payloads are queued ahead of those in memory, and those in memory are written to it.
+//! payloads are queued in memory only. The spool tries the file again whenever a payload is added.
+//! Once the file opens, the payloads in it are queued ahead of those in memory, and those in memory
+//! are written to it.
 
 mod file;
 pub mod record;
@@ -62,9 +63,9 @@ pub(super) struct Spool {
     location: Option<(PathBuf, Arc<WriteStatus>)>,
     /// Whether the first entry is being sent.
     pub(super) sending: bool,
-    /// The number of failed file operations. The lane resets it.
+    /// The number of failed file operations since `Lane::update_status` last reported them.
     pub(super) file_failures: u64,
-    /// Whether the file had a corrupt part. The lane resets it.
+    /// Whether the file had a corrupt part. `Lane::update_status` reports this and resets it.
     pub(super) is_damaged: bool,
 }
 
@@ -118,6 +119,7 @@ impl Spool {
                 entry.number = self.next_number;
                 self.next_number += 1;
             }
+            // The file's payloads go to the front of the queue, but behind an entry in flight.
             for (index, (number, payload)) in (usize::from(self.sending)..).zip(contents.waiting) {
                 let bytes = record::entry_bytes(&payload);
                 self.bytes += bytes;

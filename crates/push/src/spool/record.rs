@@ -1,9 +1,9 @@
 //! The format of a spool file: a magic number, then records in the frames of
 //! [`tachometer_records`].
 //!
-//! A record starts with its kind and the payload's number in little-endian order. An `ENTRY` record
-//! queues a payload. A `SETTLED` record with the same number removes it, because it was delivered
-//! or dropped.
+//! A record starts with one byte for its kind, followed by the payload's number as a little-endian
+//! `u64`. An `ENTRY` record queues a payload. A `SETTLED` record with the same number removes that
+//! payload, because it was delivered or dropped.
 
 use crate::protocol::Payload;
 use std::collections::BTreeMap;
@@ -84,8 +84,8 @@ fn apply_record(mut record: Reader<'_>, contents: &mut Contents) -> Option<()> {
     match kind {
         ENTRY => {
             let query = record.text()?;
-            let count = record.number()?;
-            let headers = (0..count).map(|_| Some((record.text()?, record.text()?)));
+            let header_count = record.length()?;
+            let headers = (0..header_count).map(|_| Some((record.text()?, record.text()?)));
             let headers = headers.collect::<Option<_>>()?;
             let payload = Payload { body: record.0.to_vec(), headers, query };
             contents.waiting.insert(number, payload);
@@ -99,6 +99,7 @@ fn apply_record(mut record: Reader<'_>, contents: &mut Contents) -> Option<()> {
     Some(())
 }
 
+/// The part of a record that has not been read yet.
 struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -108,12 +109,13 @@ impl<'a> Reader<'a> {
         Some(taken)
     }
 
-    fn number(&mut self) -> Option<u32> {
+    /// Reads the length of a text or of the header list.
+    fn length(&mut self) -> Option<u32> {
         Some(u32::from_le_bytes(self.bytes(4)?.try_into().ok()?))
     }
 
     fn text(&mut self) -> Option<String> {
-        let len = self.number()? as usize;
+        let len = self.length()? as usize;
         Some(std::str::from_utf8(self.bytes(len)?).ok()?.to_owned())
     }
 }

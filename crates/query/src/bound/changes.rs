@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// A log may hold this many changes, however small its table is.
+/// A log has capacity for at least this many changes, however small its table is.
 const MIN_CAPACITY: usize = 256;
 
 /// The indices of the entries that most recently changed in a table.
@@ -22,7 +22,9 @@ pub struct ChangeLog {
 /// A position in a [`ChangeLog`]. The default belongs to no log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogPosition {
+    /// The ID of the log.
     log: usize,
+    /// The number of changes that the log had recorded at this position.
     changes: u64,
 }
 
@@ -84,8 +86,8 @@ impl IndexSet {
     /// Returns the indices in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = u32> {
         let words = self.0.iter().zip(0u32..).filter(|(word, _)| **word != 0);
-        words.flat_map(|(&word, number)| {
-            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| 64 * number + bit)
+        words.flat_map(|(&word, word_index)| {
+            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| 64 * word_index + bit)
         })
     }
 }
@@ -115,7 +117,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn a_reader_gets_all_changes_or_none() {
+    fn a_reader_gets_every_change_unless_it_falls_too_far_behind() {
         let (mut log, table_len) = (ChangeLog::default(), 2_000);
         let all: Vec<u32> = (0..1_500).map(|step| step * step % 1_999).collect();
         let mut positions = vec![log.end()];
