@@ -4,7 +4,8 @@ use jiff::SignedDuration;
 use jiff::civil::{DateTime, Time, datetime};
 
 const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
-/// The Gregorian calendar repeats every 400 years, including the days of the week.
+/// The length of 400 years, after which the Gregorian calendar repeats, including the days of the
+/// week.
 const CYCLE_MS: i64 = 146_097 * 86_400_000;
 
 /// Returns the year of a time, and its date and time shifted by a multiple of 400 years into jiff's
@@ -31,6 +32,7 @@ pub fn rfc3339(time_ms: i64) -> String {
 /// Parses a time with any offset and any number of decimals, truncated to milliseconds.
 pub fn parse_rfc3339(text: &str) -> Option<i64> {
     // jiff also accepts other forms of ISO 8601 and leap seconds, which Prometheus rejects.
+    // The date and the time, up to the whole seconds, take 19 bytes.
     let (local, rest) = text.split_at_checked(19)?;
     let (decimals, zone) = rest.split_at(rest.find(['Z', '+', '-'])?);
     let decimals = if decimals.is_empty() { "0" } else { decimals.strip_prefix('.')? };
@@ -50,7 +52,8 @@ pub fn parse_rfc3339(text: &str) -> Option<i64> {
     (local.duration_since(EPOCH) - offset).as_millis().try_into().ok()
 }
 
-/// Returns whether `text` matches `shape`, in which a digit stands for any digit up to itself.
+/// Returns whether `text` matches `shape`, in which a digit is an upper limit: `5` matches `0` to
+/// `5`. Any other character matches only itself.
 fn has_shape(text: &str, shape: &str) -> bool {
     let matches = |(byte, expected): (u8, u8)| {
         byte == expected || (expected.is_ascii_digit() && (b'0'..expected).contains(&byte))

@@ -17,6 +17,7 @@ thread_local! {
     static SCOPE: RefCell<Scope> = RefCell::default();
 }
 
+/// The thread-local state of the query that is running on a thread.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scope {
     pub(crate) request: Option<Rc<Request>>,
@@ -40,6 +41,7 @@ impl Scope {
         Scope { request, notes, ..Scope::default() }
     }
 
+    /// Makes this the thread's scope until the returned guard is dropped.
     pub(crate) fn enter(self) -> Entered {
         Entered(SCOPE.try_with(|scope| scope.replace(self)).unwrap_or_default())
     }

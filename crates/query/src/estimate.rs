@@ -1,7 +1,8 @@
 //! Estimates the size of a range query, to reject an oversized one before allocating its memory.
 //!
-//! The expression is first evaluated under a small memory limit, which most queries fit. If it
-//! exceeds that limit, it is evaluated in slices of a few steps, and their sizes are added up.
+//! The expression is first evaluated under a small memory limit, which is enough for most queries.
+//! If it exceeds that limit, it is evaluated in slices of a few steps, and their sizes are added
+//! up.
 
 use super::current::Scope;
 use super::error::{QueryError, Result};
@@ -37,8 +38,8 @@ pub(crate) enum Sizing {
 }
 
 /// The size of an evaluation, as `[bytes, points, length]`: the memory of results and their
-/// operands, the number of points in the largest result, and the length of the response. The memory
-/// excludes the samples of the series being read, which would mask the growth per step.
+/// operands, the number of points in the largest result, and the length of the response in bytes.
+/// The memory excludes the samples of the series being read, which would mask the growth per step.
 type Size = [usize; 3];
 
 impl Evaluation<'_> {
@@ -146,8 +147,8 @@ impl Evaluation<'_> {
         while end > OVERLAP {
             let overlap = self.measure(node, (end, OVERLAP), response, usize::MAX)?;
             let (overlap, peak) = overlap.unwrap_or_default();
-            // Every slice has the fixed cost `peak`. To amortize it, the slice's steps should use
-            // at least that much memory too.
+            // `peak`, the peak memory of the overlap alone, is a fixed cost of every slice. To
+            // amortize it, the slice's other steps should use at least that much memory too.
             let target = SLICE_BYTES.max(peak);
             let cap = UNESTIMATED_BYTES.max(peak + target);
             let slice = loop {
@@ -171,6 +172,7 @@ impl Evaluation<'_> {
             } else if let Some(response) = response.filter(|_| exceeds_length) {
                 return Err(response.error.clone());
             }
+            // The next slice ends with the first `OVERLAP` steps of this one.
             end -= count - OVERLAP;
             let slices_left = (end - OVERLAP) as f64 / (count - OVERLAP) as f64;
             let is_far_below = |index: usize| {

@@ -89,8 +89,8 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Formats a byte offset as ` (line:column)`. The result is empty if annotations are not
-    /// collected.
+    /// Formats a byte offset in the query text as ` (line:column)`. The result is empty if
+    /// annotations are not collected.
     pub(crate) fn position(&self, at: Option<u32>) -> String {
         match at.filter(|_| self.notes.is_collecting()) {
             Some(at) => {
@@ -131,7 +131,8 @@ impl<'a> Evaluation<'a> {
     pub(crate) fn push(&self, points: &mut Points, step: usize, value: Sample) -> Result<()> {
         let old_capacity = points.capacity();
         if points.len() == old_capacity {
-            // Doubling beyond the remaining steps would make the size hard to estimate.
+            // Double the capacity, but add no more than the remaining steps can fill. Unused
+            // capacity would make the size of the query hard to estimate.
             points.reserve_exact(old_capacity.min(self.steps.count.saturating_sub(step)));
         }
         points.push(Point { step: step as u32, value });
@@ -147,8 +148,8 @@ impl<'a> Evaluation<'a> {
         Ok(vec![Vec::new(); self.steps.count])
     }
 
-    /// Counts work, in which a unit is roughly one sample or series processed, and checks the
-    /// timeout every [`WORK_PER_TIMEOUT_CHECK`] units.
+    /// Adds to the work done, and checks the timeout every [`WORK_PER_TIMEOUT_CHECK`] units. A unit
+    /// of work is roughly one sample or series processed.
     pub(crate) fn count_work(&mut self, units: usize) -> Result<()> {
         let before = self.work;
         self.work += units as u64 + 1;

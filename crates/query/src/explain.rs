@@ -58,11 +58,11 @@ fn explain_selector(
         }));
     }
     let is_named = |matcher: &&Matcher| matcher.metric().is_some_and(|name| !name.is_empty());
-    let Some(name) = matchers.iter().find(is_named) else {
+    let Some(name_matcher) = matchers.iter().find(is_named) else {
         return Ok(Some(format!("no series matches {} in this time range", selector_text())));
     };
-    let metric = name.value();
-    if !source.select(std::slice::from_ref(name), from, to)?.is_empty() {
+    let metric = name_matcher.value();
+    if !source.select(std::slice::from_ref(name_matcher), from, to)?.is_empty() {
         return Ok(Some(format!("no series of {metric} matches {}", selector_text())));
     }
     let names = source.label_values(METRIC_NAME, &[], from, to)?;

@@ -64,6 +64,7 @@ impl Display for Selector {
     }
 }
 
+/// Formats the `anchored` or `smoothed` modifier with a leading space, if the selector has one.
 fn ends_modifier(selector: &Selector) -> String {
     match selector.ends.name() {
         "" => String::new(),
@@ -171,8 +172,8 @@ impl Node {
                 format!("{lhs}\n{indent}{}\n{rhs}", expr.operator())
             }
             Node::Subquery(expr) => {
-                let inner = expr.inner.to_string().len();
-                expr.inner.pretty_at(level) + text.get(inner..).unwrap_or_default()
+                let inner_len = expr.inner.to_string().len();
+                expr.inner.pretty_at(level) + text.get(inner_len..).unwrap_or_default()
             }
             _ => indent + &text,
         }

@@ -7,8 +7,8 @@ use std::ops::{Index, IndexMut};
 /// A map from label sets to values, which are stored contiguously and can be indexed by position.
 ///
 /// Rules record the same series in the same order at each evaluation, and probing a hash table for
-/// each of them would miss the CPU's cache. Each entry therefore stores the position that was
-/// looked up next, and [`LabelMap::find`] tries that position first.
+/// each of them would miss the CPU's cache. Each entry therefore remembers which entry was looked
+/// up after it last time, and [`LabelMap::find`] tries that position first.
 #[derive(Debug)]
 pub struct LabelMap<V> {
     entries: Vec<Entry<V>>,
@@ -79,6 +79,7 @@ impl<V> LabelMap<V> {
         position
     }
 
+    /// Records that the entry at `position` was looked up after the one at `self.last`.
     fn advance_to(&mut self, position: u32) {
         if let Some(previous) = self.entries.get_mut(self.last) {
             previous.next = position;

@@ -28,7 +28,8 @@ const ARC_OVERHEAD: usize = 32;
 /// A label name and value.
 pub type Label = (Arc<str>, Arc<str>);
 
-/// A label that many label sets can share. Clones are compared by address.
+/// A label that many label sets can share. Comparing a label with its clone is fast, because they
+/// have the same address.
 #[derive(Clone, Debug)]
 pub struct SharedLabel(Arc<Pair>);
 
@@ -220,7 +221,8 @@ impl Labels {
 
     /// Returns the value of the label `name`.
     pub fn get(&self, name: &str) -> Option<&str> {
-        // There are few labels, and most names already differ in length.
+        // A linear search is fast: there are few labels, and names of different lengths are
+        // rejected without reading them.
         self.pairs().iter().find(|label| label.name() == name).map(SharedLabel::value)
     }
 
@@ -394,7 +396,8 @@ mod tests {
 
     const NAMES: [&str; 5] = ["A", METRIC_NAME, "__type__", "b", "c"];
 
-    /// A value of zero leaves the label out.
+    /// Builds a set in which `values[i]` is the length of the value of `NAMES[i]`. A length of zero
+    /// leaves the label out.
     fn labels(values: [u8; 5]) -> Labels {
         Labels::new(NAMES.into_iter().zip(values.map(|value| "x".repeat(value.into()))))
     }

@@ -16,8 +16,10 @@ pub fn quoted(rest: &str) -> Result<(String, usize), String> {
             '\n' => break,
             '\\' => {
                 let Some((_, escaped)) = chars.next() else { break };
-                let mut code = |first: &str, digits: usize, radix: u32| {
-                    let digits = chars.by_ref().take(digits).map(|(_, c)| c);
+                // Parses a character code that consists of `first` and the next `digit_count`
+                // characters.
+                let mut code = |first: &str, digit_count: usize, radix: u32| {
+                    let digits = chars.by_ref().take(digit_count).map(|(_, c)| c);
                     let digits: String = first.chars().chain(digits).collect();
                     // `from_str_radix` accepts a leading sign, but Go does not.
                     let code = u32::from_str_radix(&digits, radix).ok();
@@ -25,12 +27,12 @@ pub fn quoted(rest: &str) -> Result<(String, usize), String> {
                     code.ok_or_else(|| format!("invalid escape \\{escaped}{digits}"))
                 };
                 match escaped {
-                    'a' => out.push(7),
-                    'b' => out.push(8),
+                    'a' => out.push(b'\x07'),
+                    'b' => out.push(b'\x08'),
                     't' => out.push(b'\t'),
                     'n' => out.push(b'\n'),
-                    'v' => out.push(11),
-                    'f' => out.push(12),
+                    'v' => out.push(b'\x0b'),
+                    'f' => out.push(b'\x0c'),
                     'r' => out.push(b'\r'),
                     '\\' => out.push(b'\\'),
                     // These escapes are single bytes, which may be part of a multi-byte character.

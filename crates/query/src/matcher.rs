@@ -51,7 +51,7 @@ pub struct Matcher {
     op: MatchOp,
     value: String,
     regex: Option<Regex>,
-    /// The size limit within which `regex` was compiled, or 0.
+    /// The size limit within which `regex` was compiled, or 0 if there is no `regex`.
     regex_bytes: usize,
 }
 
@@ -122,7 +122,8 @@ impl fmt::Debug for Matcher {
 /// Compiles a regular expression that must match the whole text. Also returns its approximate size
 /// in bytes.
 pub(crate) fn anchored(pattern: &str) -> Result<(Regex, usize), QueryError> {
-    // Compile the bare pattern first: `a)(b` is invalid, but would be valid inside the parentheses.
+    // Compile the bare pattern first: `a)(b` is invalid, but would be valid inside the group that
+    // anchoring adds.
     let compile_anchored =
         |pattern: &str| compile(pattern).and_then(|_| compile(&format!("^(?s:{pattern})$")));
     let regex = compile_anchored(pattern).or_else(|error| match error {

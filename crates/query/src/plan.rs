@@ -96,8 +96,8 @@ impl Node {
 
     /// Returns `true` if evaluation cannot fail on any data, except by exceeding a limit.
     ///
-    /// That holds if no vectors are matched and the name is only dropped from the series of a
-    /// single metric. The check is conservative.
+    /// That holds if no operator matches two vectors, and each selector names a single metric, so
+    /// that dropping the metric name cannot create duplicate series. The check is conservative.
     pub(crate) fn is_infallible(&self) -> bool {
         match self.bare() {
             Node::Number(_) => true,
@@ -140,8 +140,9 @@ impl Node {
         }
     }
 
-    /// Returns `true` if `predicate` holds for any selector. It receives the matchers and how far
-    /// back they read, in milliseconds. `outer_ms` is the distance added by enclosing subqueries.
+    /// Returns `true` if `predicate` holds for any selector. The predicate receives a selector's
+    /// matchers and how far back the selector reads, in milliseconds. `outer_ms` is the distance
+    /// added by enclosing subqueries.
     pub(crate) fn any_selector(
         &self,
         outer_ms: i64,

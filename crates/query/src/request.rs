@@ -45,7 +45,7 @@ pub struct Request {
     reserved: Cell<usize>,
     /// Whether a memory limit was exceeded, so that the data read may be incomplete.
     is_exhausted: Cell<bool>,
-    /// During [`Request::without_waiting`]: whether a source has left data out.
+    /// Whether a source has left data out, or `None` outside [`Request::without_waiting`].
     is_incomplete: Cell<Option<bool>>,
 }
 
@@ -86,9 +86,9 @@ impl Request {
 
     /// Calls `work`, and returns its result and the largest number of bytes in use meanwhile.
     pub(crate) fn measure_peak<R>(&self, work: impl FnOnce() -> R) -> (R, usize) {
-        let outer = self.peak.replace(self.bytes());
+        let outer_peak = self.peak.replace(self.bytes());
         let result = work();
-        (result, self.peak.replace(outer))
+        (result, self.peak.replace(outer_peak))
     }
 
     pub(crate) fn is_exhausted(&self) -> bool {
@@ -158,6 +158,8 @@ impl Request {
         self.reserve()
     }
 
+    /// Grows the reservation in the shared memory budget to the bytes in use. Fails if they exceed
+    /// that budget or the request's own limit.
     fn reserve(&self) -> Result<()> {
         if !self.is_exhausted.get() && self.bytes() <= self.max_bytes.get() {
             let result = self.reserve_in(&mut self.room.borrow_mut(), self.bytes());
@@ -234,7 +236,8 @@ impl Request {
         if has_disconnected { Err(QueryError::Canceled) } else { Ok(()) }
     }
 
-    /// Like [`Request::check`], with a second timeout of `limit` that ends at `deadline`.
+    /// Like [`Request::check`], but also times out at `deadline`. `limit` is the timeout that the
+    /// error reports.
     pub(crate) fn check_until(&self, deadline: Duration, limit: Duration) -> Result<()> {
         let mut waited = false;
         loop {

@@ -23,8 +23,8 @@ impl Evaluation<'_> {
     /// Calls `make` for each of `series` and returns the parts that have points.
     ///
     /// If the result is likely to be large, the remaining parts are first made and discarded one at
-    /// a time, to find out whether they fit. This slows down large queries, but a query that is
-    /// refused never allocates memory up to the request's limit.
+    /// a time, to find out whether they fit. This slows down large queries, but it lets a query
+    /// that is too large fail without first allocating all the memory that the request allows.
     pub(crate) fn collect<S, P: Part>(
         &mut self,
         series: &[S],
@@ -47,7 +47,8 @@ impl Evaluation<'_> {
         for (done, input) in series.iter().enumerate() {
             let (bytes, samples) = (self.request.bytes(), self.request.samples());
             let result_bytes = bytes - start_bytes;
-            // With one point per series, the result is no larger than the selection.
+            // `points > done` excludes results with at most one point per series, which are no
+            // larger than the list of selected series.
             if !is_measured
                 && points > done
                 && result_bytes >= MIN_BYTES_TO_PROJECT

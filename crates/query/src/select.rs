@@ -49,15 +49,15 @@ impl Evaluation<'_> {
         let first = lookups.start_ms.saturating_sub(offset_ms);
         let last = lookups.end_ms().saturating_sub(offset_ms);
         let from = self.settings.oldest(first, self.settings.lookback_ms());
-        let (_, margin) = self.margin(selector.ends);
+        let (_, margin_after) = self.margin(selector.ends);
         if lookups.count == 1
-            && margin == 0
+            && margin_after == 0
             && selector.others.is_empty()
             && let Some(latest) = self.source.latest(&selector.matchers, from, last)?
         {
             return self.latest_to_vector(latest, timestamps);
         }
-        let last = last.saturating_add(margin);
+        let last = last.saturating_add(margin_after);
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         let selected = self.select(selector, from, last)?;
         self.collect(&selected, |evaluation, series| {
@@ -72,7 +72,9 @@ impl Evaluation<'_> {
             series.floats(from, last, &mut floats);
             if series.content() != Content::Floats {
                 match lookups.count {
-                    1 if margin == 0 => histograms.extend(series.latest_histogram(from, last)),
+                    1 if margin_after == 0 => {
+                        histograms.extend(series.latest_histogram(from, last))
+                    }
                     _ if timestamps || evaluation.needs == Needs::Presence => {
                         series.counts(from, last, &mut floats);
                         floats.sort_by_key(|(time, _)| *time);
@@ -142,15 +144,15 @@ impl Evaluation<'_> {
         timestamps: bool,
     ) -> Points {
         let mut points = Points::new();
-        let (mut float, mut histogram) = (0, 0);
+        let (mut float_end, mut histogram_end) = (0, 0);
         for (step, time) in steps.times().enumerate() {
             let to = time.saturating_sub(offset_ms);
             let from = self.settings.oldest(to, self.settings.lookback_ms());
-            float += floats[float..].iter().take_while(|(time, _)| *time <= to).count();
-            let remaining = histograms[histogram..].iter();
-            histogram += remaining.take_while(|(time, _)| *time <= to).count();
-            let float = floats[..float].last().filter(|(time, _)| *time >= from);
-            let histogram = histograms[..histogram].last().filter(|(time, _)| *time >= from);
+            float_end += floats[float_end..].iter().take_while(|(time, _)| *time <= to).count();
+            let remaining = histograms[histogram_end..].iter();
+            histogram_end += remaining.take_while(|(time, _)| *time <= to).count();
+            let float = floats[..float_end].last().filter(|(time, _)| *time >= from);
+            let histogram = histograms[..histogram_end].last().filter(|(time, _)| *time >= from);
             let sample = pick_sample(float, histogram, Ordering::Greater);
             let live = sample.filter(|(_, value)| !value.as_float().is_some_and(is_stale));
             points.extend(live.map(|(at, value)| {
@@ -179,9 +181,9 @@ impl Evaluation<'_> {
         let mut windows = Windows { series: Vec::new(), range_ms, offset_ms, fixed_time, margin };
         let (first, last) = (windows.end(self.steps.start_ms), windows.end(self.steps.end_ms()));
         if let Node::Subquery(subquery) = node.bare() {
-            let (inner, vector) = self.subquery(subquery, first, last)?;
+            let (inner_steps, vector) = self.subquery(subquery, first, last)?;
             let to_series =
-                |series: StepSeries| Arc::new(SubquerySeries(series.into_range(&inner))) as _;
+                |series: StepSeries| Arc::new(SubquerySeries(series.into_range(&inner_steps))) as _;
             windows.series = vector.into_iter().map(to_series).collect();
         } else if let Node::Matrix(selector, _) = node.bare() {
             let from = self.settings.oldest(first, range_ms.saturating_add(margin.0));
@@ -198,7 +200,7 @@ pub(crate) fn sort_by_labels<T>(all: &mut [T], labels: impl Fn(&T) -> &Labels) {
     }
 }
 
-/// Repeats the single point of an expression with `@` at every step.
+/// Repeats the first of `points` at each of `count` steps, as an expression with `@` requires.
 fn repeated(points: &[Point], count: usize) -> Points {
     let Some(point) = points.first() else { return Points::new() };
     (0..count).map(|step| Point { step: step as u32, value: point.value.clone() }).collect()

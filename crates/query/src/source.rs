@@ -401,7 +401,8 @@ impl Increase {
         }
         let mut delta = Distribution::clone(last);
         let was_reset = |pair: &&[(i64, Arc<Distribution>)]| pair[1].1.is_reset_of(&pair[0].1);
-        // The histogram before a reset may have a different layout.
+        // If the second histogram is a reset, the first is ignored: it does not contribute to the
+        // increase, and it may have a different layout.
         if !was_reset(&&all[..2]) {
             delta.sub(first);
         }

@@ -14,8 +14,8 @@ pub type TimedValue = (i64, f64);
 /// Computes the simple moving average: for each sample, the mean over a window of `window_ms` that
 /// ends at that sample.
 ///
-/// This takes time linear in the number of samples, unless some are infinite or NaN. The windows of
-/// the first samples contain fewer samples.
+/// This takes time linear in the number of samples, unless some are infinite or NaN. Near the start
+/// of the series, a window covers only the samples that exist so far.
 ///
 /// ```
 /// use tachometer::query::statistics::simple_moving_average;

@@ -71,7 +71,7 @@ impl Steps {
     }
 }
 
-/// The points of a series. An instant query has one per series, which needs no allocation.
+/// The points of a series. An instant query has one point per series, which is stored inline.
 pub(crate) type Points = smallvec::SmallVec<[Point; 1]>;
 
 /// A series in an instant vector, with a value at some of the steps.
@@ -128,7 +128,7 @@ pub(crate) struct LabelSetIds<'a, F> {
     keep: F,
     /// The first set that received each ID.
     representatives: Vec<&'a Labels>,
-    /// Maps a hash to an ID. After a collision, the next free hash is used.
+    /// Maps a hash to an ID. After a collision, the hash is incremented until it is an unused key.
     by_hash: HashMap<u64, usize, foldhash::fast::RandomState>,
     /// The ID that was returned last.
     last: usize,

@@ -63,7 +63,8 @@ impl Mapping {
                 replaced.extend((old != UNUSED).then_some(old));
             }
             self.ids[side].truncate(limit);
-            // This comes last, so that a series that only moved to another index keeps its ID.
+            // The old IDs are released last, so that a series that only moved to another index
+            // keeps its ID.
             for id in replaced {
                 self.leave(id);
             }
@@ -163,8 +164,8 @@ impl Mapping {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let numbers = self.ids[0].capacity() + self.ids[1].capacity() + self.members.capacity();
-        numbers * size_of::<u32>() + self.shape.bytes() + self.index.bytes() + self.label_bytes
+        let u32_count = self.ids[0].capacity() + self.ids[1].capacity() + self.members.capacity();
+        u32_count * size_of::<u32>() + self.shape.bytes() + self.index.bytes() + self.label_bytes
     }
 }
 

@@ -1,13 +1,13 @@
 //! Evaluates an instant query repeatedly, processing the labels of each series only once.
 //!
-//! A rule reads the same series every second. For each node of the rule's expression, [`Bindings`]
-//! stores which series the node selects and how they are grouped and matched. An intermediate
-//! result is then a list of floats with indices into a [`Shape`], the table of label sets that the
-//! node can return. Each shape has a [`ChangeLog`], so when series are added or removed, each node
-//! processes only those series.
-//! A node is passed to the general evaluator (the one in `eval.rs`, which keeps no state) if its
-//! operation is not supported here, if it has histograms, or if it would fail. Results, their order
-//! and errors are the same either way.
+//! An alerting or recording rule reads the same series every second. For each node of the rule's
+//! expression, [`Bindings`] stores which series the node selects and how they are grouped and
+//! matched. An intermediate result is then a list of floats with indices into a [`Shape`], the
+//! table of label sets that the node can return. Each shape has a [`ChangeLog`], so when series are
+//! added or removed, each node processes only those series. A node is passed to the general
+//! evaluator (the one in `eval.rs`, which keeps no state) if its operation is not supported here,
+//! if it has histograms, or if its evaluation would return an error. Results, their order and
+//! errors are the same either way.
 
 mod changes;
 mod mapping;
@@ -116,8 +116,8 @@ struct Vector {
     shape: Shape,
     /// The index in `shape` and the value of each sample, in the general evaluator's order.
     samples: Vec<(u32, f64)>,
-    /// Whether the samples lack the metric name that `shape` has. This saves a copy of the shape
-    /// without the name.
+    /// Whether the metric name in the label sets of `shape` is to be treated as dropped. The flag
+    /// avoids building a copy of the shape without the name.
     drops_name: bool,
 }
 
@@ -140,7 +140,7 @@ struct State {
     general: Shape,
     /// The number of evaluations left until bound evaluation is retried.
     backoff_left: u32,
-    /// The backoff that the next failure will use.
+    /// The value of `backoff_left` after the next fallback to the general evaluator.
     next_backoff: u32,
 }
 

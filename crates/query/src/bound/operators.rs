@@ -132,6 +132,7 @@ impl Run<'_> {
         state.results.drop_name(&self.general.request, vector)
     }
 
+    /// Applies `and`, `or` or `unless`. `state.signatures` must be up to date for both vectors.
     fn set_operation(&self, state: &mut State, op: Op, mut lhs: Vector, rhs: Vector) -> Outcome {
         let State { signatures, results, .. } = state;
         let signature = |side: usize, index: u32| signatures.id(side, index) as usize;
@@ -153,8 +154,10 @@ impl Run<'_> {
         Ok(Some(results.vector(lhs.samples)))
     }
 
-    /// Applies an arithmetic operator or a comparison to the matching series of two vectors.
-    /// Returns `None` if a match is ambiguous, which the general evaluator then reports.
+    /// Applies an arithmetic operator or a comparison to the matching series of two vectors. `many`
+    /// and `one` are the two sides of a many-to-one match; in a one-to-one match, `many` is the
+    /// left operand. Returns `None` if a match is ambiguous, which the general evaluator then
+    /// reports.
     fn match_vectors(
         &self,
         state: &mut State,

@@ -26,7 +26,8 @@ impl Run<'_> {
         Some((selection, time.saturating_sub(selector.shift.offset_ms)))
     }
 
-    /// Like [`Run::selection`], for a range selector. Also returns the oldest time in the window.
+    /// Returns a range selector's selection, its window and the oldest time in that window, or
+    /// `None` if the selector cannot be bound.
     fn range<'s>(
         &self,
         state: &'s mut State,

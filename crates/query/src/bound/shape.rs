@@ -11,8 +11,8 @@ const MAX_IGNORED_GAPS: usize = 64;
 /// Distinct label sets, in no particular order. A set keeps its index until it is removed, so
 /// results that refer to the index stay valid while other sets are added and removed.
 ///
-/// Cloning is cheap, but changing a shape copies it while a clone exists. Readers therefore keep
-/// only their position in [`Shape::changes`] between evaluations.
+/// Cloning is cheap, but changing a shape copies it while a clone exists. Between evaluations,
+/// readers therefore keep no clone, only their position in [`Shape::changes`].
 #[derive(Clone, Debug, Default)]
 pub struct Shape(Arc<Table>);
 

@@ -1,10 +1,11 @@
-//! Distributions that have two views of their values: exact counts at explicit bounds, and finer
-//! buckets that may cover only some of the values.
+//! Distributions that have two views of their values: the explicit view has exact counts at
+//! explicit bounds, and the fine view (`detail` in the code) has narrower buckets that may cover
+//! only some of the values.
 //!
 //! Arithmetic applies to both views. The result exposes the fine view if that covers all values,
 //! and otherwise the explicit view. The increase over a time range can therefore have fine buckets
-//! even if the first and last histograms do not. A sum that includes a histogram without fine
-//! buckets is exactly the sum of the explicit buckets.
+//! even if the first and last histograms in the range expose their explicit view. A sum that
+//! includes a histogram without fine buckets is exactly the sum of the explicit buckets.
 
 use super::{Bucket, Distribution, Fit, Layout};
 use std::borrow::Cow;

@@ -62,9 +62,11 @@ pub(super) fn reconcile<'a>(
     (fit, theirs.into())
 }
 
-/// Returns the layout in which two histograms with these `buckets` can be added.
+/// Returns the layout in which two histograms with the layouts `a` and `b` can be added. `buckets`
+/// yields the buckets of both.
 ///
-/// Returns `None` if the layouts are incompatible. The inner layout is `None` if they are equal.
+/// Returns `None` if the layouts are incompatible. The layout in the returned pair is `None` if `a`
+/// and `b` are equal, so that no conversion is needed.
 pub(super) fn common(
     a: &Layout,
     b: &Layout,
@@ -117,9 +119,9 @@ pub(super) fn bound(schema: i32, index: i64) -> f64 {
     if schema <= 0 {
         return 2f64.powi((index << -schema) as i32);
     }
-    let steps = 1i64 << schema;
-    let fraction = index.rem_euclid(steps) as f64 / steps as f64;
-    2f64.powi(index.div_euclid(steps) as i32) * fraction.exp2()
+    let buckets_per_doubling = 1i64 << schema;
+    let fraction = index.rem_euclid(buckets_per_doubling) as f64 / buckets_per_doubling as f64;
+    2f64.powi(index.div_euclid(buckets_per_doubling) as i32) * fraction.exp2()
 }
 
 /// Returns the bounds of the bucket that contains `bucket` in the coarser layout `to`.

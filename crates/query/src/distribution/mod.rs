@@ -84,8 +84,8 @@ impl Distribution {
         // Sources usually pass sorted, disjoint, non-empty buckets. One branch-free pass checks for
         // this.
         let (is_clean, _) =
-            buckets.iter().fold((true, f64::NEG_INFINITY), |(is_clean, end), bucket| {
-                (is_clean & is_kept(bucket) & (end < bucket.lower), bucket.upper)
+            buckets.iter().fold((true, f64::NEG_INFINITY), |(is_clean, previous_upper), bucket| {
+                (is_clean & is_kept(bucket) & (previous_upper < bucket.lower), bucket.upper)
             });
         if is_clean {
             return Distribution { count, sum, buckets, ..Distribution::default() };

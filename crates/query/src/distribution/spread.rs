@@ -25,9 +25,10 @@ impl Distribution {
             return f64::NAN;
         }
         // Search from the nearer end to limit rounding error, except in three cases that always
-        // search from below. NaN observations are in no bucket and rank highest. HDR buckets have
-        // gaps between them, and a median that falls in a gap must resolve to the lower bucket. A
-        // float histogram must have the same quantiles as its classic `_bucket` series.
+        // search from below. First, NaN observations are in no bucket and rank highest. Second, HDR
+        // buckets have gaps between them, and a median that falls in a gap must resolve to the
+        // lower bucket. Third, a float histogram must have the same quantiles as its classic
+        // `_bucket` series.
         let is_free = self.layout == Layout::Free;
         let is_classic = !is_free && self.hidden.is_some();
         if is_classic && matches!(&self.layout, Layout::Custom(bounds) if bounds.is_empty()) {

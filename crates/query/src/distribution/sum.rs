@@ -125,8 +125,9 @@ impl HistogramSum {
         fit
     }
 
-    /// Returns the factor for the terms of `next`. For a mean, this counts `next` and first halves
-    /// the totals until adding `next` cannot overflow.
+    /// Returns the factor by which to multiply the counts and the sum of `next`. For a mean, this
+    /// also increments the number of histograms, and halves the factor and the totals until adding
+    /// `next` cannot overflow.
     fn factor_for(&mut self, next: &Distribution) -> f64 {
         let Some(mean) = &mut self.mean else { return 1.0 };
         mean.histograms += 1.0;

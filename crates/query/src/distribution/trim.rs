@@ -37,9 +37,9 @@ impl Distribution {
         let (lower, upper) =
             if is_zero_bucket { self.zero_range(bucket) } else { (bucket.lower, bucket.upper) };
         // Prometheus removes a zero bucket of width 0 in `</ 0`, but keeps it in `>/ 0`.
-        let is_removed_first = is_zero_bucket && keeps_below && threshold <= lower;
+        let is_zero_bucket_removed = is_zero_bucket && keeps_below && threshold <= lower;
         let is_whole = if keeps_below { upper <= threshold } else { lower >= threshold };
-        if is_whole && !is_removed_first {
+        if is_whole && !is_zero_bucket_removed {
             return (1.0, midpoint(lower, upper, is_geometric));
         }
         let is_split = lower < threshold && threshold < upper;

@@ -6,7 +6,8 @@ use jiff::civil::DateTime;
 /// 100,000 years, in seconds. The functions are defined for this long before and after 1970.
 const MAX_SECONDS: f64 = 100_000.0 * 365.0 * 86_400.0;
 
-/// Extracts a field from the result of [`civil`].
+/// Extracts a calendar field, such as the month, from the year and the date and time that [`civil`]
+/// returns.
 pub(crate) type Part = fn(i64, DateTime) -> i64;
 
 pub(crate) fn named(name: &str) -> Option<Part> {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 /// The arithmetic that floats and histograms have in common.
 trait SampleValue: Clone {
+    /// Adds `other` multiplied by `factor`.
     fn add(&mut self, other: &Self, factor: f64);
     fn scale(&mut self, factor: f64);
     /// Returns `true` if a counter was reset between `earlier` and `self`.
@@ -71,25 +72,30 @@ fn change<V: SampleValue>(
     is_counter: bool,
 ) -> Option<V> {
     let Span { from_ms, to_ms, .. } = span;
-    let end = samples.len().checked_sub(1)?;
-    let last =
-        if is_smoothed { samples[..end].partition_point(|(time, _)| *time < to_ms) } else { end };
-    let first = samples[..end].partition_point(|(time, _)| *time <= from_ms).saturating_sub(1);
+    let max_index = samples.len().checked_sub(1)?;
+    // `first` and `last` are the indices of the outermost samples that affect the result.
+    let last = if is_smoothed {
+        samples[..max_index].partition_point(|(time, _)| *time < to_ms)
+    } else {
+        max_index
+    };
+    let first =
+        samples[..max_index].partition_point(|(time, _)| *time <= from_ms).saturating_sub(1);
     if samples[last].0 <= from_ms || (is_smoothed && samples[first].0 > to_ms) {
         return None;
     }
-    let value = |at: i64, previous: usize| match samples.get(previous + 1) {
+    let value_at = |at: i64, previous: usize| match samples.get(previous + 1) {
         Some(after) if is_smoothed && samples[previous].0 < at => {
             interpolate(&samples[previous], after, at, is_counter)
         }
         _ => samples[previous].1.clone(),
     };
-    let start = value(from_ms, first);
+    let start = value_at(from_ms, first);
     let end_index = if samples[last].0 <= to_ms { last } else { last.saturating_sub(1) };
     let stop = if samples[end_index].0 >= to_ms {
         samples[end_index].1.clone()
     } else {
-        value(to_ms, end_index)
+        value_at(to_ms, end_index)
     };
     let mut result = stop.clone();
     result.add(&start, -1.0);

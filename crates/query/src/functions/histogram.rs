@@ -31,8 +31,8 @@ struct Histograms {
 }
 
 impl Histograms {
-    /// Evaluates `arg` and collects its histograms. Ignores other series, and histograms that exist
-    /// in both forms at the same step.
+    /// Evaluates `arg` and collects its histograms. Ignores other series. Also ignores a histogram
+    /// at each step at which it is both native and classic.
     fn collect_from(evaluation: &mut Evaluation<'_>, arg: &Node) -> Result<Histograms> {
         let mut vector = evaluation.vector(arg)?;
         for series in &vector {
@@ -71,8 +71,8 @@ impl Histograms {
             if series.points.is_empty() {
                 continue;
             }
-            let same = classic.iter_mut().find(|(labels, _)| *labels == series.labels);
-            let Some((labels, by_step)) = same else { continue };
+            let classic_form = classic.iter_mut().find(|(labels, _)| *labels == series.labels);
+            let Some((labels, by_step)) = classic_form else { continue };
             series.points.retain(|point| {
                 let has_both_forms = !std::mem::take(&mut by_step[point.step as usize]).is_empty();
                 if has_both_forms {
@@ -134,6 +134,7 @@ impl Histograms {
         if let Some(invalid) = q.iter().find(|q| !(0.0..=1.0).contains(*q)) {
             evaluation.warn(q_node.at().or(at), || invalid_quantile_message(*invalid));
         }
+        // Only the Prometheus 2 dialect has windows that are not left-open.
         let is_prometheus_2 = !evaluation.settings.left_open;
         for series in &self.native {
             let metric = series.labels.metric().unwrap_or_default();
@@ -160,8 +161,8 @@ impl Histograms {
 /// Evaluates `histogram_quantile`.
 pub(crate) fn quantile(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let q = evaluation.scalar(&args[0])?;
-    // Passing the quantile to the range function avoids holding the buckets of every series at
-    // every step at once.
+    // If the range function knows the quantile, it can shrink each histogram that it returns to one
+    // bucket. The buckets of all series and steps are then never in memory together.
     if matches!(args[1].bare(), Node::Call(_, Function { rule: Rule::Range(_), .. }, _)) {
         evaluation.quantiles = Some(q.clone());
     }

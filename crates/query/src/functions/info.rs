@@ -73,6 +73,7 @@ fn complete_name_matchers(mut name_matchers: Vec<Matcher>) -> Result<Vec<Matcher
     Ok(name_matchers)
 }
 
+/// Returns the values of the labels that identify the target of a series.
 fn target(labels: &Labels) -> [String; 2] {
     IDENTIFYING_LABELS.map(|name| labels.get(name).unwrap_or_default().to_owned())
 }

@@ -105,7 +105,8 @@ pub(crate) fn sorted(
     Ok(vector)
 }
 
-/// Compares in natural order, in which digits are numbers: `n2` comes before `n10`.
+/// Compares in natural order, in which runs of digits are compared as numbers: `n2` comes before
+/// `n10`.
 fn natural_cmp(a: &str, b: &str) -> Ordering {
     let (mut a, mut b) = (a, b);
     while !a.is_empty() && !b.is_empty() {

@@ -56,7 +56,7 @@ const EXPERIMENTAL: [&str; 10] = [
     "step",
 ];
 
-/// Evaluates a call from its unevaluated arguments.
+/// Evaluates a call. It receives the arguments as expressions, and evaluates them itself.
 type Call<T> = fn(&mut Evaluation<'_>, &[Node]) -> Result<Vec<T>>;
 
 /// How a function is evaluated.
@@ -64,6 +64,7 @@ type Call<T> = fn(&mut Evaluation<'_>, &[Node]) -> Result<Vec<T>>;
 pub(crate) enum Rule {
     /// Returns one float per step.
     Scalar(Call<f64>),
+    /// Returns an instant vector.
     Vector(Call<StepSeries>),
     /// Maps each float sample.
     Number(math::NumberFunction),
@@ -308,6 +309,7 @@ fn sorted(
 /// Returns the value of the only series at each step, or NaN unless there is exactly one.
 fn scalar(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<f64>> {
     let vector = evaluation.vector(&args[0])?;
+    // For each step, the number of float samples and the value of the last one.
     let mut values = vec![(0, f64::NAN); evaluation.steps.count];
     for point in vector.iter().flat_map(|series| &series.points) {
         if let Some(number) = point.value.as_float() {

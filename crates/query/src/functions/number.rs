@@ -126,8 +126,8 @@ pub fn write_number(out: &mut String, value: f64) {
         f64::INFINITY => write!(out, "+Inf"),
         f64::NEG_INFINITY => write!(out, "-Inf"),
         // Most values are integers, which are much faster to format. Zero is excluded because it
-        // must keep its sign, and values from 2^53 on because their shortest form has fewer
-        // significant digits than the integer.
+        // must keep its sign, and values of 2^53 or more are excluded because their shortest form
+        // can have fewer significant digits than the integer.
         _ if whole as f64 == value && whole != 0 && whole.unsigned_abs() < 1 << 53 => {
             out.push_str(itoa::Buffer::new().format(whole));
             Ok(())

@@ -79,7 +79,8 @@ pub(crate) fn avg(window: &Window<'_>) -> Option<Sample> {
     Some(Sample::Float(mean.mean()))
 }
 
-/// Returns the minimum or maximum, which is NaN only if all values are NaN.
+/// Returns the minimum or maximum, which is NaN only if all values are NaN. `beats(a, b)` returns
+/// whether `a` replaces `b` as the extreme.
 pub(crate) fn extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) -> Option<Sample> {
     let values = window.floats.iter().map(|(_, value)| *value);
     let best = |best: f64, value: f64| {
@@ -176,8 +177,8 @@ fn count_transitions(
     Some(Sample::Float(all.windows(2).filter(is_transition).count() as f64))
 }
 
-/// Integrates the samples over time. Strategy 0 uses the left value of each interval, strategy 1
-/// the right value, and any other the trapezoidal rule.
+/// Integrates the samples over time. The function's parameter selects the strategy: 0 uses the left
+/// value of each interval, 1 uses the right value, and any other value uses the trapezoidal rule.
 pub(crate) fn integral(window: &Window<'_>) -> Option<Sample> {
     window.floats.first()?;
     let strategy = window.parameters[0];

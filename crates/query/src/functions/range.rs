@@ -37,6 +37,7 @@ pub(crate) struct RangeFunction {
     check: fn([f64; 2]) -> Result<()>,
 }
 
+/// What a function computes from a window that is `anchored` or `smoothed`.
 #[derive(Clone, Copy, Debug)]
 enum Change {
     /// The change from the start of the window to its end.
@@ -59,7 +60,9 @@ enum HistogramInput {
 pub(crate) fn named(name: &str) -> Option<RangeFunction> {
     // Each closure builds one kind of function. `floats` ignores histograms, `all` reads both
     // sample types, and `unmixed` requires a window to have only one type. `ends`, `counter` and
-    // `value` also take an `eval_ends`, and `value` keeps the metric name.
+    // `value` also take an `eval_ends`, and `value` keeps the metric name. `transitions` and
+    // `total` add support for the modifiers; the two flags of `total` are `is_counter` and
+    // `is_rate`.
     let floats = |eval_window| RangeFunction {
         eval_window,
         eval_ends: None,
@@ -308,7 +311,8 @@ fn eval_from_ends(
     {
         return Ok(None);
     }
-    // If this holds, dropping the metric name cannot create duplicate series.
+    // If the series are strictly ascending and all have the same metric name, dropping that name
+    // cannot create duplicates.
     let stays_distinct = all.is_sorted_by(|(a, _), (b, _)| a.has_same_metadata(b) && a < b);
     if !stays_distinct {
         sort_by_labels(&mut all, |(labels, _)| labels);
@@ -359,6 +363,7 @@ struct SlidingWindow {
 }
 
 impl SlidingWindow {
+    /// Reads the samples of `series` for all steps, and moves the window back to the start.
     fn load(
         &mut self,
         evaluation: &mut Evaluation<'_>,
@@ -391,6 +396,7 @@ impl SlidingWindow {
         Ok(())
     }
 
+    /// Moves the window forward to the evaluation time `time_ms`, and returns it.
     fn window<'a>(
         &'a mut self,
         evaluation: &Evaluation<'a>,

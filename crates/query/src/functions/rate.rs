@@ -51,9 +51,9 @@ fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64)
             let increase = window.series.increase(window.oldest_ms, window.span.to_ms)?;
             let interval =
                 (increase.last_ms - increase.first_ms) as f64 / (increase.samples - 1) as f64;
-            // The initial count only limits how far the start is extrapolated, which is at most 1.1
-            // sample intervals. Any count above the increase in 1.2 intervals therefore gives the
-            // same result.
+            // The number of observations in the first sample is only used to limit how far the
+            // start is extrapolated. That distance is at most 1.1 sample intervals, so the source
+            // can stop counting once it exceeds the increase over 1.2 intervals.
             let enough = increase.delta.count() * 1.2 * interval
                 / (increase.last_ms - increase.first_ms) as f64;
             let initial_count = window.series.values_at(increase.first_ms, enough);
@@ -140,14 +140,17 @@ fn extrapolation_factor(
     let seconds = |ms: i64| ms as f64 / 1000.0;
     let sampled = seconds(last - first);
     let interval = sampled / (samples - 1) as f64;
-    let gap = |gap: f64| if gap < interval * 1.1 { gap } else { interval / 2.0 };
-    let to_zero = to_zero.map_or(f64::INFINITY, |to_zero| sampled * to_zero);
+    let extension = |gap: f64| if gap < interval * 1.1 { gap } else { interval / 2.0 };
+    let seconds_to_zero = to_zero.map_or(f64::INFINITY, |to_zero| sampled * to_zero);
     let to_start = seconds(first.saturating_sub(span.from_ms));
     let to_end = seconds(span.to_ms.saturating_sub(last));
     // Prometheus 2 extends by half an interval even if that passes the counter's zero.
-    let to_start =
-        if span.is_prometheus_2 { gap(to_start.min(to_zero)) } else { gap(to_start).min(to_zero) };
-    (sampled + to_start + gap(to_end)) / sampled
+    let to_start = if span.is_prometheus_2 {
+        extension(to_start.min(seconds_to_zero))
+    } else {
+        extension(to_start).min(seconds_to_zero)
+    };
+    (sampled + to_start + extension(to_end)) / sampled
 }
 
 /// Evaluates `irate` and `idelta` from the last two samples of either type.

@@ -50,7 +50,8 @@ impl<'a> Window<'a> {
         Some(difference)
     }
 
-    /// Annotates the outcome of merging histograms. Returns `None` if they were incompatible.
+    /// Adds an annotation if merged histograms had mismatched layouts. Returns `None` if the
+    /// layouts were incompatible. `operation` is only used in the message for [`Fit::Reconciled`].
     pub(crate) fn check_fit(&self, fit: Fit, operation: &str) -> Option<()> {
         match fit {
             Fit::Compatible => {}
@@ -70,17 +71,17 @@ impl<'a> Window<'a> {
 
     /// Returns the last `limit` samples, counting floats and histograms together.
     pub(crate) fn latest(&self, limit: usize) -> (&'a Floats, &'a Histograms) {
-        let (mut float, mut histogram) = (self.floats.len(), self.histograms.len());
+        let (mut float_start, mut histogram_start) = (self.floats.len(), self.histograms.len());
         for _ in 0..limit {
-            let float_time = float.checked_sub(1).map(|at| self.floats[at].0);
-            let histogram_time = histogram.checked_sub(1).map(|at| self.histograms[at].0);
+            let float_time = float_start.checked_sub(1).map(|at| self.floats[at].0);
+            let histogram_time = histogram_start.checked_sub(1).map(|at| self.histograms[at].0);
             if float_time.unwrap_or(i64::MIN) > histogram_time.unwrap_or(i64::MIN) {
-                float -= 1;
+                float_start -= 1;
             } else if histogram_time.is_some() {
-                histogram -= 1;
+                histogram_start -= 1;
             }
         }
-        (&self.floats[float..], &self.histograms[histogram..])
+        (&self.floats[float_start..], &self.histograms[histogram_start..])
     }
 }
 

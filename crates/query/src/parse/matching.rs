@@ -26,6 +26,8 @@ impl Parser<'_> {
                 }
             }
         }
+        // `sides` is the range of `matching.fill` to set: index 0 is the left side, and 1 the
+        // right.
         for (name, sides) in [("fill", 0..2), ("fill_left", 0..1), ("fill_right", 1..2)] {
             let start = self.token();
             // Without a parenthesis, the word is a metric name.

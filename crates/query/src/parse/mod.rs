@@ -196,21 +196,21 @@ impl<'a> Parser<'a> {
         for side in [lhs, rhs] {
             self.expect_type(start, side, &[Type::Scalar, Type::Vector], "a binary expression")?;
         }
-        let scalars = [lhs, rhs].iter().filter(|side| side.returns() == Type::Scalar).count();
+        let scalar_count = [lhs, rhs].iter().filter(|side| side.returns() == Type::Scalar).count();
         let (Grouping::Only(labels) | Grouping::Without(labels)) = &matching.labels;
         let is_on = matches!(matching.labels, Grouping::Only(_));
         let repeated = matching.include.iter().find(|label| is_on && labels.contains(label));
         let reason = if *return_bool && !op.is_comparison() {
             "the bool modifier can only be used with comparison operators"
-        } else if op.is_set() && scalars > 0 {
+        } else if op.is_set() && scalar_count > 0 {
             "set operators require instant vectors, not scalars"
-        } else if scalars == 2 && op.is_comparison() && !return_bool {
+        } else if scalar_count == 2 && op.is_comparison() && !return_bool {
             "comparisons between scalars must use the bool modifier"
-        } else if scalars > 0 && !labels.is_empty() {
+        } else if scalar_count > 0 && !labels.is_empty() {
             "vector matching is only allowed between instant vectors"
         } else if op.is_set() && (matching.side != ManySide::None || matching.fills()) {
             "set operators cannot be used with group_left, group_right or fill"
-        } else if scalars > 0 && matching.fills() {
+        } else if scalar_count > 0 && matching.fills() {
             "fill modifiers are only allowed between instant vectors"
         } else if let Some(label) = repeated {
             return Err(
@@ -356,7 +356,7 @@ impl<'a> Parser<'a> {
             self.expect(")")?;
             return Ok((Node::Paren(Box::new(inner)), check_depth(height + 1)?));
         }
-        // All other keywords are also valid metric names.
+        // These keywords cannot be metric names. All other keywords can.
         let keywords = ["bool", "on", "ignoring", "group_left", "group_right", "atan2"];
         if start.kind != Kind::Word || keywords.iter().any(|keyword| start.is(keyword)) {
             return Err(self.expected("a metric, a function, a number, a string or \"(\""));
@@ -410,9 +410,9 @@ impl<'a> Parser<'a> {
         if function.is_experimental(name.text) {
             self.require_experimental(name, &format!("{}()", name.text))?;
         }
-        let outer = std::mem::replace(&mut self.is_in_info, name.text == "info");
+        let was_in_info = std::mem::replace(&mut self.is_in_info, name.text == "info");
         let (arguments, height) = self.arguments(depth)?;
-        self.is_in_info = outer;
+        self.is_in_info = was_in_info;
         function.check(name.text, &arguments).map_err(|error| self.locate(name, error))?;
         let function = function.with_position(name.at);
         Ok((Node::Call(name.text.to_owned(), function, arguments), height))

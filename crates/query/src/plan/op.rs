@@ -93,6 +93,7 @@ impl Op {
         Some((self.name(), swapped.name()))
     }
 
+    /// Returns `true` for the set operators: `and`, `or` and `unless`.
     pub(crate) fn is_set(self) -> bool {
         matches!(self, Op::And | Op::Or | Op::Unless)
     }
