@@ -60,8 +60,8 @@ impl LogFile {
         let result = system::write_at(&self.file, records, self.length);
         match result {
             Ok(()) => self.length += records.len() as u64,
-            // A partial record would hide all later ones. If truncating also fails, the next write
-            // overwrites the partial record.
+            // A scan stops at a partial record, and would miss all later ones. If truncating also
+            // fails, the next write overwrites the partial record.
             Err(_) => drop(self.file.set_len(self.length)),
         }
         result
@@ -99,6 +99,7 @@ pub fn open_or_create(path: &Path) -> io::Result<File> {
 #[derive(Debug)]
 pub struct LockedFile {
     file: File,
+    /// The ID of the process that took the lock.
     process: u32,
 }
 
@@ -129,8 +130,8 @@ impl Deref for LockedFile {
 
 impl Drop for LockedFile {
     fn drop(&mut self) {
-        // Closing is not enough: a child between fork and exec shares the descriptor and would keep
-        // the lock.
+        // Closing is not enough: a child process that has been forked but has not yet called `exec`
+        // shares the descriptor, and would keep the lock.
         if self.is_own() {
             system::unlock(&self.file);
         }

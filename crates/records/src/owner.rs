@@ -37,6 +37,7 @@ impl WriteLock {
             Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error),
             Err(_) => {
                 let mut holder = String::new();
+                // 32 bytes are enough for any process ID.
                 let _ = file.take(32).read_to_string(&mut holder);
                 let holder = match holder.trim() {
                     "" => "another process".to_owned(),
@@ -46,8 +47,8 @@ impl WriteLock {
                 return Err(io::Error::new(ErrorKind::ResourceBusy, reason));
             }
         };
-        // The previous owner removed the lock file between our open and lock. The next attempt
-        // creates a new one.
+        // The previous owner may have removed the lock file after this process opened it, in which
+        // case the lock is on a stale file. The next attempt opens the path again.
         if !crate::system::is_same_file(&file, &lock_path)? {
             return Err(io::Error::new(
                 ErrorKind::ResourceBusy,

@@ -105,8 +105,8 @@ pub fn scan(
         reader.read_exact(&mut frame)?;
         let [a, b, c, d, stored_checksum @ ..] = frame;
         let length = u32::from_le_bytes([a, b, c, d]) as usize;
-        // After a power failure, a part of the file that was appended but not synced can read as
-        // zeros.
+        // A length of zero is invalid because, after a power failure, data that was appended but
+        // not synced can read as zeros.
         if length == 0 || length > max_payload_len {
             return Err(Stopped::Damaged("a record has an invalid length"));
         }

@@ -1,4 +1,5 @@
-//! Writes a file atomically: under a temporary name in the same directory, which is then renamed.
+//! Writes a file atomically, by writing a temporary file in the same directory and then renaming
+//! it.
 //!
 //! Readers see either the old file or the complete new one. A failure removes the temporary file.
 //! The temporary name is fixed, so the next attempt reuses a file that a killed process left

@@ -7,8 +7,9 @@
 //! - firing → resolved: the label set has been absent for `keep_firing_for`.
 //!
 //! Unlike in Prometheus, an alert ends only if its condition was observed to clear
-//! (`resolution.rs`), and a rule at its limit keeps its existing alerts and omits new ones. A
-//! resolved alert is retained for [`RESOLVED_RETENTION`], and may become pending again.
+//! (`resolution.rs`), and a rule that has reached its maximum number of alerts keeps its existing
+//! alerts and omits new ones. A resolved alert is retained for [`RESOLVED_RETENTION`], and may
+//! become pending again.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -107,7 +108,7 @@ pub(crate) fn advance(
     has_cleared: impl Fn(&Alert) -> bool,
 ) -> (Changes, usize) {
     let mut changes = Vec::new();
-    let retention = RESOLVED_RETENTION.as_millis() as i64;
+    let retention_ms = RESOLVED_RETENTION.as_millis() as i64;
     alerts.retain(|labels, alert| {
         if results.contains_key(labels) || (alert.is_active() && !has_cleared(alert)) {
             return true;
@@ -125,7 +126,7 @@ pub(crate) fn advance(
             }
             AlertState::Resolved => {
                 let resolved = alert.resolved_at_ms.unwrap_or(now_ms);
-                now_ms.saturating_sub(resolved) <= retention
+                now_ms.saturating_sub(resolved) <= retention_ms
             }
             AlertState::Pending | AlertState::Inactive => {
                 alert.state = AlertState::Inactive;
@@ -134,17 +135,17 @@ pub(crate) fn advance(
             }
         }
     });
-    let mut count = alerts.values().filter(|alert| alert.is_active()).count();
+    let mut active_count = alerts.values().filter(|alert| alert.is_active()).count();
     let mut omitted = 0;
     for (labels, (annotations, value)) in results {
         if !alerts.get(&labels).is_some_and(Alert::is_active) {
             // A resolved alert starts again as a new one.
             alerts.remove(&labels);
-            if count >= max_alerts {
+            if active_count >= max_alerts {
                 omitted += 1;
                 continue;
             }
-            count += 1;
+            active_count += 1;
         }
         let new_alert = || Alert {
             labels: labels.clone(),
@@ -179,8 +180,8 @@ pub(crate) fn advance(
 fn prune_resolved(alerts: &mut BTreeMap<Labels, Alert>) {
     let mut resolved_times: Vec<_> =
         alerts.values().filter_map(|alert| alert.resolved_at_ms).collect();
-    if let Some(surplus) = resolved_times.len().checked_sub(MAX_RULE_ALERTS + 1) {
-        let (_, cutoff_ms, _) = resolved_times.select_nth_unstable(surplus);
+    if let Some(cutoff_index) = resolved_times.len().checked_sub(MAX_RULE_ALERTS + 1) {
+        let (_, cutoff_ms, _) = resolved_times.select_nth_unstable(cutoff_index);
         alerts.retain(|_, alert| alert.resolved_at_ms.is_none_or(|end| end > *cutoff_ms));
     }
 }

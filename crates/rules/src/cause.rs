@@ -1,7 +1,8 @@
 //! Groups alerts by their cause, and names the node that is responsible.
 //!
-//! A dead node raises no alerts, while the remaining nodes do, so a list of alerts names every node
-//! but the faulty one. [`causes`] therefore attributes each alert by its peer labels.
+//! A dead node raises no alerts, while the remaining nodes do, so the alerts come from every node
+//! but the faulty one. [`causes`] therefore uses the labels that name a peer to decide which node
+//! each alert is attributed to.
 //!
 //! - An alert with one of the [`ACCUSED`] labels accuses that node. If the accuser is accused too,
 //!   whichever of the two is involved in more accusations is at fault.
@@ -70,17 +71,20 @@ const GROUPS: [&str; 3] = ["group", "shard", "partition"];
 const PROCESSES: [&str; 2] = ["instance", "source"];
 /// Components in which one node's fault also affects the others.
 const SHARED_COMPONENTS: [&str; 2] = ["consensus", "network"];
+/// The rank that [`severity`] returns for `critical`.
+const CRITICAL_RANK: usize = 1;
 
-/// The values of [`CLUSTERS`], followed by the process if node names are not unique without it.
+/// The values of [`CLUSTERS`], and the `instance` label. The second field is empty unless it is
+/// needed to distinguish nodes that have the same name.
 type Cluster<'a> = ([&'a str; CLUSTERS.len()], &'a str);
 
 /// A consensus group: its cluster and the values of [`GROUPS`].
 type Group<'a> = (Cluster<'a>, [&'a str; GROUPS.len()]);
 
-/// A node's membership in one group.
+/// A node as a member of one consensus group: the group and the node's name.
 type Node<'a> = (Group<'a>, &'a str);
 
-/// A node across all of its groups.
+/// A node across all of its consensus groups: its cluster and its name.
 type Host<'a> = (Cluster<'a>, &'a str);
 
 fn host_of<'a>(((cluster, _), id): Node<'a>) -> Host<'a> {
@@ -92,6 +96,7 @@ struct Report<'a> {
     labels: &'a Labels,
     is_firing: bool,
     group: Group<'a>,
+    /// The node named by the alert's node label, which is one of [`REPORTERS`].
     reporter: Option<Node<'a>>,
     /// The node that raised the alert: `reporter`, or its process if it has no node label.
     origin: Node<'a>,
@@ -119,8 +124,8 @@ impl<'a> Report<'a> {
     fn has_lost_quorum(&self) -> bool {
         let is_leaderless =
             self.labels.get("alertname").is_some_and(|name| name.ends_with("NoLeader"));
-        let is_critical =
-            self.labels.get("component") == Some("consensus") && severity(self.labels) <= 1;
+        let is_critical = self.labels.get("component") == Some("consensus")
+            && severity(self.labels) <= CRITICAL_RANK;
         self.accused.is_none() && (is_leaderless || is_critical)
     }
 
@@ -131,7 +136,7 @@ impl<'a> Report<'a> {
             && component.is_some_and(|component| SHARED_COMPONENTS.contains(&component))
     }
 
-    /// The process, if the alert concerns it as a whole.
+    /// The alert's process, if the alert is about the whole process rather than a node.
     fn process(&self) -> Option<&'a str> {
         let is_whole = self.reporter.is_none() && self.accused.is_none();
         process_of(self.labels).filter(|_| is_whole && !self.is_complaint())
@@ -147,7 +152,7 @@ fn unreachable<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
     let is_unreachable = |report: &&Report<'_>| {
         report.is_firing
             && report.labels.get("component") == Some("fleet")
-            && severity(report.labels) <= 1
+            && severity(report.labels) <= CRITICAL_RANK
     };
     reports.iter().filter(is_unreachable).filter_map(Report::process).collect()
 }
@@ -193,13 +198,16 @@ fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
 /// peers.
 fn cut_off<'a>(reports: &[Report<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BTreeSet<Host<'a>> {
     let pairs = accusations(reports, |report| Some(report.origin));
-    let accusers = tally(pairs.iter().map(|(_, accused)| *accused));
+    let accuser_counts = tally(pairs.iter().map(|(_, accused)| *accused));
     let unconfirmed =
-        pairs.iter().filter(|(_, accused)| accusers[accused] == 1 && !is_down(*accused));
+        pairs.iter().filter(|(_, accused)| accuser_counts[accused] == 1 && !is_down(*accused));
+    // For each accuser, the number of peers that only it accuses and that are not known to be down.
     let unconfirmed = tally(unconfirmed.map(|(reporter, _)| *reporter));
     let isolated = unconfirmed.into_iter().filter(|(_, peers)| *peers > 1);
+    // For each host, the number of groups in which it has several such peers.
     let isolated = tally(isolated.map(|(node, _)| host_of(node)));
     let accusing = tally(pairs.iter().map(|(reporter, _)| *reporter));
+    // For each host, the number of groups in which it accuses any peer.
     let accusing = tally(accusing.into_keys().map(host_of));
     let is_isolated = |host: &Host<'a>| isolated.get(host).is_some_and(|n| 2 * n > accusing[host]);
     let without_quorum = reports.iter().filter(|report| report.has_lost_quorum());
@@ -234,8 +242,8 @@ impl<'a, 'b> Accusations<'a, 'b> {
 
     /// The node at fault for an alert that accuses a node or comes from one that is cut off.
     fn culprit(&self, report: &Report<'a>) -> Option<Node<'a>> {
-        // An alert without a node label may come from another part of the process, unless it is an
-        // accusation or a complaint.
+        // An alert without a node label may come from a part of the process other than the node. It
+        // is only treated as the node's own if it is an accusation or a complaint.
         let is_from_origin =
             report.reporter.is_some() || report.accused.is_some() || report.is_complaint();
         if is_from_origin && self.cut_off.contains(&host_of(report.origin)) {
@@ -266,7 +274,7 @@ impl<'a, 'b> Accusations<'a, 'b> {
     }
 }
 
-/// Groups alerts by their common cause, given the labels of each alert. The groups are ordered by
+/// Groups alerts by their common cause, given the labels of each alert. The causes are ordered by
 /// their first alert in the input.
 ///
 /// A node has one cause, even if its alerts come from many consensus groups. See
@@ -329,7 +337,8 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         node.filter(|node| !accusations_for(report).is_culprit(*node))
             .map(|node| (report.kind(), node))
     });
-    let reporters = tally(own_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
+    let reporter_counts =
+        tally(own_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
     // For each process with alerts about it as a whole, whether any of them is firing.
     let mut is_firing_by_process: BTreeMap<&str, bool> = BTreeMap::new();
     for report in &reports {
@@ -356,7 +365,8 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         match (process.filter(has_whole_process_alert), blamed[index]) {
             (Some(process), _) => Key::Process(process),
             (None, Some(node))
-                if accusations_for(report).is_culprit(node) || reporters[&report.kind()] == 1 =>
+                if accusations_for(report).is_culprit(node)
+                    || reporter_counts[&report.kind()] == 1 =>
             {
                 directory.key_of(node)
             }
@@ -407,7 +417,8 @@ enum Key<'a> {
     Other(Vec<(&'a str, &'a str)>),
 }
 
-/// The processes and label names of nodes, as found in their own alerts.
+/// What the nodes' own alerts reveal about them: the process that each runs in, and the label that
+/// holds its name.
 #[derive(Default)]
 struct Directory<'a> {
     processes: HashMap<Node<'a>, &'a str>,

@@ -11,8 +11,9 @@ use windows_sys::Win32::Storage::FileSystem::{
     BY_HANDLE_FILE_INFORMATION, GetFileInformationByHandle, LockFile, UnlockFile,
 };
 
-/// The high 32 bits of the locked byte's offset. Windows prevents other processes from reading a
-/// locked byte, so lock one far beyond the end of any file.
+/// A file is locked by locking one byte, and this is the high 32 bits of that byte's offset.
+/// Windows prevents other processes from reading a locked byte, so the byte lies far beyond the end
+/// of any file.
 const LOCK_OFFSET_HIGH: u32 = 0x7fff_ffff;
 
 pub(crate) fn private_file_options() -> OpenOptions {
@@ -70,6 +71,7 @@ pub(crate) fn hard_link_count(file: &File) -> io::Result<u64> {
     Ok(information(file)?.nNumberOfLinks.into())
 }
 
+/// Does nothing, because a new file inherits the access rights of its directory.
 pub(crate) fn inherit_access(_: &File, _: &Metadata) {}
 
 fn information(file: &File) -> io::Result<BY_HANDLE_FILE_INFORMATION> {
