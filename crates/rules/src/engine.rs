@@ -137,15 +137,16 @@ pub struct RuleState {
     pub has_no_data: bool,
     /// The time at which alerts were restored from an earlier process.
     pub(crate) restored_ms: Option<i64>,
-    /// The series of the last evaluation. Any that the next evaluation does not record are marked
-    /// stale.
+    /// The series that the last evaluation recorded. Any that the next evaluation does not record
+    /// are marked stale.
     pub(crate) previous: Arc<[Labels]>,
     /// The cached output series of a recording rule.
     pub(crate) output_labels: OutputLabels,
+    /// Caches which series the rule's expression selects, and how they are grouped.
     pub(crate) binding: Binding,
     /// The result of the last evaluation.
     pub status: RuleStatus,
-    /// The metrics that the rule reads.
+    /// The result of checking whether the rule's input metrics exist.
     pub metrics: MetricCheck,
     /// A warning, if the rule reads further back than the history's retention.
     pub beyond_retention: Option<Arc<str>>,
@@ -171,7 +172,8 @@ pub struct GroupState {
     pub interval: Duration,
     /// The state of each rule in the group.
     pub rules: Vec<RuleState>,
-    /// The index of the interval of the last evaluation, counted from the Unix epoch.
+    /// The time of the last evaluation divided by `interval`. The group is due again when this
+    /// quotient changes.
     pub(crate) slot: Option<i64>,
     /// The time of the last evaluation, in milliseconds since the Unix epoch, and its duration.
     pub last: Option<(i64, Duration)>,
@@ -206,10 +208,11 @@ pub struct Rules {
     pub(crate) recorded: Recorded,
     pub(crate) settings: RuleSettings,
     pub(crate) removed: RemovedRules,
+    /// Limits the total memory of the rules' bindings.
     budget: BindingBudget,
     /// The total number of rule evaluations, including those of removed rules.
     pub(crate) evaluations: u64,
-    /// The time of the last snapshot, as passed to [`Rules::advance_to`].
+    /// The time of the last evaluation, as passed to [`Rules::advance_to`].
     #[cfg_attr(not(feature = "history"), allow(dead_code, reason = "only a manager has a clock"))]
     pub(crate) last_time_ms: Option<i64>,
     /// The application's registry, if a manager has provided it.
@@ -259,8 +262,8 @@ impl Rules {
     }
 
     /// Like [`Rules::evaluate`], for a caller that evaluates about once per `tick`. Groups whose
-    /// interval is no longer than that are always due. No alert resolves unless the source has new
-    /// data (`is_fresh`).
+    /// interval is at most `tick` are always due. No alert resolves unless the source has new data
+    /// (`is_fresh`).
     ///
     /// `bind` binds selectors to the series of `source`. It must be the same in every call.
     pub(crate) fn evaluate_due(
@@ -286,6 +289,7 @@ impl Rules {
         for group_state in &mut *groups {
             let interval = group_state.interval;
             let slot = Some(now_ms.div_euclid(millis(interval).max(1)));
+            // The group is not due, but failures still propagate through its rules.
             if group_state.slot == slot && interval > tick {
                 for rule in &group_state.group.rules {
                     if reads_any(&rule.query, &failing_outputs) {
@@ -441,7 +445,7 @@ impl Rules {
 
     /// Returns the silences with their IDs, including recently expired ones.
     pub fn silences(&self) -> impl Iterator<Item = (u64, &Silence)> {
-        self.silences.all.iter().map(|(number, silence)| (*number, silence))
+        self.silences.all.iter().map(|(id, silence)| (*id, silence))
     }
 
     /// Returns `true` if a silence covers `alert` at `now_ms`.

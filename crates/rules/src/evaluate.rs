@@ -20,6 +20,7 @@ pub(crate) const ALERTS: &str = "ALERTS";
 /// The name of the series that holds the time at which each alert became active.
 pub(crate) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
 
+/// The start of the error message. Callers append "rule labels" or "alert labels".
 const DUPLICATE_LABELS_ERROR: &str =
     "vector contains metrics with the same labelset after applying ";
 
@@ -76,7 +77,7 @@ impl Context<'_> {
     }
 
     /// Evaluates an alerting rule and updates its alerts. Returns the samples to record, the state
-    /// changes, and the number of alerts that exceeded the limit.
+    /// changes, and the number of alerts that were omitted because of the limit.
     pub(crate) fn alert(
         &self,
         rule: &Rule,
@@ -97,10 +98,12 @@ impl Context<'_> {
         }
         let delays = (millis(rule.hold), millis(rule.keep_firing));
         let lookback_ms = millis(self.settings.query.lookback);
+        // Matches a pending or firing alert that the expression no longer returns.
         let is_missing =
             |alert: &Alert| alert.is_active() && !current_alerts.contains_key(&alert.labels);
-        // Restored alerts are held until there is enough data again. That is unnecessary if a
-        // remote server evaluates the query, because it still has the data from before the restart.
+        // For a while after a restart, a restored alert resolves only if its series are present.
+        // That is unnecessary if a remote server evaluates the query, because it still has the data
+        // from before the restart.
         let is_in_restart_hold = !self.source.evaluates()
             && self.restored_ms.is_some_and(|at| {
                 (0..restart_hold_ms(&rule.query, lookback_ms))
@@ -121,9 +124,9 @@ impl Context<'_> {
         let mut out = Vec::new();
         for alert in active.values() {
             if alert.is_active() {
-                let since = alert.active_at_ms.div_euclid(1_000) as f64;
-                // As in Prometheus, if a label expanded to an empty string, these series use its
-                // template text as the value.
+                let since_secs = alert.active_at_ms.div_euclid(1_000) as f64;
+                // As in Prometheus, if a label expanded to an empty string, `ALERTS` and
+                // `ALERTS_FOR_STATE` use the label's template text as its value.
                 let mut base = alert.labels.clone();
                 for (name, template) in &rule.labels {
                     if base.get(name).is_none() {
@@ -132,7 +135,7 @@ impl Context<'_> {
                 }
                 let labels = base.with(METRIC_NAME, ALERTS);
                 out.push((labels.with("alertstate", alert.state.as_str()), Sample::Float(1.0)));
-                out.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(since)));
+                out.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(since_secs)));
             }
         }
         Ok((out, changes, omitted_alerts))

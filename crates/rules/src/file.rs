@@ -47,7 +47,7 @@ pub struct Group {
     pub(crate) interval: Option<Duration>,
     pub(crate) query_offset: Option<Duration>,
     pub(crate) limit: u64,
-    /// These are also merged into the labels of each rule.
+    /// The group's labels, which are also merged into the labels of each rule.
     pub(crate) labels: Vec<(String, String)>,
     pub(crate) rules: Vec<Rule>,
 }

@@ -23,7 +23,8 @@ impl<'a> Inputs<'a> {
         Inputs { source, has_read: AtomicBool::new(false), has_found: AtomicBool::new(false) }
     }
 
-    /// Whether at least one selector was read, and none of them found a series that has not ended.
+    /// Whether at least one selector was read, and every selector found either no series or only
+    /// series that have ended.
     pub(crate) fn are_absent(&self) -> bool {
         self.has_read.load(Ordering::Relaxed) && !self.has_found.load(Ordering::Relaxed)
     }

@@ -1,7 +1,8 @@
 //! Limits of rules. The public limits are in [`tachometer_support::limits`].
 
-/// The maximum size of a rule file's text after aliases are expanded and each rule has its group's
-/// labels. Expressions count eight times, because each is parsed into a tree.
+/// The maximum size of a rule file's text after aliases are expanded and group labels are copied
+/// into each rule. Each byte of an expression counts as eight, because expressions are parsed into
+/// trees.
 pub const MAX_RULE_FILE_EXPANDED_BYTES: usize = 16 << 20;
 /// The maximum total size of a rule file's compiled regular expressions. Each counts as at least 16
 /// KiB.

@@ -143,14 +143,14 @@ impl Rules {
         names.extend([ALERTS, ALERTS_FOR_STATE].map(str::to_owned));
         let time_range = (now_ms.saturating_sub(millis(settings.query.lookback)), now_ms);
         let mut exists_by_name: HashMap<String, Option<bool>> = HashMap::new();
-        let mut missing = Vec::new();
+        let mut failed_checks = Vec::new();
         for group_state in groups {
             for (rule, state) in group_state.group.rules.iter().zip(&mut group_state.rules) {
                 if !state.metrics.is_check_due(now_ms) {
                     continue;
                 }
-                // A metric that a rule has yet to record is not reported, but is checked again:
-                // that rule may lack its own inputs.
+                // A metric that a recording rule has yet to record is not reported. It is checked
+                // again later, because the recording rule's own inputs may turn out to be missing.
                 let mut all_exist = true;
                 let missing_names = missing_metrics(rule.query.root(), &mut |name| {
                     let exists = exists_by_name.entry(name.to_owned()).or_insert_with(|| {
@@ -169,18 +169,19 @@ impl Rules {
                 if missing_names.is_empty() {
                     metrics.note = None
                 } else {
-                    missing.push((missing_names, metrics))
+                    failed_checks.push((missing_names, metrics))
                 }
             }
         }
-        if registry.is_none() && !missing.is_empty() {
+        // Without a registry, take the candidates for the closest name from the source.
+        if registry.is_none() && !failed_checks.is_empty() {
             names.extend(
                 source
                     .label_values(METRIC_NAME, &[], time_range.0, time_range.1)
                     .unwrap_or_default(),
             );
         }
-        for (missing, metrics) in missing {
+        for (missing, metrics) in failed_checks {
             // Reuse the note if possible, because comparing with all names is slow.
             let note_key = (missing.join(" "), names.len());
             if metrics.note.is_none() || metrics.note_key != note_key {

@@ -32,7 +32,8 @@ impl OutputLabels {
                 None => SharedLabel::add_to(result, &added),
             };
             let recorded: Arc<[Labels]> = results.clone().zip(&positions).map(output).collect();
-            // The cached sets are distinct, so any duplicate involves a new one.
+            // The cached label sets are distinct, so any duplicate involves a set that was not
+            // cached.
             let (mut new, all) = (LabelSet::default(), || recorded.iter().zip(&positions));
             if all().any(|(labels, position)| position.is_none() && !new.insert(labels))
                 || all().any(|(labels, position)| position.is_some() && new.contains(labels))
@@ -67,7 +68,8 @@ pub(crate) fn ended(previous: &mut Arc<[Labels]>, samples: &[(Labels, Sample)]) 
     ended
 }
 
-/// Returns the position in `old` of each set of `new`, if it has one. No position is returned twice.
+/// Returns the position in `old` of each label set in `new`, or `None` if `old` lacks it. No
+/// position is returned twice.
 ///
 /// The lists are usually sorted and nearly equal, so they are merged, and only the sets that the
 /// merge does not pair are put in a hash table.

@@ -1,5 +1,5 @@
-//! Parses rule files like Prometheus 3. A file that `promtool check rules` rejects is rejected with
-//! a description of what was expected.
+//! Parses rule files like Prometheus 3. If `promtool check rules` rejects a file, so does this
+//! parser, with a description of what was expected.
 
 use super::error::{RuleError, RuleErrors};
 use super::file::{Group, Rule, RuleFile};
@@ -50,10 +50,12 @@ struct Reader<'a> {
     /// The position (from 1) and name of the current rule, for errors.
     rule: Option<(usize, String)>,
     errors: Vec<RuleError>,
-    /// Counts the text of rules and of errors.
+    /// Counts the bytes of text in rules and in errors.
     texts: Allowance,
+    /// Counts the bytes of compiled regular expressions.
     regexes: Allowance,
-    /// Parsed templates by their text, so that aliases and group labels share them.
+    /// Parsed templates by their text, so that text repeated by YAML aliases or group labels is
+    /// parsed only once.
     templates: HashMap<String, Result<Template, String>>,
 }
 

@@ -91,7 +91,7 @@ pub struct Layers<R, B> {
 }
 
 impl<R: Borrow<Recorded>, B> Layers<R, B> {
-    /// Whether a recorded series is selected.
+    /// Whether `matchers` select any recorded series.
     fn selects_recorded(&self, matchers: &[Matcher]) -> bool {
         self.recorded.borrow().read().select(matchers).next().is_some()
     }

@@ -1,8 +1,9 @@
 //! Replaces the rules when files are reloaded, without interrupting their alerts.
 //!
 //! As in Prometheus, a rule with the same file, group, name and labels keeps its alerts and its
-//! status, whatever else changed; several such rules are paired in order. The next evaluation
-//! resolves the alerts and ends the series of removed rules.
+//! status, whatever else changed; if several rules are equal in these respects, the old and new
+//! ones are paired in order. The next evaluation resolves the alerts and ends the series of removed
+//! rules.
 
 use super::alert::{Alert, AlertState};
 use super::engine::{Evaluation, GroupState, RuleState, Rules};
@@ -20,7 +21,8 @@ pub(crate) struct RemovedRules {
     series: HashSet<Labels>,
 }
 
-/// Identifies a rule across reloads: its kind, name and unexpanded labels.
+/// Identifies a rule across reloads: whether it is an alerting rule, its name, and its unexpanded
+/// labels.
 type Identity = (bool, String, Vec<(String, String)>);
 
 fn identity(rule: &Rule) -> Identity {
@@ -35,7 +37,7 @@ impl RemovedRules {
         self.series.extend(state.previous.iter().cloned());
     }
 
-    /// Reports the alerts as resolved, or no longer pending.
+    /// Reports the firing alerts as resolved, and the pending alerts as inactive.
     pub(crate) fn report(&mut self, now_ms: i64, silences: &Silences, out: &mut Evaluation) {
         for (group, rule, mut alert) in mem::take(&mut self.alerts) {
             let from = alert.state;

@@ -9,18 +9,20 @@ use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher, Query, Series, Source, is_stale};
 use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
-/// Whether the query may select one of the series in `all`. Their labels can be incomplete, so a
+/// Whether the query may select one of the `candidates`. Their labels can be incomplete, so a
 /// label that a series lacks is assumed to match.
-pub(crate) fn reads_any(query: &Query, all: &HashSet<Labels>) -> bool {
+pub(crate) fn reads_any(query: &Query, candidates: &HashSet<Labels>) -> bool {
     let selects = |matchers: &[Matcher], series: &Labels| {
         matchers.iter().all(|m| series.get(m.name()).is_none_or(|value| m.matches_value(value)))
     };
-    !all.is_empty()
-        && query.any_selector(|matchers, _| all.iter().any(|series| selects(matchers, series)))
+    !candidates.is_empty()
+        && query
+            .any_selector(|matchers, _| candidates.iter().any(|series| selects(matchers, series)))
 }
 
-/// How long after a restart a rule's alerts resolve only if their series are present. This lasts
-/// until the rule's windows are full, but no longer than [`RULE_OUTAGE_TOLERANCE`].
+/// Returns the length of the period after a restart during which a rule's alerts resolve only if
+/// their series are present. The period lasts until the rule's windows are full, but no longer than
+/// [`RULE_OUTAGE_TOLERANCE`].
 pub(crate) fn restart_hold_ms(query: &Query, lookback_ms: i64) -> i64 {
     let mut longest = 0;
     query.any_selector(|_, back_ms| {

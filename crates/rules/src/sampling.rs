@@ -12,7 +12,8 @@ const ASSUMED_INTERVAL: Duration = Duration::from_secs(1);
 const LONGEST_INTERVAL: Duration = Duration::from_secs(86_400);
 /// A range spans this many intervals, so that it has two samples even if one is late or missing.
 const RANGE_INTERVALS: i64 = 4;
-/// A sample is stale after this many intervals, which tolerates one missing sample.
+/// A test such as `time() - x > N` allows an age of at least this many intervals, which tolerates
+/// one missing sample.
 const STALE_INTERVALS: i64 = 3;
 
 impl RuleFile {

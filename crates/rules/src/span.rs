@@ -20,8 +20,8 @@ impl Span {
     }
 }
 
-/// The names of each unit, and its length in nanoseconds. Formatting uses the first name, and no
-/// unit above days.
+/// The names of each unit, and its length in nanoseconds. Formatting uses a unit's first name, and
+/// never uses units longer than a day.
 const UNITS: [(&[&str], u64); 10] = [
     (&["ns", "nsec", "nanos"], 1),
     (&["us", "µs", "usec", "micros"], 1_000),
@@ -64,9 +64,9 @@ impl std::str::FromStr for Span {
                 Err(_) => number
                     .parse::<f64>()
                     .ok()
-                    .map(|part| (part * ns as f64).round())
-                    .filter(|total| *total < u64::MAX as f64)
-                    .map(|total| total as u64),
+                    .map(|count| (count * ns as f64).round())
+                    .filter(|part_ns| *part_ns < u64::MAX as f64)
+                    .map(|part_ns| part_ns as u64),
             };
             total = part.and_then(|part| total.checked_add(part)).ok_or_else(invalid)?;
             rest = after.trim_start();

@@ -18,7 +18,7 @@ pub struct RulesState {
     pub saved_at_ms: i64,
     alerts: Vec<SavedAlert>,
     silences: Vec<SavedSilence>,
-    /// The last silence ID that was assigned.
+    /// The last silence ID that was assigned. The field's name is part of the stored format.
     next_silence: u64,
 }
 
@@ -43,6 +43,7 @@ struct SavedAlert {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct SavedSilence {
+    /// The silence's ID.
     number: u64,
     /// Name, operator and value.
     matchers: Vec<(String, String, String)>,
@@ -180,7 +181,7 @@ impl Rules {
         restored
     }
 
-    /// Advances the time to `now_ms`, and adjusts alerts if it has jumped.
+    /// Advances the time to `now_ms`, and adjusts the alerts if the time has jumped.
     #[cfg_attr(not(feature = "history"), allow(dead_code, reason = "only a manager has a clock"))]
     pub(crate) fn advance_to(&mut self, now_ms: i64) {
         let elapsed_ms =
@@ -195,7 +196,8 @@ impl Rules {
     }
 
     /// Returns the indices of the group and rule that an alert belongs to. Among the rules with the
-    /// alert's name, prefers one with the same expression, but accepts any, as a reload does.
+    /// alert's name, prefers one with the same expression. Like a reload, it also accepts a rule
+    /// whose expression has changed.
     fn find_rule(&self, saved: &SavedAlert) -> Option<(usize, usize)> {
         let mut groups = self.groups.iter();
         let group =

@@ -22,7 +22,7 @@ pub struct StoredAlert {
     /// Pending or firing.
     pub state: AlertState,
     active_at_ms: i64,
-    /// The time at which the alert was read.
+    /// The point in the history at which the alert was looked up.
     time_ms: i64,
 }
 
@@ -101,8 +101,8 @@ impl Context<'_> {
                     .map(|sample| (context.alert_labels(rule, &sample), sample))
                     .collect()
             });
-            // The expression may differ from the one that the process used, so the value can be
-            // unknown.
+            // The expression may differ from the one that the other process used, so the value can
+            // be unknown.
             let unknown = InstantSample {
                 labels: stored_alert.labels.clone(),
                 time_ms: stored_alert.time_ms,

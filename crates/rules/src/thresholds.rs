@@ -161,8 +161,8 @@ impl AlertConfig {
         })
     }
 
-    /// Validates the settings. The error has the key of the first invalid one, and what was
-    /// expected.
+    /// Validates the settings. The error has the key of the first invalid setting, and a
+    /// description of what was expected.
     pub fn check(&self) -> Result<(), (&'static str, String)> {
         self.check_prefix().map_err(|reason| ("prefix", reason))?;
         for (key, threshold) in self.fields() {

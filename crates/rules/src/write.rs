@@ -75,6 +75,7 @@ fn write_texts<'a>(
         let _ = writeln!(out, "{indent}{key}:");
     }
     for (name, text) in texts {
+        // A long key is written as `? key`, with the colon and the value on the next line.
         let mark = if name.len() > LONGEST_SIMPLE_KEY { "? " } else { "" };
         let end = if mark.is_empty() { String::new() } else { format!("\n{indent}  ") };
         write_line(

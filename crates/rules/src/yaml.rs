@@ -1,5 +1,6 @@
-//! YAML documents as trees in which every value has its position, for errors in rule files. They
-//! are built from the events of `saphyr-parser`, and merge keys (`<<`) work as in Go's `yaml.v3`.
+//! Parses YAML documents into trees in which every value has its position, so that errors in rule
+//! files can name it. The trees are built from the events of `saphyr-parser`, and merge keys (`<<`)
+//! work as in Go's `yaml.v3`.
 //!
 //! An alias shares its anchor's value instead of copying it, but counts towards the limits as if it
 //! were a copy.
@@ -160,14 +161,14 @@ fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
         return Ok(Node { at, kind: Kind::List(items.into()), size, bytes });
     }
     let mut pairs: Vec<(Node, Node)> = Vec::with_capacity(items.len() / 2);
-    let mut seen: HashMap<Rc<str>, usize> = HashMap::new();
+    let mut first_line_by_key: HashMap<Rc<str>, usize> = HashMap::new();
     let mut merged = None;
     let mut items = items.into_iter();
     while let (Some(key), Some(value)) = (items.next(), items.next()) {
         let Kind::Scalar(text, is_plain) = &key.kind else {
             return Err((key.at, format!("a key is {}, but must be a scalar", key.kind_name())));
         };
-        if let Some(first) = seen.insert(text.clone(), key.at.line) {
+        if let Some(first) = first_line_by_key.insert(text.clone(), key.at.line) {
             return Err((key.at, format!("the key {text:?} is already set in line {first}")));
         }
         if *is_plain && &**text == "<<" { merged = Some(value) } else { pairs.push((key, value)) }
@@ -186,7 +187,9 @@ fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
         pairs.extend(
             merged_pairs
                 .iter()
-                .filter(|(key, _)| seen.insert(key.text().into(), key.at.line).is_none())
+                .filter(|(key, _)| {
+                    first_line_by_key.insert(key.text().into(), key.at.line).is_none()
+                })
                 .cloned(),
         );
     }

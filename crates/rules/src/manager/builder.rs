@@ -117,8 +117,8 @@ impl RuleManagerBuilder {
     /// - one of the manager's own metrics is already registered with a different definition;
     /// - the thread cannot be spawned.
     pub fn start(self, engine: &Engine, history: &History) -> Result<RuleManager, Error> {
-        // A history of this engine has subscribed before the manager, so it already has each
-        // snapshot when the rules are evaluated.
+        // The history must belong to this engine. It has then subscribed before the manager, so it
+        // already has each snapshot when the rules are evaluated.
         if engine.is_running() && !tachometer_history::rules::stores_snapshots_of(history, engine) {
             return Err(Error::InvalidSetting {
                 setting: "history",
@@ -163,7 +163,7 @@ impl RuleManagerBuilder {
         let mut rules = Rules::new(self.files, self.settings);
         rules.registry = Some(engine.registry().downgrade());
         let now_ms = millis(handle.now().unix);
-        let state = match self.state_file {
+        let state_file = match self.state_file {
             None => None,
             Some(path) => {
                 let mut file = StateFile::new(path, &handle);
@@ -190,11 +190,11 @@ impl RuleManagerBuilder {
             observers: self.observers,
             followers: Mutex::default(),
             mailbox: Mailbox::new(engine.interval()),
-            last: Mutex::default(),
+            last_snapshot: Mutex::default(),
             metrics,
             conditions: Conditions::new(&handle),
             priority: Mutex::default(),
-            state,
+            state_file,
         });
         evaluator.configure_history(&mut evaluator.rules());
         let thread = if handle.is_manual() {

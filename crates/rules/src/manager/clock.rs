@@ -20,7 +20,7 @@ impl EvaluationClock {
         *self.ahead_ms.insert(now_ms)
     }
 
-    /// Returns the time at which to evaluate a snapshot of `time_ms`.
+    /// Returns the time at which to evaluate a snapshot that was taken at `time_ms`.
     pub(super) fn of_snapshot(&mut self, time_ms: i64) -> i64 {
         // A snapshot that is `HISTORY_GAP` or more behind indicates a real change of the clock.
         let is_late = |last: &i64| (0..millis(HISTORY_GAP)).contains(&last.saturating_sub(time_ms));

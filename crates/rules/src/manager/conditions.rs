@@ -10,7 +10,8 @@ use tachometer_engine::runtime::EngineHandle;
 use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// Rules count as late once snapshots have been skipped for two intervals or for this duration,
-/// whichever is longer. A mere burst of scrapes can cause a few snapshots to be skipped.
+/// whichever is longer. Shorter delays are ignored, because even a burst of scrapes can cause a few
+/// snapshots to be skipped.
 const MIN_LATENESS: Duration = Duration::from_secs(2);
 /// A dropped manager is reported after this long, so that a program which is exiting logs nothing.
 const DROP_GRACE: Duration = Duration::from_secs(1);
@@ -26,14 +27,14 @@ pub(super) struct Conditions {
     /// The manager was dropped without being stopped.
     dropped: Condition,
     /// How long a snapshot may wait before rules count as late.
-    lateness_ms: i64,
+    max_wait_ms: i64,
     last: Mutex<LastReport>,
 }
 
 #[derive(Debug, Default)]
 struct LastReport {
     /// The time of the oldest snapshot that has arrived since an evaluation began.
-    waiting_ms: i64,
+    waiting_since_ms: i64,
     /// See [`RecordedTable::losses`](crate::recorded::table::RecordedTable::losses).
     losses: u64,
 }
@@ -48,7 +49,7 @@ impl Conditions {
             panics: condition("rule evaluation no longer panics"),
             unrecorded: condition("rule results fit within their memory limit again"),
             dropped: condition("a new RuleManager evaluates rules"),
-            lateness_ms: millis(engine.interval().saturating_mul(2).max(MIN_LATENESS)),
+            max_wait_ms: millis(engine.interval().saturating_mul(2).max(MIN_LATENESS)),
             last: Mutex::default(),
         }
     }
@@ -57,15 +58,15 @@ impl Conditions {
         self.last.lock()
     }
 
-    /// Records that a snapshot is waiting for evaluation. `has_skipped` is set if it replaces
-    /// another waiting snapshot.
+    /// Records that a snapshot is waiting for evaluation. `has_skipped` is set if the snapshot
+    /// replaces one that was still waiting.
     pub(super) fn arrived(&self, now_ms: i64, has_skipped: bool) {
         if !has_skipped {
-            self.last().waiting_ms = now_ms;
+            self.last().waiting_since_ms = now_ms;
             return;
         }
-        let waited_ms = now_ms.saturating_sub(self.last().waiting_ms);
-        if waited_ms >= self.lateness_ms {
+        let waited_ms = now_ms.saturating_sub(self.last().waiting_since_ms);
+        if waited_ms >= self.max_wait_ms {
             let message = format!(
                 "rules were not evaluated for {} s, so alerts are late; see the duration of each rule at /api/v1/rules",
                 waited_ms / 1_000

@@ -28,7 +28,7 @@ use tachometer_query::Source;
 use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::worker::Worker;
 
-/// One evaluation, as followers receive it.
+/// One evaluation, as a [`Follower`] receives it.
 #[derive(Debug)]
 pub struct Round<'a> {
     /// The generation of the snapshot that was evaluated, or `None` if no snapshot arrived.
@@ -39,8 +39,9 @@ pub struct Round<'a> {
     pub evaluation: &'a Evaluation,
 }
 
-/// Receives each evaluation until it is dropped. Unlike a [`RuleObserver`], a follower can be added
-/// to a running manager. It is called with the rules locked, so it must be quick.
+/// Receives each evaluation for as long as the follower is alive. Unlike a [`RuleObserver`], a
+/// follower can be added to a running manager. It is called with the rules locked, so it must be
+/// quick.
 pub trait Follower: Send + Sync {
     /// Called after each evaluation.
     fn followed(&self, round: &Round<'_>);
@@ -61,13 +62,15 @@ pub struct Evaluator {
     pub(super) observers: Vec<Arc<dyn RuleObserver>>,
     pub(super) followers: Mutex<Vec<Weak<dyn Follower>>>,
     pub(super) mailbox: Mailbox,
-    /// The time of the last snapshot, and the monotonic time at which it arrived.
-    pub(super) last: Mutex<Option<(i64, Duration)>>,
-    /// None if the engine does not record its own metrics.
+    /// The time of the last snapshot in milliseconds since the Unix epoch, and the monotonic time
+    /// at which it arrived.
+    pub(super) last_snapshot: Mutex<Option<(i64, Duration)>>,
+    /// The manager's self-monitoring metrics, or `None` if the engine does not record its own
+    /// metrics.
     pub(super) metrics: Option<Manager>,
-    pub(super) state: Option<StateFile>,
+    pub(super) state_file: Option<StateFile>,
     pub(super) conditions: Conditions,
-    /// Gives the series that the rules select priority in the history, until it is dropped.
+    /// While this guard exists, the history prioritizes the series that the rules select.
     pub(super) priority: Mutex<Option<Priority>>,
 }
 
@@ -92,7 +95,7 @@ impl Subscriber for Evaluator {
             self.mailbox.close_soon();
         }
         let elapsed = snapshot.elapsed();
-        *self.last.lock() = Some((now_ms, elapsed));
+        *self.last_snapshot.lock() = Some((now_ms, elapsed));
         if self.engine.is_manual() {
             self.evaluate(Some(snapshot.generation()), now_ms);
             return;
@@ -155,8 +158,8 @@ impl Evaluator {
         self.conditions.panicked();
     }
 
-    /// Takes a snapshot and evaluates all groups for it, waiting at most `limit`. Call this just
-    /// before the engine stops.
+    /// Takes a snapshot and waits at most `limit` for all groups to be evaluated for it. Call this
+    /// just before the engine stops.
     ///
     /// The history stores the results of rules with the next snapshot, so the results for the final
     /// snapshot are never stored. This extra snapshot lets the final one store the last results.
@@ -203,11 +206,11 @@ impl Evaluator {
         }
     }
 
-    /// Returns the engine's time or, if that is later, the time of the last snapshot plus the
-    /// monotonic time since then.
+    /// Returns the later of two times: the engine's time, and the time of the last snapshot plus
+    /// the monotonic time since then.
     pub(super) fn clock_ms(&self) -> i64 {
         let now = self.engine.now();
-        let last = *self.last.lock();
+        let last = *self.last_snapshot.lock();
         let advanced_by_elapsed = |(time, at): (i64, Duration)| {
             time.saturating_add(millis(now.elapsed.saturating_sub(at)))
         };
@@ -222,8 +225,8 @@ impl Evaluator {
         let evaluations_before = rules.evaluations;
         // If the engine is about to stop, there may be no later evaluation, so every group is due.
         let tick = if self.mailbox.is_closing() { Duration::MAX } else { self.engine.interval() };
-        let series = (&*self.source, self.source.as_bind());
-        let evaluate = || rules.evaluate_due(tick, now_ms, series, generation.is_some());
+        let source_and_bind = (&*self.source, self.source.as_bind());
+        let evaluate = || rules.evaluate_due(tick, now_ms, source_and_bind, generation.is_some());
         // The panic hook has reported the panic. The next snapshot evaluates the remaining rules.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {
             self.panicked();
@@ -249,15 +252,16 @@ impl Evaluator {
                 started.elapsed(),
             );
         }
-        let Some(file) = &self.state else { return };
+        let Some(file) = &self.state_file else { return };
         if !evaluation.transitions.is_empty() {
             file.changed();
         }
-        let active = rules.alerts().any(|(_, _, alert)| alert.state != AlertState::Resolved);
+        let has_active_alerts =
+            rules.alerts().any(|(_, _, alert)| alert.state != AlertState::Resolved);
         // With a manual clock, a call of `stop` during this evaluation found the rules locked and
         // left the final write to this function; see `save`.
         let is_final = self.engine.is_manual() && self.mailbox.is_stopping();
-        if !is_final && !file.is_due(now_ms, active) {
+        if !is_final && !file.is_due(now_ms, has_active_alerts) {
             return;
         }
         self.write(file, rules, now_ms);
@@ -300,7 +304,7 @@ impl Evaluator {
 
     /// Marks the state as changed, so that it will be written.
     pub(super) fn changed(&self) {
-        if let Some(file) = &self.state {
+        if let Some(file) = &self.state_file {
             file.changed();
         }
     }
@@ -324,7 +328,7 @@ impl Evaluator {
     /// Writes the state. With a manual clock, this does nothing if an evaluation is in progress,
     /// because that evaluation writes the state when it ends.
     pub(super) fn save(&self) {
-        let Some(file) = &self.state else { return };
+        let Some(file) = &self.state_file else { return };
         let rules = match self.rules.try_lock() {
             Some(rules) => rules,
             None if self.engine.is_manual() => return,

@@ -10,6 +10,7 @@ use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 pub(super) struct Mailbox {
     inner: Mutex<Inner>,
     changed: Condvar,
+    /// The engine's interval between snapshots.
     interval: Duration,
     /// The CPU budget, which can delay the evaluation of the newest snapshot.
     pub(super) pace: Pace,
@@ -24,6 +25,7 @@ struct Inner {
     /// Whether the engine is about to stop. The next evaluation may then be the last, so the CPU
     /// budget does not delay it.
     closing: bool,
+    /// Whether the rule thread has been asked to exit.
     stopping: bool,
     /// Whether the thread is evaluating the last message.
     is_busy: bool,

@@ -27,16 +27,17 @@ use tachometer_support::worker::Worker;
 /// Evaluates rules against an engine's history after each snapshot. Requires the `rules` and
 /// `history` features.
 ///
-/// Groups with no interval, or with an interval no longer than the engine's, are evaluated after
-/// every snapshot, at that snapshot's timestamp in the history. Other groups are evaluated once per
-/// interval. [Observers](super::RuleObserver) are called immediately after each evaluation.
+/// Groups with no interval, or with an interval that does not exceed the engine's, are evaluated
+/// after every snapshot, at that snapshot's timestamp in the history. Other groups are evaluated
+/// once per interval. [Observers](super::RuleObserver) are called immediately after each
+/// evaluation.
 ///
 /// All groups are evaluated after the engine's final snapshot.
 ///
 /// Dropping the manager stops it. If the engine keeps running and has no other manager, the drop is
-/// logged and shown in health reports, unless [`stop`](RuleManager::stop) was called first. Rules
-/// that fail, reach their alert limit, read further back than the history reaches or are evaluated
-/// late are reported in the same way.
+/// logged and shown in health reports, unless [`stop`](RuleManager::stop) was called first. A rule
+/// is reported in the same way if it fails, reaches its alert limit, reads further back than the
+/// history's retention, or is evaluated late.
 ///
 /// The series that the rules select have priority in the history.
 ///
@@ -162,13 +163,13 @@ impl RuleManager {
     /// Returns what was loaded from the state file at startup, or `None` if no state file is
     /// configured.
     pub fn saved_state(&self) -> Option<&SavedState> {
-        self.evaluator.state.as_ref().map(|file| &file.found)
+        self.evaluator.state_file.as_ref().map(|file| &file.found)
     }
 
     /// Returns the reason why alerts and silences currently cannot be saved to the state file, or
     /// `None` if there is no such problem.
     pub fn state_trouble(&self) -> Option<String> {
-        self.evaluator.state.as_ref()?.write_status.last_error()
+        self.evaluator.state_file.as_ref()?.write_status.last_error()
     }
 
     /// Stops the manager: waits for any evaluation in progress, saves the state and joins the

@@ -1,5 +1,6 @@
 //! The manager's self-monitoring metrics, which are registered if the engine has self-monitoring
-//! enabled. Where Prometheus has an equivalent, they use its name with the prefix `tachometer`.
+//! enabled. Where Prometheus has an equivalent, the metric has the same name, but with the prefix
+//! `tachometer`.
 
 use crate::{AlertState, Evaluation, Rules};
 use std::time::Duration;

@@ -73,7 +73,7 @@ struct Ownership {
 struct WriteSchedule {
     changed: bool,
     /// The time of the last write attempt.
-    written_ms: Option<i64>,
+    last_attempt_ms: Option<i64>,
 }
 
 /// Formats an I/O error with advice on how to fix it.
@@ -90,7 +90,8 @@ fn with_advice(error: &io::Error) -> String {
     format!("{error}; {advice}")
 }
 
-/// The stored state, or a description of the file's damage.
+/// The stored state and a description of the file's damage. At most one is set, and neither is if
+/// nothing was read.
 type LoadResult = (Option<RulesState>, Option<String>);
 
 /// Why a file could not be loaded.
@@ -212,21 +213,21 @@ impl StateFile {
         self.schedule().changed = true;
     }
 
-    /// Whether a write is due. While alerts are `active`, the file is refreshed periodically,
+    /// Whether a write is due. While alerts are active, the file is refreshed periodically,
     /// because its timestamp determines the downtime after a restart.
-    pub(super) fn is_due(&self, now_ms: i64, active: bool) -> bool {
+    pub(super) fn is_due(&self, now_ms: i64, has_active_alerts: bool) -> bool {
         let schedule = self.schedule();
-        let Some(written) = schedule.written_ms else { return true };
-        let elapsed_ms = now_ms.saturating_sub(written);
+        let Some(last_attempt_ms) = schedule.last_attempt_ms else { return true };
+        let elapsed_ms = now_ms.saturating_sub(last_attempt_ms);
         // A clock that steps back must not prevent writes.
         let has_elapsed = |period| !(0..millis(period)).contains(&elapsed_ms);
         (schedule.changed && has_elapsed(RULE_STATE_PERIOD))
-            || (active && has_elapsed(RULE_STATE_REFRESH))
+            || (has_active_alerts && has_elapsed(RULE_STATE_REFRESH))
     }
 
     /// Writes the state, and returns `true` on success. A failure leaves the previous file intact.
     pub(super) fn write(&self, state: &RulesState, now_ms: i64) -> bool {
-        *self.schedule() = WriteSchedule { changed: false, written_ms: Some(now_ms) };
+        *self.schedule() = WriteSchedule { changed: false, last_attempt_ms: Some(now_ms) };
         let ownership = self.ownership.lock();
         let is_written = ownership.write_lock.is_some() && {
             let written = self.replace(state);

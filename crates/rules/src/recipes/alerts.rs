@@ -49,7 +49,8 @@ impl AlertConfig {
         let setting_error =
             |(key, reason): (&str, String)| RecipeError::of("alerts", (key.to_owned(), reason));
         self.check().map_err(setting_error)?;
-        // Selects the expression for the consensus protocol, and replaces each `$` with the prefix.
+        // Selects the expression for the consensus protocol, and replaces each `$` with the metric
+        // name prefix.
         let for_protocol = |hotstuff2: &str, raft: &str| {
             let expression = match self.consensus {
                 ConsensusKind::Hotstuff2 => hotstuff2,
@@ -59,7 +60,7 @@ impl AlertConfig {
         };
         let recipes = [
             self.max_block_time.map(|Span(max)| {
-                // `check` has ensured that this is whole milliseconds and at most a day.
+                // `check` has ensured that `max` is whole milliseconds and at most a day.
                 let window = duration::format(MINUTE.max(max * 5)).unwrap_or_default();
                 let expression = for_protocol(
                     // Require a full window, because the rate would otherwise be too low.
@@ -190,8 +191,8 @@ impl AlertConfig {
     }
 }
 
-/// The 99th percentile over a minute. The first operand matches in-process and native histograms,
-/// and the second matches classic ones.
+/// The 99th percentile over a minute. The first operand of `or` matches in-process and native
+/// histograms, and the second matches classic ones.
 fn p99(histogram: &str, labels: &str) -> String {
     format!(
         "histogram_quantile(0.99, rate({histogram}{labels}[1m])) \

@@ -35,8 +35,10 @@ pub struct Anomaly {
     expression: String,
     window: Duration,
     offset: Duration,
+    /// The threshold, in standard deviations from the mean.
     z: f64,
     direction: Direction,
+    /// The minimum standard deviation.
     floor: Option<f64>,
 }
 
@@ -52,7 +54,7 @@ impl Anomaly {
     /// `window` that ended one minute ago.
     ///
     /// The expression can be a gauge selector or any expression that returns a vector, such as
-    /// `rate(requests_total[1m])` for a counter. Each rule evaluation evaluates such an expression
+    /// `rate(requests_total[1m])` for a counter. An expression other than a selector is evaluated
     /// at up to 60 points in the window.
     pub fn of(expression: impl Into<String>, window: Duration) -> Anomaly {
         Anomaly {

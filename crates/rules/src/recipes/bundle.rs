@@ -79,7 +79,8 @@ impl RuleFile {
     }
 }
 
-/// A unique group name: the bundle's ID, followed by its prefix or a number if that is taken.
+/// A unique group name: the bundle's ID, followed by its prefix or a number if another group
+/// already has that name.
 fn unique_group_name(bundle: &Bundle, groups: &[Group]) -> String {
     let is_free = |name: &str| groups.iter().all(|group| group.name != name);
     let candidates = [bundle.id(), format!("{}-{}", bundle.id(), bundle.prefix())];

@@ -19,9 +19,9 @@ use tachometer_support::limits::DEFAULT_HISTORY_TIERS;
 /// times the budget in both windows. The long window shows that the errors are significant. The
 /// short window shows that they are still occurring, so the alert resolves soon after they stop.
 ///
-/// A window that is longer than the [retention](BurnRate::kept) would cover less data than it
-/// claims, so pairs with such windows are omitted. The default retention of one day fits three of
-/// the workbook's four pairs.
+/// A window that is longer than the [retention](BurnRate::kept) would be only partly filled with
+/// data, so pairs with such windows are omitted. The default retention of one day fits three of the
+/// workbook's four pairs.
 ///
 /// ```
 /// use tachometer::rules::recipes::{BurnRate, Recipe};
@@ -229,8 +229,8 @@ impl BurnRate {
     }
 }
 
-/// Rounds to twelve digits, which removes the floating-point error from products such as
-/// `14.4 * (1 - 0.999)`.
+/// Rounds to twelve significant digits, which removes the floating-point error from products such
+/// as `14.4 * (1 - 0.999)`.
 fn rounded(value: f64) -> f64 {
     format!("{value:.11e}").parse().unwrap_or(value)
 }

@@ -6,7 +6,8 @@ use tachometer_query::Query;
 use tachometer_query::duration;
 use tachometer_query::syntax::Inspect;
 
-/// The number of steps in a subquery's window, which is enough for a deviation or a slope.
+/// The number of steps in a subquery's window, which is enough to estimate a standard deviation or
+/// a slope.
 const SUBQUERY_STEPS: u32 = 60;
 /// The minimum step, which is the default evaluation interval.
 const SHORTEST_STEP: Duration = Duration::from_secs(1);
@@ -16,6 +17,7 @@ const SHORTEST_STEP: Duration = Duration::from_secs(1);
 pub(super) struct Subject<'a> {
     pub(super) text: &'a str,
     is_selector: bool,
+    /// Whether the text can be an operand without parentheses.
     is_operand: bool,
 }
 

@@ -66,7 +66,8 @@ impl Recipe {
         window: Duration,
         bound: Bound,
     ) -> Recipe {
-        // A rate over a window that is not full is too low.
+        // The rate is underestimated until the counter's samples span the whole window, which would
+        // trigger an alert for a low rate.
         let needs_full_window = matches!(bound, Bound::Below(_) | Bound::AtMost(_));
         // Require a selector, because a rate of rates would treat every decrease as a reset.
         Recipe::with_subject(name, SERIES, series, |subject| {

@@ -12,9 +12,9 @@ use {
     tachometer_query::Matcher,
 };
 
-/// Above this size, samples that a history also stores are kept only as far back as rules read
-/// them.
-const DUPLICATED_BYTES: usize = 2 << 20;
+/// Once the table exceeds this size, samples that a history also stores are kept only as far back
+/// as rules read them.
+const UNTRIMMED_TABLE_BYTES: usize = 2 << 20;
 /// The size of a series and its map entry, apart from labels and samples.
 const SERIES_BYTES: usize = 256;
 
@@ -50,11 +50,12 @@ impl RecordedTable {
         (self.reach, self.is_in_history) = (reach, true);
     }
 
-    /// Drops samples older than `retention_ms`, and younger ones if they take too much memory.
+    /// Drops samples older than `retention_ms`, and newer ones too if the table exceeds its memory
+    /// limit.
     pub(crate) fn expire(&mut self, now_ms: i64, retention_ms: i64) {
         let oldest_ms = now_ms.saturating_sub(retention_ms);
         let (mut bytes, mut first_ms) = self.trim(now_ms, oldest_ms, oldest_ms);
-        if self.is_in_history && !self.trims_floats && bytes > DUPLICATED_BYTES {
+        if self.is_in_history && !self.trims_floats && bytes > UNTRIMMED_TABLE_BYTES {
             self.trims_floats = true;
             (bytes, first_ms) = self.trim(now_ms, oldest_ms, oldest_ms);
         }
@@ -115,6 +116,8 @@ impl RecordedSeries {
             samples.pop_front();
         }
         let (first_ms, count) = (samples.front()?.0, samples.len());
+        // Release spare capacity above about a quarter, but keep as much as `append` would add, so
+        // that the next sample does not reallocate.
         if samples.capacity() > count + count / 4 + 4 {
             samples.shrink_to(count + count / 8 + 2);
         }

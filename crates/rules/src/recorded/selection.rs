@@ -1,4 +1,5 @@
-//! Binds selectors to both the recorded series and the underlying source.
+//! Binds selectors to both the recorded series and the underlying source. A bound selector, or
+//! selection, remembers which series it matches from one evaluation to the next.
 
 use super::union::{Layer, Union};
 use super::{Layers, Recorded};
@@ -22,8 +23,8 @@ struct OverlaySelection {
     base: Box<dyn Selection>,
     recorded: Recorded,
     matchers: Arc<[Matcher]>,
-    /// Empty unless a recorded series matches. Positions in the table do not change during a read,
-    /// because only the evaluating thread writes to it.
+    /// The matching series of both layers, or empty if no recorded series matches. Positions in the
+    /// table do not change during a read, because only the evaluating thread writes to the table.
     union: Union,
 }
 

@@ -31,7 +31,7 @@ impl RecordedSeries {
 #[derive(Debug, Default)]
 pub(super) struct Reach {
     pub(super) by_name: HashMap<String, i64>,
-    /// The reach of selectors without a metric name.
+    /// How far back selectors without a metric name read. This applies to every metric.
     pub(super) unnamed: i64,
 }
 
@@ -92,7 +92,8 @@ impl RecordedTable {
             self.dropped += 1;
             return;
         }
-        // Doubling could exceed the memory limit by far, because all series grow at the same time.
+        // Grow by an eighth. Doubling the capacity could far exceed the memory limit, because all
+        // series grow at the same time.
         if samples.len() == samples.capacity() {
             samples.reserve_exact(samples.len() / 8 + 2);
         }

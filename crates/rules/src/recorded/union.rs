@@ -3,7 +3,7 @@
 use tachometer_query::Labels;
 use tachometer_query::bound::{ChangeLog, LogPosition, Shape, insert_all};
 
-/// The position of a series in a layer that does not have it.
+/// Replaces a series' position if the layer does not have that series.
 const ABSENT: u32 = u32::MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,6 +33,7 @@ impl Member {
 /// because the base can then be read directly.
 #[derive(Default)]
 pub(super) struct Union {
+    /// The label sets of the members, each at a stable index.
     shape: Shape,
     /// Sorted by labels.
     members: Vec<Member>,

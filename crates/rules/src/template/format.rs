@@ -7,7 +7,7 @@ const MAX_WIDTH: usize = 1_000;
 
 /// Formats like `%g`, which uses scientific notation if the exponent is below -4 or at least the
 /// precision. Without a precision, as for `%v`, it prints the fewest digits that identify the value
-/// and switches at an exponent of 6.
+/// and switches to scientific notation at an exponent of 6.
 pub(crate) fn general(value: f64, precision: Option<usize>) -> String {
     match value {
         _ if value.is_nan() => return "NaN".to_owned(),
@@ -144,6 +144,7 @@ fn truncate(text: &str, precision: Option<usize>) -> String {
     text.chars().take(precision.unwrap_or(usize::MAX)).collect()
 }
 
+/// Prefixes a number that has no sign with `+` or a space, if the verb has that flag.
 fn signed(verb: &Verb<'_>, text: String) -> String {
     let sign = ["+", " "].into_iter().find(|sign| verb.flags.contains(sign));
     match sign {

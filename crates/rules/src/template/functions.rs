@@ -48,7 +48,8 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
     };
     let with_context = |reason: String| format!("error calling {name}: {reason}");
     let result = match name {
-        // The caller short-circuits, so the result is the last argument.
+        // The caller returns early if an argument decides the result. None did, so the result is
+        // the last argument.
         "and" | "or" => Ok(args[args.len() - 1].clone()),
         "print" => Ok(Value::Text(print(args))),
         "println" => Ok(Value::Text(joined(args) + "\n")),
@@ -139,6 +140,7 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
     result.map_err(with_context)
 }
 
+/// Returns the error message for the argument `found`, which should have had the Go type `kind`.
 pub(super) fn expected(kind: &str, found: &Value) -> String {
     format!("wrong type for value; expected {kind}; got {}", found.type_name())
 }
@@ -282,7 +284,7 @@ fn title(text: &str) -> String {
     out
 }
 
-/// Splits an address into its host and its port, including the colon.
+/// Splits an address into its host and its port. The port keeps its leading colon.
 fn split_host_port(text: &str) -> (&str, &str) {
     match text.rsplit_once(':') {
         Some((host, _)) if host.starts_with('[') && host.ends_with(']') => {

@@ -21,8 +21,10 @@ struct Frame<'a> {
     before: Vec<Item>,
     /// The items of the first branch, once `else` has been reached.
     then: Option<Vec<Item>>,
-    /// The number of variables in scope before the structure, and at the start of its body.
-    variables: (usize, usize),
+    /// The number of variables in scope before the structure.
+    outer_variables: usize,
+    /// The number of variables in scope at the start of its body.
+    body_variables: usize,
     /// Whether this is an `else if` or `else with`, which shares the enclosing frame's `end`.
     is_chained: bool,
 }
@@ -113,7 +115,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Consumes the end of an action. Returns `true` if it trims the following whitespace.
+    /// Consumes the end of an action. Returns `true` for `-}}`, which trims the following
+    /// whitespace.
     fn close(&mut self) -> Result<bool, String> {
         self.skip_spaces();
         if self.text[..self.at].ends_with(SPACES) && self.eat("-}}") {
@@ -195,14 +198,24 @@ impl<'a> Parser<'a> {
         // Only `$` is in scope within a defined template.
         let defines = Some((name, mem::replace(&mut self.variables, vec![String::new()])));
         let before = mem::take(&mut self.items);
-        let (then, variables, is_chained) = (None, (1, 1), false);
-        self.frames.push(Frame { word, pipe, defines, before, then, variables, is_chained });
+        let (then, outer_variables, body_variables, is_chained) = (None, 1, 1, false);
+        self.frames.push(Frame {
+            word,
+            pipe,
+            defines,
+            before,
+            then,
+            outer_variables,
+            body_variables,
+            is_chained,
+        });
         Ok(())
     }
 
+    /// Parses the pipeline after `if`, `with` or `range`, and opens a frame for the body.
     fn begin(&mut self, word: &'a str, is_chained: bool) -> Result<(), String> {
         self.check_depth()?;
-        let before = self.variables.len();
+        let outer_variables = self.variables.len();
         self.skip_spaces();
         if self.at_close() {
             return self.fail(format!("missing value for {word}"));
@@ -211,9 +224,18 @@ impl<'a> Parser<'a> {
         if pipe.variables.len() > 1 && word != "range" {
             return self.fail(format!("too many declarations in {word}"));
         }
-        let variables = (before, self.variables.len());
+        let body_variables = self.variables.len();
         let (before, defines, then) = (mem::take(&mut self.items), None, None);
-        self.frames.push(Frame { word, pipe, defines, before, then, variables, is_chained });
+        self.frames.push(Frame {
+            word,
+            pipe,
+            defines,
+            before,
+            then,
+            outer_variables,
+            body_variables,
+            is_chained,
+        });
         Ok(())
     }
 
@@ -223,7 +245,7 @@ impl<'a> Parser<'a> {
             return self.fail("unexpected {{else}}");
         };
         frame.then = Some(mem::take(&mut self.items));
-        self.variables.truncate(frame.variables.1);
+        self.variables.truncate(frame.body_variables);
         let word = frame.word;
         self.skip_spaces();
         let after = self.at;
@@ -261,13 +283,14 @@ impl<'a> Parser<'a> {
                 _ => Item::Range,
             };
             self.items.push(item(frame.pipe, then, otherwise));
-            self.variables.truncate(frame.variables.0);
+            self.variables.truncate(frame.outer_variables);
             if !frame.is_chained {
                 return Ok(());
             }
         }
     }
 
+    /// Parses a pipeline that is enclosed in `depth` pairs of parentheses.
     fn pipe(&mut self, depth: usize) -> Result<Pipe, String> {
         self.skip_spaces();
         let at = self.at;

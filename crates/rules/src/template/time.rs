@@ -28,7 +28,8 @@ const WEEKDAYS: [&str; 7] =
 const DEFAULT_LAYOUT: &str = "2006-01-02 15:04:05.999999999 -0700 MST";
 
 /// The elements of a Go time layout, which are the fields of Go's reference time, 2006-01-02
-/// 15:04:05 -0700. Longer elements precede their prefixes, so that the longest one matches.
+/// 15:04:05 -0700. An element such as `January` is listed before its prefix `Jan`, so that the
+/// longest one matches.
 const CHUNKS: [&str; 32] = [
     "January", "Jan", "Monday", "Mon", "MST", "2006", "_2006", "__2", "_2", "002", "01", "02",
     "03", "04", "05", "06", "15", "PM", "pm", "-07:00", "-0700", "-07", "Z07:00", "Z0700", "Z07",
@@ -67,6 +68,7 @@ fn field(time: DateTime, chunk: &str) -> String {
         "5" => "%-S",
         "PM" => "%p",
         "pm" => "%P",
+        // The remaining elements are zone offsets, which are `Z` or zero in UTC.
         zone if zone.starts_with('Z') => "Z",
         zone => return zone.replace('-', "+").replace('7', "0"),
     };
@@ -108,7 +110,8 @@ fn format(ns: i64, layout: &str) -> String {
                 }
                 rest = &after[count..];
             }
-            // `Month` and `Janet` are literal text.
+            // Words that merely start with a layout element, such as `Month` and `Janet`, are
+            // literal text.
             Some("Jan" | "Mon") if after.starts_with(|c: char| c.is_ascii_lowercase()) => {
                 out += chunk.unwrap_or_default();
             }
@@ -165,6 +168,7 @@ pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<V
     let result = match (value, name, args) {
         _ if args.len() != arity => {
             let got = args.len();
+            // Return `None` rather than an error if the method does not exist.
             method(value, name)?;
             return Some(Err(format!("wrong number of args for {name}: want {arity} got {got}")));
         }

@@ -48,7 +48,8 @@ pub(crate) struct Arg {
     pub(crate) fields: Vec<String>,
     pub(crate) at: usize,
     pub(crate) end: usize,
-    /// The position that Go reports in errors: that of the field after the first word.
+    /// The byte offset that Go reports in errors: that of `.y` in `$x.y` or `.x.y`, or `at` if the
+    /// argument has only one part.
     pub(crate) report_at: usize,
 }
 

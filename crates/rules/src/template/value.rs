@@ -26,8 +26,8 @@ pub(crate) enum Value {
     Sample(Labels, Box<Value>),
     /// Nanoseconds since the Unix epoch.
     Time(i64),
-    /// A duration in nanoseconds. The flag marks a result of `toDuration`, which is a pointer in
-    /// Go.
+    /// A duration in nanoseconds. The flag is `true` for a result of `toDuration`, which in Go is a
+    /// pointer to a duration and so behaves differently in comparisons and conditions.
     Span(i64, bool),
     /// The number of a month or a weekday, and its name.
     Named(i64, &'static str),
