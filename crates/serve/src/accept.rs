@@ -27,8 +27,8 @@ impl MediaType {
         is_concrete.then_some(media)
     }
 
-    /// Returns how specifically `range` matches this type, or `None` if it does not match.
-    /// Parameters that this type lacks (`charset`, `escaping`) are ignored.
+    /// Returns how specifically `range` matches this type (higher is more specific), or `None` if
+    /// it does not match. Parameters that this type lacks (`charset`, `escaping`) are ignored.
     fn specificity(&self, range: &MediaType) -> Option<usize> {
         let level = match (&*range.kind, &*range.subtype) {
             ("*", "*") => 0,
@@ -62,9 +62,9 @@ pub(super) fn preferred_format<'a>(
         split_unquoted(accept, ',').filter_map(parse_media_range).collect();
     let (mut best_score, mut best_index) = ((0, 0, 0), 0);
     for (index, format) in formats.enumerate() {
-        let matches = ranges.iter().enumerate().filter_map(|(rank, (range, weight))| {
+        let matches = ranges.iter().enumerate().filter_map(|(position, (range, weight))| {
             // Earlier ranges rank higher.
-            Some((format.specificity(range)?, *weight, ranges.len() - rank))
+            Some((format.specificity(range)?, *weight, ranges.len() - position))
         });
         // Among equally specific ranges, the higher weight wins.
         let Some((specificity, weight, rank)) = matches.max() else { continue };

@@ -6,7 +6,7 @@
 //!
 //! | Series | The statistics describe |
 //! |---|---|
-//! | floats | The samples in the window, including both ends, as in `avg_over_time`. |
+//! | floats | The samples in the window, selected as in `avg_over_time`. |
 //! | histograms | The values recorded in the window. The minimum and maximum are HDR bucket bounds, and are omitted for explicit buckets. |
 //! | counters (by metadata or a `_total` suffix) | The per-second rates between consecutive samples. `…_sum` is the total increase. |
 //!
@@ -37,7 +37,7 @@ pub(super) fn render(
     now: i64,
     form: &Form,
 ) -> Result<String, ApiError> {
-    let window = match form.first("window").map(times::duration) {
+    let window_ms = match form.first("window").map(times::duration) {
         None => DEFAULT_AGGREGATION_WINDOW.as_millis() as i64,
         Some(Ok(ns)) if ns >= 1_000_000 => ns / 1_000_000,
         Some(invalid) => {
@@ -55,7 +55,8 @@ pub(super) fn render(
         ));
     }
     let to = time(form, "time")?.unwrap_or(now);
-    let from = to.saturating_sub(window).saturating_add(i64::from(request.settings().left_open));
+    // `from` is inclusive, so a window that excludes its start begins one millisecond later.
+    let from = to.saturating_sub(window_ms).saturating_add(i64::from(request.settings().left_open));
     let mut reader = Reader { request, from, to, floats: Vec::new() };
     let metadata = source.metadata(None);
     let counters =
@@ -84,8 +85,8 @@ pub(super) fn render(
     let mut out = String::new();
     let groups: Vec<_> =
         groups.iter_mut().filter_map(|(key, group)| Some((key, group.statistics()?))).collect();
-    for metric in groups.chunk_by(|a, b| a.0.0 == b.0.0) {
-        write_metric(&mut out, metric, window)?;
+    for metric_rows in groups.chunk_by(|((name, _), _), ((next_name, _), _)| name == next_name) {
+        write_metric(&mut out, metric_rows, window_ms)?;
     }
     Ok(out)
 }

@@ -37,7 +37,8 @@ impl Api {
         let ((start, end), step_ms) = parse_range(form)?;
         let context = with_client_limits(context, form)?;
         let limit = limit(form)?;
-        // Reject an oversized response during evaluation, unless `limit` may shorten it.
+        // Reject an oversized response during evaluation, unless the `limit` parameter may shorten
+        // the response.
         if let Some(request) = current::request().filter(|_| limit == usize::MAX) {
             let max_bytes = MAX_HTTP_QUERY_ANSWER_BYTES;
             let error = response_too_large(max_bytes);
@@ -47,8 +48,8 @@ impl Api {
     }
 }
 
-/// Returns the size in bytes of a response that contains `ranges`. Stops counting once it exceeds
-/// the limit.
+/// Returns the size in bytes of a response that contains `ranges`. Stops counting once the size
+/// exceeds `MAX_HTTP_QUERY_ANSWER_BYTES`.
 fn text_length(ranges: Vec<SampleRange>) -> usize {
     let success = SuccessBody { answer: Answer::Matrix(ranges), suffix: String::new(), length: 0 };
     let (mut chunk, mut next, mut length) = (Vec::new(), Some((0, 0)), 0);
@@ -150,8 +151,8 @@ fn write_sample(sample: &InstantSample, out: &mut Json) {
 /// Writes a series from point `first`: its floats, then its histograms. Stops once `out` has `size`
 /// bytes, and then returns the point to resume from.
 fn write_series(range: &SampleRange, first: usize, size: usize, out: &mut Json) -> Option<usize> {
-    let floats = range.floats.len();
-    let total = floats + range.histograms.len();
+    let float_count = range.floats.len();
+    let total = float_count + range.histograms.len();
     if first == 0 {
         out.separate();
         out.text.push('{');
@@ -162,16 +163,16 @@ fn write_series(range: &SampleRange, first: usize, size: usize, out: &mut Json) 
         if point > first && out.text.len() >= size {
             return Some(point);
         }
-        if point == floats {
-            out.text.push_str(if floats > 0 { "]" } else { "" });
+        if point == float_count {
+            out.text.push_str(if float_count > 0 { "]" } else { "" });
             out.field("histograms", raw("["));
         } else if point == 0 {
             out.field("values", raw("["));
         }
         out.separate();
-        point += match &range.floats[point.min(floats)..] {
+        point += match &range.floats[point.min(float_count)..] {
             [] => {
-                let (time, value) = &range.histograms[point - floats];
+                let (time, value) = &range.histograms[point - float_count];
                 timestamped(*time, &**value).write(out);
                 1
             }
@@ -238,6 +239,7 @@ pub(super) fn body(
             return Err(response_too_large(MAX_HTTP_QUERY_ANSWER_BYTES).into());
         }
     }
+    // If no chunk was discarded, `text` is the complete response.
     if success.length == text.len() {
         return Ok((Body::Shared(Arc::new(text)), success.length));
     }

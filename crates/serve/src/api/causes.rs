@@ -5,8 +5,8 @@
 //!   "rules":[{"name":"RaftFollowerSilent","firing":334,"pending":0}],"alerts":[0,1,2]}]
 //! ```
 //!
-//! `alerts` holds positions in the update's list of alerts, worst first. A [`Listing`] can shorten
-//! that list, but the other fields always describe all alerts of the cause.
+//! `alerts` holds positions in the update's list of alerts, worst first. A [`Listing`] can omit
+//! alerts, but the other fields always describe all alerts of the cause.
 
 use super::write::to_json;
 use super::{ActiveAlerts, ApiError, Listing};

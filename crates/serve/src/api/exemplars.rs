@@ -54,6 +54,7 @@ impl Api {
     }
 }
 
+/// Serializes an exemplar. `divisor` converts its value from the recorded unit to the exported one.
 fn exemplar_json(exemplar: &Exemplar, divisor: f64) -> Value {
     let to_hex = |bytes: &[u8]| {
         let mut text = vec![0; 2 * bytes.len()];

@@ -1,8 +1,8 @@
 //! Validates API calls, forwards them to a backend, and passes its responses through unchanged.
 //!
 //! Only standard API parameters are forwarded, and single-valued ones only once. Other parameters,
-//! such as a tenant or a data source, are reserved for the operator. Queries are not parsed here,
-//! because the backend may support a larger language.
+//! such as a tenant or a data source, can be set only by the operator, not by clients. Queries are
+//! not parsed here, because the backend may support a larger language.
 
 use super::parameters::{apply_client_limits, limit, metadata_limits, parse_range, time};
 use super::{ApiError, Call, Endpoint, Form, excerpt};

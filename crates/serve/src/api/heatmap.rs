@@ -5,8 +5,8 @@
 //!
 //! HDR histograms have more buckets than a screen can show, so each power-of-two range is divided
 //! into [`RESOLUTION`] rows: a value `v` is in row `floor(log2(v) * RESOLUTION)`. All responses use
-//! the same rows, so their columns can be aligned and added. A classic histogram's bucket that is
-//! wider than a row is spread evenly over its rows.
+//! the same rows, so their columns can be aligned and added. If a bucket of a classic histogram is
+//! wider than a row, its count is spread evenly over the rows that it covers.
 //!
 //! ```json
 //! {"resolution":4,"columns":[{"time":1700000000,"count":12,"zero":0,"quantiles":[0.0001],"first":-53,"counts":[3,0,9]}]}
@@ -35,15 +35,15 @@ type Columns = BTreeMap<i64, Distribution>;
 
 impl Api {
     pub(super) fn heatmap(&self, context: &Context, form: &Form) -> Data {
-        let (span, step_ms) = parse_range(form)?;
-        if (span.1 - span.0) / step_ms >= MAX_HEATMAP_COLUMNS as i64 {
+        let ((start, end), step_ms) = parse_range(form)?;
+        if (end - start) / step_ms >= MAX_HEATMAP_COLUMNS as i64 {
             let reason = format!(
                 "a heat map can have at most {MAX_HEATMAP_COLUMNS} columns; use a longer step"
             );
             return Err(ApiError::bad_data(reason));
         }
         let context = with_client_limits(context, form)?;
-        let answer = query(form)?.range_in(&*self.source, span, step_ms, &context)?;
+        let answer = query(form)?.range_in(&*self.source, (start, end), step_ms, &context)?;
         Ok(render(&columns(&answer)?, &quantiles(form)?)?)
     }
 }
@@ -127,6 +127,7 @@ fn add_bucket(
     )
 }
 
+/// Converts a classic histogram's pairs of upper bound and cumulative count to a distribution.
 fn from_cumulative(mut bounds: Vec<(f64, f64)>) -> Distribution {
     bounds.retain(|(_, count)| count.is_finite());
     bounds.sort_by(|a, b| a.0.total_cmp(&b.0));

@@ -17,9 +17,9 @@
 //! [`Responder`](crate::Responder) returns a single tick, so its clients poll.
 //!
 //! Viewers share the results for a snapshot, so two viewers of the same panels cost one evaluation.
-//! With a backend, evaluation times are aligned so that viewers can share results too. `gap` is
-//! then the time between ticks, and `spacing` the time between the backend's samples, once it is
-//! known.
+//! With a backend (a remote server that answers the queries), evaluation times are aligned so that
+//! viewers can share results too. `gap` is then the time between ticks, and `spacing` the time
+//! between the backend's samples, once it is known.
 
 use super::heatmap::{self, quantiles};
 use super::parameters::limit;
@@ -118,7 +118,7 @@ impl Dashboard {
         if results.time_ms != time_ms {
             *results = ResultCache { time_ms, texts: HashMap::new() };
         }
-        // Bound the cache. Further expressions are evaluated separately for each viewer.
+        // Once the cache is full, further expressions are evaluated separately for each viewer.
         if results.texts.len() < MAX_HTTP_LIVE_SHARED {
             results.texts.insert(key, text);
         }
@@ -159,8 +159,8 @@ impl Api {
         let spacing =
             self.remote.as_ref().and_then(|remote| remote.spacing(&dashboard.engine, now));
         let time_ms = if self.remote.is_some() {
-            // Align the time so that viewers share results, but finely enough to show new samples
-            // soon.
+            // Align the time so that viewers share results, but use steps that are short enough for
+            // new samples to appear promptly.
             let gap = HTTP_LIVE_BACKEND_GAP.max(spacing.unwrap_or_default() / 3).as_millis() as i64;
             now.div_euclid(gap) * gap
         } else {
@@ -174,20 +174,20 @@ impl Api {
         let notes = self.rules.as_ref().map(|rules| rules.notes()).transpose()?;
         let evaluate_all = |texts: Vec<_>, quantiles: Option<_>| {
             list(texts.into_iter().map(move |text| {
-                let before = request.bytes();
+                let bytes_before = request.bytes();
                 let settings =
                     Settings { time_limit: request.time_left(), ..context.settings().clone() };
-                let text = self.evaluate_cached(
+                let json = self.evaluate_cached(
                     text,
                     quantiles,
                     time_ms,
                     request,
                     &context.with_settings(settings),
                 );
-                // Only the text remains allocated, whether or not the evaluation succeeded, so
+                // Only the JSON remains allocated, whether or not the evaluation succeeded, so
                 // return the rest to the request's memory limit.
-                request.recover(before, text.len());
-                raw(text)
+                request.recover(bytes_before, json.len());
+                raw(json)
             }))
         };
         let tick = object(|out| {

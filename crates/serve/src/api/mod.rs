@@ -131,7 +131,8 @@ pub(super) trait RulesProvider: Send + Sync {
     /// The alerts that are pending or firing, grouped by cause.
     fn active(&self, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError>;
 
-    /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric.
+    /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric or
+    /// reads further back than the history's retention.
     fn notes(&self) -> Result<String, ApiError>;
 
     fn events(&self) -> &Arc<Events>;
@@ -278,6 +279,7 @@ impl QueryHandler for Api {
         let _entered = current::enter(&context);
         let (expanded, _) = request.without_waiting(|| self.expand_windows(call, form));
         let expanded = expanded?;
+        // The memory that was used to expand `$window` does not count towards the query's limit.
         request.recover(0, 0);
         let form = expanded.as_ref().unwrap_or(form);
         if call.endpoint == Endpoint::Aggregated {
@@ -320,8 +322,8 @@ impl QueryHandler for Api {
             }
         };
         let reservation = Some(Arc::new(request.reserve_response(bytes)?));
-        let head = Reply::text(Code::Ok, "application/json", String::new());
-        Ok(Reply { reservation, body, ..head })
+        let empty_reply = Reply::text(Code::Ok, "application/json", String::new());
+        Ok(Reply { reservation, body, ..empty_reply })
     }
 }
 

@@ -30,8 +30,8 @@ pub(super) fn parse_range(form: &Form) -> Result<((i64, i64), i64), ApiError> {
         return Err(ApiError::parameter("end", "end timestamp must not be before start time"));
     }
     let step = form.first("step").unwrap_or_default();
-    let step = times::duration(step).map_err(|reason| ApiError::parameter("step", reason))?;
-    let step_ms = step / 1_000_000;
+    let step_ns = times::duration(step).map_err(|reason| ApiError::parameter("step", reason))?;
+    let step_ms = step_ns / 1_000_000;
     if step_ms <= 0 {
         let reason = "the step must be at least one millisecond";
         return Err(ApiError::parameter("step", reason));

@@ -1,7 +1,7 @@
 //! Connects the query API and the dashboard to a remote backend.
 //!
-//! A rate over a window shorter than the backend's sample spacing (the time between two samples) is
-//! empty, so the spacing is probed periodically and reported to the dashboard.
+//! The backend's sample spacing is the time between two of its samples. A rate over a shorter
+//! window has no result, so the spacing is probed periodically and reported to the dashboard.
 
 use super::{Call, Form, Remote, RemoteResult, forward};
 use crate::backend::Backend;

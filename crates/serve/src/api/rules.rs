@@ -126,7 +126,7 @@ fn alert_event(change: &Transition) -> String {
 /// The filters of a rules request. An empty list matches everything.
 struct RuleFilter<'a> {
     /// Selects only alerting rules (`true`) or only recording rules (`false`).
-    alerts: Option<bool>,
+    is_alert: Option<bool>,
     names: Vec<&'a str>,
     groups: Vec<&'a str>,
     files: Vec<&'a str>,
@@ -141,7 +141,7 @@ struct RuleFilter<'a> {
 
 impl<'a> RuleFilter<'a> {
     fn parse(form: &'a Form) -> Result<RuleFilter<'a>, ApiError> {
-        let alerts = match form.first("type") {
+        let is_alert = match form.first("type") {
             None => None,
             Some(kind) if kind.eq_ignore_ascii_case("alert") => Some(true),
             Some(kind) if kind.eq_ignore_ascii_case("record") => Some(false),
@@ -174,8 +174,8 @@ impl<'a> RuleFilter<'a> {
                 "the parameter is required with group_next_token",
             ));
         }
-        let labels = selection(form)?.0;
-        Ok(RuleFilter { alerts, names, groups, files, labels, exclude_alerts, limit, page_token })
+        let (labels, _time_range) = selection(form)?;
+        Ok(RuleFilter { is_alert, names, groups, files, labels, exclude_alerts, limit, page_token })
     }
 
     /// Reduces `groups` to the requested page, and returns the token of the next page, if any.
@@ -202,7 +202,7 @@ impl<'a> RuleFilter<'a> {
     }
 
     fn matches_rule(&self, rule: &Rule) -> bool {
-        self.alerts.is_none_or(|alerts| alerts == rule.is_alert())
+        self.is_alert.is_none_or(|is_alert| is_alert == rule.is_alert())
             && (self.names.is_empty() || self.names.contains(&rule.name()))
             && (self.labels.is_empty() || matches_any(&self.labels, &Labels::new(rule.labels())))
     }
