@@ -1,6 +1,6 @@
 //! The dashboard's files, embedded unchanged from `assets`. There is no build step, and nothing is
-//! loaded from other origins. Each file is compressed once, on first use, except the index page,
-//! whose content depends on the request path.
+//! loaded from other origins. Each file is compressed once, on first use. The index page is
+//! compressed for every request, because its content depends on the request path.
 //!
 //! Clients revalidate cached files on every use (`ETag`, `Cache-Control: no-cache`), so the
 //! dashboard never mixes files from two versions. [`CONTENT_SECURITY_POLICY`] grants only the
@@ -15,7 +15,7 @@ use std::sync::{Arc, OnceLock};
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// The index page's placeholder for the relative path to its files.
+/// The placeholder in the index page for the relative path from that page to the other files.
 const ROOT: &str = "{{root}}";
 
 const HTML: &str = "text/html; charset=utf-8";
@@ -75,10 +75,9 @@ const INDEX: &str = if cfg!(feature = "page") { include_str!("assets/index.html"
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Asset {
-    /// The index page, with the relative path to its files.
-    Index {
-        root: String,
-    },
+    /// The index page. `root` replaces the [`ROOT`] placeholder.
+    Index { root: String },
+    /// An index into [`FILES`].
     File(usize),
 }
 
@@ -93,7 +92,8 @@ impl Asset {
     /// Returns the asset at `path`, which is relative to the listener's prefix.
     pub(super) fn from_path(path: &str, prefix: &str) -> Option<Asset> {
         match path {
-            // Without a trailing slash, relative URLs resolve against the parent directory.
+            // Without a trailing slash, relative URLs resolve against the parent directory, so they
+            // must repeat the last segment of the prefix.
             "" => {
                 let last = prefix.rsplit('/').next().unwrap_or_default();
                 Some(Asset::Index { root: format!("{last}/") })

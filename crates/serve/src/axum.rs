@@ -44,7 +44,8 @@ pub fn router(engine: &Engine) -> Result<Router, Error> {
 }
 
 impl ListenerBuilder {
-    /// Like [`router`], but uses this builder's prefix, formats, sums and credentials.
+    /// Like [`router`], but uses this builder's prefix, formats, [sums](ListenerBuilder::sum_over)
+    /// and credentials.
     ///
     /// Connection settings (limits, the allow list and TLS) do not apply. Configure them in the
     /// application's server.
@@ -58,12 +59,12 @@ impl ListenerBuilder {
     pub fn router(self, engine: &Engine) -> Result<Router, Error> {
         let config = self.config.clone();
         let responder = self.responder(engine)?;
-        let has_calls = config.api || config.alerts;
+        let has_api = config.api || config.alerts;
         let mut paths = vec!["/metrics", "/health", "/health/live", "/health/ready", "/stats"];
-        if has_calls {
+        if has_api {
             paths.extend(["/api/v1/{*rest}", "/metrics/aggregated"]);
         }
-        let matches_api_wildcard = |path: &str| has_calls && path.starts_with("/api/v1/");
+        let matches_api_wildcard = |path: &str| has_api && path.starts_with("/api/v1/");
         paths.extend(config.custom.paths().filter(|path| !matches_api_wildcard(path)));
         if config.has_dashboard() {
             paths.push("/page/{file}");
@@ -101,7 +102,8 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
     };
     let Ok(body) = body else { return StatusCode::PAYLOAD_TOO_LARGE.into_response() };
     let body = body.to_vec();
-    // The server drops this future when the client disconnects, which cancels the query.
+    // The server drops this future when the client disconnects, and `guard` with it. That cancels
+    // the query, because `requester` can no longer be upgraded.
     let guard = Arc::new(());
     let requester = Arc::downgrade(&guard);
     let respond = move || {

@@ -49,6 +49,7 @@ pub struct ListenerBuilder {
     allowed: Vec<Network>,
     /// Defaults to `0o600`.
     socket_mode: Option<u32>,
+    /// The paths of the certificate and of the private key.
     #[cfg(feature = "tls")]
     tls: Option<(PathBuf, PathBuf)>,
     /// The first invalid setting, reported by `bind`.
@@ -225,8 +226,8 @@ impl ListenerBuilder {
 
     fn accept_token(mut self, token: &Credential) -> Self {
         let token = token.follow("bearer_token", |token| {
-            let is_visible = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
-            if token.is_empty() || !token.bytes().all(is_visible) {
+            let is_printable = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
+            if token.is_empty() || !token.bytes().all(is_printable) {
                 return Err(
                     "a token must consist of one or more visible ASCII characters".to_owned()
                 );
@@ -243,7 +244,7 @@ impl ListenerBuilder {
     /// Sets whether `/health` and the paths below it also require credentials.
     ///
     /// By default, any client that may connect can read them, because probes rarely have
-    /// credentials and only learn whether the engine is working.
+    /// credentials, and the responses reveal only whether the engine is working.
     pub fn protect_health(mut self, enabled: bool) -> Self {
         self.config.auth.protect_health = enabled;
         self

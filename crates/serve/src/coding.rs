@@ -1,8 +1,9 @@
 //! Content codings for compressing responses.
 //!
-//! gzip is always available, because scrapers request it by default and it shrinks a scrape to a
-//! tenth. zstd is faster but needs a C compiler, so it is a separate feature. Both use their
-//! fastest level, because compression runs on the thread that serves all clients.
+//! gzip is always available, because scrapers request it by default and it shrinks a scrape
+//! response to a tenth of its size. zstd is faster but needs a C compiler, so it is a separate
+//! feature. Both use their fastest level, because compression runs on the thread that serves all
+//! clients.
 
 use std::io::Write as _;
 

@@ -11,8 +11,9 @@
 //! | `Evaluating` | `deliver` | `Sending`, or `Live` for a dashboard's first tick |
 //! | `Sending` | the end of the response | `Reading` with keep-alive, otherwise `Closing` |
 //!
-//! `Streaming` and `Live` last until the connection ends. `Live` repeats its call (a request that
-//! the thread pool handles) for each tick (an update of the dashboard).
+//! `Streaming` and `Live` last until the connection ends. A *call* is a request that the thread
+//! pool handles, and a *tick* is an update of the dashboard. A `Live` connection repeats its call
+//! for each tick.
 //!
 //! Every state has a deadline, so a stalled connection always ends:
 //!
@@ -81,8 +82,8 @@ pub(super) struct Connection<S> {
     /// Whether the client has closed its write half.
     read_closed: bool,
     responses_started: u32,
-    /// Whether the connection was accepted beyond the connection limit. If so, its first request
-    /// decides whether it is admitted.
+    /// Whether the connection was accepted beyond the connection limit. If so, the worker decides
+    /// whether to admit it when its first request arrives.
     is_extra: bool,
     /// When the connection was accepted, or its last response was sent.
     idle_since: Instant,
@@ -262,7 +263,8 @@ impl<S: Stream> Connection<S> {
         }
     }
 
-    /// Starts sending `reply`. Without a request, the connection closes afterwards.
+    /// Starts sending `reply`. `request` is the request being answered and the time at which it was
+    /// read. If it is `None`, the connection closes after the response.
     fn start_response(&mut self, reply: Reply, request: Option<(&Request, Instant)>, now: Instant) {
         let (is_head, keep_alive) =
             request.map_or((false, false), |(request, _)| (request.is_head, request.keep_alive));
@@ -278,7 +280,8 @@ impl<S: Stream> Connection<S> {
         self.deadline = now + HTTP_WRITE_TIMEOUT;
     }
 
-    /// Rejects an invalid request and closes the connection, because later input cannot be framed.
+    /// Rejects an invalid request and closes the connection, because it is unknown where the next
+    /// request would start.
     fn reject_invalid(
         &mut self,
         code: Code,
@@ -351,6 +354,8 @@ impl<S: Stream> Connection<S> {
             match self.stream.read(&mut self.buffer[self.filled..]) {
                 Ok(0) => self.read_closed = true,
                 Ok(len) => {
+                    // The first byte of a later request replaces the idle timeout with the request
+                    // timeout.
                     if self.filled == 0 && self.responses_started > 0 {
                         self.deadline = now + self.limits.request_time;
                     }

@@ -3,8 +3,8 @@
 //! The rule evaluation thread serializes each change once (`api::rules`) and appends it to a ring
 //! buffer. Each stream has a cursor into the ring, and continues once its client has received the
 //! previous batch. A `generation` event reports that the rules were evaluated for a snapshot. Only
-//! the latest one is kept, because it supersedes the earlier ones. The lock is held only to append
-//! and copy text, never during I/O.
+//! the latest `generation` event is kept, because it supersedes the earlier ones. The lock is held
+//! only to append and copy text, never during I/O.
 //!
 //! A stream's cursor can fall out of the ring. If a single evaluation produced more changes than
 //! the ring holds, the client receives a `missed` event. If the client was too slow, its connection
@@ -23,17 +23,18 @@ pub(super) const PREAMBLE: &[u8] = b"retry: 1000\n\n";
 /// A comment, which keeps an idle stream open and which clients ignore.
 pub(super) const HEARTBEAT: &[u8] = b":\n\n";
 
-/// A thread or task that is woken when there are new events, and then polls its streams.
+/// A thread or task that is woken when there are new events, and then reads from its event streams.
 pub(super) trait Subscriber: Send + Sync {
     fn wake(&self);
 }
 
-/// Serializes an event on demand, because it may have no readers.
+/// Serializes an event on demand, because the event may never be read.
 pub(super) type LazyEvent = Box<dyn Fn() -> String + Send>;
 
 /// The event log of one listener.
 pub(super) struct Events {
-    /// The prefix of each event ID, which distinguishes IDs from earlier runs of the process.
+    /// The prefix of each event ID. It differs between runs of the process, so that an ID from an
+    /// earlier run is not mistaken for a current one.
     run_id: String,
     inner: Mutex<Inner>,
 }
@@ -56,7 +57,7 @@ struct Inner {
 
 impl Inner {
     /// Returns the sequence number of the oldest event in the ring.
-    fn first(&self) -> u64 {
+    fn oldest(&self) -> u64 {
         self.next - self.ring.len() as u64
     }
 
@@ -120,15 +121,15 @@ impl Events {
             None => inner.next,
             Some(id) => match sequence_number(id).and_then(|last| last.checked_add(1)) {
                 Some(next) if next <= inner.next => {
-                    let missed = inner.first().saturating_sub(next);
+                    let missed = inner.oldest().saturating_sub(next);
                     stream.missed = (missed > 0).then(|| missed.to_string());
-                    next.max(inner.first())
+                    next.max(inner.oldest())
                 }
                 // The ID is invalid or from another run. Replay the ring, and report an unknown
                 // number of missed events.
                 _ => {
                     stream.missed = Some("null".to_owned());
-                    inner.first()
+                    inner.oldest()
                 }
             },
         };
@@ -165,19 +166,19 @@ impl EventStream {
     /// latest evaluation itself pushed out do not count: no client could have read them.
     pub(super) fn is_lagging(&self) -> bool {
         let inner = self.events.inner.lock();
-        self.next < inner.first() && self.next < inner.evaluation_start
+        self.next < inner.oldest() && self.next < inner.evaluation_start
     }
 
     /// Appends up to one batch of pending events to `out`.
     pub(super) fn read_batch(&mut self, out: &mut Vec<u8>) -> ReadOutcome {
         let inner = self.events.inner.lock();
-        let first = inner.first();
-        if self.next < first {
+        let oldest = inner.oldest();
+        if self.next < oldest {
             if self.next < inner.evaluation_start {
                 return ReadOutcome::Lagged;
             }
-            self.missed = Some((first - self.next).to_string());
-            self.next = first;
+            self.missed = Some((oldest - self.next).to_string());
+            self.next = oldest;
         }
         if let Some(missed) = self.missed.take() {
             out.extend_from_slice(
@@ -185,7 +186,7 @@ impl EventStream {
             );
         }
         while self.next < inner.next && out.len() < HTTP_EVENT_BATCH_BYTES {
-            let text = &inner.ring[(self.next - first) as usize];
+            let text = &inner.ring[(self.next - oldest) as usize];
             out.extend_from_slice(text.as_bytes());
             self.next += 1;
         }

@@ -16,8 +16,8 @@ type NewEncoder = fn() -> Box<dyn Encoder>;
 /// The built-in formats. The first is the default, for clients that have no preference or accept
 /// none of them.
 ///
-/// Parameters distinguish versions. A client that requests a different value does not receive the
-/// format, but one that omits the parameter does.
+/// Media type parameters distinguish versions. A client that requests a different parameter value
+/// does not receive the format, but one that omits the parameter does.
 const BUILT_IN: &[(&str, NewEncoder)] = &[
     ("text/plain; version=0.0.4", || Box::new(TextEncoder::new())),
     (OPENMETRICS, || Box::new(OpenMetricsEncoder::new())),

@@ -13,10 +13,10 @@
 //! one of the `formats`, `response` writes response heads, and `metrics` records the listener's
 //! metrics.
 //!
-//! Each iteration of the worker first reads from all clients and then takes one snapshot for all
-//! pending scrapes. A hundred simultaneous scrapes cost one snapshot, plus one encoding pass per
-//! format and content encoding. Each scrape still receives a snapshot that was started after its
-//! request arrived.
+//! In each turn of its event loop, the worker first reads from all clients and then takes one
+//! snapshot for all pending scrapes. A hundred simultaneous scrapes cost one snapshot, plus one
+//! encoding pass per format and content encoding. Each scrape still receives a snapshot that was
+//! started after its request arrived.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -221,9 +221,9 @@ impl Listener {
     /// Stops the listener: closes all connections, including those with a request in progress,
     /// releases the port and joins the thread.
     ///
-    /// This takes about a millisecond, or until the snapshot in progress is finished. Further calls
-    /// have no effect. In a forked child process this does nothing, because the thread and the
-    /// sockets belong to the parent.
+    /// This takes about a millisecond. If a snapshot is in progress, it also waits for that
+    /// snapshot. Further calls have no effect. In a forked child process this does nothing, because
+    /// the thread and the sockets belong to the parent.
     pub fn stop(&self) {
         if !self.thread.is_forked() {
             // Release pairs with the acquire in `worker::Worker::run`, so the worker sees all

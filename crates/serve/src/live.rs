@@ -22,8 +22,8 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    /// Returns the pace for an engine's snapshot `interval`. With rules, each evaluation wakes the
-    /// stream. Without rules, the stream polls once per `interval`.
+    /// Returns the pace for an engine's snapshot `interval`. If the listener serves rules, each
+    /// rule evaluation wakes the stream. Without rules, the stream polls once per `interval`.
     pub(super) fn new(interval: Option<Duration>, has_rules: bool, uses_backend: bool) -> Pace {
         let min_gap = if uses_backend { HTTP_LIVE_BACKEND_GAP } else { HTTP_LIVE_GAP };
         let poll_interval = interval.unwrap_or(HTTP_LIVE_PATIENCE).min(HTTP_LIVE_PATIENCE);

@@ -49,7 +49,7 @@ tachometer_engine::labels! {
         Unavailable = "503",
     }
 
-    /// The limit at which the listener closed a connection.
+    /// The limit that made the listener close a connection.
     pub(super) enum Limit("limit") {
         Idle = "idle",
         Write = "write",
@@ -68,6 +68,7 @@ tachometer_engine::labels! {
 pub(super) struct ListenerMetrics {
     handles: Option<Handles>,
     pub(super) totals: Totals,
+    /// Reports failed scrapes in the log and in health reports.
     scrape_failures: Option<Condition>,
 }
 

@@ -82,8 +82,8 @@ impl FromStr for Network {
         if network != network.trunc() {
             return Err(invalid(&format!("has host bits set; write {}", network.trunc())));
         }
-        // An IPv4-mapped network is treated as an IPv4 network, without the 96 bits of the
-        // mapping's prefix.
+        // An IPv4-mapped network is treated as an IPv4 network. Its prefix length then excludes the
+        // 96 bits of `::ffff:` that precede the IPv4 address.
         let address = network.addr().to_canonical();
         let ipv4_prefix_len =
             network.prefix_len().checked_sub(96).filter(|_| address != network.addr());

@@ -43,7 +43,7 @@ impl Filter {
     }
 }
 
-/// Parses a query string. An error is a message for the client.
+/// Parses a query string. On failure, returns a message for the client.
 pub(super) fn parse(query: &str) -> Result<Query, String> {
     let mut parsed = Query::default();
     let mut filter_count = 0;
@@ -85,7 +85,7 @@ pub(super) fn parse(query: &str) -> Result<Query, String> {
             return Err(format!("more than {MAX_HTTP_FILTERS} name[] and label[NAME] filters"));
         }
     }
-    // Sorted, so that equal filters compare equal.
+    // Sort the filters, so that the order of the parameters does not affect equality.
     let Filter { names, labels } = &mut parsed.filter;
     labels.sort_unstable();
     for texts in labels.iter_mut().map(|(_, values)| values).chain([names]) {

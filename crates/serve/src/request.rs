@@ -53,7 +53,8 @@ impl ServiceConfig {
         match endpoint {
             Endpoint::Rules | Endpoint::Alerts => self.alerts || self.has_backend,
             Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => self.has_dashboard(),
-            // Clients request this before any other endpoint.
+            // Clients request this before any other endpoint, so it is served even if there are
+            // only rules.
             Endpoint::Status("buildinfo") => self.api || self.alerts,
             _ => self.api,
         }
@@ -63,6 +64,7 @@ impl ServiceConfig {
 /// A routed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Request {
+    /// The `path` label under which the request is counted.
     pub(super) path: Path,
     pub(super) route: Route,
     /// Whether the method is `HEAD`, so that the response has no body.
@@ -149,7 +151,7 @@ pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
     let is_http_10 = request.version == Some(0);
     let mut keep_alive = !is_http_10;
     let mut host_headers = 0;
-    let mut chunked = false;
+    let mut has_transfer_encoding = false;
     let mut content_length: Option<Result<usize, ()>> = None;
     for header in request.headers.iter() {
         let is_named = |name: &str| header.name.eq_ignore_ascii_case(name);
@@ -170,7 +172,7 @@ pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
             let conflicts = content_length.is_some_and(|earlier| earlier != parsed);
             content_length = Some(if conflicts { Err(()) } else { parsed });
         } else if is_named("transfer-encoding") {
-            chunked = true;
+            has_transfer_encoding = true;
         }
     }
     let content_length = content_length.unwrap_or(Ok(0));
@@ -190,7 +192,7 @@ pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
             Parsed::Complete(Request { route, keep_alive: false, ..request.clone() }, len)
         };
         return match content_length {
-            _ if chunked => {
+            _ if has_transfer_encoding => {
                 refused(Code::LengthRequired, "a form body requires a Content-Length header")
             }
             Err(()) => refused(Code::BadRequest, "Content-Length must be a single number"),
@@ -203,7 +205,7 @@ pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
     }
     // No other endpoint reads a body. If there is one, close the connection after responding,
     // instead of reading past it.
-    let keep_alive = keep_alive && !chunked && content_length == Ok(0);
+    let keep_alive = keep_alive && !has_transfer_encoding && content_length == Ok(0);
     Parsed::Complete(Request { keep_alive, ..request }, len)
 }
 
@@ -218,10 +220,12 @@ pub(super) fn route_request(
     config: &ServiceConfig,
 ) -> Request {
     let (local_path, query) = split_target(target, &config.prefix);
-    let base =
+    let base_request =
         |path| Request { path, route: Route::Index, is_head: method == "HEAD", keep_alive: false };
-    let refused =
-        |path, code, reason: String| Request { route: Route::Refused(code, reason), ..base(path) };
+    let refused = |path, code, reason: String| Request {
+        route: Route::Refused(code, reason),
+        ..base_request(path)
+    };
     let endpoint = local_path.and_then(|path| config.endpoint(path));
     let asset = local_path
         .filter(|_| config.has_dashboard())
@@ -265,7 +269,7 @@ pub(super) fn route_request(
         let has_form = is_form && method == "POST";
         let (query, body) = (query.to_owned(), Vec::new());
         let call = Call { endpoint, query, has_form, body, is_slow: false };
-        return Request { route: Route::Api(call), ..base(path) };
+        return Request { route: Route::Api(call), ..base_request(path) };
     }
     if method != "GET" && method != "HEAD" {
         let reason = "only GET and HEAD are supported".to_owned();
@@ -278,7 +282,7 @@ pub(super) fn route_request(
             Some(coding) => Route::Asset(AssetRequest { asset, coding, if_none_match }),
             None => Route::Refused(Code::NotAcceptable, NO_CODING_MESSAGE.to_owned()),
         };
-        return Request { route, ..base(path) };
+        return Request { route, ..base_request(path) };
     }
     let route = match local_path {
         Some("/health/live") => Route::Health(Probe::Live),
@@ -296,7 +300,7 @@ pub(super) fn route_request(
         },
         _ => Route::Index,
     };
-    Request { route, ..base(path) }
+    Request { route, ..base_request(path) }
 }
 
 fn scrape_key(

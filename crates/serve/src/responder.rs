@@ -17,7 +17,7 @@ use tachometer_support::sync::Mutex;
 /// Requires the `http` feature.
 ///
 /// Clones share the same state. The listener settings that do not concern connections also apply to
-/// a responder: the prefix, formats, sums and credentials.
+/// a responder: the prefix, formats, [sums](ListenerBuilder::sum_over) and credentials.
 ///
 /// [`Responder::respond`] takes and encodes a snapshot on the calling thread, which takes
 /// microseconds to milliseconds. In an async runtime, call it where blocking is allowed. Concurrent
@@ -166,7 +166,8 @@ impl Responder {
         Answer::from_reply(reply)
     }
 
-    /// Opens an event stream and returns it with the response head, or returns a complete response.
+    /// Opens an event stream and returns it with the response head. If the request is refused or
+    /// its method is `HEAD`, returns the complete response as `Err`.
     #[cfg(feature = "axum")]
     pub(super) fn stream(
         &self,

@@ -19,7 +19,7 @@ pub(super) struct Outbox {
     text: Vec<u8>,
     /// The body that follows `text`.
     shared_body: Option<Arc<Vec<u8>>>,
-    /// The ID of the scrape response in `shared_body`, if it is one.
+    /// If `shared_body` is a scrape response, its ID.
     scrape_id: Option<u64>,
     /// A body with more chunks to generate, and the position of the next one.
     streaming: Option<(Arc<dyn StreamingBody>, Position)>,
@@ -31,10 +31,11 @@ pub(super) struct Outbox {
 
 impl Code {
     pub(super) fn number(self) -> u16 {
-        // Every phrase starts with the three-digit code.
+        // Every phrase starts with the three-digit status code.
         self.phrase()[..3].parse().unwrap_or(500)
     }
 
+    /// Returns the status code and its reason phrase, as in a status line.
     pub(super) fn phrase(self) -> &'static str {
         match self {
             Code::Ok => "200 OK",
@@ -80,7 +81,7 @@ impl Outbox {
         out
     }
 
-    /// Starts a response that ends when the connection closes.
+    /// Starts a response that ends when the connection closes. `preamble` is the start of its body.
     pub(super) fn stream(reply: &Reply, preamble: &[u8]) -> Outbox {
         let text = [&format_head(reply, None, false), preamble].concat();
         Outbox { text, ..Outbox::default() }

@@ -57,10 +57,12 @@ pub(super) struct Scrape {
 /// would lose its cached state for the series that the filter excludes.
 pub(super) struct ScrapeRenderer {
     formats: Formats,
-    /// Omits the self-monitoring counters that are still zero.
+    /// Prepares a snapshot for encoding, by omitting the self-monitoring counters that are still
+    /// zero.
     outgoing: Outgoing,
     /// Indexed by format, and created on first use.
     encoders: Vec<Option<Box<dyn Encoder>>>,
+    /// Applies the listener's `sum_over` settings, if it has any.
     sums: Option<LabelSums>,
     cache: Arc<ScrapeCache>,
     /// The number of responses rendered so far, which is also the ID of the latest one.
@@ -157,6 +159,7 @@ impl ScrapeRenderer {
         self.new_scrape(bytes, content_type, snapshot)
     }
 
+    /// Returns `None` if no compression is needed, or if there is not enough memory.
     fn compress(&mut self, uncompressed: &Scrape, coding: Coding) -> Option<Scrape> {
         // Without a reservation, the bytes were discarded. Compressing them would turn that failure
         // into a successful empty response.
@@ -195,8 +198,8 @@ fn reserve(mut bytes: Vec<u8>) -> (Arc<Vec<u8>>, Option<Arc<Room>>) {
     // rarely much longer.
     bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
     let mut reservation = Room::default();
-    // The second argument is the priority, in quarters of the budget. Unlike queries, scrapes may
-    // use all four.
+    // The second argument is the number of quarters of the budget that this kind of request may
+    // fill. Unlike queries, scrapes may use all four.
     match reservation.hold(bytes.capacity(), 4) {
         Ok(()) => (Arc::new(bytes), Some(Arc::new(reservation))),
         Err(_) => Default::default(),

@@ -32,8 +32,8 @@ pub(super) struct Service {
     pub(super) limits: Limits,
 }
 
-/// The health of a node's components. `tachometer_health` implements it if the `health` feature is
-/// enabled.
+/// The health of a node's components. With the `health` feature, this trait is implemented for
+/// `tachometer_health::Health`.
 pub(super) trait NodeHealth: fmt::Debug + Send + Sync {
     fn belongs_to(&self, engine: &Engine) -> bool;
 
@@ -65,7 +65,7 @@ pub(super) struct Reply {
     pub(super) code: Code,
     pub(super) headers: Vec<(&'static str, String)>,
     pub(super) body: Body,
-    /// The memory that is reserved for the body in the budget for requests, until it is sent.
+    /// The body's share of the memory budget for requests. It is held until the body is sent.
     pub(super) reservation: Option<Arc<Room>>,
 }
 
@@ -137,6 +137,7 @@ impl Reply {
         Reply::text(code, "application/json", Json::from_value(value).text + "\n")
     }
 
+    /// Adds a header.
     pub(super) fn with(mut self, name: &'static str, value: impl Into<String>) -> Reply {
         self.headers.push((name, value.into()));
         self
@@ -328,8 +329,8 @@ impl Service {
                 .field("generation", published.map(|snapshot| snapshot.generation()))
                 .field("age_seconds", published.map(|snapshot| self.engine.age(snapshot)))
                 .field("interval_seconds", interval);
-            // Descriptions contain paths and addresses, so only the full report, which requires
-            // credentials, includes them.
+            // The descriptions of the problems contain paths and addresses, so they are included
+            // only in the full report, which requires credentials.
             if !degraded.is_empty() {
                 out.field("degraded", stats::degraded(degraded, probe == Probe::Report));
             }

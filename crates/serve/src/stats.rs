@@ -99,7 +99,7 @@ pub(super) fn degraded(problems: Vec<Degradation>, with_text: bool) -> impl Valu
     }))
 }
 
-/// A file that currently cannot be written, so its data is held in memory.
+/// Describes a file that currently cannot be written. Its data is held in memory in the meantime.
 fn write_failure(what: &'static str, reason: String) -> impl Value {
     object(move |out| out.field("what", what).field("reason", &*reason))
 }

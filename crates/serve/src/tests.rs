@@ -61,6 +61,8 @@ impl Stream for Client {
 
 const GET: &[u8] = b"GET / HTTP/1.1\r\nHost: h\r\n\r\n";
 const SECOND: Duration = Duration::from_secs(1);
+/// A client capacity, in bytes, that is large enough for writes never to block.
+const AMPLE_CAPACITY: usize = 9999;
 
 fn connect(input: &[u8], capacity: usize, now: Instant) -> Connection<Client> {
     let client = Client { input: input.to_vec(), capacity, ..Client::default() };
@@ -111,9 +113,10 @@ fn expire(connection: &mut Connection<Client>, now: Instant) -> Progress {
 #[test]
 fn slow_request_does_not_extend_the_deadline() {
     let start = Instant::now();
-    let mut connection = connect(b"", 9999, start);
+    let mut connection = connect(b"", AMPLE_CAPACITY, start);
     let mut now = start;
     for byte in GET {
+        // The request has more than 20 bytes, so the timeout passes before it is complete.
         now += HTTP_HEADER_TIMEOUT / 20;
         connection.stream().input.push(*byte);
         assert_eq!(run(&mut connection, now), Progress::Waiting);
@@ -133,7 +136,7 @@ fn slow_request_does_not_extend_the_deadline() {
 #[test]
 fn idle_timeout_applies_between_requests_and_header_timeout_within_one() {
     let mut now = Instant::now();
-    let mut connection = connect(GET, 9999, now);
+    let mut connection = connect(GET, AMPLE_CAPACITY, now);
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     assert_eq!(expire(&mut connection, now + HTTP_IDLE_TIMEOUT - SECOND), Progress::Waiting);
     now += HTTP_IDLE_TIMEOUT / 2;
@@ -141,7 +144,7 @@ fn idle_timeout_applies_between_requests_and_header_timeout_within_one() {
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     assert_eq!(connection.deadline(), now + HTTP_HEADER_TIMEOUT);
 
-    let mut idle = connect(GET, 9999, now);
+    let mut idle = connect(GET, AMPLE_CAPACITY, now);
     run(&mut idle, now);
     let before_timeout = received(&mut idle);
     assert_eq!(expire(&mut idle, now + HTTP_IDLE_TIMEOUT), Progress::Ended);
@@ -224,7 +227,7 @@ fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
     let service = service.unwrap();
     let mut now = Instant::now();
     let request = b"GET /api/v1/events HTTP/1.1\r\nHost: h\r\n\r\n";
-    let mut connection = connect(request, 9999, now);
+    let mut connection = connect(request, AMPLE_CAPACITY, now);
     assert_eq!(connection.step(now, &service), Progress::RequestReady);
     assert_eq!(connection.answer(None, now, &service), Progress::Waiting);
     assert!(

@@ -19,10 +19,10 @@ pub(crate) enum Chart {
 
 /// The maximum number of a metric's series to examine.
 const PROBED_SERIES: usize = 4;
-/// The maximum number of times to widen a window. Each time, it may reach an older tier of the
-/// history, whose samples are further apart.
+/// The maximum number of times to widen a window. A wider window may reach into an older tier of
+/// the history, whose samples are further apart, and must then be widened again.
 const MAX_TIERS: usize = 4;
-/// The shortest period over which to measure the spacing of scraped series. A shorter one may
+/// The shortest period over which to measure the spacing of scraped series. A shorter period may
 /// contain fewer than two scrapes.
 pub(crate) const SCRAPE_LOOKBACK_MS: i64 = 5 * 60_000;
 
@@ -111,7 +111,7 @@ pub(crate) fn min_spacing(
 }
 
 /// Returns the largest sample spacing among the scrape targets whose series `query` reads with a
-/// range selector.
+/// range selector. Only the first such selector that has enough samples is examined.
 pub(crate) fn max_spacing(
     source: &dyn Source,
     query: &Query,
@@ -144,6 +144,7 @@ fn series_spacing(series: &dyn Series, from_ms: i64, to_ms: i64) -> Option<Durat
         let increase = series.increase(from_ms, to_ms)?;
         let mean =
             (increase.last_ms - increase.first_ms).checked_div(increase.samples as i64 - 1)?;
+        // Pass two samples that are `mean` apart, so that the mean is rounded in the same way.
         return typical_spacing(&[(0, 0.0), (mean, 0.0)]);
     }
     let mut floats = Vec::new();
@@ -157,8 +158,8 @@ pub(crate) fn typical_spacing(samples: &[(i64, f64)]) -> Option<Duration> {
     let mut gaps: Vec<i64> = samples.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
     gaps.sort_unstable();
     let gap = *gaps.get(gaps.len() / 2)?;
-    // Below 950 ms, round to tenths of a second. From there on, a gap rounds to at least one
-    // second.
+    // Round to tenths of a second below 950 ms, and otherwise to seconds. 950 ms is the smallest
+    // gap that would round to a whole second in tenths.
     let unit = if gap < 950 { 100 } else { 1_000 };
     let ms = ((gap + unit / 2) / unit * unit).max(unit);
     u64::try_from(ms).ok().map(Duration::from_millis)

@@ -179,12 +179,12 @@ impl Worker {
         let mut extras = self.extras();
         let mut free_slots =
             self.service.limits.connections - (self.connections.len() - extras.len());
-        let first_new = self.next_token;
+        let first_new_token = self.next_token;
         for _ in 0..self.service.limits.connections {
-            // Once the connections beyond the limit have reached their own maximum, a new
-            // connection replaces the oldest of them.
+            // `extras` are the connections beyond the connection limit. Once there are
+            // `MAX_HTTP_REFUSALS` of them, a new connection replaces the oldest.
             let is_full = free_slots == 0 && extras.len() == MAX_HTTP_REFUSALS;
-            if is_full && extras.first().is_some_and(|oldest| *oldest >= first_new) {
+            if is_full && extras.first().is_some_and(|oldest| *oldest >= first_new_token) {
                 // Never evict a connection whose request has not been read yet. The next turn
                 // accepts the remaining connections.
                 return;
@@ -312,7 +312,7 @@ impl Worker {
                     viewer_count += usize::from(connection.is_live());
                     query_count += usize::from(is_query);
                     pool.submit(Job { connection: *id, call, requester });
-                    // The client may already have disconnected.
+                    // Step the connection again, because the client may already have disconnected.
                     self.runnable.push(*id);
                 }
             }
@@ -344,13 +344,14 @@ impl Worker {
     /// coding and filter once. Scrapes beyond the render limit wait for the next turn.
     fn answer_pending(&mut self, pending: Vec<usize>) {
         let mut keys: Vec<ScrapeKey> = Vec::new();
-        let mut due = Vec::with_capacity(pending.len());
+        let mut to_answer = Vec::with_capacity(pending.len());
         for id in pending {
             let requested = self.connections.get(&id).and_then(Connection::requested_scrape);
-            let scrape = match requested {
+            let key_index = match requested {
                 None => None,
                 Some(key) => match keys.iter().position(|other| other.is_same_response(key)) {
                     Some(index) => {
+                        // Take a fresh snapshot if any of the requests needs one.
                         keys[index].query.latest &= key.query.latest;
                         Some(index)
                     }
@@ -364,18 +365,19 @@ impl Worker {
                     }
                 },
             };
-            due.push((id, scrape));
+            to_answer.push((id, key_index));
         }
         let scrapes = self.render(&keys);
         // Rendering may have taken a while.
         let now = Instant::now();
-        for (id, index) in due {
+        for (id, index) in to_answer {
             let scrape = index.and_then(|index| scrapes.get(index)).cloned();
             self.with_connection(id, |connection, service| connection.answer(scrape, now, service));
         }
     }
 
-    /// Renders one snapshot for each of `keys`. Returns an empty list once the engine has stopped.
+    /// Renders a response for each of `keys`, all from the same snapshot. Returns an empty list
+    /// once the engine has stopped.
     fn render(&mut self, keys: &[ScrapeKey]) -> Vec<Scrape> {
         if keys.is_empty() {
             return Vec::new();
@@ -386,8 +388,8 @@ impl Worker {
         keys.iter().map(|key| self.renderer.render(&snapshot, key)).collect()
     }
 
-    /// Frees capacity for `additional` scrape responses, by closing the connections that are still
-    /// reading the oldest ones.
+    /// Frees capacity for `additional` scrape responses, by closing the connections whose clients
+    /// are still reading the oldest responses.
     fn evict_oldest_scrapes(&mut self, additional: usize) {
         let mut in_flight: BTreeSet<u64> =
             self.connections.values().filter_map(Connection::sending_scrape).collect();

@@ -19,7 +19,8 @@ impl CountingSource {
         CountingSource { source, samples: Arc::default() }
     }
 
-    /// Returns the `stats` field for appending to a response's `data`.
+    /// Returns the `stats` field as JSON with a leading comma, so that it can be appended to the
+    /// other fields of a response's `data`.
     pub(super) fn stats(&self, elapsed: Duration) -> String {
         // Relaxed: only this thread evaluates the query.
         let samples = self.samples.load(Ordering::Relaxed);

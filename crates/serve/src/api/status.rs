@@ -47,12 +47,12 @@ impl Api {
     }
 
     fn flags(&self) -> Value {
-        let time = |time| duration::format(time).unwrap_or_default();
+        let format_duration = |span| duration::format(span).unwrap_or_default();
         json!({
-            "query.lookback-delta": time(self.settings.lookback),
+            "query.lookback-delta": format_duration(self.settings.lookback),
             "query.max-concurrency": HTTP_QUERY_THREADS.to_string(),
             "query.max-samples": self.settings.max_samples.to_string(),
-            "query.timeout": time(self.settings.time_limit),
+            "query.timeout": format_duration(self.settings.time_limit),
         })
     }
 
@@ -68,17 +68,19 @@ impl Api {
         })
     }
 
-    /// Returns the metrics and labels with the most series, among those within the lookback window.
+    /// Returns the metrics and labels with the most series. Only the series within the lookback
+    /// window are counted.
     fn series_status(&self, request: &Request, form: &Form) -> Result<Value, ApiError> {
         let max = Some(limit(form)?).filter(|max| *max < usize::MAX).unwrap_or(DEFAULT_LIMIT);
         let (to, lookback) = (self.now(), self.settings.lookback.as_millis() as i64);
-        let (from, before) = (to.saturating_sub(lookback), request.bytes());
+        let (from, bytes_before) = (to.saturating_sub(lookback), request.bytes());
         let series = self.source.select(&[], from, to)?;
+        // The number of series that have each pair of a label name and a value.
         let mut pairs: BTreeMap<(&str, &str), usize> = BTreeMap::new();
         for pair in series.iter().flat_map(|series| series.labels().iter()) {
             *pairs.entry(pair).or_default() += 1;
         }
-        request.release_since(before, pairs.len() * SET_ENTRY_BYTES)?;
+        request.release_since(bytes_before, pairs.len() * SET_ENTRY_BYTES)?;
         // For each label name, the number of values and their total length.
         let mut labels: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for (name, value) in pairs.keys() {
@@ -105,8 +107,8 @@ impl Api {
                 "numSeries": series.len(), "numLabelPairs": pairs.len(), "chunkCount": 0, "minTime": from, "maxTime": to,
             },
             "seriesCountByMetricName": top(metrics.collect()),
-            "labelValueCountByLabelName": top_labels(|totals| totals.0),
-            "memoryInBytesByLabelName": top_labels(|totals| totals.1),
+            "labelValueCountByLabelName": top_labels(|&(values, _)| values),
+            "memoryInBytesByLabelName": top_labels(|&(_, bytes)| bytes),
             "seriesCountByLabelValuePair": top(entries.collect()),
         }))
     }

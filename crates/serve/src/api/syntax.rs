@@ -1,5 +1,5 @@
-//! `/api/v1/format_query` and `/api/v1/parse_query`: an expression pretty-printed or as a syntax
-//! tree, both as in Prometheus 3.
+//! `/api/v1/format_query` and `/api/v1/parse_query`: the first pretty-prints an expression, and the
+//! second returns its syntax tree. Both produce the same output as Prometheus 3.
 
 use super::parameters::query;
 use super::write::{plain, to_json};
@@ -33,20 +33,20 @@ fn tree(node: &Node) -> Value {
             tree
         }
         Node::Subquery(expr) => {
-            let (timestamp, edge) = at_modifier(&expr.shift);
+            let (timestamp, start_or_end) = at_modifier(&expr.shift);
             json!({
                 "type": "subquery", "expr": tree(&expr.inner), "range": expr.range_ms, "offset": expr.shift.offset_ms,
-                "step": expr.step_ms.unwrap_or(0), "timestamp": timestamp, "startOrEnd": edge,
+                "step": expr.step_ms.unwrap_or(0), "timestamp": timestamp, "startOrEnd": start_or_end,
             })
         }
         Node::Paren(inner) => json!({ "type": "parenExpr", "expr": tree(inner) }),
         Node::Negate(inner) => json!({ "type": "unaryExpr", "op": "-", "expr": tree(inner) }),
         Node::Binary(expr) => {
-            let is_vector =
+            let both_are_vectors =
                 [&expr.lhs, &expr.rhs].iter().all(|side| side.returns() == Type::Vector);
             json!({
                 "type": "binaryExpr", "op": expr.op.name(), "lhs": tree(&expr.lhs), "rhs": tree(&expr.rhs),
-                "matching": is_vector.then(|| matching(expr)), "bool": expr.return_bool,
+                "matching": both_are_vectors.then(|| matching(expr)), "bool": expr.return_bool,
             })
         }
         Node::Aggregate(expr) => {
@@ -94,11 +94,11 @@ fn selector(expr: &Selector, kind: &str) -> Value {
         |m: &Matcher| json!({ "name": m.name(), "value": m.value(), "type": m.op().as_str() });
     // If the metric name precedes the braces, Prometheus lists its matcher last.
     let (name, others) = expr.matchers.split_at(usize::from(expr.is_named));
-    let (timestamp, edge) = at_modifier(&expr.shift);
+    let (timestamp, start_or_end) = at_modifier(&expr.shift);
     json!({
         "type": kind, "name": name.first().map_or("", |name| name.value()), "offset": expr.shift.offset_ms,
         "matchers": others.iter().chain(name).map(matcher).collect::<Vec<_>>(),
-        "timestamp": timestamp, "startOrEnd": edge, "anchored": expr.ends == Ends::Anchored,
+        "timestamp": timestamp, "startOrEnd": start_or_end, "anchored": expr.ends == Ends::Anchored,
         "smoothed": expr.ends == Ends::Smoothed,
     })
 }

@@ -35,7 +35,7 @@ fn seconds_to_ms(seconds: f64) -> Option<i64> {
     Some(seconds.trunc() as i64 * 1000 + milliseconds)
 }
 
-/// Parses seconds (`0.5`) or units (`1h30m`) into nanoseconds, up to 292 years.
+/// Parses seconds (`0.5`) or a duration with units (`1h30m`) into nanoseconds, up to 292 years.
 pub(super) fn duration(text: &str) -> Result<i64, String> {
     let ns = match text.parse::<f64>() {
         Ok(seconds) => {

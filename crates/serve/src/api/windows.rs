@@ -28,23 +28,24 @@ impl Api {
             return Ok(None);
         }
         let duration_ms = |name| {
-            let duration_ms = form.first(name).map(times::duration).transpose();
-            let duration_ms = duration_ms.map_err(|reason| ApiError::parameter(name, reason))?;
-            Ok::<i64, ApiError>(duration_ms.unwrap_or(0).max(0) / 1_000_000)
+            let parsed = form.first(name).map(times::duration).transpose();
+            let duration_ns = parsed.map_err(|reason| ApiError::parameter(name, reason))?;
+            Ok::<i64, ApiError>(duration_ns.unwrap_or(0).max(0) / 1_000_000)
         };
         let ((start, end), step_ms) = match call.endpoint {
             Endpoint::QueryRange | Endpoint::Heatmap => parse_range(form)?,
-            // Other calls are evaluated at a single time. For a dashboard update, that is the end
-            // of its time range.
+            // Other calls have a single `time` parameter. A dashboard update also has a `range`,
+            // which ends at that time.
             _ => {
                 let now = time(form, "time")?.unwrap_or_else(|| self.now());
                 ((now.saturating_sub(duration_ms("range")?), now), duration_ms("step")?)
             }
         };
         let step = Duration::from_millis(step_ms.unsigned_abs());
-        let cache = RefCell::new(HashMap::new());
-        let engine_spacing =
-            |from| *cache.borrow_mut().entry(from).or_insert_with(|| self.spacing((from, end)));
+        let spacing_by_start = RefCell::new(HashMap::new());
+        let engine_spacing = |from| {
+            *spacing_by_start.borrow_mut().entry(from).or_insert_with(|| self.spacing((from, end)))
+        };
         let has_external_series = self.has_external_series((start, end));
         Ok(Some(form.map(|name, value| {
             if !value.contains(WINDOW) {
@@ -76,6 +77,7 @@ impl Api {
             let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
             Some(!self.source.select(&[name], from_ms, to_ms).ok()?.is_empty())
         };
+        // If the engine has no series of its own, everything in the source comes from elsewhere.
         self.remote.is_none()
             && !self.source.evaluates()
             && (self.dashboard.engine.latest().series().next().is_none()

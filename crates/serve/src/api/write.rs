@@ -15,6 +15,8 @@ pub(super) fn to_json(value: impl Value) -> JsonResult {
     let available = current::request().map_or(usize::MAX, |request| request.bytes_left());
     let Json { text, is_truncated, .. } =
         Json::with_limit(MAX_HTTP_ANSWER_BYTES.min(available / 2), value);
+    // If the memory limit caused the truncation, charging twice the length fails with the error for
+    // that limit. Otherwise, the response limit is reported below.
     charge(if is_truncated { 2 * text.len() } else { text.capacity() })?;
     if is_truncated { Err(response_too_large(MAX_HTTP_ANSWER_BYTES)) } else { Ok(text) }
 }
@@ -60,7 +62,7 @@ pub(super) fn timestamped(time_ms: i64, value: impl Value) -> impl Value {
     }
 }
 
-/// A number as a JSON string.
+/// A number as a JSON string. `write` formats the text between the quotes.
 pub(super) fn quoted(write: impl FnOnce(&mut String, f64), value: f64) -> impl Value {
     move |out: &mut Json| {
         out.text.push('"');

@@ -10,19 +10,20 @@ fn request(asset: Asset, coding: Coding) -> AssetRequest {
 /// Counts everything that a browser loads for the dashboard, including response headers.
 #[test]
 fn dashboard_download_stays_within_its_size_limit() {
-    const LIMIT: usize = 150_000;
+    const LIMIT_BYTES: usize = 150_000;
     let assets = (0..FILES.len()).map(Asset::File);
     let assets = assets.chain([Asset::Index { root: "./".to_owned() }]);
     let size = |coding| -> usize {
         let replies = assets.clone().map(|asset| reply(&request(asset, coding)));
         let header_bytes = |reply: &Reply| {
+            // Each header has 4 more bytes: a colon, a space and the line ending.
             reply.headers.iter().map(|(name, value)| name.len() + value.len() + 4).sum::<usize>()
         };
         // 100 bytes cover the status line and the headers that the listener adds.
         replies.map(|reply| reply.body.length() + header_bytes(&reply) + 100).sum()
     };
     let (plain, gzip) = (size(Coding::Identity), size(Coding::Gzip));
-    assert!(gzip > 10_000 && gzip < LIMIT && gzip < plain, "{gzip} of {plain} bytes");
+    assert!(gzip > 10_000 && gzip < LIMIT_BYTES && gzip < plain, "{gzip} of {plain} bytes");
 }
 
 #[test]
@@ -40,6 +41,7 @@ fn referenced_files_exist_and_none_are_external() {
     assert!(referenced.len() >= 4, "{referenced:?}");
     for (_, kind, content) in FILES {
         let text = std::str::from_utf8(content).unwrap();
+        // Collect the imports of every script except the bundled uPlot library.
         if *kind == SCRIPT && !text.contains("uPlot (v") {
             referenced
                 .extend(text.lines().filter(|line| line.contains(" from \"./")).flat_map(names));
@@ -73,6 +75,7 @@ fn text_and_lines_have_contrast_in_both_themes() {
     let block = |head: &str| css.split_once(head).unwrap().1.split_once('}').unwrap().0;
     let series: Vec<String> = (0..8).map(|index| format!("series-{index}")).collect();
     let series: Vec<&str> = series.iter().map(|name| &**name).collect();
+    // Foreground colours, and the background colours on which they appear.
     let pairs: [(&[&str], &[&str]); 10] = [
         (&["ink", "quiet", "good", "warn", "bad", "p50", "p99", "p999", "watched"], &["card"]),
         (&series, &["card"]),

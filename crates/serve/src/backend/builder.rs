@@ -116,6 +116,7 @@ impl BackendBuilder {
             return invalid("remove /api/v1, which is appended automatically");
         }
         let mut http = self.http.clone();
+        // The CA file applies only to `https://` URLs.
         http.ca = http.ca.filter(|_| url.encrypted);
         Ok((
             Client::new(&url, &http, Options::keep_alive())?,

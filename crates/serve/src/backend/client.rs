@@ -52,8 +52,8 @@ impl Server {
                 _ => BackendError::Unreachable { address, reason },
             }
         };
-        let defaults = self.parameters.iter().map(|(name, value)| (&**name, &**value));
-        let form = form(defaults.chain(pairs.iter().copied()));
+        let configured = self.parameters.iter().map(|(name, value)| (&**name, &**value));
+        let form = form(configured.chain(pairs.iter().copied()));
         let accept = ("accept", "application/json");
         let response = if is_post {
             let content_type = ("content-type", "application/x-www-form-urlencoded");
@@ -112,7 +112,8 @@ impl Server {
 }
 
 impl Backend {
-    /// Returns the backend's pending and firing alerts as a JSON array.
+    /// Returns the backend's pending and firing alerts as a JSON array, or `None` if the request
+    /// fails. `limit` is the timeout.
     pub(crate) fn alerts(&self, limit: Duration) -> Option<String> {
         let mut alerts = None;
         let read = |text: &str| read::alerts(text).map(|found| alerts = Some(found));
@@ -120,7 +121,8 @@ impl Backend {
         alerts
     }
 
-    /// Sends a request, validates a successful response with `check`, and records the outcome.
+    /// Sends a request, validates a successful response with `check`, and records the outcome. The
+    /// timeout is `limit` or the backend's configured timeout, whichever is shorter.
     pub(crate) fn call(
         &self,
         path: &str,
@@ -151,6 +153,7 @@ impl Backend {
 
 /// Truncates untrusted text and makes it a single line.
 fn excerpt(text: &str) -> String {
+    // Start with more characters than are needed, because collapsing whitespace shortens the text.
     let text: String = text.chars().take(4 * EXCERPT_CHARS).collect();
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     escape(&words.chars().take(EXCERPT_CHARS).collect::<String>()).into_owned()

@@ -8,14 +8,14 @@
 //!   `/api/v1/query` and related requests to the backend, which evaluates them with its own PromQL
 //!   dialect and limits. Its responses are passed through unchanged.
 //! - `Backend` implements [`Source`](tachometer_query::Source) for the rules and queries of this
-//!   process. The backend evaluates each expression as a whole, so a rule gives the same result at
-//!   the same time as it does in Prometheus, even for series that have gone stale.
+//!   process. The backend evaluates each expression as a whole, so a rule gives the same result as
+//!   it would in Prometheus at that evaluation time, even for series that have gone stale.
 //!
 //! Three things are evaluated locally, from fetched samples: `/metrics/aggregated`, expressions
 //! that also need the results of local recording rules, and expressions that the backend rejects as
 //! invalid (for example, a function from a later version). Selectors do not return staleness
-//! markers, so local evaluation can tell that a series is stale at the end of the window, but not
-//! whether it was temporarily stale earlier.
+//! markers, so local evaluation can tell that a series is stale at the end of the fetched time
+//! range, but not whether it was temporarily stale earlier.
 //!
 //! A partial response, which lacks series because one of the backend's stores did not respond, is
 //! an error for the rules and queries of this process. Otherwise the missing series would appear to
@@ -168,8 +168,9 @@ impl Backend {
         Ok(self.run_query(query, Some(times), self.time_limit(), None)?.0)
     }
 
-    /// Evaluates a query on the backend. `times` defaults to now, and `lookback` to the backend's
-    /// setting. If the result is partial, also returns the backend's warning.
+    /// Evaluates a query on the backend. `limit` is the timeout. `times` defaults to now, and
+    /// `lookback` to the backend's setting. If the result is partial, also returns the backend's
+    /// warning.
     fn run_query(
         &self,
         query: &str,

@@ -1,5 +1,5 @@
-//! Parses responses of the Prometheus API. They are untrusted: anything unexpected is an error, and
-//! the memory for parsed values is bounded by an [`Allowance`].
+//! Parses responses of the Prometheus API. The responses are untrusted: anything unexpected is an
+//! error, and the memory for parsed values is bounded by an [`Allowance`].
 
 use std::sync::Arc;
 use tachometer_query::current::{inform, warn};
@@ -49,7 +49,8 @@ pub(super) fn alerts(text: &str) -> Result<String, String> {
     parse_success(text, read).map(|(alerts, _)| alerts)
 }
 
-/// Reads the `data` of a successful response. If the data is partial, also returns the reason.
+/// Reads the `data` of a successful response. If the data is partial, also returns the reason. The
+/// response's warnings and infos are passed on to the current query.
 fn parse_success<T>(
     text: &str,
     read: impl FnOnce(Json<'_>, &Allowance) -> Result<T, String>,

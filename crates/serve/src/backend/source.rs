@@ -1,5 +1,5 @@
-//! Implements [`Source`] for a backend. The backend evaluates whole queries where it can. Otherwise
-//! they are evaluated locally, over samples fetched with range selectors.
+//! Implements [`Source`] for a backend. The backend evaluates whole queries where it can. Other
+//! queries are evaluated locally, over samples fetched with range selectors.
 
 use super::{Backend, BackendError, client, read};
 use std::collections::HashSet;
@@ -22,13 +22,14 @@ impl Source for Backend {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         // Add a millisecond, because Prometheus 3 and VictoriaMetrics exclude the start of a range.
-        let window = to_ms.saturating_sub(from_ms).clamp(0, MAX_BACKEND_WINDOW_MS) + 1;
+        let window_ms = to_ms.saturating_sub(from_ms).clamp(0, MAX_BACKEND_WINDOW_MS) + 1;
         let selector = selector(matchers)?;
-        let ranges = match self.query_instant_complete(&format!("{selector}[{window}ms]"), to_ms)? {
-            Answer::Matrix(ranges) if ranges.is_empty() => return Ok(Vec::new()),
-            Answer::Matrix(ranges) => ranges,
-            _ => return Err(self.unexpected_result_type("a range vector")),
-        };
+        let ranges =
+            match self.query_instant_complete(&format!("{selector}[{window_ms}ms]"), to_ms)? {
+                Answer::Matrix(ranges) if ranges.is_empty() => return Ok(Vec::new()),
+                Answer::Matrix(ranges) => ranges,
+                _ => return Err(self.unexpected_result_type("a range vector")),
+            };
         let Answer::Vector(present) = self.query_instant_complete(&selector, to_ms)? else {
             return Err(self.unexpected_result_type("an instant vector"));
         };
@@ -69,9 +70,10 @@ impl Source for Backend {
         answer.unwrap_or_default()
     }
 
-    /// Evaluates the query on the backend, with the backend's own lookback and limits. A
-    /// non-default lookback is forwarded. A query that the backend rejects as invalid, for example
-    /// because it uses a function from a later version, is left to local evaluation.
+    /// Evaluates the query on the backend, with the backend's own limits. The backend also uses its
+    /// own lookback, unless `settings` has one that differs from the default. A query that the
+    /// backend rejects as invalid, for example because it uses a function from a later version, is
+    /// left to local evaluation.
     fn evaluate(
         &self,
         query: &Query,
@@ -141,7 +143,8 @@ fn check_label_name(name: &str) -> Result<(), QueryError> {
     Ok(())
 }
 
-/// Formats matchers as a PromQL selector, which needs at least one non-empty matcher.
+/// Formats matchers as a PromQL selector, which needs at least one matcher that does not match the
+/// empty string. Adds such a matcher if there is none.
 pub(super) fn selector(matchers: &[Matcher]) -> Result<String, QueryError> {
     let mut parts = Vec::with_capacity(matchers.len() + 1);
     for matcher in matchers {
@@ -163,14 +166,14 @@ impl FetchedSeries {
     /// Wraps the samples of a window that ends at `to_ms`. A series that is no longer present is
     /// marked stale just after its last sample. Earlier periods of staleness are unknown.
     fn new(mut range: SampleRange, is_present: bool, to_ms: i64) -> FetchedSeries {
-        let last = [
+        let last_times = [
             range.floats.last().map(|sample| sample.0),
             range.histograms.last().map(|sample| sample.0),
         ];
-        if let Some(last) =
-            last.into_iter().flatten().max().filter(|last| !is_present && *last < to_ms)
+        if let Some(last_ms) =
+            last_times.into_iter().flatten().max().filter(|time| !is_present && *time < to_ms)
         {
-            range.floats.push((last + 1, STALE));
+            range.floats.push((last_ms + 1, STALE));
         }
         FetchedSeries(range)
     }

@@ -14,7 +14,7 @@ const UP: &str = "up";
 impl Backend {
     /// Returns the time between the samples of one of the metrics in `names`. If the backend has
     /// none of them, uses the `up` series of any target. Returns `None` if there are fewer than two
-    /// samples.
+    /// samples. `limit` is the timeout for each request.
     pub(crate) fn spacing(
         &self,
         names: &[&str],
@@ -34,10 +34,12 @@ impl Backend {
             .iter()
             .map(|(name, value)| Matcher::new(name, MatchOp::Equal, value))
             .collect();
-        let Some(series) = matchers.ok().and_then(|matchers| selector(&matchers).ok()) else {
+        let Some(series_selector) = matchers.ok().and_then(|matchers| selector(&matchers).ok())
+        else {
             return Ok(None);
         };
-        let (Answer::Matrix(ranges), _) = run_query(&format!("{series}[{WINDOW}]"))? else {
+        let (Answer::Matrix(ranges), _) = run_query(&format!("{series_selector}[{WINDOW}]"))?
+        else {
             return Ok(None);
         };
         Ok(ranges.first().and_then(|range| typical_spacing(&range.floats)))

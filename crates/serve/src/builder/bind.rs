@@ -88,6 +88,7 @@ impl ListenerBuilder {
         Ok(Responder::from_service(responder::service(engine, self)?))
     }
 
+    /// Reads the TLS certificate and key. Returns `None` if TLS is not configured.
     pub(super) fn encryption(&self) -> Result<Option<Encryption>, Error> {
         #[cfg(feature = "tls")]
         if let Some((certificate, key)) = &self.tls {

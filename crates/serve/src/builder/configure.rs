@@ -19,7 +19,7 @@ pub fn check_files(builder: &ListenerBuilder) -> Result<(), Error> {
 }
 
 /// Applies the [sums](ListenerBuilder::sum_over) of `builder` to all listeners that this process
-/// creates afterwards, unless one of its settings is invalid.
+/// creates afterwards. If a setting of `builder` is invalid, returns the error and changes nothing.
 pub fn sum_in_all_listeners(builder: ListenerBuilder) -> Result<(), Error> {
     check_settings(&builder)?;
     *process_sums() = builder.config.sum_over;

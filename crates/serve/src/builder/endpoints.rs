@@ -81,13 +81,13 @@ impl ListenerBuilder {
     /// queries and other custom endpoints, but not scrapes or probes. Up to
     /// [`MAX_HTTP_QUERIES`](tachometer_support::limits::MAX_HTTP_QUERIES) queries and custom
     /// requests in total can be queued or running, and a client waits no longer than it would for a
-    /// query. With a `router` or a [`Responder`], custom requests are also handled in the same way
-    /// as queries.
+    /// query. A `router` or a [`Responder`] has no query threads, and runs the handler on the
+    /// thread that handles the request, as it does for queries.
     ///
     /// A panic in the handler results in status 500, and a response larger than
     /// [`MAX_HTTP_ANSWER_BYTES`](tachometer_support::limits::MAX_HTTP_ANSWER_BYTES) in status 422.
-    /// Errors use the JSON format of the Prometheus API. All custom requests are counted under the
-    /// path `host` in `tachometer_http_requests_total`.
+    /// Errors use the JSON format of the Prometheus API. All custom requests are counted with the
+    /// label `path="host"` in `tachometer_http_requests_total`.
     ///
     /// `bind` fails if a path is added twice, if there are more than
     /// [`MAX_HTTP_ENDPOINTS`](tachometer_support::limits::MAX_HTTP_ENDPOINTS) endpoints, or if a
@@ -140,10 +140,10 @@ impl ListenerBuilder {
     /// | `generation` | no | `generation` and `at`, sent after the rules were evaluated for that snapshot. A client that falls behind receives only the latest one. |
     /// | `missed` | no | `missed`: the number of changes that the client will not receive, or `null` if unknown, for example after a restart. |
     ///
-    /// A client that reconnects with `Last-Event-ID` receives the changes since that event, out of
-    /// the last [`MAX_RULE_EVENTS`](tachometer_support::limits::MAX_RULE_EVENTS) changes. A client
-    /// without that header receives only new changes, so it should connect first and then fetch
-    /// `/api/v1/alerts`.
+    /// A client that reconnects with `Last-Event-ID` receives the changes since that event, as far
+    /// as they are among the last [`MAX_RULE_EVENTS`](tachometer_support::limits::MAX_RULE_EVENTS)
+    /// changes. A client without that header receives only new changes, so it should connect first
+    /// and then fetch `/api/v1/alerts`.
     ///
     /// The listener sends a heartbeat comment after
     /// [`HTTP_EVENT_HEARTBEAT`](tachometer_support::limits::HTTP_EVENT_HEARTBEAT) without an event;
@@ -185,10 +185,10 @@ impl ListenerBuilder {
     /// the `health` feature.
     ///
     /// - `/health` returns the full report. The status is 200, or 503 if health is at
-    ///   [`unhealthy_from`](tachometer_health::HealthBuilder::unhealthy_from) or worse.
-    /// - `/health/ready` returns a summary. The status is 503 unless the node is
-    ///   [ready](tachometer_health::HealthReport::ready).
-    /// - `/health/live` still reports only on the aggregator.
+    /// [`unhealthy_from`](tachometer_health::HealthBuilder::unhealthy_from) or worse. -
+    /// `/health/ready` returns a summary. The status is 503 unless the node is
+    /// [ready](tachometer_health::HealthReport::ready). - `/health/live` is unaffected, and reports
+    /// only whether the engine is working.
     ///
     /// If the listener requires credentials and [health is not
     /// protected](ListenerBuilder::protect_health), unauthenticated clients receive only a summary
@@ -204,9 +204,9 @@ impl ListenerBuilder {
     /// Serves PromQL queries like [`ListenerBuilder::query`], but forwards them to `backend`.
     /// Requires the `backend` feature.
     ///
-    /// Use this when the history does not fit in the memory of the process. A server that receives
-    /// the same series through remote write evaluates the queries, transparently to clients. If
-    /// both this method and `query` are called, the last call takes effect.
+    /// Use this when the history does not fit in the memory of the process. Send the series to a
+    /// server through remote write, and that server evaluates the queries. Clients still query the
+    /// listener. If both this method and `query` are called, the last call takes effect.
     ///
     /// Request parameters are validated as usual. The backend's data, errors and version (in
     /// `status/buildinfo`) are passed through. If the backend is down, is too slow or sends an

@@ -89,8 +89,8 @@ pub(crate) struct Call {
     /// Whether the body is a form. Other bodies are ignored.
     pub(crate) has_form: bool,
     pub(crate) body: Vec<u8>,
-    /// Whether this is a tick whose previous evaluation was slow. It then runs on the query
-    /// threads, so that it does not delay other viewers.
+    /// Whether this is a dashboard update whose previous evaluation was slow. The update then runs
+    /// on the query threads, so that it does not delay other viewers.
     pub(crate) is_slow: bool,
 }
 

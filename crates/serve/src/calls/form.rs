@@ -9,7 +9,7 @@ use tachometer_support::limits::MAX_HTTP_PARAMETERS;
 pub(crate) struct Form(Vec<(String, String)>);
 
 impl Form {
-    /// Parses a body and a query string. An error is a message for the client.
+    /// Parses a body and a query string. On failure, returns a message for the client.
     pub(crate) fn parse(body: &[u8], query: &str) -> Result<Form, String> {
         let body = std::str::from_utf8(body)
             .map_err(|_| "the request body is not valid UTF-8".to_owned())?;

@@ -42,8 +42,8 @@ pub(crate) trait QueryHandler: Send + Sync {
     /// The timeout for an evaluation.
     fn time_limit(&self) -> Duration;
 
-    /// Whether calls are forwarded to a backend. More threads are then used, because they spend
-    /// most of their time waiting for it.
+    /// Whether calls are forwarded to a backend. The pool then has more threads, because each one
+    /// spends most of its time waiting for the backend.
     fn uses_backend(&self) -> bool;
 }
 
@@ -84,7 +84,8 @@ impl Calls {
         match lane {
             Lane::Queries if self.uses_backend() => HTTP_BACKEND_THREADS,
             Lane::Queries => HTTP_QUERY_THREADS,
-            // Add a thread if there is a backend, because a request for its alerts can block.
+            // Add a thread if there is a backend, because a request for the backend's alerts can
+            // block.
             Lane::Status => 1 + usize::from(self.uses_backend()),
             Lane::Live => 1,
         }
@@ -93,6 +94,7 @@ impl Calls {
     /// Returns the lane's timeout for `call`, which applies in addition to the call's own limits.
     fn timeout(&self, lane: Lane, call: &Call) -> Duration {
         match lane {
+            // All viewers share one thread, so an update must finish before the next one is due.
             Lane::Live if !self.uses_backend() => HTTP_LIVE_GAP,
             _ if call.is_repeated() => HTTP_LIVE_TIME_LIMIT,
             _ => Duration::MAX,

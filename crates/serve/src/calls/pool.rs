@@ -1,9 +1,9 @@
 //! The threads that handle calls, so that the listener thread never blocks on one. Each [`Lane`]
 //! has its own threads, so queries cannot delay alerts or the dashboard.
 //!
-//! The listener thread submits jobs, and collects the results when it is woken. It limits the
-//! number of jobs, so the channels can be unbounded. A job is cancelled soon after its client
-//! disconnects or the listener stops.
+//! The listener thread submits jobs, and collects the results when it is woken. That thread also
+//! limits the number of jobs, so the channels can be unbounded. A job is cancelled soon after its
+//! client disconnects or the listener stops.
 //!
 //! Once the pool is dropped, each thread exits after its current call. The threads are not joined,
 //! because a source that hangs must not block stopping the listener.
@@ -115,8 +115,8 @@ impl Shared {
             job.call.is_slow = job.call.is_repeated()
                 && !self.calls.uses_backend()
                 && started.elapsed() >= HTTP_LIVE_GAP;
-            // The first slow tick may have hit the short timeout of the live lane, so discard its
-            // reply and retry it on the query threads.
+            // A tick that has just turned out to be slow may have hit the short timeout of the live
+            // lane, so discard the reply and retry the tick on the query threads.
             let reply = (was_slow || !job.call.is_slow).then_some(reply);
             // Sending and waking fail only if the listener has stopped.
             let _ = self.done.send((job, reply));

@@ -64,8 +64,8 @@ impl<S: Stream> Connection<S> {
         while !self.read_closed && self.filled < self.buffer.len() {
             match self.stream.read(&mut self.buffer[self.filled..]) {
                 Ok(0) => {
-                    // A client that only half-closed can still read, so allow a quick call to
-                    // finish.
+                    // A client that closed only its write half can still read, so give the call a
+                    // short time to finish.
                     self.read_closed = true;
                     self.deadline = self.deadline.min(now + HTTP_LEAVE_PATIENCE);
                 }

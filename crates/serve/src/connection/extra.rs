@@ -1,5 +1,5 @@
-//! Connections beyond the limit. Each may send one request, so that a full listener still answers
-//! health probes.
+//! *Extra* connections: those accepted beyond the connection limit. Each may send one request, so
+//! that a listener at its limit still answers health probes.
 
 use super::{Connection, Progress, State, Stream};
 use crate::metrics::Code;

@@ -43,8 +43,8 @@ impl<S: Stream> Connection<S> {
     }
 
     /// Sends pending dashboard data and checks for a disconnect. A dashboard opens a new stream
-    /// whenever it is scrolled, so the previous stream must stop counting towards the limit on
-    /// viewers immediately.
+    /// whenever it is scrolled, so a disconnect must be noticed immediately. Otherwise the previous
+    /// stream would still count towards the limit on viewers.
     pub(super) fn send_live(&mut self) -> Progress {
         let State::Live(live) = &mut self.state else { return Progress::Again };
         match live.out.send(&mut self.stream) {
@@ -82,10 +82,10 @@ impl<S: Stream> Connection<S> {
             return None;
         }
         let (last_tick, last_generation) = live.last_tick;
-        let due =
+        let due_at =
             last_tick + if generation == last_generation { pace.max_gap } else { pace.min_gap };
-        if now < due {
-            self.deadline = due;
+        if now < due_at {
+            self.deadline = due_at;
             return None;
         }
         self.deadline = deadline;

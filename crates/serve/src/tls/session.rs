@@ -8,8 +8,8 @@ use std::io::{self, ErrorKind, Read, Write};
 /// The maximum number of bytes that a session buffers for a peer that does not read.
 const MAX_BUFFERED_BYTES: usize = 64 << 10;
 
-/// The session of one connection. It returns `WouldBlock` only if the socket did, so a readiness
-/// event always follows.
+/// The session of one connection. It returns `WouldBlock` only if the socket did, so the caller can
+/// rely on a later readiness event from the socket.
 pub(super) struct Session {
     inner: Transport,
     tls: ServerConnection,
@@ -21,6 +21,7 @@ impl Session {
         Session { inner, tls }
     }
 
+    /// Processes the TLS records that have been read from the socket.
     fn process(&mut self) -> io::Result<()> {
         let Err(error) = self.tls.process_new_packets() else { return Ok(()) };
         // Send the TLS alert that describes the error.
