@@ -58,8 +58,8 @@ impl CommandSource {
     ///
     /// # Errors
     ///
-    /// Returns an error if `program` is empty or not an absolute path. This ensures that the search
-    /// path cannot affect which program runs. Also returns an error on Windows.
+    /// Returns an error if `program` is empty or not an absolute path. An absolute path is required
+    /// so that `PATH` cannot affect which program runs. Also returns an error on Windows.
     pub fn new<A: Into<OsString>>(
         name: impl Into<String>,
         program: impl Into<PathBuf>,

@@ -1,4 +1,5 @@
-//! Removes labels with an empty value from samples, and adds up series that differed only in those.
+//! Removes labels with an empty value from samples, and adds up series that differed only in such
+//! labels.
 //!
 //! `requests{user=""}` and `requests` are one series in the Prometheus data model, but some
 //! exporters report both. A series that is repeated with exactly the same labels is a duplicate: it
@@ -27,8 +28,8 @@ fn merge_series(family: &mut SampleFamily) {
         let is_duplicate = !original_labels.insert(sample.labels.clone());
         sample.labels.retain(|(_, value)| !value.is_empty());
         let position = *positions.entry(sample.labels.clone()).or_insert(family.series.len());
-        let first = family.series.get_mut(position).filter(|_| !is_duplicate);
-        if !first.is_some_and(|first| try_add(family.kind, &mut first.value, &sample.value)) {
+        let earlier = family.series.get_mut(position).filter(|_| !is_duplicate);
+        if !earlier.is_some_and(|earlier| try_add(family.kind, &mut earlier.value, &sample.value)) {
             family.series.push(sample);
         }
     }

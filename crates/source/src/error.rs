@@ -35,7 +35,7 @@ pub enum SourceError {
     },
     /// The source returned more series than allowed.
     TooManySeries {
-        /// The number of series, as far as they were counted.
+        /// The number of series that had been counted when the poll failed.
         series: usize,
         /// The maximum number of series.
         limit: usize,

@@ -17,7 +17,7 @@ pub(super) struct FlatSeries<'a> {
     pub(super) labels: &'a [(String, String)],
     /// Appended to the family's name, such as `_bucket`.
     pub(super) suffix: &'static str,
-    /// The `le` or `quantile` label, if any.
+    /// The name and value of the `le` or `quantile` label, if there is one.
     pub(super) bound_label: Option<(&'static str, f64)>,
     pub(super) kind: Kind,
     pub(super) value: ExternalValue<'a>,
@@ -122,7 +122,8 @@ impl FlatSeries<'_> {
         let help = &self.family.help;
         let (precision, buckets) = match self.value {
             ExternalValue::Histogram(histogram) => {
-                let explicit = histogram.explicit().map(|it| Buckets::computed(it.bounds()));
+                let explicit =
+                    histogram.explicit().map(|explicit| Buckets::computed(explicit.bounds()));
                 (histogram.precision(), explicit.unwrap_or_else(|| histogram.exported_bounds()))
             }
             _ => (Precision::Two, Buckets::Auto),

@@ -56,8 +56,8 @@ pub(super) fn get(
     if let Some(advice) = advice {
         return Err(SourceError::Denied { status, advice });
     }
-    let text = |name| response.header(name).unwrap_or_default().to_owned();
-    let (content_type, encoding) = (text("content-type"), text("content-encoding"));
+    let header = |name| response.header(name).unwrap_or_default().to_owned();
+    let (content_type, encoding) = (header("content-type"), header("content-encoding"));
     let is_gzip = match &*encoding.to_ascii_lowercase() {
         "" | "identity" => false,
         "gzip" | "x-gzip" => true,

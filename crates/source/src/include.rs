@@ -11,8 +11,8 @@ use tachometer_support::sync::Mutex;
 
 /// Includes the metrics of another library in each snapshot of `registry`.
 ///
-/// `encode` appends them to a string, in the Prometheus text format or as OpenMetrics. That works
-/// with any version of `prometheus` and `prometheus-client`:
+/// `encode` appends the metrics to a string, in the Prometheus text format or as OpenMetrics. That
+/// works with any version of `prometheus` and `prometheus-client`:
 ///
 /// ```
 /// use prometheus_client::encoding::text::encode;
@@ -29,8 +29,8 @@ use tachometer_support::sync::Mutex;
 ///
 /// Unlike a [`Source`](crate::Source), `encode` is not polled. It is called just before each
 /// snapshot, for as long as the registry exists, so the values are current. The series keep their
-/// names and labels, and get only the labels of the registry's [scope](Registry::scope). There is
-/// no limit on their number.
+/// names and labels, and the only labels added are those of the registry's
+/// [scope](Registry::scope). There is no limit on the number of series.
 ///
 /// | Type | In the snapshot |
 /// |---|---|
@@ -47,13 +47,13 @@ pub fn include<E: Display>(
     encode: impl FnMut(&mut String) -> Result<(), E> + Send + 'static,
 ) {
     let publisher = Publisher::new(registry);
-    let recovery = "an included registry can be read again";
-    let condition = registry_condition(registry, Part::Source, recovery);
+    let recovery_message = "an included registry can be read again";
+    let condition = registry_condition(registry, Part::Source, recovery_message);
     let encoder = Mutex::new((encode, String::new()));
     registry.before_snapshots(move || {
         let Some(mut encoder) = encoder.try_lock() else {
-            // An earlier call has not returned. Do not wait for it: in a forked child, it never
-            // will.
+            // An earlier call has not returned. Do not wait for it, because in a forked child it
+            // will never return.
             return publisher.interrupt();
         };
         let (encode, text) = &mut *encoder;

@@ -136,8 +136,8 @@ pub struct Polled<'a> {
     pub time: Moment,
     /// How long the poll took.
     pub took: Duration,
-    /// The samples as they were read, without the labels that the [settings](PollSettings::label)
-    /// add, or the error if the poll failed.
+    /// The samples, or the error if the poll failed. The samples do not have the labels that the
+    /// [settings](PollSettings::label) add.
     pub outcome: Result<&'a Samples, &'a SourceError>,
 }
 
@@ -162,7 +162,7 @@ pub trait Receiver: Send + Sync {
     /// Called when a poll completes or fails.
     fn polled(&self, polled: &Polled<'_>);
 
-    /// Called when a source's series end, because it is stale or was removed.
+    /// Called when a source's series end, because the source is stale or was removed.
     fn ended(&self, _source: &str, _time: Moment) {}
 }
 

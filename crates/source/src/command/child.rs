@@ -1,8 +1,9 @@
 //! Starts a child process with no blocked signals.
 //!
 //! Sources run on threads that block asynchronous signals, and `std::process::Command` passes that
-//! mask on to the child. Resetting it in `pre_exec` would replace `posix_spawn` with `fork`, which
-//! copies the page tables of the whole application for each poll.
+//! mask on to the child. Resetting the mask in `pre_exec` would make `Command` use `fork`, which
+//! copies the page tables of the whole application for each poll. This module therefore calls
+//! `posix_spawn` directly.
 
 use rustix::process::{Pid, WaitOptions, waitpid};
 use std::ffi::{CString, OsStr, OsString};
@@ -24,7 +25,7 @@ pub(super) struct Child {
 impl Child {
     /// Starts the program at this absolute path, with an empty standard input.
     pub(super) fn spawn(program: &Path, arguments: &[OsString]) -> io::Result<Child> {
-        let arguments = [program.as_os_str()].into_iter().chain(arguments.iter().map(|it| &**it));
+        let arguments = [program.as_os_str()].into_iter().chain(arguments.iter().map(|arg| &**arg));
         let arguments = c_strings(arguments)?;
         let variables = c_strings(std::env::vars_os().map(|(mut name, value)| {
             name.extend([OsStr::new("="), &value]);
@@ -53,7 +54,8 @@ impl Child {
             let mut signals = std::mem::zeroed();
             libc::sigemptyset(&mut signals);
             check(libc::posix_spawnattr_setsigmask(attributes, &signals))?;
-            // Rust programs ignore `SIGPIPE`, which other programs do not expect.
+            // Rust programs ignore `SIGPIPE`, and a child would inherit that. Restore the default
+            // action, which other programs expect.
             libc::sigaddset(&mut signals, libc::SIGPIPE);
             check(libc::posix_spawnattr_setsigdefault(attributes, &signals))?;
             check(libc::posix_spawnattr_setpgroup(attributes, 0))?;
@@ -84,7 +86,8 @@ impl Child {
     }
 }
 
-/// Calls the destructor of an initialized C structure when it is dropped.
+/// When dropped, calls the destructor (the second field) of an initialized C structure (the first
+/// field).
 struct DestroyGuard<T>(*mut T, unsafe extern "C" fn(*mut T) -> libc::c_int);
 
 impl<T> Drop for DestroyGuard<T> {

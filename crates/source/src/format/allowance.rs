@@ -5,7 +5,7 @@ use crate::{PollLimits, SourceError};
 use tachometer_support::input::limits::MAX_DECODED_BYTES;
 use tachometer_support::input::{Allowance, Exceeded};
 
-/// Returns how much memory parsing `input` may use. `limits` is `None` outside a poll, where the
+/// Returns the memory limit for parsing `input`. `limits` is `None` outside a poll, where the
 /// number of series is not limited.
 pub(crate) fn allowance(input: &[u8], limits: Option<&PollLimits>) -> Allowance {
     let extra = match limits {

@@ -28,7 +28,8 @@ struct FamilyBuilder {
     family: SampleFamily,
     /// The samples whose name adds `_total` or `_info` to the family's, as in OpenMetrics.
     suffixed: Vec<Sample>,
-    /// Index of a histogram's or summary's series by its labels, without `le` and `quantile`.
+    /// For a histogram or summary, indexes into `family.series`, keyed by the labels other than
+    /// `le` and `quantile`.
     by_labels: HashMap<Labels, usize>,
     /// The values of the OpenMetrics `_created` samples, in seconds since the Unix epoch.
     created: Vec<(Labels, f64)>,
@@ -78,12 +79,13 @@ impl Families {
         self.builders[self.previous].family.kind = kind;
     }
 
-    /// Marks the family of `name` as malformed because one of its lines is invalid.
+    /// Marks a family as malformed because one of its lines is invalid. `name` is the name on that
+    /// line, which may add a suffix such as `_bucket` to the family's name.
     pub(super) fn mark_malformed(&mut self, name: &str, error: SourceError) {
         let index = self.find_or_add_declared(name).or_else(|| {
             let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
-            let mut stems = stems.filter_map(|stem| self.by_name.get(stem).copied());
-            stems
+            let mut indexes = stems.filter_map(|stem| self.by_name.get(stem).copied());
+            indexes
                 .find(|&index| self.is_open_metrics || self.builders[index].family.kind.has_parts())
         });
         let index = index.unwrap_or_else(|| self.add(name));
@@ -135,15 +137,16 @@ impl Families {
         self.builders[self.previous].try_add(line, self.is_open_metrics).map(drop)
     }
 
-    /// Returns the index of the family `name`. Adds it only if a `# TYPE` line declares it.
+    /// Returns the index of the family `name`. A missing family is added only if a `# TYPE` line
+    /// declares it.
     fn find_or_add_declared(&mut self, name: &str) -> Option<usize> {
         let is_declared = self.declared_kinds.contains_key(name);
         self.by_name.get(name).copied().or_else(|| is_declared.then(|| self.add(name)))
     }
 
     pub(super) fn finish(self) -> Samples {
-        let builders = self.builders.into_iter().flat_map(FamilyBuilder::finish).flatten();
-        Samples { families: builders.filter(|family| !family.series.is_empty()).collect() }
+        let families = self.builders.into_iter().flat_map(FamilyBuilder::finish).flatten();
+        Samples { families: families.filter(|family| !family.series.is_empty()).collect() }
     }
 }
 
@@ -213,7 +216,8 @@ impl FamilyBuilder {
         Ok(AddResult::Added)
     }
 
-    /// Adds a bucket or a quantile, whose bound is the label `name`.
+    /// Adds a bucket or a quantile, whose bound is the value of the label `name` (`le` or
+    /// `quantile`).
     fn add_bound(&mut self, name: &str, line: Line<'_>) -> Result<(), String> {
         let Line { mut labels, value, time_ms, .. } = line;
         let index = labels.iter().position(|(label, _)| label == name);

@@ -76,7 +76,8 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Parses an unquoted name.
+    /// Parses an unquoted name of letters, digits, underscores and the bytes that `is_also_valid`
+    /// accepts.
     fn name(&mut self, is_also_valid: impl Fn(u8) -> bool) -> Option<&'a str> {
         let is_valid = |(at, byte): (usize, u8)| {
             byte == b'_'
@@ -214,8 +215,9 @@ pub(crate) fn excerpt(text: &str, characters: usize) -> String {
     format!("{:?}", text.chars().take(characters).collect::<String>())
 }
 
-/// Resolves the escapes `\n` and `\\`, and also `\"` if `quotes` is set, as in label values and
-/// OpenMetrics. Like Prometheus, it leaves unknown escapes unchanged.
+/// Resolves the escapes `\n` and `\\`. If `quotes` is set, also resolves `\"`, which is an escape
+/// in label values and in OpenMetrics help texts. Unknown escapes are left unchanged, as in
+/// Prometheus.
 pub(super) fn unescape(text: &str, quotes: bool) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text.chars();

@@ -2,7 +2,7 @@
 //!
 //! They accept everything that Prometheus accepts. Invalid input drops only the family that
 //! contains it, and is reported with its line and reason. The input is untrusted: the parsers never
-//! panic, and their memory use is proportional to its size.
+//! panic, and their memory use is proportional to the size of the input.
 
 mod allowance;
 mod families;

@@ -11,7 +11,8 @@ use tachometer_export::fields::{Fields, Value, delimited};
 use tachometer_support::input::Allowance;
 
 /// The maximum number of bytes of memory used per input byte while parsing a histogram or summary.
-/// One byte can encode a delta, which takes 8 bytes when parsed and 16 more as a bucket.
+/// One byte can encode the difference between two bucket counts, which takes 8 bytes when parsed
+/// and 16 more as a bucket.
 const BUCKET_EXPANSION: usize = 24;
 
 pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, SourceError> {
@@ -30,7 +31,8 @@ pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, 
     Ok(samples)
 }
 
-/// Matches the fields of a message by number, in input order. Unknown fields are skipped.
+/// Matches the fields of a message by number, in input order, with `$field` bound to the value of
+/// each. Unknown fields are skipped.
 macro_rules! read {
     ($message:expr, $field:ident { $($number:pat $(if $is:expr)? => $read:expr,)* }) => {
         let mut fields = Fields::of($message);
@@ -176,8 +178,8 @@ fn bucket(bytes: &[u8]) -> Result<(f64, f64), String> {
     Ok((bound, count))
 }
 
-/// Native buckets as encoded: spans of adjacent buckets, with either integer deltas or float
-/// counts.
+/// The buckets of a native histogram as they are encoded: spans of adjacent buckets, with either
+/// float counts or integer deltas. A delta is the difference from the previous bucket's count.
 #[derive(Debug, Default)]
 struct Buckets {
     /// The offset and length of each span.
@@ -254,8 +256,8 @@ impl Buckets {
         let available = deltas.len().max(counts.len());
         let mut out = Vec::with_capacity(available);
         let (mut index, mut count, mut consumed) = (0i64, 0i64, 0);
-        for (at, (offset, len)) in spans.into_iter().enumerate() {
-            if at > 0 && offset < 0 {
+        for (span_index, (offset, len)) in spans.into_iter().enumerate() {
+            if span_index > 0 && offset < 0 {
                 return Err("bucket spans overlap".to_owned());
             }
             index = index.saturating_add(offset);

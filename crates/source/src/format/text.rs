@@ -33,6 +33,7 @@ pub(super) fn parse(
         }
     };
     let mut families = Families::new(open_metrics);
+    // Read the types first, because a type also applies to the samples before its `# TYPE` line.
     for comment in lines().filter_map(|line| line.strip_prefix('#')) {
         if let Some(("TYPE", body)) = split_keyword(comment)
             && let Ok((name, kind)) = parse_type(body)
@@ -49,8 +50,8 @@ pub(super) fn parse(
         }
         // Each label has an equals sign. Labels are counted before they are parsed, because one
         // line can have millions.
-        let labels = line.bytes().filter(|byte| *byte == b'=').count();
-        let bytes = size_of::<Sample>() + labels * size_of::<(String, String)>() + line.len();
+        let label_count = line.bytes().filter(|byte| *byte == b'=').count();
+        let bytes = size_of::<Sample>() + label_count * size_of::<(String, String)>() + line.len();
         allowance.take(bytes).map_err(too_large)?;
         let before = families.bytes();
         let result = match line.strip_prefix('#') {
@@ -65,11 +66,11 @@ pub(super) fn parse(
             None => line::parse(line, open_metrics).and_then(|line| families.add_sample(line)),
         };
         if let Err(reason) = result {
-            let comment = line
+            let name_and_rest = line
                 .strip_prefix('#')
                 .and_then(split_keyword)
-                .and_then(|part| split_metric_name(part.1));
-            let name = comment.map(|comment| comment.0);
+                .and_then(|(_, body)| split_metric_name(body));
+            let name = name_and_rest.map(|(name, _)| name);
             let first_word = || line.split(['{', ' ', '\t']).next().unwrap_or_default().into();
             let name = name.unwrap_or_else(first_word);
             families.mark_malformed(&name, malformed(line_number, &reason));

@@ -146,14 +146,14 @@ impl MetricMapping {
         }
         let mut labels = Vec::new();
         for (name, text) in &self.label_paths {
-            let label = Path::parse(text).map_err(invalid)?;
-            if !path.0.starts_with(label.split_after_last_wildcard().0) {
+            let label_path = Path::parse(text).map_err(invalid)?;
+            if !path.0.starts_with(label_path.split_after_last_wildcard().0) {
                 return Err(invalid(format!(
                     "label {name:?} is read from {text:?}, which must match the metric's path {:?} up to its last [*]",
                     self.path
                 )));
             }
-            labels.push((name.clone(), label));
+            labels.push((name.clone(), label_path));
         }
         Ok(CompiledMetric { metric: self, path, labels })
     }
@@ -200,6 +200,7 @@ impl Mapping {
         let families = self.metrics.iter().map(|metric| metric.read(document.root(), &allowance));
         let families = families.collect::<Result<_, _>>();
         // Check the allowance first, so that exceeding it is not reported as malformed input.
+        // Taking 0 bytes fails only if the allowance was already exceeded.
         allowance.take(0).map_err(exceeded_error)?;
         Ok(Samples { families: families.map_err(SourceError::malformed)? })
     }
@@ -208,14 +209,14 @@ impl Mapping {
 impl CompiledMetric {
     fn read(&self, root: Json<'_>, allowance: &Allowance) -> Result<SampleFamily, String> {
         let mut family = self.metric.family.clone();
-        let mut lookups = vec![None; self.labels.len()];
+        let mut last_lookups = vec![None; self.labels.len()];
         walk(&self.path.0, root, &mut Vec::new(), &mut |value, matches| {
             let read = value::read(value, family.kind, self.metric.scale)
                 .map_err(|reason| format!("{}{reason}", self.path.format_with(matches)))?;
             let Some(value) = read else { return Ok(()) };
             allowance.take(size_of::<Sample>() + value.heap_bytes())?;
             let mut labels = self.metric.labels.clone();
-            for ((name, path), last_lookup) in self.labels.iter().zip(&mut lookups) {
+            for ((name, path), last_lookup) in self.labels.iter().zip(&mut last_lookups) {
                 labels.extend(
                     label_value(root, path, matches, last_lookup)?.map(|text| (name.clone(), text)),
                 );
@@ -234,7 +235,8 @@ impl CompiledMetric {
     }
 }
 
-/// Returns a label's value for the series found at `matches`, or `None` if it is missing or empty.
+/// Returns the label value at `path` for one series, or `None` if the value is missing or empty.
+/// `matches` holds what each `[*]` of the metric's path matched for that series.
 ///
 /// `last_lookup` caches where the previous lookup started and what it found, because lookups take
 /// linear time and adjacent series often share a label.

@@ -4,8 +4,8 @@ use super::super::{ClassicHistogram, SampleKind, SampleValue, SummaryValue};
 use crate::format::{complete_histogram, excerpt};
 use tachometer_support::input::json::{Json, Value};
 
-/// Converts a metric's value. Returns `None` for `null`. The caller prefixes an error with the path
-/// of the value.
+/// Converts a metric's value. Returns `None` for `null`. An error message starts with `:` or with
+/// further path steps, because the caller prefixes it with the path of the value.
 pub(super) fn read(
     value: Json<'_>,
     kind: SampleKind,
@@ -72,8 +72,8 @@ fn field(value: Json<'_>, name: &str) -> Result<Option<f64>, String> {
     }
 }
 
-/// Reads the member `name` as pairs of a bound and a count, or of a quantile and a value. The keys
-/// name the two parts of a pair that is written as an object.
+/// Reads the member `name` as pairs of a bound and a count, or of a quantile and a value. If a pair
+/// is written as an object, `first_key` and `second_key` are the names of its two members.
 fn pairs(
     value: Json<'_>,
     name: &str,
