@@ -61,13 +61,15 @@ struct Handles {
     failures: Vec<(&'static str, Counter)>,
     /// Indexed by [`DropReason`].
     left_out: Vec<Counter>,
+    /// The name of the source.
     name: String,
     problems: Family<Gauge, 2>,
-    /// The current problem. Its series exists as long as the handle does.
+    /// The message and the gauge of the current problem. Dropping the gauge removes its series.
     problem: Mutex<Option<(String, Gauge)>>,
 }
 
-/// The values of [`SourceError::reason`], and `receiver`.
+/// The values of the `reason` label of a failure: those of [`SourceError::reason`], and
+/// `RECEIVER_PANIC_REASON`.
 const REASONS: [&str; 9] = [
     "timeout",
     "unreachable",
@@ -79,6 +81,7 @@ const REASONS: [&str; 9] = [
     "panicked",
     RECEIVER_PANIC_REASON,
 ];
+/// The reason that is recorded when a receiver of poll results panics.
 pub(super) const RECEIVER_PANIC_REASON: &str = "receiver";
 
 impl SourceMetrics {

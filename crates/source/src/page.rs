@@ -47,8 +47,8 @@ pub struct PageSourceBuilder {
 const FORMATS: [PageFormat; 4] =
     [PageFormat::Json, PageFormat::Protobuf, PageFormat::OpenMetrics, PageFormat::Text];
 
-/// How many polls after an invalid JSON response JSON is requested again. A server that always
-/// responds with unrelated JSON receives one extra request in this many polls.
+/// The number of polls after which JSON is requested again, following an invalid JSON response. A
+/// server that always responds with unrelated JSON receives one extra request in this many polls.
 const JSON_RETRY_POLLS: u32 = 20;
 
 impl PageSource {
@@ -82,6 +82,7 @@ impl PageSource {
 
     fn read(&self, response: &Response, limits: &PollLimits) -> Result<Samples, SourceError> {
         let Some(format) = PageFormat::of_content_type(&response.content_type) else {
+            // The server chooses the content type, so limit how much of it the error quotes.
             let kind: String = response.content_type.chars().take(80).collect();
             let reason = format!(
                 "the content type {kind:?} is none of the requested formats; check that this is the URL of the metrics"

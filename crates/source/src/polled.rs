@@ -25,7 +25,7 @@ pub(super) struct PolledSource {
     pub(super) source: Mutex<Box<dyn Source>>,
     state: Mutex<State>,
     pub(super) metrics: SourceMetrics,
-    /// Whether no snapshot has included the last poll's result yet.
+    /// Whether the last poll's result has yet to appear in a snapshot.
     awaits_snapshot: AtomicBool,
 }
 
@@ -44,9 +44,10 @@ struct State {
     status: SourceStatus,
     /// When the next poll is due, on the engine's monotonic clock.
     due: Duration,
+    /// The source's series in the engine. `None` if `PollSettings::shown` is off.
     series: Option<SourceSeries>,
-    /// The `up` series, if `stale_after` is set. A failed poll then changes `up` but keeps the
-    /// other series, so they are stored separately.
+    /// The `up` series, if it is enabled and `stale_after` is set. A failed poll then changes `up`
+    /// but keeps the other series, so `up` is stored separately from them.
     separate_up: Option<SourceSeries>,
     /// Reports the source's problems as degraded monitoring. `None` after the source is removed, or
     /// if the application reports them itself.
@@ -174,6 +175,7 @@ impl PolledSource {
         self.awaits_snapshot.store(state.series.is_some(), Ordering::Relaxed);
         state.record_poll(took, result.as_ref().err());
         self.metrics.record_poll(took, result.as_ref().err());
+        // The problem is the poll's error or, if the poll succeeded, its first parse error.
         let problem = result.as_ref().map_or_else(Some, |samples| samples.malformed().next());
         state.status.problem = problem.map(ToString::to_string);
         self.metrics.set_problem(state.status.problem.as_deref());
@@ -190,8 +192,8 @@ impl PolledSource {
         }
         if let Some(started) = state.started.filter(|_| !state.timed_out) {
             let limit = self.settings.limits.time;
-            let end = started.elapsed.saturating_add(limit);
-            if now > end {
+            let deadline = started.elapsed.saturating_add(limit);
+            if now > deadline {
                 let error = SourceError::TimedOut { limit };
                 state.timed_out = true;
                 result.ended = state.publish_failure(started, &self.settings);
@@ -203,19 +205,19 @@ impl PolledSource {
                 state.report();
                 result.timed_out = Some((started, limit, error));
             } else {
-                result.next = Some(end);
+                result.next = Some(deadline);
             }
         }
         if let Some(last_good) = state.last_good.filter(|_| !state.status.stale) {
-            let end = last_good.elapsed.saturating_add(self.settings.stale_timeout());
-            if now > end {
+            let stale_at = last_good.elapsed.saturating_add(self.settings.stale_timeout());
+            if now > stale_at {
                 state.status.stale = true;
                 if let Some(series) = &mut state.series {
                     series.interrupt();
                 }
                 result.ended = true;
             } else {
-                result.next = Some(result.next.map_or(end, |other| other.min(end)));
+                result.next = Some(result.next.map_or(stale_at, |other| other.min(stale_at)));
             }
         }
         result
@@ -258,7 +260,9 @@ impl PolledSource {
 }
 
 impl State {
-    /// Schedules the next poll. Polls stay on a fixed schedule, whether or not they succeed.
+    /// Schedules the next poll. Polls stay on a fixed schedule, whether or not they succeed. If
+    /// this poll started early, or at least one interval late, the schedule restarts from
+    /// `started`.
     fn schedule(&mut self, started: Duration, interval: Duration, is_manual_clock: bool) {
         let next = self.due.saturating_add(interval);
         self.due = if self.status.polls == 0 && !is_manual_clock {

@@ -66,7 +66,7 @@ pub enum SampleKind {
     Summary,
     /// Information in the form of labels, with the constant value 1.
     Info,
-    /// A set of states that indicates which one is active.
+    /// A set of named states, each with a value that indicates whether it is active.
     StateSet,
 }
 
@@ -330,7 +330,8 @@ impl SampleValue {
     }
 
     /// Returns the number of Prometheus series for this value. A histogram or summary has one for
-    /// each bucket or quantile, and two more for `_sum` and `_count`.
+    /// each bucket or quantile, and two more for `_sum` and `_count`. An HDR histogram is the
+    /// exception, and counts as one.
     fn weight(&self) -> usize {
         match self {
             SampleValue::Number(_) | SampleValue::Hdr(_) | SampleValue::Malformed(_) => 1,
@@ -359,7 +360,7 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
     fn from(snapshot: tachometer_export::JsonSnapshot) -> Samples {
         use tachometer_engine::{Kind, Unit};
         use tachometer_export::JsonValue;
-        let family = |family: tachometer_export::JsonFamily| {
+        let convert_family = |family: tachometer_export::JsonFamily| {
             let divisor = family.unit.divisor() as f64;
             let series = family.series.into_iter().filter_map(|series| {
                 let value = match series.value {
@@ -393,6 +394,6 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
             let (name, help) = (family.name, family.help);
             SampleFamily { name, kind, unit: unit.to_owned(), help, series: series.collect() }
         };
-        Samples { families: snapshot.families.into_iter().map(family).collect() }
+        Samples { families: snapshot.families.into_iter().map(convert_family).collect() }
     }
 }

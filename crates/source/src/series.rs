@@ -29,11 +29,13 @@ tachometer_engine::labels! {
 /// The number of dropped series and the first error, for each reason.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DroppedSeries {
+    /// Indexed by `DropReason`.
     pub(super) counts: [(u64, Option<String>); DropReason::VALUES.len()],
 }
 
 impl DroppedSeries {
-    /// Counts series that were left out.
+    /// Counts series that were left out. `example` describes the error, and is called only for the
+    /// first series with this reason.
     pub(super) fn add(
         &mut self,
         reason: DropReason,
@@ -132,8 +134,8 @@ impl SourceSeries {
                 update.set(flat.key(), flat.kind, flat.value, describe);
             });
         });
-        // If the poll time is rejected, the history falls back to snapshot times, so no series is
-        // lost.
+        // If the poll time is rejected, the history falls back to snapshot times, so that rejection
+        // does not count as a dropped series.
         let mut is_time_rejected = self.info.needs_time && !self.table.contains(TIME);
         let mut left_out = DroppedSeries::default();
         for Refusal { name, cause, error } in refusals {
@@ -173,8 +175,9 @@ impl SourceInfo {
     /// Records the start of a poll. `time` is the time since the Unix epoch.
     fn begin_poll(&mut self, time: Duration) {
         let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        // The history identifies polls by their times, so keep them increasing. If the time goes
-        // back by a second or more, treat that as a clock adjustment and accept it.
+        // The history identifies polls by their times, so the times must increase: if the clock has
+        // not advanced, use the previous time plus 1 ms. If the clock goes back by a second or
+        // more, treat that as a clock adjustment and accept the earlier time.
         let would_not_increase =
             |last: &u64| last.checked_sub(now).is_some_and(|behind| behind < 1_000);
         self.time_ms = Some(self.time_ms.filter(would_not_increase).map_or(now, |last| last + 1));
@@ -210,7 +213,8 @@ impl SourceInfo {
         }
     }
 
-    /// Returns the labels that a series has in the engine.
+    /// Returns the labels that a series has in the engine. If one of its original labels has the
+    /// name of an added label, the original gets the prefix `exported_`, as in Prometheus.
     fn labels(&self, flat: &FlatSeries<'_>) -> LabelPairs {
         let labels = flat.labels.iter();
         let mut labels: Vec<_> =

@@ -39,6 +39,7 @@ pub struct SourcesBuilder {
     caller_reports_failures: bool,
 }
 
+/// The state that the `Sources` handles share with the polling threads and the watchdog.
 pub(super) struct SourceSet {
     /// A weak handle, so that the sources do not keep the engine running.
     engine: EngineHandle,
@@ -369,9 +370,9 @@ impl SourceSet {
 
 /// The longest that a thread sleeps before it checks whether the engine still exists.
 const MAX_SLEEP: Duration = Duration::from_secs(3_600);
-/// The shortest poll interval at which a source forces snapshots, unless the engine's interval is
-/// even shorter. A source forces a snapshot because the history stores a poll only if a snapshot is
-/// taken before the next poll.
+/// The history stores a poll only if a snapshot is taken before the next poll, so a source forces a
+/// snapshot when needed. It does so only if its poll interval is at least this value or the
+/// engine's snapshot interval, whichever is shorter.
 const MIN_FORCED_SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait before retrying a source that another thread is polling.
 const BUSY_RETRY_DELAY: Duration = Duration::from_millis(5);

@@ -11,8 +11,8 @@ use tachometer_support::limits::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PollLimits {
-    /// The timeout. A poll fails as soon as it expires, and the source is not polled again until
-    /// the call returns.
+    /// The timeout. A poll fails as soon as the timeout expires, but the source is not polled again
+    /// until its `poll` method returns.
     pub time: Duration,
     /// The maximum number of bytes to read, after decompression.
     pub bytes: usize,

@@ -114,7 +114,7 @@ impl<S> Mailbox<S> {
     }
 }
 
-/// Marks a worker as exited when it is dropped, which also happens after a panic.
+/// Marks a worker as exited when this guard is dropped, which also happens after a panic.
 struct ExitGuard<S>(Mailbox<S>);
 
 impl<S> Drop for ExitGuard<S> {
@@ -132,8 +132,8 @@ pub struct SpawnError {
     pub cause: io::Error,
 }
 
-/// A named background thread with a [`Mailbox`] of `S` and a result of `T`. The thread blocks
-/// asynchronous signals.
+/// A named background thread that shares state of type `S` through a [`Mailbox`] and returns a `T`.
+/// Asynchronous signals are masked on the thread.
 ///
 /// Dropping a `Worker` detaches the thread without stopping it.
 #[derive(Debug)]
@@ -253,7 +253,7 @@ impl<S, T> Drop for Worker<S, T> {
 /// The number of threads from [`spawn_log_thread`] that have not finished.
 static LOG_THREADS: AtomicUsize = AtomicUsize::new(0);
 
-/// Counts a thread in `LOG_THREADS` until it is dropped.
+/// Decrements `LOG_THREADS` when dropped, even if the thread panics or fails to start.
 struct LogThread;
 
 impl Drop for LogThread {

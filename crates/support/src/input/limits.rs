@@ -5,7 +5,8 @@
 pub const MAX_INPUT_EXPANSION: usize = 8;
 /// The memory that a scrape response or backend response may use regardless of its size.
 pub const MIN_DECODED_BYTES: usize = 16 << 20;
-/// The maximum memory for a decoded JSON snapshot, run artifact's metrics or backend response.
+/// The maximum memory for the decoded form of a JSON snapshot, a backend response or the metrics of
+/// a run artifact.
 ///
 /// A histogram needs 1 KiB (8 KiB with three significant figures) for each power-of-two range in
 /// which it has values.

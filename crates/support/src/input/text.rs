@@ -12,6 +12,7 @@ pub fn truncate(text: &str, bytes: usize) -> &str {
 /// Hashes names and values as Prometheus does: FNV-1a with the byte 255 after each string. Returns
 /// the hash in hexadecimal.
 pub fn fingerprint<'a>(texts: impl Iterator<Item = &'a str>) -> String {
+    // The two long literals are the 64-bit FNV prime and offset basis.
     let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
     let bytes = texts.flat_map(|text| text.bytes().chain([255]));
     format!("{:016x}", bytes.fold(0xcbf2_9ce4_8422_2325, add))
@@ -19,8 +20,8 @@ pub fn fingerprint<'a>(texts: impl Iterator<Item = &'a str>) -> String {
 
 /// Decodes the contents of a text file.
 ///
-/// # Errors
-/// Returns the line number and advice if the text is in an unsupported encoding.
+/// # Errors If the text is in an unsupported encoding, returns a message with the line number and
+/// advice.
 pub fn decoded(bytes: &[u8]) -> Result<String, String> {
     String::from_utf8(utf8(bytes).into_owned()).map_err(|error| {
         let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
@@ -53,6 +54,7 @@ pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
 /// Returns the line number and value of the first typographic quote or space, which word processors
 /// substitute for the ASCII character.
 pub fn find_typographic_char(text: &str) -> Option<(usize, char)> {
+    // No-break, zero-width and narrow no-break spaces, followed by curly quotes.
     const TYPOGRAPHIC: [char; 8] = [
         '\u{a0}', '\u{200b}', '\u{202f}', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}',
         '\u{201e}',

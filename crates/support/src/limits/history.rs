@@ -8,8 +8,8 @@ pub const MAX_HISTORY_TIERS: usize = 4;
 pub const MIN_HISTORY_STEP: Duration = Duration::from_millis(1);
 /// The maximum span of a history tier: ten years.
 pub const MAX_HISTORY_SPAN: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
-/// The default memory limit of a history, or a quarter of the control group's limit if that is
-/// less.
+/// The default memory limit of a history. If a quarter of the process's cgroup memory limit is
+/// less, that is used instead.
 pub const DEFAULT_HISTORY_BYTES: usize = 256 << 20;
 /// The lowest allowed memory limit of a history.
 pub const MIN_HISTORY_BYTES: usize = 64 << 10;
@@ -20,7 +20,8 @@ pub const HISTORY_BLOCK_ROWS: usize = 240;
 pub const DEFAULT_HISTORY_DISK_BYTES: u64 = 1 << 30;
 /// The lowest allowed disk space limit of a history.
 pub const MIN_HISTORY_DISK_BYTES: u64 = 256 << 10;
-/// A history segment is closed once it covers its tier's span divided by this number.
+/// A history segment, which is one file of a tier on disk, is closed once it covers its tier's span
+/// divided by this number.
 pub const HISTORY_SPAN_SEGMENTS: i64 = 8;
 /// The maximum size of one history row on disk.
 pub const MAX_HISTORY_RECORD_BYTES: usize = 256 << 20;

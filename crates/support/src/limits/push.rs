@@ -29,7 +29,7 @@ pub const MAX_PUSH_RETRY_AFTER: Duration = Duration::from_secs(3600);
 pub const DEFAULT_PUSH_SPOOL_ENTRIES: usize = 360;
 /// The default maximum size of the payloads queued for one target.
 pub const DEFAULT_PUSH_SPOOL_BYTES: usize = 16 << 20;
-/// The highest allowed size limit for a target's spool.
+/// The highest allowed size limit for a target's spool, which is its queue of unsent payloads.
 pub const MAX_PUSH_SPOOL_BYTES: usize = 1 << 30;
 /// The number of bytes by which a spool file may exceed twice the size of its queued payloads
 /// before it is compacted.

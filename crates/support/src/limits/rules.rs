@@ -37,7 +37,7 @@ pub const MAX_SILENCES: usize = 10_000;
 /// The number of intervals without a snapshot after which rules are evaluated anyway, at the
 /// current time.
 pub const RULE_OVERDUE_INTERVALS: u32 = 3;
-/// The maximum interval between checks for metrics that a rule refers to but that do not exist.
+/// The maximum interval between checks of whether the metrics that a rule refers to exist.
 pub const RULE_METRICS_PERIOD: Duration = Duration::from_secs(15);
 /// The interval at which rule state is saved while alerts are changing.
 pub const RULE_STATE_PERIOD: Duration = Duration::from_secs(1);

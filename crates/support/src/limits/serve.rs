@@ -55,8 +55,8 @@ pub const MAX_HTTP_PARAMETERS: usize = 256;
 /// [`MAX_HTTP_QUERY_ANSWER_BYTES`] applies. It fits 50 series with
 /// [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
 pub const MAX_HTTP_ANSWER_BYTES: usize = 16 << 20;
-/// The maximum size of the response to a PromQL query, which is held in memory only in chunks. It
-/// fits 200 series with [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
+/// The maximum size of the response to a PromQL query, which is held in memory only in chunks. The
+/// limit fits 200 series with [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
 pub const MAX_HTTP_QUERY_ANSWER_BYTES: usize = 64 << 20;
 /// How long a query keeps running after its client has closed the connection. The client may have
 /// closed only its sending half and still be waiting for the response.

@@ -14,8 +14,9 @@ pub const MAX_NETWORK_PARTITIONS: usize = 65_536;
 pub const MAX_TEST_LINES: usize = 24;
 /// The maximum number of values that a timed-out wait reports.
 pub const MAX_WAITED_VALUES: usize = 24;
-/// The cut timeout of a test collector. It is long because a debugger or a stalled machine can stop
-/// a thread in the middle of an update for a long time.
+/// How long a test collector waits for updates in progress when it takes a snapshot. The timeout is
+/// long because a debugger or a stalled machine can stop a thread in the middle of an update for a
+/// long time.
 pub const TEST_CUT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The minimum interval between writes of a run artifact. The final result and panics are written
 /// immediately.
@@ -25,7 +26,7 @@ pub const MAX_ARTIFACT_EVENTS: usize = 4_096;
 /// The maximum number of memory readings in a run artifact. At one per minute, this covers almost
 /// three days.
 pub const MAX_ARTIFACT_READINGS: usize = 4_096;
-/// The maximum number of facts in a run artifact.
+/// The maximum number of facts (named values that describe the run) in a run artifact.
 pub const MAX_ARTIFACT_FACTS: usize = 256;
 /// The maximum size of one string in a run artifact.
 pub const MAX_ARTIFACT_TEXT_BYTES: usize = 1_024;

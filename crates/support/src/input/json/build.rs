@@ -4,8 +4,8 @@ use super::{ARRAY, Document, FALSE, FLOAT, Json, NEGATIVE, NULL, OBJECT, STRING,
 use serde_core::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use std::fmt;
 
-/// If the application enables `serde_json/arbitrary_precision`, a float arrives as a map from this
-/// key to its digits.
+/// If the application enables `serde_json/arbitrary_precision`, a float arrives as a map with one
+/// entry, which has this key and the float's digits as its value.
 const NUMBER_KEY: &[u8] = b"$serde_json::private::Number";
 
 pub(super) fn document(text: &[u8]) -> serde_json::Result<Document> {

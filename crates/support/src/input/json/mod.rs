@@ -157,6 +157,7 @@ impl<'a> Json<'a> {
 
     /// Returns the elements if it is an array.
     pub fn as_array(self) -> Option<Items<'a>> {
+        // The content follows the tag and the 4-byte length.
         (self.0[0] == ARRAY).then(|| Items(&self.0[5..]))
     }
 
@@ -215,12 +216,13 @@ impl<'a> Object<'a> {
         // Sort 4-byte offsets instead of pairs of slices, because a member can be as short as 5
         // bytes of text.
         let mut next = 0;
-        let offset = |(key, value): (Json<'_>, Json<'_>)| {
+        let offset_of = |(key, value): (Json<'_>, Json<'_>)| {
             let start = next;
             next += (key.0.len() + value.0.len()) as u32;
             start
         };
-        let mut offsets: Vec<u32> = self.pairs().map(offset).collect();
+        let mut offsets: Vec<u32> = self.pairs().map(offset_of).collect();
+        // Among equal keys, the last member sorts first, so it is the one that deduplication keeps.
         offsets.sort_unstable_by_key(|&offset| {
             (member_at(offset).0.string_bytes(), std::cmp::Reverse(offset))
         });
@@ -268,7 +270,8 @@ impl fmt::Display for Json<'_> {
     }
 }
 
-/// Decodes the number at the start of `bytes`, and returns it with its length.
+/// Decodes the number at the start of `bytes`, and returns it with the number of bytes that encode
+/// it.
 fn read_leb128(bytes: &[u8]) -> (u64, usize) {
     let (mut value, mut length) = (0, 0);
     loop {
