@@ -1,6 +1,6 @@
-//! Fuzzes alert thresholds and recipes, which are builders for common kinds of alerting rule. Each
-//! input must either be rejected with a reason, or produce rules that survive a round trip through
-//! YAML. Thresholds must also survive a round trip through TOML.
+//! Fuzzes alert thresholds and recipes. A recipe is a builder for a common kind of alerting rule.
+//! Each input must either be rejected with a reason, or produce rules that survive a round trip
+//! through YAML. Thresholds must also survive a round trip through TOML.
 
 use arbitrary::Arbitrary;
 use std::time::Duration;
@@ -229,7 +229,8 @@ fn round_trip(file: &RuleFile) {
     assert_eq!(read.to_yaml(), yaml);
 }
 
-/// Runs one input.
+/// Runs one input. A reason for a rejection must be longer than ten bytes to count as an
+/// explanation.
 pub fn run(plan: &Plan) {
     let config = plan.thresholds.config();
     match config.rules() {
@@ -255,8 +256,8 @@ pub fn run(plan: &Plan) {
     match RuleFile::of_recipes("fuzz.yml", &plan.group, &valid) {
         Ok(file) => round_trip(&file),
         Err(error) => {
-            let group = error.setting == "group" && plan.group.is_empty();
-            assert!(group || error.reason.contains("with this name"), "{error}");
+            let is_empty_group_name = error.setting == "group" && plan.group.is_empty();
+            assert!(is_empty_group_name || error.reason.contains("with this name"), "{error}");
         }
     }
 }

@@ -26,8 +26,10 @@ pub struct Input {
 #[derive(Arbitrary, Debug)]
 enum Text {
     Raw(String),
+    /// An index into `COMMON_VALUES`.
     Known(u8),
     Seconds(f64),
+    /// A duration such as `1h30m`: two numbers, each followed by an index into `UNITS`.
     Units(u16, u8, u16, u8),
 }
 
@@ -124,7 +126,7 @@ fn responder() -> &'static (Engine, Responder, RuleManager) {
     })
 }
 
-fn encoded(text: &str) -> String {
+fn percent_encoded(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
@@ -151,7 +153,11 @@ fn request(method: &str, target: &str, body: Vec<u8>) -> (u16, Vec<u8>) {
 pub fn run(input: &Input) {
     let path = PATHS[usize::from(input.endpoint) % PATHS.len()];
     let pair = |(name, text): &(u8, Text)| {
-        format!("{}={}", encoded(NAMES[usize::from(*name) % NAMES.len()]), encoded(&value(text)))
+        format!(
+            "{}={}",
+            percent_encoded(NAMES[usize::from(*name) % NAMES.len()]),
+            percent_encoded(&value(text))
+        )
     };
     let mut form = input.parameters.iter().map(pair).collect::<Vec<_>>().join("&");
     if !input.raw.is_empty() && !input.raw.contains(['#', '?', ' ']) {
@@ -220,7 +226,8 @@ fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
 
 /// Checks that `time()` is the same for a timestamp in seconds and in RFC 3339.
 fn check_timestamp_formats(timestamp: &Timestamp) {
-    // Start at 0002-01-01, so that no offset gives a date before the year 1.
+    // Start at 0002-01-01, which is 718,797 days before the Unix epoch, so that no time zone offset
+    // gives a date before the year 1.
     let days = i64::from(timestamp.days % 3_650_000) - 718_797;
     let milliseconds = i64::from(timestamp.milliseconds % 86_400_000);
     let offset = i64::from(timestamp.offset_minutes) % (24 * 60);
@@ -236,10 +243,10 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
         day -= 365 + i64::from(is_leap(year));
         year += 1;
     }
-    let lengths = [31, 28 + i64::from(is_leap(year)), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+    let month_lengths = [31, 28 + i64::from(is_leap(year)), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
     let mut month = 0;
-    while day >= lengths[month] {
-        day -= lengths[month];
+    while day >= month_lengths[month] {
+        day -= month_lengths[month];
         month += 1;
     }
     let clock = format!(
@@ -253,7 +260,11 @@ fn check_timestamp_formats(timestamp: &Timestamp) {
     let zone = format!("{sign}{:02}:{:02}", offset.abs() / 60, offset.abs() % 60);
     let rfc3339 = format!("{year:04}-{:02}-{:02}T{clock}{zone}", month + 1, day + 1);
     let query_time = |time: &str| {
-        request("GET", &format!("/api/v1/query?query=time()&time={}", encoded(time)), Vec::new())
+        request(
+            "GET",
+            &format!("/api/v1/query?query=time()&time={}", percent_encoded(time)),
+            Vec::new(),
+        )
     };
     let sign = if time < 0 { "-" } else { "" };
     let seconds = format!("{sign}{}.{:03}", time.abs() / 1_000, time.abs() % 1_000);

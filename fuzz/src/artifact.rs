@@ -13,7 +13,8 @@ use tachometer::{Error, JsonSnapshot};
 pub enum Plan {
     /// The raw bytes of a file.
     File(Vec<u8>),
-    /// A valid file with bytes overwritten (offset and new value) and `cut` bytes truncated.
+    /// A valid file in which each of `changes`, an offset and a new value, overwrites one byte. The
+    /// last `cut` bytes are then removed.
     Corrupted { changes: Vec<(u16, u8)>, cut: u8 },
 }
 
@@ -39,6 +40,7 @@ pub fn run(plan: &Plan) {
                 bytes[offset] = *value;
             }
             bytes.truncate(bytes.len() - usize::from(*cut));
+            // Removing one byte removes only the final newline.
             if changes.is_empty() && *cut <= 1 {
                 assert!(Run::parse(&bytes).is_ok(), "the unchanged file is valid");
             }

@@ -61,6 +61,7 @@ fn flatten_answer(answer: &Answer) -> FlatSeries {
     }
 }
 
+/// Converts `[seconds, "value"]` to a time in milliseconds and the bits of the value.
 fn point(value: &Value) -> (i64, u64) {
     let time = (value[0].as_f64().expect("a time") * 1000.0).round() as i64;
     (time, bits(value[1].as_str().expect("a text").parse().expect("a number")))

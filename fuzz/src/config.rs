@@ -33,6 +33,7 @@ enum Value {
     Bool(bool),
     Text(String),
     Choice(u8),
+    /// A duration: a number and the index of a unit.
     Time(u16, u8),
     List(Vec<String>),
     Raw(String),
@@ -44,10 +45,12 @@ enum SecretSyntax {
     Text,
     List,
     Unquoted,
+    /// A string without its closing quote.
     Open,
     InTable,
     UrlQuery,
     UrlUser,
+    /// A string with an invalid escape sequence.
     Escape,
 }
 
@@ -127,7 +130,7 @@ const KEYS: &[&str] = &[
 ];
 
 /// Keys whose values must be treated as secrets, even in the wrong table.
-const SECRETS: &[&str] =
+const SECRET_KEYS: &[&str] =
     &["password", "bearer_token", "token", "bearer_tokens", "headers", "users", "url"];
 
 const CHOICES: &[&str] = &[
@@ -187,7 +190,7 @@ impl Line {
             Line::Table(table) => format!("[{}]", pick(TABLES, *table)),
             Line::Key(key, value) => format!("{} = {}", pick(KEYS, *key), value.render()),
             Line::Secret(key, syntax) => {
-                format!("{} = {}", pick(SECRETS, *key), syntax.render())
+                format!("{} = {}", pick(SECRET_KEYS, *key), syntax.render())
             }
             Line::Raw(text) => sanitize(text),
         }

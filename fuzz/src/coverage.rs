@@ -20,7 +20,9 @@ static REACHED: [AtomicU8; COUNTERS] = [const { AtomicU8::new(0) }; COUNTERS];
 pub enum Event {
     Recorded = 1,
     RecordedInGroup,
+    /// A handle to the series was taken and kept.
     Retained,
+    /// A kept handle was dropped.
     Released,
     Cut,
     IncompleteCut,
@@ -29,8 +31,8 @@ pub enum Event {
     ThreadEnded,
 }
 
-/// The last three events of a series, the latest in the lowest bits. Consecutive equal events count
-/// once.
+/// The last three events of a series, in four bits each, with the latest in the lowest bits.
+/// Consecutive equal events count once.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct History(u16);
 
@@ -43,6 +45,7 @@ impl History {
             return;
         }
         self.0 = (self.0 << 4 | event) & 0xFFF;
+        // A multiplicative hash spreads the combinations of class and events over the counters.
         let feature = (class * 0x1000 + usize::from(self.0)).wrapping_mul(0x9E37_79B1) >> 8;
         let reached = &REACHED[feature % COUNTERS];
         // Relaxed: only one thread counts, and libFuzzer reads the counters after the input has

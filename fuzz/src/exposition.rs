@@ -36,6 +36,7 @@ pub struct Metric {
     help: Text,
     kind: Type,
     unit: u8,
+    /// Selects the precision of a histogram, in significant figures.
     figures: u8,
     buckets: u8,
     labels: Vec<(LabelName, Text)>,
@@ -49,13 +50,14 @@ enum Type {
     Gauge,
     Callback,
     Histogram,
-    /// A family with one dynamic label, which takes the values of the metric's labels.
+    /// A counter family with one dynamic label, `KEY`. The values in `Metric::labels` become the
+    /// values of that label.
     Family,
 }
 
 const UNITS: [Unit; 5] = [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio];
 const KEY: &str = "key";
-/// Bounds, and whether they are valid: finite, not negative, strictly ascending.
+/// Bucket bounds, and whether they are valid: finite, not negative, strictly ascending.
 const BUCKETS: [(Buckets, bool); 9] = [
     (Buckets::Auto, true),
     (Buckets::Fixed(&[]), true),
@@ -67,7 +69,7 @@ const BUCKETS: [(Buckets, bool); 9] = [
     (Buckets::Fixed(&[1.0, f64::INFINITY]), false),
     (Buckets::Fixed(&[1.0, f64::NAN]), false),
 ];
-/// Longer inputs are truncated.
+/// Metrics and amounts beyond these limits are ignored.
 const MAX_METRICS: usize = 24;
 const MAX_AMOUNTS: usize = 16;
 
@@ -169,9 +171,9 @@ fn without_empty(mut labels: Labels) -> Labels {
 }
 
 /// Returns whether `name` matches `[a-zA-Z_][a-zA-Z0-9_]*`. Metric names may also contain colons.
-fn name_is_valid(name: &str, metric: bool) -> bool {
+fn name_is_valid(name: &str, is_metric: bool) -> bool {
     let bytes = name.as_bytes();
-    let is_allowed = |b: &u8| b.is_ascii_alphanumeric() || *b == b'_' || (metric && *b == b':');
+    let is_allowed = |b: &u8| b.is_ascii_alphanumeric() || *b == b'_' || (is_metric && *b == b':');
     (1..=limits::MAX_NAME_BYTES).contains(&bytes.len())
         && !bytes[0].is_ascii_digit()
         && bytes.iter().all(is_allowed)
@@ -243,10 +245,10 @@ impl Metric {
         let metric = metric.precision(precision(self.figures())).buckets(self.buckets().0);
         let labels = self.labels();
         let metric = labels.iter().fold(metric, |metric, (k, v)| metric.label(k, v));
-        self.finish(metric)
+        self.build_and_record(metric)
     }
 
-    fn finish(&self, metric: MetricBuilder<'_>) -> Result<(), Error> {
+    fn build_and_record(&self, metric: MetricBuilder<'_>) -> Result<(), Error> {
         match self.kind {
             Type::Counter => {
                 let counter: Counter = metric.counter()?;
@@ -305,8 +307,8 @@ impl Model {
         let name = &metric.name.0;
         let other_units = "ns nanos nanoseconds us micros microseconds ms millis milliseconds minutes hours days bytes ratio";
         let last_word = |name: &str| name.rsplit('_').next().unwrap_or_default().to_owned();
-        let stem = last_word(name.strip_suffix("_total").unwrap_or(name));
-        let has_no_unit_suffix = other_units.split(' ').all(|unit| unit != stem);
+        let final_word = last_word(name.strip_suffix("_total").unwrap_or(name));
+        let has_no_unit_suffix = other_units.split(' ').all(|unit| unit != final_word);
         let suffix = match metric.unit() {
             Unit::None => "",
             Unit::Nanoseconds if histogram && has_no_unit_suffix => "",

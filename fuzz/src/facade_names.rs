@@ -46,6 +46,7 @@ enum Colliding {
     Dash,
     Underscore,
     Blank,
+    /// A name of 240 to 279 bytes.
     Long(u8),
 }
 
@@ -56,10 +57,13 @@ enum Kind {
     Histogram,
 }
 
-/// Limits on metrics per input and updates per metric. An update of the nth metric adds 8ⁿ, so with
-/// at most seven updates every total is unique.
+/// The maximum number of metrics per input.
 const MAX_NAMES: usize = 10;
+/// The maximum number of updates per metric. An update of the nth metric adds 8ⁿ, so with at most
+/// seven updates every total is unique.
 const MAX_RECORDS: u32 = 7;
+/// A unit as the `metrics` crate and as OpenTelemetry name it, and the factor that converts a value
+/// to the exported unit.
 const UNITS: [(Option<metrics::Unit>, Option<&str>, f64); 5] = [
     (None, None, 1.0),
     (Some(metrics::Unit::Seconds), Some("s"), 1.0),
@@ -171,17 +175,17 @@ pub fn run(plan: &Plan) {
     check(plan, &registry, &provider.limit(usize::from(plan.limit)).meter("fuzz"));
 }
 
-fn check(plan: &Plan, registry: &Registry, facade: &dyn Adapter) {
+fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
     let mut models: BTreeMap<String, ModelMetric> = BTreeMap::new();
     let mut conflicts = 0;
     for record in &plan.records {
         let name = record.name.text();
-        let key = facade.key(&name);
+        let key = adapter.key(&name);
         if !models.contains_key(&key) {
             if models.len() == MAX_NAMES {
                 continue;
             }
-            facade.describe(&name, record);
+            adapter.describe(&name, record);
             let scale = match record.kind {
                 Kind::Histogram => UNITS[usize::from(record.unit) % UNITS.len()].2,
                 _ => 1.0,
@@ -192,10 +196,10 @@ fn check(plan: &Plan, registry: &Registry, facade: &dyn Adapter) {
         }
         let entry = models.get_mut(&key).expect("inserted above");
         if entry.kind != record.kind {
-            facade.record(&name, record, record.kind, entry.weight);
+            adapter.record(&name, record, record.kind, entry.weight);
             conflicts += 1;
         } else if entry.records < MAX_RECORDS {
-            facade.record(&name, record, record.kind, entry.weight);
+            adapter.record(&name, record, record.kind, entry.weight);
             entry.records += 1;
         }
     }

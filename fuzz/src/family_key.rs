@@ -30,7 +30,7 @@ struct Record {
 }
 
 const KEYS: [&str; 3] = ["a", "b", "c"];
-/// Longer inputs are truncated.
+/// Updates beyond this limit are ignored.
 const MAX_RECORDS: usize = 256;
 /// The worker thread is replaced after this many inputs, to free its lookup tables for old
 /// families.
@@ -114,13 +114,14 @@ fn check(plan: &Plan) {
     let families = Families::register(&registry, limit);
     let mut model: [BTreeMap<Labels, u64>; 3] = Default::default();
     for record in plan.records.iter().take(MAX_RECORDS) {
-        let labels = usize::from(record.family) % 3 + 1;
-        let values: Vec<_> = record.values[..labels].iter().map(|text| text.0.as_str()).collect();
+        let label_count = usize::from(record.family) % 3 + 1;
+        let values: Vec<_> =
+            record.values[..label_count].iter().map(|text| text.0.as_str()).collect();
         let n = record.amount.count();
         families.record(&values, record.by_handle, n);
         // The second lookup hits the thread's cache.
         families.record(&values, record.by_handle, n);
-        *series(&mut model[labels - 1], &values, limit) += 2 * n;
+        *series(&mut model[label_count - 1], &values, limit) += 2 * n;
     }
     let snapshot = engine.refresh();
     let expected = model.iter().enumerate().flat_map(|(index, series)| {

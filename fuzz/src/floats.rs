@@ -25,12 +25,13 @@ pub struct Plan {
 struct Document {
     /// Bounds and cumulative counts.
     buckets: Vec<(i8, u8)>,
+    /// Whether to sort the bounds and the counts, which makes a valid histogram more likely.
     is_sorted: bool,
     count: u64,
     sum: f64,
 }
 
-/// Longer inputs are truncated.
+/// Operations beyond this limit are ignored.
 const MAX_OPERATIONS: usize = 48;
 
 /// Runs one input.

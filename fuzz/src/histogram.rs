@@ -15,11 +15,13 @@ use tachometer::{
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
+    /// Selects the precision, in significant figures.
     figures: u8,
     bounds: u8,
     nanoseconds: bool,
     /// Values recorded before the first of two snapshots.
     first: Vec<Entry>,
+    /// Values recorded between the two snapshots.
     second: Vec<Entry>,
     quantiles: Vec<u16>,
 }
@@ -98,8 +100,9 @@ fn record(entries: &[Entry], into: [&Histogram; 2], figures: u8) -> NaiveHistogr
     expected
 }
 
-/// Checks the total of two snapshot intervals. Its sum must be exact if the sum of each interval
-/// is, even if one interval with all the values would have an inexact sum.
+/// Checks the total of two snapshot intervals. The total sum must be exact if the sum of each
+/// interval is exact. This holds even if recording all the values in a single interval would give
+/// an inexact sum.
 fn check_total(
     total: &NaiveHistogram,
     intervals: [&NaiveHistogram; 2],
@@ -229,7 +232,9 @@ fn check_text_format(snapshot: &Snapshot, name: &str, total: &NaiveHistogram, na
     }
 }
 
-/// Returns the number of values up to the end of the bucket that contains `bound`, rounded down.
+/// Returns the number of values up to the end of the bucket that contains `bound`. The bound is in
+/// the exported unit, which equals `unit` recorded units, and is first rounded down to a whole
+/// number of recorded units.
 pub fn expected_below(total: &NaiveHistogram, bound: f64, unit: u64) -> u64 {
     if bound == f64::INFINITY {
         return total.count;

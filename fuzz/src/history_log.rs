@@ -10,6 +10,7 @@ use tachometer::query::{MatchOp, Matcher, Series, Source};
 use tachometer::{Counter, Engine, Family, History, ManualClock, Registry, SummarySettings};
 use tachometer_history::formats;
 
+/// The time at which the valid log starts, in Unix seconds.
 const START: u64 = 1_700_000_000;
 /// The resolution and the retention of each tier of the history, in milliseconds.
 const TIERS: [(i64, i64); 2] = [(1_000, 60_000), (5_000, 3_600_000)];
@@ -21,7 +22,8 @@ const MEMORY_LIMIT: usize = 128 << 10;
 pub enum Plan {
     /// Arbitrary bytes.
     Raw(Vec<Vec<u8>>),
-    /// Arbitrary rows with valid checksums. The flag selects the finest tier.
+    /// Segments of arbitrary rows with valid checksums. The flag says whether a segment belongs to
+    /// the finest tier.
     Checksummed(Vec<(bool, Vec<Vec<u8>>)>),
     /// A valid log with modified rows and recomputed checksums.
     Edited(Vec<RowEdit>),
@@ -35,6 +37,7 @@ pub struct RowEdit {
     segment: u8,
     row: u8,
     at: u16,
+    /// A mask of the bits to invert.
     flip: u8,
     /// Bytes to insert at that offset.
     inserted: Vec<u8>,
@@ -42,8 +45,11 @@ pub struct RowEdit {
 
 #[derive(Arbitrary, Debug)]
 pub enum Corruption {
+    /// Truncates the segment to this length.
     Cut(u16),
+    /// Inverts bits of one byte, given by its offset and a mask.
     Flip(u16, u8),
+    /// Appends these bytes.
     Grow(Vec<u8>),
     Missing,
     /// The segment appears twice.
@@ -110,6 +116,7 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
     })
 }
 
+/// Loads the segments. Returns the history and the number of damaged segments.
 fn read(segments: &[Vec<u8>]) -> (History, usize) {
     let segments: Vec<&[u8]> = segments.iter().map(|segment| &segment[..]).collect();
     formats::history(&TIERS, MEMORY_LIMIT, &segments)
@@ -184,7 +191,8 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
     if let Some(expect_damage) = expect_damage {
         assert_eq!(damaged > 0, expect_damage, "{corruption:?} of segment {at}");
     }
-    for (name, value) in [("work_total", 0), ("level", 1), ("spent_total", 1)] {
+    // `spent_total` grows by 0.25 per snapshot, so it has the same values as the gauge `level`.
+    for (name, is_work) in [("work_total", true), ("level", false), ("spent_total", false)] {
         let from_to = (Duration::ZERO, Duration::from_secs(2 * START));
         let Ok(window) = history.between(name, &[], from_to.0, from_to.1) else { continue };
         let points = window.series().next().expect("a series").points();
@@ -192,9 +200,9 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
         {
             let truth =
                 truth.get(&(time.as_millis() as i64)).expect("a snapshot was taken at this time");
-            assert_eq!(actual, if value == 0 { truth.0 } else { truth.1 }, "{name} at {time:?}");
+            assert_eq!(actual, if is_work { truth.0 } else { truth.1 }, "{name} at {time:?}");
         }
-        if value == 0 {
+        if is_work {
             // Each of the two runs adds 1 + 2 + … + 12 = 78. No increment may be counted twice.
             assert!(window.increase().expect("a counter") <= 2 * 78);
         }
@@ -210,6 +218,8 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
         let explicit = histogram.explicit().expect("a float histogram");
         assert_eq!(explicit.bounds(), [-1.0, 0.5]);
         let [low, high] = explicit.cumulative() else { panic!("{explicit:?}") };
+        // Each of the two runs records the 12 values -1.5, -1.0, …, 4.0. Two are at most -1 and
+        // five are at most 0.5. The negative values sum to -3, and the positive ones to 18.
         assert!(*low <= 2 * 2 && *high <= 2 * 5 && explicit.count() <= 2 * 12, "{explicit:?}");
         assert!((2.0 * -3.0..=2.0 * 18.0).contains(&explicit.sum()), "{explicit:?}");
     }

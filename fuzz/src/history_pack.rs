@@ -21,9 +21,13 @@ pub struct Increment {
 pub enum Plan {
     Histograms {
         figures: u8,
+        /// The histogram's value before the first row. Only the dense encoding stores it.
         base: Option<Increment>,
+        /// Each increase, with a byte that selects how many rows to skip before it.
         rows: Vec<(u8, Increment)>,
+        /// Whether to use the dense encoding instead of the plain one.
         dense: bool,
+        /// The offset of a byte to corrupt, and a mask of the bits to invert.
         damage: Option<(u16, u8)>,
     },
     Bytes {
@@ -57,6 +61,7 @@ pub fn run(plan: &Plan) {
             }
             let packed = formats::pack(*figures, base.as_ref(), &numbered_rows, *dense);
             let Some(mut bytes) = packed else {
+                // Encoding may fail only if a count is too large for the dense encoding.
                 let has_huge_count = |part: &Part| part.0.iter().any(|bucket| bucket.1 > 1 << 30);
                 assert!(
                     base.iter().chain(numbered_rows.iter().map(|row| &row.1)).any(has_huge_count)
@@ -109,6 +114,7 @@ fn sum_rows<'a>(rows: impl Iterator<Item = &'a (u32, Part)>) -> Part {
     (buckets.into_iter().collect(), sum)
 }
 
+/// Converts `gained` to a `Part`, without the buckets that are empty or out of range.
 fn part(figures: u8, gained: &Increment) -> Part {
     let near = gained.near.iter().map(|&(at, count)| (u32::from(at) * 2, u64::from(count)));
     let all: BTreeMap<u32, u64> = near.chain(gained.far).collect();

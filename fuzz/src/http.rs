@@ -1,6 +1,6 @@
 //! Fuzzes HTTP requests. No request may cause a panic, and a naive implementation checks the
-//! response's series, format and compression. Matching an address to a network is checked against a
-//! bit-by-bit comparison of their prefixes.
+//! response's series, format and compression. Whether a network contains an address is checked by
+//! comparing their prefixes bit by bit.
 
 use arbitrary::Arbitrary;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -15,7 +15,9 @@ pub struct Input {
     raw: RawRequest,
     filter: Filter,
     ranges: Vec<Range>,
+    /// The entries of `Accept-Encoding`: an index into `CODINGS`, and a weight in thousandths.
     codings: Vec<(u8, u16)>,
+    /// Whether to use IPv6, the network address, the prefix length, and an address to test.
     networks: Vec<(bool, u128, u8, u128)>,
 }
 
@@ -126,12 +128,12 @@ fn check_raw_request(raw: &RawRequest) {
 }
 
 fn check_filter(filter: &Filter) {
-    let mut byte = 0;
+    let mut position = 0;
     let mut encoded = |text: &str| -> String {
         let encode = |char: u8| {
-            byte += 1;
+            position += 1;
             let is_unreserved = char.is_ascii_alphanumeric() || b"_[]".contains(&char);
-            if is_unreserved && filter.encoded >> (byte % 64) & 1 == 0 {
+            if is_unreserved && filter.encoded >> (position % 64) & 1 == 0 {
                 char::from(char).to_string()
             } else {
                 format!("%{char:02X}")
@@ -167,6 +169,7 @@ fn check_filter(filter: &Filter) {
     assert_eq!(String::from_utf8_lossy(answer.body()), expected, "{query}");
 }
 
+/// Reduces `weight` to at most 1,000 thousandths, and returns it with its text as a `q` value.
 fn weight_text(weight: u16) -> (u16, String) {
     let weight = weight % 1_001;
     (weight, format!("{}.{:03}", weight / 1_000, weight % 1_000))
@@ -185,6 +188,8 @@ fn check_content_type(ranges: &[Range]) {
         let (weight, text) = weight_text(range.weight);
         accept.push(format!("{};q={text}", RANGES[index]));
         for (format, best) in best.iter_mut().enumerate() {
+            // Format 0 is text and format 1 is the custom format. An exact type is the most
+            // specific, followed by `type/*` and then `*/*`.
             let specificity = match (index, format) {
                 (0, 0) | (1, 1) => 2,
                 (2, 0) | (3, 1) => 1,

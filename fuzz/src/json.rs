@@ -35,8 +35,9 @@ pub struct Fields {
 /// A histogram before compression.
 #[derive(Arbitrary, Debug)]
 pub struct Payload {
-    /// Replaces the valid header.
+    /// If present, replaces the valid header.
     odd_header: Option<[u32; 4]>,
+    /// The lowest value that the histogram can distinguish from zero. The default is 1.
     low: Option<u64>,
     figures: u8,
     counts: Vec<u8>,
@@ -49,6 +50,7 @@ impl Payload {
         // form.
         let header = [0x1C84_9313, length, 0, u32::from(self.figures % 5)];
         let header = self.odd_header.unwrap_or(header).map(u32::to_be_bytes).concat();
+        // The lowest and highest trackable values, and the ratio for converting integers to floats.
         let bounds = [self.low.unwrap_or(1), u64::MAX, 1f64.to_bits()].map(u64::to_be_bytes);
         let mut zlib = ZlibEncoder::new(Vec::new(), Compression::fast());
         for part in [&header[..], &bounds.concat(), &self.counts] {

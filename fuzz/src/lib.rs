@@ -77,8 +77,8 @@ mod text_parser;
 #[cfg(fuzzing)]
 pub use libfuzzer_sys::fuzz_target;
 
-/// Without libFuzzer, which needs a C++ compiler, a target is a program that runs the input files
-/// named on its command line.
+/// Defines a target for builds without libFuzzer, which needs a C++ compiler. Such a target is a
+/// program that runs the input files named on its command line.
 #[cfg(not(fuzzing))]
 #[macro_export]
 macro_rules! fuzz_target {

@@ -17,6 +17,7 @@ use tachometer::{
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     metrics: Vec<Metric>,
+    /// The number of bytes by which the StatsD datagram size exceeds its minimum.
     datagram: u16,
 }
 
@@ -32,7 +33,7 @@ struct Metric {
 }
 
 const UNITS: [Unit; 5] = [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio];
-/// Longer inputs are truncated.
+/// Metrics and amounts beyond these limits are ignored.
 const MAX_METRICS: usize = 24;
 const MAX_AMOUNTS: usize = 16;
 
@@ -40,7 +41,8 @@ const MAX_AMOUNTS: usize = 16;
 type Numbers = Vec<(String, f64)>;
 
 impl Metric {
-    /// Registers the metric and records its values. The `exposition` target checks rejections.
+    /// Registers the metric and records its values. Callers ignore errors, because the `exposition`
+    /// target checks which metrics are rejected.
     fn register(&self, registry: &Registry) -> Result<(), Error> {
         let unit = UNITS[usize::from(self.unit) % UNITS.len()];
         let metric = registry.metric(&self.name.0, &self.help.0).unit(unit);
@@ -317,6 +319,7 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
             let (key, value, kind, rate) = statsd_line(line);
             match kind {
                 "c" => assert!(counters.insert(key, value).is_none(), "{line:?} appears twice"),
+                // A negative gauge is sent as zero, followed by a decrement.
                 "g" if value < 0.0 => *gauges.get_mut(&key).expect("a zero") += value,
                 "g" if plain => _ = gauges.insert(key, value),
                 "g" => assert!(gauges.insert(key, value).is_none(), "{line:?} appears twice"),

@@ -40,10 +40,11 @@ pub struct NaiveHistogram {
     pub count: u64,
     sum: u128,
     extremes: Option<(u64, u64)>,
-    /// The total by which values exceed their buckets' lower bounds. The engine's sum is exact
-    /// while this is below 2⁶⁴.
+    /// The sum of the residuals. The residual of a value is the amount by which it exceeds the
+    /// lower bound of its bucket. The engine's sum is exact while this is below 2⁶⁴.
     residual_sum: u128,
-    /// The extremes since the last snapshot, which [`NaiveHistogram::end_generation`] marks.
+    /// The extremes since the last snapshot. [`NaiveHistogram::end_generation`] resets them at each
+    /// snapshot.
     generation_extremes: Option<(u64, u64)>,
 }
 
@@ -145,7 +146,7 @@ impl NaiveHistogram {
         }
     }
 
-    /// Panics unless `actual` has at least these values and at most those of `all`.
+    /// Panics unless `actual` contains all values of `self`, and only values of `all`.
     pub fn check_between(&self, all: &NaiveHistogram, actual: &HistogramSnapshot) {
         assert!((self.count..=all.count).contains(&actual.count()), "count between");
         let mut total = 0;

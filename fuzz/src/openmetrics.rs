@@ -18,6 +18,7 @@ pub struct Plan {
     metrics: Vec<Metric>,
     /// Selects how many times to record and take a snapshot.
     rounds: u8,
+    /// Whether to export `_created` samples.
     created: bool,
 }
 
@@ -51,7 +52,7 @@ const BUCKETS: [Buckets; 4] = [
     Buckets::Fixed(&[0.0, 1e-9, 0.1, 0.3, 2.5, 1e9, 1e300]),
     Buckets::Fixed(&[1.0 / 3.0, 123456.789, f64::MAX]),
 ];
-/// Longer inputs are truncated.
+/// Metrics and values beyond these limits are ignored.
 const MAX_METRICS: usize = 24;
 const MAX_VALUES: usize = 16;
 
@@ -64,7 +65,7 @@ pub fn run(plan: &Plan) {
     let mut encoder = OpenMetricsEncoder::new().created(plan.created);
     for _ in 0..=plan.rounds % 3 {
         for metric in plan.metrics.iter().take(MAX_METRICS) {
-            // The `exposition` target checks rejections.
+            // Ignore errors: the `exposition` target checks which metrics are rejected.
             let _ = metric.record(&registry);
         }
         clock.advance(Duration::from_millis(1_500));
@@ -95,6 +96,7 @@ impl Metric {
             Type::Counter => {
                 let counter = metric.counter()?;
                 for value in values {
+                    // Drop 20 bits, so that the total cannot overflow.
                     counter.add(value >> 20);
                 }
             }
@@ -179,6 +181,7 @@ fn suffixes(kind: &str) -> &'static [&'static str] {
     }
 }
 
+/// Returns the names that a family of type `kind` reserves.
 fn names(name: &str, kind: &str) -> BTreeSet<String> {
     suffixes(kind).iter().map(|suffix| format!("{name}{suffix}")).collect()
 }

@@ -155,6 +155,7 @@ fn read_exemplar(rest: &str) -> Result<Exemplar> {
         .and_then(|rest| rest.split_once(' '))
         .ok_or("an exemplar without value or time")?;
     let length: usize = labels.iter().map(|(k, v)| k.chars().count() + v.chars().count()).sum();
+    // The specification limits an exemplar's label names and values to 128 characters in total.
     if length <= 128 {
         Ok(Exemplar { labels, value: number(value)?, time: number(time)? })
     } else {
@@ -162,6 +163,7 @@ fn read_exemplar(rest: &str) -> Result<Exemplar> {
     }
 }
 
+/// Validates a family and adds its names to `reserved_names`, which must not contain them yet.
 fn check(family: &Family, reserved_names: &mut BTreeSet<String>) -> Result<()> {
     let suffixes: &[&str] = match family.kind.as_str() {
         "counter" => &["_total", "_created"],
@@ -181,11 +183,12 @@ fn check(family: &Family, reserved_names: &mut BTreeSet<String>) -> Result<()> {
     {
         return Err(format!("the name does not end in the unit {unit}"));
     }
-    let (mut seen, mut groups, mut group) = (BTreeSet::new(), BTreeSet::new(), None);
+    let (mut seen_samples, mut seen_series, mut current_series) =
+        (BTreeSet::new(), BTreeSet::new(), None);
     for sample in &family.samples {
         let suffix = sample.name.strip_prefix(&family.name).filter(|end| suffixes.contains(end));
         let suffix = suffix.ok_or_else(|| format!("a sample {} in it", sample.name))?;
-        if !seen.insert((&sample.name, &sample.labels)) {
+        if !seen_samples.insert((&sample.name, &sample.labels)) {
             return Err(format!("{}{:?} twice", sample.name, sample.labels));
         }
         check_value(family, suffix, sample)?;
@@ -200,10 +203,12 @@ fn check(family: &Family, reserved_names: &mut BTreeSet<String>) -> Result<()> {
             }
             _ => {}
         }
-        if group.as_ref() != Some(&series_labels) && !groups.insert(series_labels.clone()) {
+        if current_series.as_ref() != Some(&series_labels)
+            && !seen_series.insert(series_labels.clone())
+        {
             return Err(format!("the lines of {series_labels:?} are not contiguous"));
         }
-        group = Some(series_labels);
+        current_series = Some(series_labels);
     }
     if family.kind == "histogram" { check_histograms(family) } else { Ok(()) }
 }
@@ -232,6 +237,7 @@ fn check_histograms(family: &Family) -> Result<()> {
         match &sample.name[family.name.len()..] {
             "_bucket" => {
                 let le = number(&sample.labels["le"])?;
+                // A canonical bound is written as a float or as `+Inf`, never as a bare integer.
                 let is_canonical = sample.labels["le"].contains(['.', 'e', 'I']);
                 let from = bound.unwrap_or(f64::NEG_INFINITY);
                 if !is_canonical || le < 0.0 || le <= from || sample.value < previous_count {

@@ -66,8 +66,8 @@ impl Workload {
         self.sorted.get(rank.saturating_sub(1)).copied()
     }
 
-    /// Compares count, sum (exact within the bounds of [`HistogramSnapshot::sum`]) and quantiles
-    /// with those of `measured`.
+    /// Compares the workload's count, sum and quantiles with those of `measured`. See
+    /// [`HistogramSnapshot::sum`] for when the measured sum is exact.
     pub fn accuracy(&self, measured: &HistogramSnapshot) -> Accuracy {
         let mut accuracy = Accuracy {
             counts: (self.count(), measured.count()),

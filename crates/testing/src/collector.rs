@@ -118,8 +118,8 @@ impl Collector {
         self.clock.advance(by);
     }
 
-    /// Takes a snapshot and returns what was recorded since the previous `cut`, or since the
-    /// collector was created.
+    /// Takes a snapshot and returns what was recorded since the previous call to `cut`, or since
+    /// the collector was created.
     ///
     /// The result includes every update that happened before this call.
     pub fn cut(&self) -> Recorded {

@@ -14,9 +14,9 @@ use tachometer_engine::columns::{HistogramExt as _, bucket_bounds};
 /// Values are in the recorded unit, such as nanoseconds, bytes or items. Each assertion returns
 /// `self`, so that assertions can be chained.
 ///
-/// Assertions on extremes and quantiles fail for a float histogram that has only bucket counts for
-/// some of its values, as it does for negative values. Check [`HistogramSnapshot::explicit`]
-/// instead.
+/// A float histogram keeps only bucket counts for some values, such as negative ones. If it has
+/// recorded such a value, assertions on extremes and quantiles fail. Check
+/// [`HistogramSnapshot::explicit`] instead.
 #[derive(Clone, Debug)]
 pub struct RecordedHistogram {
     series: String,
@@ -175,7 +175,7 @@ impl RecordedHistogram {
 /// Returns the bounds of the histogram's bucket that contains `value`.
 pub(super) fn bucket_of(histogram: &HistogramSnapshot, value: u64) -> (u64, u64) {
     let shape = shape_of(histogram.precision());
-    // An octave is a range of buckets that are `1 << octave` wide. Every octave but the first
+    // An octave is a range of buckets that are `1 << octave` wide. Every octave except octave 0
     // starts at `first` times that width, because smaller values are in earlier octaves.
     let octave = shape.octave(value);
     let first = if octave == 0 { 0 } else { 1 << shape.half_bits() };

@@ -120,6 +120,7 @@ enum Pattern {
     Constant { gap_ns: f64 },
     Poisson { gap_ns: f64 },
     Bursts { size: u64, every_ns: u64 },
+    // `from` and `to` are in operations per second.
     Ramp { from: f64, to: f64, over_ns: f64 },
 }
 
@@ -135,6 +136,7 @@ fn checked_rate(per_second: f64) -> Result<f64, Error> {
     )
 }
 
+/// Converts `span` to nanoseconds. Returns an error if it is zero or does not fit in 64 bits.
 fn checked_span(what: &str, span: Duration) -> Result<u64, Error> {
     match u64::try_from(span.as_nanos()) {
         Ok(ns @ 1..) => Ok(ns),
@@ -252,6 +254,7 @@ pub struct OpenLoop {
     arrival_random: Random,
     value_random: Random,
     number: u64,
+    /// The arrival time of the most recently drawn operation.
     last_ns: f64,
     /// The next operation, if it has been drawn but was not due yet.
     next: Option<Operation>,

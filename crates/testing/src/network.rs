@@ -118,8 +118,8 @@ impl Network {
 
     /// Creates a link from one node to another.
     ///
-    /// The sender should keep the link, because a second link between the same nodes repeats the
-    /// same sequence of outcomes.
+    /// The sender should keep the link and reuse it, because a second link between the same nodes
+    /// repeats the same sequence of outcomes.
     ///
     /// # Errors
     /// Returns an error if either node does not exist.
@@ -164,6 +164,7 @@ pub struct Link {
     from: usize,
     to: usize,
     random: Random,
+    /// The number of messages sent so far.
     number: u64,
     /// The arrival time of the latest message that was not reordered.
     last_arrival: Duration,
@@ -181,13 +182,13 @@ impl Link {
         // Always draw every value, in this order, so that changing one setting does not change the
         // draws for the other settings.
         let mut random = Random::new(self.random.next_u64());
-        let draw = |random: &mut Random| {
+        let draw_delay = |random: &mut Random| {
             let ns = latency_ns.draw(random, self.number);
             Duration::from_nanos(ns.saturating_add(jitter_ns.draw(random, self.number)))
         };
         let (lost, duplicated) = (random.chance(*loss), random.chance(*duplication));
         let reordered = random.chance(*reordering);
-        let (delay, extra_delay) = (draw(&mut random), draw(&mut random));
+        let (delay, extra_delay) = (draw_delay(&mut random), draw_delay(&mut random));
         self.number += 1;
         if self.network.is_partitioned(self.from, self.to, at) {
             return Fate::Partitioned;

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 /// Measures the cost of instrumentation by timing `with` and `without`, each `pairs` times and at
 /// least once.
 ///
-/// The order alternates between pairs, so that a drift in the machine's speed affects both equally,
-/// and the median ratio is robust against a disturbed pair. Both functions first run once as an
-/// untimed warm-up. Each should take at least a few milliseconds.
+/// The function that runs first alternates from one pair to the next, so that a drift in the
+/// machine's speed affects both equally. The median ratio is robust against an outlying pair. Both
+/// functions first run once as an untimed warm-up. Each should take at least a few milliseconds.
 ///
 /// Use this in benchmarks. Do not assert on the result in tests that run on a shared machine.
 ///

@@ -101,6 +101,7 @@ impl Random {
     }
 }
 
+/// Advances a SplitMix64 generator and returns its next output.
 fn split_mix(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
     let mixed = (*state ^ (*state >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -110,6 +111,8 @@ fn split_mix(state: &mut u64) -> u64 {
 
 /// Returns the natural logarithm of a positive, normal number.
 pub(super) fn ln(x: f64) -> f64 {
+    // Split `x` into `mantissa * 2^exponent`. An `f64` has 52 fraction bits and an exponent bias of
+    // 1023.
     const FRACTION: u64 = (1 << 52) - 1;
     let bits = x.to_bits();
     let mut exponent = (bits >> 52) as i64 - 1023;
@@ -118,8 +121,8 @@ pub(super) fn ln(x: f64) -> f64 {
         mantissa /= 2.0;
         exponent += 1;
     }
-    // 2 artanh(s) = 2 (s + s³/3 + s⁵/5 + …), with |s| below 0.172: the first omitted term is below
-    // 2⁻⁶⁰.
+    // ln(mantissa) = 2 artanh(s) = 2 (s + s³/3 + s⁵/5 + …), with |s| below 0.172: the first omitted
+    // term is below 2⁻⁶⁰.
     let s = (mantissa - 1.0) / (mantissa + 1.0);
     let square = s * s;
     let series = (0..=12).rev().fold(0.0, |sum, k| sum * square + 1.0 / f64::from(2 * k + 1));
@@ -128,12 +131,14 @@ pub(super) fn ln(x: f64) -> f64 {
 
 /// Returns e to the power of `x`, clamped to the range of normal numbers.
 pub(super) fn exp(x: f64) -> f64 {
+    // Write `x` as `power * ln 2 + rest`, so that the result is `2^power * e^rest`.
     let x = x.clamp(-708.0, 709.0);
     let power = (x / std::f64::consts::LN_2).round();
     // Split ln 2 into two parts, so that the subtraction keeps its precision.
     let (high, low) = (0.693_147_180_369_123_8, 1.908_214_929_270_587_7e-10);
     let rest = x - power * high - power * low;
-    // 1 + r (1 + r/2 (1 + r/3 …)), with |r| below 0.347: the first omitted term is below 2⁻⁵⁸.
+    // With r = `rest`, e^r = 1 + r (1 + r/2 (1 + r/3 …)), with |r| below 0.347: the first omitted
+    // term is below 2⁻⁵⁸.
     let series = (1..=14).rev().fold(1.0, |sum, k| 1.0 + sum * rest / f64::from(k));
     series * f64::from_bits(((power as i64 + 1023) as u64) << 52)
 }

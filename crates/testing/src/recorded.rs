@@ -58,8 +58,8 @@ impl Recorded {
         self.later.since(&self.earlier)
     }
 
-    /// Asserts that a counter increased by exactly `expected`. For an increase with a fraction, use
-    /// [`Delta::float_counter`] on [`Recorded::since`].
+    /// Asserts that a counter increased by exactly `expected`. For an increase that is not a whole
+    /// number, use [`Delta::float_counter`] on [`Recorded::since`].
     ///
     /// # Panics
     /// Panics if the counter increased by a different amount or does not exist.

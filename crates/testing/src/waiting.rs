@@ -120,7 +120,7 @@ impl Waited {
         Waited { what: what.to_owned(), limit, snapshots: 0, values: Vec::new(), left_out: 0 }
     }
 
-    /// Counts a snapshot, and records its value if that differs from the previous one.
+    /// Counts a snapshot, and records `value` if it differs from the previous value.
     pub(super) fn add(&mut self, at: Duration, value: &impl Debug) {
         self.snapshots += 1;
         let text = format!("{value:?}");

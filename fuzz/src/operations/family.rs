@@ -1,8 +1,9 @@
 //! A model of the members of a family with dynamic labels, following the documented rules.
 //!
 //! A member joins on its first lookup, if the family has capacity. It is idle while its value is
-//! unchanged between snapshots and no handle to it exists. After the expiry time it is marked as
-//! expiring. A lookup then revives it; otherwise it is removed after the next snapshot.
+//! unchanged between snapshots and no handle to it exists. Once it has been idle for
+//! `expire_after`, it is marked as expiring. A lookup then revives it; otherwise it is removed
+//! after the next snapshot.
 
 use super::metrics::FamilySpec;
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,6 +63,7 @@ impl FamilyModel {
         self.singles.insert(values);
     }
 
+    /// Counts a lookup of the member, which must exist.
     pub fn touch(&mut self, values: &Labels) {
         self.members.get_mut(values).expect("the member was just looked up").lookups += 1;
     }
@@ -86,10 +88,10 @@ impl FamilyModel {
         let now = now.max(Duration::from_nanos(1));
         let mut expired = Vec::new();
         for (values, member) in &mut self.members {
-            let last_activity = activity(values).unwrap_or(member.lookups);
+            let current_activity = activity(values).unwrap_or(member.lookups);
             let held = member.handles > 0 || self.singles.contains(values);
             match member.active_at {
-                Some(active_at) if last_activity == member.last_activity && !held => {
+                Some(active_at) if current_activity == member.last_activity && !held => {
                     if member.is_expiring {
                         expired.push(values.clone());
                     } else if now.saturating_sub(active_at) >= idle {
@@ -98,7 +100,7 @@ impl FamilyModel {
                 }
                 _ => {
                     *member = Member {
-                        last_activity,
+                        last_activity: current_activity,
                         active_at: Some(now),
                         is_expiring: false,
                         ..*member

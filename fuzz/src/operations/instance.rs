@@ -1,5 +1,5 @@
-//! The model of one instance (a registry with its engine): its series, and the check of a snapshot
-//! against them.
+//! The model of one instance, which is a registry with its engine. The model holds the expected
+//! series and checks snapshots against them.
 
 use super::family::{FamilyModel, Lookup};
 use super::metrics::{
@@ -20,6 +20,7 @@ pub type Key = (String, Vec<(String, String)>);
 /// A change of one series.
 #[derive(Clone, Debug)]
 pub struct Change {
+    /// The `Instance::incarnation` in which the change was made.
     pub incarnation: u64,
     pub key: Key,
     pub delta: Value,
@@ -28,9 +29,10 @@ pub struct Change {
 #[derive(Debug)]
 pub struct Instance {
     pub index: usize,
-    /// Distinguishes this registry from the instance's earlier ones.
+    /// Distinguishes the current registry from earlier registries of the same instance.
     pub incarnation: u64,
     pub elapsed: Duration,
+    /// The expected sequence number of the latest snapshot.
     pub generation: u64,
     pub series: BTreeMap<Key, Value>,
     pub families: [FamilyModel; FAMILIES.len()],
@@ -108,7 +110,8 @@ impl Instance {
         }
     }
 
-    /// Returns the series of `metric` and its family member, if any. A new member joins if the
+    /// Returns the key of the series that `metric` selects. For a member of a family with dynamic
+    /// labels, also returns the family's index and the label values. A new member joins if the
     /// family has capacity.
     pub fn resolve(&mut self, metric: Metric) -> (Key, Option<(usize, Vec<&'static str>)>) {
         let key = match metric {

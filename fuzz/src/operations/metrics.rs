@@ -18,6 +18,7 @@ pub const STAGES: [Stage; 2] = [Stage::Sent, Stage::Received];
 pub const COUNTERS: [&str; 3] = ["c0_total", "c1_total", "c2_total"];
 pub const UPDOWNS: [&str; 2] = ["u0", "u1"];
 pub const GAUGES: [&str; 2] = ["g0", "g1"];
+/// The digit in each name is the precision of the histogram, in significant figures.
 pub const HISTOGRAMS: [&str; 3] = ["h1", "h2", "h3"];
 /// Values of dynamic labels. The first is long, but within the limit.
 pub const PEERS: [&str; 4] = ["node-a/with a \"long\" name\n", "", "a", "ab"];
@@ -29,13 +30,14 @@ pub struct FamilySpec {
     pub expire_after: Option<Duration>,
 }
 
+/// Describes a family. If `expire_after_secs` is zero, its members never expire.
 const fn family_spec(
     name: &'static str,
     keys: &'static [&'static str],
     limit: usize,
-    expire_after: u64,
+    expire_after_secs: u64,
 ) -> FamilySpec {
-    let expire_after = match expire_after {
+    let expire_after = match expire_after_secs {
         0 => None,
         seconds => Some(Duration::from_secs(seconds)),
     };
@@ -311,6 +313,7 @@ impl Metrics {
     pub fn record(&self, metric: Metric, amount: Amount) {
         const REGISTERED: &str = "registered";
         match metric {
+            // This counter gets all 64 bits of the amount, so that its total can overflow.
             Metric::Counter(2) => self.counters[2].as_ref().expect(REGISTERED).add(amount.value),
             Metric::Counter(i) => {
                 pick(&self.counters, i).as_ref().expect(REGISTERED).add(amount.count())

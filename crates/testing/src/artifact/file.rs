@@ -31,7 +31,7 @@ pub(super) fn io_error(attempt: &str, path: &Path, error: &io::Error) -> Error {
     }
 }
 
-/// Checks that `path` is safe to replace: it must not exist, be empty, or hold an earlier artifact.
+/// Checks that `path` is safe to replace: the file must be missing, empty, or an earlier artifact.
 pub(super) fn check_replaceable(path: &Path) -> Result<(), Error> {
     // Check the file type first, because opening a named pipe would block.
     let problem = match fs::metadata(path) {

@@ -15,7 +15,7 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 static RUNS: Mutex<Vec<Weak<LiveRun>>> = Mutex::new(Vec::new());
 static HOOK: Once = Once::new();
 
-/// Reports panics to `run` until it is dropped.
+/// Reports panics to `run` for as long as the run exists.
 pub(super) fn register(run: &Arc<LiveRun>) {
     HOOK.call_once(|| {
         let previous_hook = panic::take_hook();

@@ -43,9 +43,9 @@ pub struct Run {
     pub memory: Vec<Reading>,
     /// The events, in chronological order.
     pub events: Vec<Event>,
-    /// The number of events dropped from the middle of `events`.
+    /// The number of events dropped from the middle of `events` because there were too many.
     pub dropped_events: u64,
-    /// The number of facts that were dropped.
+    /// The number of facts that were dropped because there were too many.
     pub dropped_facts: u64,
     /// The number of failed writes.
     pub failed_writes: u64,

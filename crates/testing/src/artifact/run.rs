@@ -1,8 +1,8 @@
 //! The artifact of a run in progress.
 //!
 //! Adding data updates the contents and wakes a writer thread, so the disk never delays a thread
-//! whose latency is measured. The last addition is written even if no other follows. The final
-//! status and panics are written by the calling thread.
+//! whose latency is measured. The writer limits how often it writes, but always writes the latest
+//! change eventually. The final status and panics are written by the calling thread.
 //!
 //! There are two locks: `state`, held briefly, and `write_lock`, held while the file is written.
 //! `write_lock` is acquired before the contents are rendered, so that older contents never replace
@@ -266,6 +266,7 @@ impl Artifact {
 
 impl Drop for Artifact {
     fn drop(&mut self) {
+        // `end` has already stopped the writer and written the final status.
         if self.stop.is_none() {
             return;
         }

@@ -94,6 +94,7 @@ facts! {
     bool => Flag,
 }
 
+/// The data of a run in progress, from which the file is rendered.
 #[derive(Debug)]
 pub(super) struct Contents {
     pub(super) name: String,
@@ -107,8 +108,8 @@ pub(super) struct Contents {
     facts: BTreeMap<String, Fact>,
     dropped_facts: u64,
     memory: Vec<(Duration, ProcessMemory)>,
-    /// The earliest events. At the limit, these and `last_events` are kept, and the events in
-    /// between are dropped.
+    /// The earliest events. Once there are `MAX_ARTIFACT_EVENTS` events, these and `last_events`
+    /// are kept, and the events in between are dropped.
     first_events: Vec<Event>,
     last_events: VecDeque<Event>,
     dropped_events: u64,
@@ -193,6 +194,8 @@ impl Contents {
         self.render_within(now, MAX_JSON_BYTES)
     }
 
+    /// Renders the file. The metrics are omitted if the file would exceed `limit` bytes with them,
+    /// or if they are too large to be read back.
     fn render_within(&mut self, now: Moment, limit: usize) -> Vec<u8> {
         let mut bytes = HEADER.to_vec();
         // Only the metrics differ between format versions, so they determine the artifact's
