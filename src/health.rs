@@ -76,10 +76,10 @@
 //!
 //! # Degraded monitoring
 //!
-//! While any part of tachometer drops data or a rule cannot be evaluated, `metrics` has a warning
-//! that describes the problem, and [`HealthReport::degraded`] lists it. Examples are a full family,
-//! a blocked gauge callback, an exhausted budget and a push target that is down. This needs no
-//! setup, and it does not affect [readiness](HealthReport::ready).
+//! While any part of tachometer drops data or a rule cannot be evaluated, the `metrics` component
+//! has a warning that describes the problem, and [`HealthReport::degraded`] lists it. Examples are
+//! a full family, a blocked gauge callback, an exhausted budget and a push target that is down.
+//! This needs no setup, and it does not affect [readiness](HealthReport::ready).
 //!
 //! # Stale data
 //!

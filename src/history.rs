@@ -25,8 +25,8 @@
 //! By default, the history keeps a resolution of one second for 15 minutes, and of 15 seconds for
 //! 24 hours. The finest tier stores every snapshot as a row. A coarser tier stores one row per
 //! step, with the numbers from the step's last snapshot and all histogram observations made during
-//! the step. A window reads the finest tier as far back as it reaches and coarser tiers before
-//! that, without counting anything twice.
+//! the step. A window reads the finest tier as far back as that tier has rows, and reads coarser
+//! tiers for earlier times, without counting anything twice.
 //!
 //! # Time
 //!
@@ -110,9 +110,9 @@
 //! classic histograms work unchanged. As in Prometheus, one query sees a histogram in only one of
 //! the two forms: the native form if the query selects it.
 //!
-//! `rate`, `increase` and `irate` also see the initial zero of each counter, histogram and summary
-//! `_sum` of this process, so the first increments are counted. Scraped series, and series that
-//! were counting before the history stored them, have no such zero.
+//! Each counter, histogram and summary `_sum` of this process starts at zero. `rate`, `increase`
+//! and `irate` also see that initial zero, so the first increments are counted. Scraped series, and
+//! series that were counting before the history stored them, have no such zero.
 //!
 //! Float series recorded by a `RuleManager`, including `ALERTS`, are stored like the engine's own
 //! series, starting with the next snapshot.
@@ -122,12 +122,12 @@
 //! [`HistoryBuilder::max_bytes`] limits memory use. At the limit, retention is shortened, beginning
 //! with the oldest block of the coarsest tier (`tachometer_history_dropped_chunks_total`).
 //!
-//! Series may take two thirds of the limit, not counting their rows: about 150 bytes for a series
-//! that has not changed, and 450 bytes for one that has. Beyond that, series that have ended are
-//! removed and further series are refused
-//! (`tachometer_history_refused_series_total`). The series that a `RuleManager`'s rules select have
-//! priority: they replace other series, and the time range that the rules read is dropped last.
-//! Refused series are accepted when there is space again.
+//! The bookkeeping for series, not counting their rows, may take two thirds of the limit. It needs
+//! about 150 bytes for a series that has not changed, and 450 bytes for one that has. Beyond that,
+//! series that have ended are removed and further series are refused
+//! (`tachometer_history_refused_series_total`). Series have priority if the rules of a
+//! `RuleManager` select them: they replace other series, and the time range that the rules read is
+//! dropped last. Refused series are accepted when there is space again.
 //!
 //! Shortened retention, refused series and failed writes are logged when they start and end, and
 //! appear in health reports.

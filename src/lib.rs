@@ -4,9 +4,9 @@
 //! atomic read-modify-write or an allocation. A background thread merges the shards into immutable
 //! [`Snapshot`]s, and exporters, queries and your own code read only those.
 //!
-//! In a service, enable the `start` feature and call `tachometer::start("127.0.0.1:9464")`. It
-//! starts that thread, and serves `/metrics`, queries, alerts and a dashboard. The example below
-//! needs no feature, so it starts an [`Engine`] and reads a snapshot itself:
+//! In a service, enable the `start` feature and call `tachometer::start("127.0.0.1:9464")`. That
+//! call starts the background thread, and serves `/metrics`, queries, alerts and a dashboard. The
+//! example below needs no feature, so it starts an [`Engine`] and reads a snapshot itself:
 //!
 //! ```
 //! use tachometer::{Counter, Engine, Histogram, Unit};
@@ -71,10 +71,10 @@
 //!
 //! A handle takes 24 bytes, or 40 for a histogram. A shard holds only the changes since the last
 //! snapshot, in two buffers. Each buffer has 8 bytes per counter and a journal of up to 512 KiB for
-//! histogram values. If the journal fills up, the thread counts values in buckets instead, which
-//! take 512 bytes per histogram and power-of-two range at the default precision. Only the pages
-//! that a thread has used take memory. Within a few snapshots, the engine releases the memory of
-//! exited threads and the histogram storage of idle threads.
+//! histogram values. If the journal fills up, the thread counts values in buckets instead, which at
+//! the default precision take 512 bytes for each power-of-two range of each histogram. Only the
+//! pages that a thread has used take memory. Within a few snapshots, the engine releases the memory
+//! of exited threads and the histogram storage of idle threads.
 //!
 //! # Limits
 //!

@@ -28,7 +28,7 @@
 //! | [`MAX_STAGED_UPDATES`] of a group that opens during a cut | The group writes its updates directly, and the cut repeats if it overlaps the group. If that keeps happening, the snapshot is incomplete. | `tachometer_incomplete_cuts_total` |
 //! | [`MAX_STRAGGLERS`] threads named by an incomplete snapshot | The others are only counted. | `tachometer_moving_shards_total` |
 //! | [`STRAGGLER_SERIES`] series that name a thread which delayed a snapshot, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread resumes | Further names share the series `overflow="true"`. | `tachometer_overflow_series_records_total` |
-//! | [`CALLBACK_TIMEOUT`] for a gauge's callback or one that runs before snapshots | Snapshots continue without it, and its gauge is NaN until it returns. | `tachometer_degradations` |
+//! | [`CALLBACK_TIMEOUT`] for a gauge's callback, or a callback that runs before snapshots | Snapshots continue without the callback, and its gauge is NaN until the callback returns. | `tachometer_degradations` |
 //! | [`MAX_BLOCKED_CALLBACKS`] callbacks blocked at once in an engine, or 4 in one metric | The other callbacks of the engine or metric are skipped. | `tachometer_degradations` |
 //! | [`DEGRADATION_QUIET`] without dropped data, or up to [`DEGRADATION_RELAPSE`] for a recurring problem | Monitoring is no longer reported as degraded. | The log |
 //! | The system clock is off by [`CLOCK_TOLERANCE`], for less than [`CLOCK_PATIENCE`] | The engine's time ignores the jump. | `tachometer_clock_jumps_total` |
@@ -40,7 +40,7 @@
 //! | [`SLOWEST_OPERATIONS`] per metric and snapshot | Faster operations are only recorded in the metrics. | – |
 //! | 56 concurrent insertions into a metric's slowest operations | Further operations are only recorded in the metrics. | The log |
 //! | 131,072 requests to one peer without a response (`raft` feature) | The oldest counts as timed out. | `raft_rpc_errors_total` |
-//! | 4,096 appends of a Raft leader whose writes have not ended | Further writes share the stage times of the last append. A write that has been applied but has not returned may not be timed. | – |
+//! | 4,096 appends with unfinished writes on a Raft leader | Further writes share the stage times of the last append. A write that has been applied but has not returned may not be timed. | – |
 //! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (the Raft adapters) | Old checkpoints are merged, so the ages and sizes of old entries are less exact. | – |
 //!
 //! # Budgets and configuration
@@ -134,7 +134,7 @@
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
 //! | [`MAX_SOURCES`], [`MAX_SOURCE_NAME_BYTES`], and [`MIN_SOURCE_TIME`] to [`MAX_SOURCE_TIME`] for intervals and timeouts | The source is not added. | An error |
-//! | [`DEFAULT_SOURCE_TIME_LIMIT`] per poll | The poll fails, and a late result is discarded. The source is not polled again until it returns. | `tachometer_source_failures_total{reason="timeout"}` |
+//! | [`DEFAULT_SOURCE_TIME_LIMIT`] per poll | The poll fails, and a late result is discarded. The source is not polled again until that poll returns. | `tachometer_source_failures_total{reason="timeout"}` |
 //! | [`DEFAULT_SOURCE_BYTES`] per poll, after decompression | The poll fails. | `tachometer_source_failures_total{reason="too_large"}` |
 //! | [`DEFAULT_SOURCE_SERIES`] per source | The poll fails. | `tachometer_source_failures_total{reason="too_many_series"}` |
 //! | Memory for a response: as for a backend, plus [`SOURCE_SERIES_BYTES`] for each series that the source is allowed | The poll fails. | `tachometer_source_failures_total` |

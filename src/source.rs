@@ -53,8 +53,8 @@
 //! back is noticed within one interval. A random offset spreads out sources that start together.
 //!
 //! If the engine uses a manual clock, there are no threads. Call [`Sources::poll_due`] to poll, on
-//! the calling thread, the sources that are due by that clock. [`Sources::poll_all`] polls every
-//! source immediately and works with any engine.
+//! the calling thread, the sources that are due according to that clock. [`Sources::poll_all`]
+//! polls every source immediately and works with any engine.
 //!
 //! # How samples become series
 //!

@@ -16,6 +16,7 @@ use test_support::otlp::oracle::{Receiver, decode};
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
+    /// Whether the temporality is delta instead of cumulative.
     delta: bool,
     max_buckets: u16,
     resource: Option<(LabelName, Text)>,
@@ -35,7 +36,10 @@ struct Metric {
 /// The changes before a request, and that request's outcome.
 #[derive(Arbitrary, Debug)]
 struct Round {
+    /// How far the clock advances before the updates.
     milliseconds: u16,
+    /// The updates: the index of a metric, the amount, and for an exemplar the byte that fills its
+    /// trace ID.
     records: Vec<(u8, Amount, Option<u8>)>,
     /// Whether to add a series, which changes the layout.
     adds_series: bool,
@@ -107,23 +111,24 @@ pub fn run(plan: &Plan) {
         if round.adds_series {
             registry.counter(&format!("late{index}"), "").expect("a name of its own").inc();
         }
-        let whole = engine.refresh();
-        let mut series = 0..;
-        let mut is_included = || round.omitted >> (series.next().unwrap_or(0) % 16) & 1 == 0;
-        let filtered_snapshot = (round.omitted != 0).then(|| whole.filtered(|_, _| is_included()));
-        let snapshot = filtered_snapshot.as_ref().unwrap_or(&whole);
+        let unfiltered = engine.refresh();
+        let mut positions = 0..;
+        let mut is_included = || round.omitted >> (positions.next().unwrap_or(0) % 16) & 1 == 0;
+        let filtered_snapshot =
+            (round.omitted != 0).then(|| unfiltered.filtered(|_, _| is_included()));
+        let snapshot = filtered_snapshot.as_ref().unwrap_or(&unfiltered);
         for (encoder, receiver) in &mut pairs {
             let body = encoder.to_vec(snapshot);
-            let mut next = receiver.clone();
-            next.receive(&decode(encoder.content_type(), &body), snapshot);
+            let mut if_delivered = receiver.clone();
+            if_delivered.receive(&decode(encoder.content_type(), &body), snapshot);
             match round.outcome {
                 Outcome::Delivered => {
                     encoder.commit();
-                    *receiver = next;
+                    *receiver = if_delivered;
                 }
                 Outcome::Lost if plan.delta => {}
-                // With cumulative temporality, only a rollback makes the encoder resend the end of
-                // a series.
+                // With cumulative temporality, the encoder reports again that a series has ended
+                // only after a rollback.
                 Outcome::Lost => encoder.rollback(),
                 Outcome::RolledBack => {
                     encoder.rollback();

@@ -64,6 +64,7 @@ fn snapshot<'a>(
     engine.expect("no labels").refresh()
 }
 
+/// Returns the value of a counter or gauge in its exported unit, or `None` for other types.
 fn scalar(series: &SeriesView<'_>) -> Option<f64> {
     let divisor = series.definition.unit.divisor() as f64;
     match series.value {
@@ -98,8 +99,9 @@ fn check_scrape(body: &[u8], snapshot: &Snapshot) {
                 assert!(bounds.iter().eq(histogram.classic.iter().map(|(bound, _)| bound)));
                 assert!(histogram.classic.is_sorted_by_key(|bucket| bucket.1));
                 assert!(histogram.classic.last().is_none_or(|last| last.1 <= histogram.count));
-                let unix = series.exemplars().iter().map(|item| item.unix_time.as_nanos() as u64);
-                check_exemplars(&histogram.exemplars, &series, unix);
+                let unix_ns =
+                    series.exemplars().iter().map(|item| item.unix_time.as_nanos() as u64);
+                check_exemplars(&histogram.exemplars, &series, unix_ns);
                 let classic = &histogram.classic_exemplars;
                 assert_eq!(classic.is_empty(), series.exemplars().is_empty());
                 for (bound, exemplar) in classic {
@@ -117,7 +119,8 @@ fn check_scrape(body: &[u8], snapshot: &Snapshot) {
     assert!(metrics.next().is_none());
 }
 
-/// Checks that `actual`, sorted by value, are the series' exemplars with the given timestamps.
+/// Checks that `actual`, once sorted by value, matches the exemplars of `series` and has the
+/// timestamps in `times`.
 fn check_exemplars(
     actual: &[protobuf::Exemplar],
     series: &SeriesView<'_>,
@@ -149,7 +152,7 @@ fn check_histogram(actual: &protobuf::Histogram, values: &HistogramSnapshot) {
     let counted: u64 = actual.native.iter().map(|bucket| bucket.1).sum();
     assert_eq!(counted + actual.zero_count, actual.count);
     assert!(actual.native.is_sorted_by(|a, b| a.0 < b.0));
-    let width = 2f64.powi(actual.schema as i32);
+    let buckets_per_doubling = 2f64.powi(actual.schema as i32);
     let mut native = actual.native.iter().copied();
     let mut current = native.next();
     for (low, high, mut count) in values.buckets() {
@@ -164,8 +167,8 @@ fn check_histogram(actual: &protobuf::Histogram, values: &HistogramSnapshot) {
                 continue;
             }
             let divisor = values.unit().divisor() as f64;
-            let end = |value: u64| (value as f64 / divisor).log2() * width;
-            let (from, to) = (end(low).floor() as i64, end(high).ceil() as i64 + 1);
+            let position = |value: u64| (value as f64 / divisor).log2() * buckets_per_doubling;
+            let (from, to) = (position(low).floor() as i64, position(high).ceil() as i64 + 1);
             assert!((from..=to).contains(index), "{low}..{high} in bucket {index}");
             let taken = count.min(*left);
             (count, *left) = (count - taken, *left - taken);
@@ -194,8 +197,8 @@ fn with_plain_bound(labels: &[(String, String)]) -> Labels {
     labels.iter().map(plain).collect()
 }
 
-/// The series expected for a snapshot, with their values where known. Among duplicates, the first
-/// wins.
+/// The series expected for a snapshot, with their values where known. The flag in each key is
+/// `true` for a native histogram. If two series have the same key, the first is kept.
 fn expected(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels), Option<f64>> {
     let mut all = BTreeMap::new();
     for series in snapshot.series() {
@@ -251,14 +254,14 @@ fn check_remote_write(
         .classic_histograms(classic)
         .max_series(plan.max_series.into())
         .max_bytes(plan.max_bytes.into());
-    let mut before = BTreeSet::new();
+    let mut previous_keys = BTreeSet::new();
     for snapshot in [first, second, first] {
         let mut series: Vec<Series> = Vec::new();
         encoder.encode_messages(snapshot, |message| {
             series.extend(read(version, message).series);
         });
         let mut wanted = expected(snapshot, classic);
-        let now: BTreeSet<_> = wanted.keys().cloned().collect();
+        let current_keys: BTreeSet<_> = wanted.keys().cloned().collect();
         // Encoding the same snapshot again must give the same series.
         let mut again: Vec<Series> = Vec::new();
         for body in encoder.encode(snapshot) {
@@ -269,7 +272,7 @@ fn check_remote_write(
             }
         }
         assert_eq!(format!("{again:?}"), format!("{series:?}"));
-        let mut ended: BTreeSet<_> = before.difference(&now).cloned().collect();
+        let mut ended: BTreeSet<_> = previous_keys.difference(&current_keys).cloned().collect();
         let mut histograms_by_labels = BTreeMap::new();
         for view in snapshot.series() {
             histograms_by_labels.entry(stored_labels(&view, "", None)).or_insert(view);
@@ -280,7 +283,7 @@ fn check_remote_write(
             let times = item.exemplars.iter().map(|exemplar| exemplar.time);
             assert!(times.clone().is_sorted_by(|a, b| a < b), "no time twice");
             match (samples, histograms) {
-                ([], [end]) if end.sum.to_bits() != STALE => {
+                ([], [histogram]) if histogram.sum.to_bits() != STALE => {
                     // Each snapshot comes from a new registry, so no exemplar was sent before.
                     let series = &histograms_by_labels[&item.labels];
                     let mut by_value = item.exemplars.clone();
@@ -305,7 +308,9 @@ fn check_remote_write(
             }
             match (samples, histograms) {
                 ([(value, ..)], []) if value.to_bits() == STALE => assert!(ended.remove(&key)),
-                ([], [end]) if end.sum.to_bits() == STALE => assert!(ended.remove(&key)),
+                ([], [histogram]) if histogram.sum.to_bits() == STALE => {
+                    assert!(ended.remove(&key))
+                }
                 ([(value, ..)], []) => {
                     let wanted = wanted.remove(&key).expect("a series, once");
                     if let Some(wanted) = wanted {
@@ -317,7 +322,7 @@ fn check_remote_write(
             }
         }
         assert!(wanted.is_empty() && ended.is_empty(), "not sent: {wanted:?} {ended:?}");
-        before = now;
+        previous_keys = current_keys;
     }
 }
 

@@ -21,7 +21,7 @@ pub enum UrlInput {
 const HOSTS: [&str; 5] = ["a", "store.example.com", "10.0.0.1", "[::1]", "[2001:db8::5:6]"];
 const LETTERS: &[u8] = b"azAZ09-._~%/:@!$&'()*+,;=";
 
-/// Returns the URL in `text` as it is sent.
+/// Parses `text` and returns the URL in the form that the pusher sends.
 fn normalized(text: &str) -> Result<String, String> {
     Url::parse(text).map(|url| url.to_string())
 }
@@ -31,7 +31,7 @@ pub fn url(plan: &UrlInput) {
     let letters = |bytes: &[u8]| -> String {
         bytes.iter().map(|at| char::from(LETTERS[usize::from(*at) % LETTERS.len()])).collect()
     };
-    let (text, is_valid) = match plan {
+    let (text, must_be_valid) = match plan {
         UrlInput::Raw(text) => (text.clone(), false),
         UrlInput::AfterScheme(text) => (format!("http://{text}"), false),
         UrlInput::Parts(encrypted, host, port, path, query) => {
@@ -42,11 +42,11 @@ pub fn url(plan: &UrlInput) {
             (format!("{scheme}://{host}:{}/{}{query}", (*port).max(1), letters(path)), true)
         }
     };
-    let read = normalized(&text);
-    if is_valid {
-        assert_eq!(read.as_ref(), Ok(&text));
+    let parsed = normalized(&text);
+    if must_be_valid {
+        assert_eq!(parsed.as_ref(), Ok(&text));
     }
-    let Ok(output) = read else { return };
+    let Ok(output) = parsed else { return };
     assert!(output.bytes().all(|byte| byte.is_ascii_graphic()), "{output:?}");
     let rest = output.strip_prefix("https://").or_else(|| output.strip_prefix("http://"));
     let rest = rest.expect("one of two schemes");
@@ -55,8 +55,8 @@ pub fn url(plan: &UrlInput) {
     assert_eq!(normalized(&output).as_ref(), Ok(&output));
 }
 
-/// The input for [`spool()`]: the queued payloads, the numbers of those that are no longer pending,
-/// and the damage to the file.
+/// The input for [`spool()`]: the queued payloads, the sequence numbers of those that are settled
+/// (no longer pending), and the damage to the file.
 #[derive(Arbitrary, Debug)]
 pub struct Spool {
     payloads: Vec<QueuedPayload>,
@@ -74,8 +74,11 @@ struct QueuedPayload {
 #[derive(Arbitrary, Debug)]
 enum Corruption {
     None,
+    /// Truncates the file to this length.
     Cut(u16),
+    /// Flips bits of one byte: its offset, and the mask of the bits.
     Flip(u16, u8),
+    /// Appends these bytes.
     Grown(Vec<u8>),
     /// Replaces the whole file.
     Raw(Vec<u8>),
@@ -135,14 +138,14 @@ pub fn spool(plan: &Spool) {
     let state = states.iter().rev().find(|(end, _)| *end <= valid_len);
     let read = spool::read(&bytes);
     match (state, read) {
-        (Some((end, pending)), Some((actual, valid_len))) => {
+        (Some((end, pending)), Some((actual, actual_end))) => {
             assert_eq!(
-                (&actual.into_iter().collect::<BTreeMap<_, _>>(), valid_len),
+                (&actual.into_iter().collect::<BTreeMap<_, _>>(), actual_end),
                 (pending, *end)
             );
         }
         // The header was truncated, or its magic number was damaged.
-        (None, Some((actual, valid_len))) => assert!(actual.is_empty() && valid_len == 0),
+        (None, Some((actual, actual_end))) => assert!(actual.is_empty() && actual_end == 0),
         (None, None) => assert!(matches!(plan.corruption, Corruption::Flip(..))),
         (Some(_), None) => panic!("a file with an intact magic number was rejected"),
     }
@@ -153,7 +156,7 @@ mod tests {
     use super::*;
     use arbitrary::Unstructured;
 
-    /// Runs a few thousand pseudo-random inputs, which needs no libFuzzer.
+    /// Runs a few thousand pseudo-random inputs without libFuzzer.
     fn run_random_inputs<T: for<'a> Arbitrary<'a>>(run: impl Fn(&T)) {
         let mut random = 0x9E37_79B9_7F4A_7C15_u64;
         for round in 0..3_000 {

@@ -14,10 +14,9 @@ use tachometer_push::response;
 pub enum Answer {
     /// Arbitrary bytes as a response. The flag selects JSON instead of protobuf.
     Raw(bool, Vec<u8>),
-    Valid {
-        json: bool,
-        partial: Option<(i64, String)>,
-    },
+    /// A well-formed response. `partial` is the number of rejected data points and the error
+    /// message, if it reports a partial success.
+    Valid { json: bool, partial: Option<(i64, String)> },
     /// Arbitrary bytes as a remote write request.
     Request(Vec<u8>),
 }
@@ -29,8 +28,8 @@ pub fn run(plan: &Answer) {
         Answer::Request(bytes) => {
             let _ = downgrade::body(bytes);
             let compressed = snap::raw::Encoder::new().compress_vec(bytes).expect("memory");
-            if let Some(older) = downgrade::body(&compressed) {
-                assert!(snap::raw::Decoder::new().decompress_vec(&older).is_ok());
+            if let Some(v1) = downgrade::body(&compressed) {
+                assert!(snap::raw::Decoder::new().decompress_vec(&v1).is_ok());
             }
         }
         Answer::Valid { json, partial } => {

@@ -13,7 +13,9 @@ use tachometer_push::response;
 pub enum Answer {
     /// Arbitrary bytes.
     Raw(Vec<u8>),
+    /// A message, and the damage done to it after its length prefix is added.
     Message(Vec<u8>, Corruption),
+    /// A status text, and the maximum number of characters to decode.
     Text(String, u8),
     Details(Details),
 }
@@ -21,18 +23,26 @@ pub enum Answer {
 #[derive(Arbitrary, Debug)]
 pub enum Corruption {
     None,
+    /// Truncates the bytes to this length, removing at least one.
     Cut(u8),
+    /// Appends these bytes.
     Grown(Vec<u8>),
+    /// Overwrites the compression flag with this value.
     Compressed(u8),
 }
 
+/// The contents of a `google.rpc.Status`, and how to encode it.
 #[derive(Arbitrary, Debug)]
 pub struct Details {
     code: i32,
     message: String,
+    /// The type URL and value of each detail that precedes the `RetryInfo`.
     before: Vec<(Vec<u8>, Vec<u8>)>,
+    /// The `RetryInfo`, if any, and its optional delay in seconds and nanoseconds.
     retry: Option<Option<(i64, i32)>>,
+    /// Whether the base64 encoding has padding.
     padded: bool,
+    /// The length to which the status is truncated before base64 encoding.
     cut: Option<u16>,
 }
 
@@ -61,6 +71,7 @@ struct RetryInfo {
     retry_delay: Option<Span>,
 }
 
+/// `google.protobuf.Duration`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Span {
     #[prost(int64, tag = "1")]
@@ -119,11 +130,11 @@ fn check_framing(message: &[u8], corruption: &Corruption) {
 
 /// gRPC percent-encodes the percent sign and every byte that is not printable ASCII.
 fn check_percent_decoding(text: &str, max_chars: usize) {
-    let byte = |byte: u8| match byte {
+    let encode_byte = |byte: u8| match byte {
         b' '..=b'~' if byte != b'%' => char::from(byte).to_string(),
         _ => format!("%{byte:02X}"),
     };
-    let encoded: String = text.bytes().map(byte).collect();
+    let encoded: String = text.bytes().map(encode_byte).collect();
     let truncated: String = text.chars().take(max_chars).collect();
     let wanted = truncated.escape_debug().to_string();
     assert_eq!(response::grpc_text(encoded.as_bytes(), max_chars), wanted);
@@ -142,14 +153,14 @@ fn check_retry_delay(plan: &Details) {
     }
     let status = Status { code: plan.code, message: plan.message.clone(), details };
     let mut bytes = status.encode_to_vec();
-    let whole = bytes.len();
+    let full_len = bytes.len();
     if let Some(at) = plan.cut {
         bytes.truncate(usize::from(at));
     }
     let encoded =
         if plan.padded { STANDARD.encode(&bytes) } else { STANDARD_NO_PAD.encode(&bytes) };
     let read = response::grpc_retry_delay(encoded.as_bytes());
-    let wanted = plan.retry.filter(|_| bytes.len() == whole).map(|delay| {
+    let wanted = plan.retry.filter(|_| bytes.len() == full_len).map(|delay| {
         let (seconds, nanos) = delay.unwrap_or_default();
         let nanos = nanos.clamp(0, 999_999_999).unsigned_abs();
         Duration::new(seconds.max(0).unsigned_abs(), nanos)
@@ -163,7 +174,7 @@ mod tests {
     use super::*;
     use arbitrary::Unstructured;
 
-    /// Runs a few thousand pseudo-random inputs, which needs no libFuzzer.
+    /// Runs a few thousand pseudo-random inputs without libFuzzer.
     #[test]
     fn random_inputs_agree_with_their_oracles() {
         let mut random = 0x9E37_79B9_7F4A_7C15_u64;

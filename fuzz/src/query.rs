@@ -11,6 +11,8 @@ use test_support::promql::memory::Memory;
 /// The end of the test data, in Unix milliseconds.
 const END: i64 = 1_700_000_600_000;
 
+/// The data that queries read: ten minutes of samples, 15 seconds apart, including staleness
+/// markers, NaN and infinity.
 fn memory() -> &'static Memory {
     static MEMORY: OnceLock<Memory> = OnceLock::new();
     MEMORY.get_or_init(|| {

@@ -9,6 +9,7 @@ use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use test_support::promql::memory::Memory;
 
+/// The data that rules read: three series of six samples, one minute apart.
 fn memory() -> &'static Memory {
     static MEMORY: OnceLock<Memory> = OnceLock::new();
     MEMORY.get_or_init(|| {
@@ -52,19 +53,19 @@ fn check_file(text: &str) {
             return;
         }
     };
-    let count: usize = file.groups().iter().map(|group| group.rules().len()).sum();
-    if count > 50 {
+    let rule_count: usize = file.groups().iter().map(|group| group.rules().len()).sum();
+    if rule_count > 50 {
         return;
     }
     let mut rules = Rules::new([file.clone()], settings());
     for minute in 0..6 {
         rules.evaluate(minute * 60_000, memory());
     }
-    let mut after = Rules::new([file], settings());
-    let restored = after.restore(rules.state(300_000), 300_000);
+    let mut restarted = Rules::new([file], settings());
+    let restored = restarted.restore(rules.state(300_000), 300_000);
     assert_eq!(restored.forgotten, 0);
     let alerts = |rules: &Rules| format!("{:?}", rules.alerts().collect::<Vec<_>>());
-    assert_eq!(alerts(&rules), alerts(&after));
+    assert_eq!(alerts(&rules), alerts(&restarted));
 }
 
 /// Runs one input.

@@ -16,8 +16,8 @@ pub struct Plan(Vec<u8>);
 
 impl<'a> Arbitrary<'a> for Plan {
     fn arbitrary(input: &mut Unstructured<'a>) -> Result<Plan> {
-        let all = input.len();
-        Ok(Plan(input.bytes(all)?.to_vec()))
+        let len = input.len();
+        Ok(Plan(input.bytes(len)?.to_vec()))
     }
 
     fn arbitrary_take_rest(input: Unstructured<'a>) -> Result<Plan> {
@@ -40,11 +40,11 @@ pub fn run(plan: &Plan) {
     match Samples::parse(format, bytes) {
         Ok(samples) => {
             assert!(samples.weight() >= samples.len());
-            let numbers = flatten(&samples);
+            let original = flatten(&samples);
             let encoded = encode_text(&samples);
             let again = Samples::parse(PageFormat::Text, encoded.as_bytes())
                 .unwrap_or_else(|error| panic!("{error}\n{encoded}"));
-            assert_eq!(flatten(&again), numbers, "{encoded}");
+            assert_eq!(flatten(&again), original, "{encoded}");
         }
         Err(error) => assert!(!error.to_string().is_empty()),
     }

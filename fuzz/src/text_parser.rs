@@ -154,7 +154,8 @@ impl<'a> Line<'a> {
         token
     }
 
-    /// Parses a metric name (if `extra_char` is a colon) or a label name.
+    /// Parses a name of letters, digits, underscores and `extra_char`. Pass `':'` for a metric
+    /// name, and `'_'` for a label name, which allows no other character.
     fn name(&mut self, extra_char: char) -> Result<String> {
         let fits = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == extra_char;
         let (name, rest) = self.0.split_at(self.0.find(|c| !fits(c)).unwrap_or(self.0.len()));

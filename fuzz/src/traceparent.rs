@@ -59,8 +59,8 @@ pub fn run(plan: &Plan) {
             header
         }
     };
-    let read = TraceContext::from_traceparent(&header);
-    assert_eq!(read, naive(&header));
+    let parsed = TraceContext::from_traceparent(&header);
+    assert_eq!(parsed, naive(&header));
     // The HTTP layer must give the same result.
     if let Ok(value) = HeaderValue::from_bytes(&header) {
         let mut headers = HeaderMap::new();
@@ -68,7 +68,7 @@ pub fn run(plan: &Plan) {
         let parse_headers = |headers: &HeaderMap| {
             tachometer::facade::tower::traceparent(headers, &http::Extensions::new())
         };
-        assert_eq!(parse_headers(&headers), read);
+        assert_eq!(parse_headers(&headers), parsed);
         headers.append("traceparent", value);
         assert_eq!(parse_headers(&headers), None, "duplicate headers are ignored");
     }
@@ -83,8 +83,8 @@ fn naive(header: &[u8]) -> Option<TraceContext> {
         (field.len() == length && digits).then(|| field.to_owned())
     };
     let (version, trace, span, flags) = (field(2)?, field(32)?, field(16)?, field(2)?);
-    let more = fields.next().is_some();
-    if version == "ff" || (version == "00" && more) {
+    let has_more_fields = fields.next().is_some();
+    if version == "ff" || (version == "00" && has_more_fields) {
         return None;
     }
     let trace = u128::from_str_radix(&trace, 16).ok().filter(|&trace| trace != 0)?;

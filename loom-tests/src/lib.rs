@@ -26,6 +26,7 @@ pub use threads::*;
 // Loom runs all threads of a model on the thread of its test.
 thread_local! {
     static EXECUTIONS: Cell<usize> = const { Cell::new(0) };
+    /// For each case passed to `assert_reachable`, whether any execution has reached it.
     static REACHED: RefCell<BTreeMap<&'static str, bool>> = const { RefCell::new(BTreeMap::new()) };
 }
 

@@ -8,15 +8,17 @@ use tachometer_kernel::record::{self, GaugeChange, Group, Update};
 use tachometer_kernel::slots::{Class, Range, Slots};
 use tachometer_kernel::sync::barrier::Mode;
 
-/// The pool size, in bytes, that holds a histogram's head (88) and one block of buckets (16).
+/// The pool size, in bytes, that holds a histogram's fixed fields (its head, 88 bytes) and one
+/// block of buckets (16 bytes).
 pub const ONE_BLOCK: usize = 88 + 16;
 
 /// The settings for models of counters and gauges.
 pub const SCALARS: Settings =
     Settings { mode: Mode::Membarrier, has_journal: true, pool: 0, shared_pool: 0 };
-/// Histogram values go to the journal, and then to the shared bank.
+/// Settings in which histogram values go to the journal, or to the shared bank if they do not fit.
 pub const JOURNAL: Settings = Settings { shared_pool: ONE_BLOCK, ..SCALARS };
-/// Histogram values go to the buckets of the shard, and then to the shared bank.
+/// Settings in which histogram values go to the shard's buckets, or to the shared bank if they do
+/// not fit.
 pub const BUCKETS: Settings = Settings { has_journal: false, pool: ONE_BLOCK, ..JOURNAL };
 
 /// The value that [`Series::increment`] records in a histogram.
@@ -29,7 +31,7 @@ pub enum Kind {
     Float,
     /// A gauge that is added to.
     Gauge,
-    /// A gauge that is set to one, so it can be incremented only once.
+    /// A gauge whose increment sets it to one, so a model may increment it only once.
     SetGauge,
     Histogram,
 }
@@ -176,12 +178,12 @@ impl Process {
         counts.map_or((0, 0), |counts| (counts.count(), counts.sum() as u64))
     }
 
-    /// Checks the final values, when all threads have ended. A gauge has one saved value per epoch
-    /// parity, so a model with a gauge is checked after each of two cuts.
+    /// Checks the final values, when all threads have ended. A gauge has one saved value for even
+    /// epochs and one for odd epochs, so a model with a gauge is checked after each of two cuts.
     pub fn assert_totals(&mut self, expected: &[(Series, u64)]) {
         loom::skip_branch();
         let has_gauge =
-            expected.iter().any(|(one, _)| matches!(one.kind, Kind::Gauge | Kind::SetGauge));
+            expected.iter().any(|(series, _)| matches!(series.kind, Kind::Gauge | Kind::SetGauge));
         for _ in 0..=u8::from(has_gauge) {
             assert!(self.cut().is_complete(), "incomplete without any thread");
             for &(series, total) in expected {

@@ -10,7 +10,7 @@ use tachometer_kernel::record::{Access, Group, ThreadState, end_thread, is_stagi
 /// The initial state of a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// The thread has a shard with open gates, so it takes the fast path.
+    /// The thread has a shard whose bank is ready for updates, so it takes the fast path.
     Warm,
     /// The thread has a shard but no bank, so it takes the slow path.
     Idle,
@@ -39,7 +39,7 @@ impl Thread {
     }
 
     /// Prepares a thread that has a group open and has staged an increment of each of `series`. It
-    /// must be the first thread.
+    /// must be the first thread that the model prepares.
     pub fn with_staged_group(series: &[Series]) -> (Thread, Group) {
         let mut thread = Thread(ThreadState::new());
         let group = during_empty_cut(|| {
@@ -74,7 +74,7 @@ pub fn finish<T>(thread: JoinHandle<T>) -> T {
     thread.join().unwrap()
 }
 
-/// A number that one thread releases and others acquire.
+/// A number that one thread stores with `Release` ordering and others load with `Acquire`.
 #[derive(Clone, Debug, Default)]
 pub struct Message(Arc<AtomicU64>);
 

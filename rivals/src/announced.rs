@@ -2,8 +2,8 @@
 //!
 //! - a [hand-written](tacho_bench::lower_bound) update that supports consistent snapshots, by
 //!   announcing to the reader that it is in a critical section;
-//! - the same cells behind `metrics` handles, without a critical section, to show the cost of the
-//!   `metrics` calls alone.
+//! - the same thread-local storage behind `metrics` handles, without a critical section, to show
+//!   the cost of the `metrics` calls alone.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -56,6 +56,7 @@ impl Rival for AnnouncedSlot {
 /// A `metrics` recorder that writes to the thread's own cells.
 struct Slots;
 
+/// A handle. For a counter it holds the index of the cell, which is parsed from the counter's name.
 struct Slot(usize);
 
 impl CounterFn for Slot {

@@ -14,7 +14,8 @@ use crate::harness::{Recording, Rival};
 
 pub struct Atomic;
 
-/// Buckets of 0.8 %, for up to a minute in nanoseconds.
+/// Creates a histogram with buckets 0.8 % wide (2^7 per power of two), for values below 2^36 ns,
+/// which is about a minute.
 fn new_histogram() -> AtomicHistogram {
     AtomicHistogram::new(7, 36).expect("a valid configuration")
 }

@@ -52,6 +52,7 @@ pub struct ThreadLocalSlot;
 
 const SLOTS: usize = 128;
 
+/// One thread's counters.
 struct Block([AtomicU64; SLOTS]);
 
 thread_local! {
@@ -76,7 +77,8 @@ fn add_to_slot(slot: usize) {
     cell.store(cell.load(Relaxed).wrapping_add(1), Relaxed);
 }
 
-/// Gives the thread a block while `work` runs, and then adds its slots to `total`.
+/// Gives the thread a block while `work` runs, and then adds the sum of the block's slots to
+/// `total`.
 fn with_block(total: &AtomicU64, work: impl FnOnce()) {
     let block = Box::new(Block([const { AtomicU64::new(0) }; SLOTS]));
     BLOCK.set(&raw const *block);

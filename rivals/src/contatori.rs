@@ -1,7 +1,7 @@
-//! `contatori`: counters of 128 padded atomics, one per thread modulo 128.
+//! `contatori`: each counter has 128 padded atomics, and threads are spread over them.
 //!
-//! `Monotone` is the crate's counter for Prometheus. It has no histogram, and its labels are fixed
-//! at compile time (`labeled_group!`), so the lookup and scrape workloads do not apply.
+//! `Monotone` is the crate's counter for Prometheus. The crate has no histogram, and its labels are
+//! fixed at compile time (`labeled_group!`), so the lookup and scrape workloads do not apply.
 
 use contatori::counters::Observable;
 use contatori::counters::monotone::Monotone;

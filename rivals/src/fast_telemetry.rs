@@ -1,5 +1,5 @@
-//! `fast-telemetry`: counters and histograms of padded atomics, one per thread modulo the number of
-//! shards.
+//! `fast-telemetry`: each counter and histogram has several shards of padded atomics, and threads
+//! are spread over the shards.
 //!
 //! Counters and histograms are used directly, which is the crate's fastest path. Labels that are
 //! known only at run time go through `DynamicCounter::inc`, so the measurement includes its

@@ -1,8 +1,8 @@
 //! The row for the `fastmetrics` crate.
 //!
-//! A family is looked up by a reference to the label set that it stores. In the tight loop, values
-//! that the caller only borrows are therefore copied first. The `shapes` workloads use `'static`
-//! label values, which need no copy.
+//! Looking up a series takes a reference to the family's own label set type. In the tight loop,
+//! values that the caller only borrows are therefore copied first. The `shapes` workloads use
+//! `'static` label values, which need no copy.
 
 use bench_workloads::application::{self, Group};
 use bench_workloads::shapes::{self, Handles};

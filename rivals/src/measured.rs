@@ -31,7 +31,7 @@ struct Call<'a> {
     peer: &'a str,
 }
 
-fn calls() -> CallSet {
+fn call_label_set() -> CallSet {
     CallSet { rpc: ParaCord::default(), peer: ParaCord::default() }
 }
 
@@ -67,7 +67,7 @@ impl Rival for Measured {
 
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
-            CounterVec::with_label_set(calls()),
+            CounterVec::with_label_set(call_label_set()),
             |counters, lap| lap.label_pairs(|rpc, peer| counters.inc(Call { rpc, peer })),
             |counters| {
                 let values = label_pairs().iter().map(|(rpc, peer)| {
@@ -82,7 +82,7 @@ impl Rival for Measured {
     fn scrape_counters(&self) -> Option<Scrape> {
         let family = |family| {
             let name = format!("{}_total", workload::counter_family(family));
-            (name, CounterVec::with_label_set(calls()))
+            (name, CounterVec::with_label_set(call_label_set()))
         };
         Some(scrape((0..COUNTER_FAMILIES).map(family).collect(), |counters, call, value| {
             counters.inc_by(call, value);
@@ -92,7 +92,7 @@ impl Rival for Measured {
     fn scrape_histograms(&self) -> Option<Scrape> {
         let family = |family| {
             let name = format!("{}_seconds", workload::histogram_family(family));
-            (name, HistogramVec::with_label_set_and_metadata(calls(), thresholds()))
+            (name, HistogramVec::with_label_set_and_metadata(call_label_set(), thresholds()))
         };
         Some(scrape((0..HISTOGRAM_FAMILIES).map(family).collect(), |histograms, call, ns| {
             histograms.observe(call, seconds(ns));

@@ -4,9 +4,10 @@
 //! Borrowed labels cannot be kept in a handle, so they go through the `counter!` macro and a global
 //! recorder, as in an application.
 //!
-//! The exporter keeps every histogram sample until its upkeep runs. No upkeep runs during a lap, so
-//! the recording columns omit that cost, which an application pays elsewhere. A scrape sorts the
-//! samples since the previous one into buckets.
+//! The exporter keeps every histogram sample until its periodic maintenance, called upkeep, runs.
+//! No upkeep runs during a lap, so the recording columns omit that cost, which an application pays
+//! elsewhere. Each scrape assigns to buckets the samples that were recorded since the previous
+//! scrape.
 
 use std::sync::OnceLock;
 

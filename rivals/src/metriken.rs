@@ -1,9 +1,9 @@
 //! `metriken` with `metriken-exposition`.
 //!
 //! The tight loops and scrapes use the sharded types, which the crate provides for many threads.
-//! The recording histogram has buckets 0.8 % wide, as in the crate's examples, and no sum. The
-//! scraped histograms have 16 power-of-two buckets in microseconds, and sums that the exposition
-//! estimates.
+//! The histogram of the recording workloads has buckets 0.8 % wide, as in the crate's examples, and
+//! no sum. The scraped histograms have 16 power-of-two buckets in microseconds, and sums that the
+//! exposition estimates.
 //!
 //! A family's member is created from labels and then kept, so there is no lookup by labels.
 
@@ -108,8 +108,8 @@ fn scrape(update: Update) -> Scrape {
     }
 }
 
-// This uses plain counters, because one thread records and a sharded counter would take a cache
-// line for each of 256 shards.
+// The application workload uses plain counters, because one thread records and a sharded counter
+// would take a cache line for each of 256 shards.
 impl Library for Metriken {
     type Counter = Counter;
     type Histogram = Box<ShardedCounterHistogram>;

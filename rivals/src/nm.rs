@@ -33,6 +33,7 @@ fn fresh_name() -> String {
     format!("recording_{:06}", NEXT.fetch_add(1, Relaxed))
 }
 
+/// Returns the total count of all events whose name starts with `name`.
 fn observed(name: &str) -> u64 {
     let report = Report::collect();
     report.events().filter(|event| event.name().starts_with(name)).map(|event| event.count()).sum()

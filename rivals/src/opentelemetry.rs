@@ -1,5 +1,5 @@
-//! `opentelemetry_sdk`, read through `opentelemetry-prometheus`, and as OTLP through
-//! `opentelemetry-proto`, whose messages its exporters send.
+//! `opentelemetry_sdk`, scraped as text through `opentelemetry-prometheus`. For OTLP, it is encoded
+//! with `opentelemetry-proto`, as the OpenTelemetry exporters do.
 //!
 //! Two rows: instruments bound to their attributes beforehand (an experimental feature, and the
 //! fastest way), and plain instruments that are given their attributes at each call.
@@ -74,10 +74,10 @@ impl PrometheusPipeline {
         exposition::sum_of(&body, suffix)
     }
 
-    fn scrape(self, series: fn(&Meter) -> Update) -> Scrape {
+    fn scrape(self, create_series: fn(&Meter) -> Update) -> Scrape {
         let mut body = String::new();
         Scrape {
-            update: series(&self.meter()),
+            update: create_series(&self.meter()),
             render: Box::new(move |deliver| {
                 body.clear();
                 self.render(&mut body);
@@ -124,12 +124,12 @@ impl MetricReader for Reader {
 
 /// Renders the series as an exporter does: collects them, converts them to messages and encodes
 /// those.
-fn otlp(series: fn(&Meter) -> Update) -> Scrape {
+fn otlp(create_series: fn(&Meter) -> Update) -> Scrape {
     let reader = Reader(Arc::new(ManualReader::default()));
     let provider = SdkMeterProvider::builder().with_reader(reader.clone()).build();
     let (mut collected, mut body) = (ResourceMetrics::default(), Vec::new());
     Scrape {
-        update: series(&provider.meter("rivals")),
+        update: create_series(&provider.meter("rivals")),
         render: Box::new(move |deliver| {
             // Capture the provider, because the reader needs it to stay alive.
             let _alive = &provider;
@@ -260,7 +260,7 @@ fn attributes(rpc: &str, peer: &str) -> [KeyValue; 2] {
     [KeyValue::new(LABEL_NAMES[0], rpc.to_owned()), KeyValue::new(LABEL_NAMES[1], peer.to_owned())]
 }
 
-/// Instruments that are bound to their group.
+/// The SDK in the application workload, with each instrument bound to its `group` attribute.
 struct InApplication(PrometheusPipeline);
 
 fn group_attributes(group: usize) -> [KeyValue; 1] {

@@ -91,7 +91,8 @@ fn append(body: &mut Vec<u8>, prefix: &str, value: u64) {
 struct PrerenderedHistogram {
     buckets: [(String, AtomicU64); BUCKETS + 1],
     sum: (String, AtomicU64),
-    count: String,
+    /// Only the text, because the count is the total of the buckets.
+    count_prefix: String,
 }
 
 impl PrerenderedHistogram {
@@ -108,7 +109,7 @@ impl PrerenderedHistogram {
             (prefix, AtomicU64::new(0))
         });
         let sum = (format!("{name}_sum{{{labels}}} "), AtomicU64::new(0));
-        Self { buckets, sum, count: format!("{name}_count{{{labels}}} ") }
+        Self { buckets, sum, count_prefix: format!("{name}_count{{{labels}}} ") }
     }
 
     fn record(&self, ns: u64) {
@@ -127,6 +128,6 @@ impl PrerenderedHistogram {
         append(body, &self.sum.0, self.sum.1.load(Relaxed));
         body.pop();
         body.extend_from_slice(b"e-9\n");
-        append(body, &self.count, count);
+        append(body, &self.count_prefix, count);
     }
 }

@@ -1,7 +1,8 @@
 //! `prometheus` (tikv/rust-prometheus), with its default feature `protobuf`.
 //!
-//! There are two rows: shared metrics, and `local()` ones, which a thread buffers and no scrape
-//! sees until the thread flushes them. The local row flushes once, after the clock has stopped.
+//! There are two rows: shared metrics, and `local()` ones. A thread buffers its updates to local
+//! metrics, and no scrape sees them until the thread flushes. The local row flushes once, after the
+//! timed calls.
 
 use std::sync::Arc;
 
@@ -109,6 +110,7 @@ impl Rival for Shared {
     }
 }
 
+/// The labelled metrics of the `shapes` workloads.
 struct Vectors(Handles<IntCounterVec, HistogramVec, IntGaugeVec>);
 
 impl shapes::Library for Vectors {

@@ -1,7 +1,7 @@
 //! `prometheus-client` (prometheus/client_rust).
 //!
-//! Label sets are typed, as the crate recommends for speed. A family is looked up by a reference to
-//! the label set that it stores, so values that the caller only borrows are copied into one first.
+//! Label sets are typed, as the crate recommends for speed. Looking up a series takes a reference
+//! to the family's own label set type, so borrowed label values are first copied into such a set.
 
 use bench_workloads::application::{Group, Library, Register, register};
 use prometheus_client::encoding::{EncodeLabelSet, text};

@@ -1,4 +1,4 @@
-//! `tachometer`, this repository's engine, without features.
+//! `tachometer`, this repository's engine, without optional Cargo features.
 //!
 //! Handles are kept as the documentation recommends, and families are looked up by borrowed
 //! strings. Each read takes a fresh snapshot, which is consistent across all threads. Scrape times

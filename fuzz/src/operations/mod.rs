@@ -4,14 +4,14 @@
 //! A *cut* takes a snapshot. A *group* is a set of updates that a snapshot includes together. A
 //! *shard* is one thread's storage, and its *arena* holds histogram buckets.
 //!
-//! Each step finishes before the next starts, so every snapshot has exactly one correct result.
-//! Threads still matter: each has its own shard, groups and tables, some have no shard
+//! Each step finishes before the next starts, so every snapshot has exactly one correct result. It
+//! still matters which thread runs a step: each thread has its own groups, only some get a shard
 //! ([`SHARDS`]), arenas fill up ([`ARENA_BUCKET_BYTES`]), and threads exit with work in progress.
 //! Updates that race with a cut are left to the loom models and stress tests.
 //!
 //! Process state persists between inputs, as in a real program, so errors in reusing slots and
-//! shards are found too. `TACHOMETER_FUZZ_FENCE=1` disables the kernel's barrier, which sends every
-//! update down a different path.
+//! shards are found too. `TACHOMETER_FUZZ_FENCE=1` selects `Mode::Fence` instead of the operating
+//! system's memory barrier, so every update takes a different path.
 
 mod family;
 mod instance;
@@ -35,13 +35,15 @@ use world::{Task, World};
 
 /// The number of shards. Workers that get none record through cells that all threads share.
 const SHARDS: usize = 3;
-/// Bytes per arena for histogram buckets: only enough for a few ranges of a few histograms.
+/// Bytes per arena for histogram buckets: only enough for a few power-of-two ranges of a few
+/// histograms.
 const ARENA_BUCKET_BYTES: usize = 256 << 10;
 /// All threads are replaced after this many inputs.
 const INPUTS_PER_THREAD: usize = 256;
 /// Longer inputs are truncated.
 const MAX_STEPS: usize = 512;
 
+/// The worker threads, and the number of inputs that have been run.
 static POOL: Mutex<(Workers, usize)> = Mutex::new((Workers::new(), 0));
 
 /// Runs one input; panics if the engine and the model disagree.
@@ -59,14 +61,17 @@ pub fn run(plan: &Plan) {
     let steps = &plan.steps[..plan.steps.len().min(MAX_STEPS)];
     let mut tasks: Vec<_> = steps.iter().flat_map(|step| resolver.resolve(step)).collect();
     tasks.extend(resolver.close_all());
+    // Finish with two snapshots of each registry, both taken by worker 0.
     tasks.extend((0..INSTANCES).chain(0..INSTANCES).map(|instance| (0, Task::Cut(instance))));
     let is_same_batch = |a: &(usize, Task), b: &(usize, Task)| a.0 == b.0 && !a.1.ends_thread();
-    for run in tasks.chunk_by(is_same_batch) {
-        let tasks = run.iter().map(|(_, task)| task.clone()).collect();
-        perform(workers, &world, &mut model, run[0].0, tasks);
+    for batch in tasks.chunk_by(is_same_batch) {
+        let tasks = batch.iter().map(|(_, task)| task.clone()).collect();
+        perform(workers, &world, &mut model, batch[0].0, tasks);
     }
 }
 
+/// Runs `tasks` on the thread of `worker`, then applies them to the model and checks their
+/// snapshots.
 fn perform(
     workers: &mut Workers,
     world: &Arc<Mutex<World>>,

@@ -1,8 +1,8 @@
 //! The oracle: a single-threaded model that adds values in maps.
 //!
-//! An update counts immediately. A snapshot is incomplete if and only if a group is open. It then
-//! includes that group's updates. The engine holds back only the updates of a group that opens
-//! during a cut, and no worker runs during one.
+//! An update counts immediately. A snapshot is incomplete if and only if a group is open. Such a
+//! snapshot still includes the open group's updates: the engine holds updates back only if their
+//! group opens during a cut, and here no worker runs during a cut.
 
 use super::instance::{Change, Instance, Key};
 use super::plan::{Amount, ExitUpdates, INSTANCES, Metric, WORKERS};
@@ -23,11 +23,13 @@ enum Route {
 /// The model of a retained handle.
 #[derive(Debug)]
 struct RetainedHandle {
+    /// Identifies the registry that the handle came from, which may since have been replaced.
     incarnation: u64,
     key: Key,
-    /// The zero value of its type.
+    /// The zero value of the series' type.
     zero: Value,
-    /// The family member that the handle keeps from expiring.
+    /// The family member that the handle keeps from expiring: the index of the family, and the
+    /// label values.
     member: Option<(usize, Vec<&'static str>)>,
 }
 
@@ -124,6 +126,7 @@ impl Model {
         self.apply(&change);
     }
 
+    /// Adds `change` to its series, unless the series' registry has been replaced.
     fn apply(&mut self, change: &Change) {
         let instance = self.instances.iter_mut().find(|t| t.incarnation == change.incarnation);
         let series = instance.map(|t| t.series.get_mut(&change.key).expect("the series exists"));

@@ -30,7 +30,7 @@ pub struct Step {
 pub enum Operation {
     /// Records through the metric's own methods.
     Record(Subject, Amount),
-    /// Records through any of the worker's open groups.
+    /// Records through one of the worker's open groups, selected by the index.
     RecordInGroup(u8, Subject, Amount),
     /// Opens a group of updates.
     Open,
@@ -40,13 +40,17 @@ pub enum Operation {
     Cut,
     /// Advances the clock by this many seconds.
     Advance(u8),
-    /// Closes every group, then advances the clock and cuts until all idle series have expired.
+    /// Closes every group, then advances the clock and takes snapshots until all idle series have
+    /// expired.
     Expire,
     /// Registers a metric, or gets the existing one.
     Register(Subject),
     /// Takes and retains a handle, possibly to a member of a family.
     RetainHandle(Subject),
+    /// Records through the retained handle that the index selects.
     RecordWithHandle(u8, Amount),
+    /// Records through a group and a retained handle. The first index selects the group, and the
+    /// second the handle.
     RecordWithHandleInGroup(u8, u8, Amount),
     /// Drops a retained handle.
     Drop(u8),
@@ -55,9 +59,7 @@ pub enum Operation {
     /// Stops the engine and starts another on the same registry.
     Restart,
     /// Replaces the registry with a new one, optionally keeping the old handles.
-    Recreate {
-        keep_handles: bool,
-    },
+    Recreate { keep_handles: bool },
     /// Records through the handles of a replaced registry.
     RecordInOld(Subject, Amount),
 }
@@ -68,7 +70,9 @@ pub struct ExitUpdates<M> {
     /// Whether the destructor that makes the updates runs after the engine's thread-local
     /// destructor.
     pub after_engine: bool,
+    /// The update that is made before the open groups close.
     pub in_group: (M, Amount),
+    /// The update that is made after they have closed.
     pub after_groups: (M, Amount),
 }
 
@@ -156,6 +160,8 @@ impl<'a> Arbitrary<'a> for Subject {
 #[derive(Clone, Copy, Debug)]
 pub struct Amount {
     pub value: u64,
+    /// How many times a histogram records `value`. It also selects the sign for an up-down counter,
+    /// and whether a gauge is set or added to.
     pub times: u8,
 }
 

@@ -13,7 +13,9 @@ const MAX_OLD_REGISTRIES: usize = 4;
 pub struct Resolver {
     /// The number of open groups of each worker.
     open: [usize; WORKERS],
+    /// The number of retained handles.
     retained: usize,
+    /// The number of replaced registries whose handles are kept.
     old_registries: usize,
     /// The most recently used registry and metric.
     last: (usize, Metric),
@@ -35,7 +37,8 @@ impl Resolver {
         if !matches!(step.operation, Operation::Expire) {
             return self.resolve_one(step).map(|task| (worker, task)).into_iter().collect();
         }
-        // Three cuts: the first sees a series active, the second idle, and the third removes it.
+        // Three cuts: the first sees that a series is active, the second sees that it is idle, and
+        // the third removes it.
         let mut tasks = self.close_all();
         let instance_index = self.last.0;
         let advance = Task::Advance(instance_index, LONGEST_EXPIRY);
@@ -49,7 +52,7 @@ impl Resolver {
         tasks
     }
 
-    /// Closes every group.
+    /// Returns the tasks that close every open group, each with its worker.
     pub fn close_all(&mut self) -> Vec<(usize, Task)> {
         let open = std::mem::take(&mut self.open).into_iter().enumerate();
         open.flat_map(|(worker, open)| (0..open).map(move |_| (worker, Task::Close(0)))).collect()
@@ -67,25 +70,25 @@ impl Resolver {
             self.last.1
         };
         Some(match step.operation.clone() {
-            Operation::Record(metric, amount) => {
-                let metric = select_metric(metric);
+            Operation::Record(subject, amount) => {
+                let metric = select_metric(subject);
                 Task::Record(instance_index, metric, amount)
             }
-            Operation::RecordInGroup(group, metric, amount) => {
-                let metric = select_metric(metric);
+            Operation::RecordInGroup(group, subject, amount) => {
+                let metric = select_metric(subject);
                 Task::RecordInGroup(wrap_index(group, open)?, instance_index, metric, amount)
             }
-            Operation::Register(metric) => {
-                let metric = select_metric(metric);
+            Operation::Register(subject) => {
+                let metric = select_metric(subject);
                 Task::Register(instance_index, metric)
             }
-            Operation::RetainHandle(metric) => {
-                let metric = select_metric(metric);
+            Operation::RetainHandle(subject) => {
+                let metric = select_metric(subject);
                 self.retained += 1;
                 Task::RetainHandle(instance_index, metric)
             }
-            Operation::RecordInOld(metric, amount) => {
-                let metric = select_metric(metric);
+            Operation::RecordInOld(subject, amount) => {
+                let metric = select_metric(subject);
                 Task::RecordInOld(wrap_index(amount.times, self.old_registries)?, metric, amount)
             }
             Operation::Exit(ExitUpdates { after_engine, in_group, after_groups }) => {

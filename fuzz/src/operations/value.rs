@@ -21,7 +21,7 @@ impl Value {
         Value::Histogram(Box::new(NaiveHistogram::new(figures)))
     }
 
-    /// The empty value of the members of a family.
+    /// The zero value of the members of the family at `index` in `metrics::FAMILIES`.
     pub fn of_family(index: usize) -> Value {
         match index {
             2 => Value::UpDown(0),
@@ -44,7 +44,8 @@ impl Value {
     }
 
     /// Turns a zero value into the change that recording `amount` makes. A group records histogram
-    /// values one at a time.
+    /// values one at a time, so `Handle::record_in` repeats a value at most three times, and so
+    /// does this model.
     pub fn record(&mut self, amount: Amount, in_group: bool) {
         match self {
             Value::Counter(count) => *count = amount.count(),
@@ -106,7 +107,8 @@ impl Value {
         }
     }
 
-    /// The extremes since the last snapshot.
+    /// A histogram's minimum and maximum in the current generation, that is, since the last
+    /// snapshot.
     pub fn generation_extremes(&self) -> Option<(u64, u64)> {
         match self {
             Value::Histogram(naive_histogram) => naive_histogram.generation_extremes(),

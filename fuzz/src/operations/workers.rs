@@ -1,6 +1,7 @@
 //! Worker threads. Each waits for tasks, performs them in order and reports the outcome.
 //!
-//! They are reused across inputs, because starting a thread takes longer than most inputs.
+//! The threads are reused across inputs, because starting one takes longer than running most
+//! inputs.
 
 use super::plan::WORKERS;
 use super::world::{DROPPED_AFTER_ENGINE, DROPPED_BEFORE_ENGINE, OnExit, Task, World};
@@ -38,9 +39,9 @@ impl Workers {
         tasks: Vec<Task>,
     ) -> Outcome {
         let ends_thread_now = tasks.last().is_some_and(Task::ends_thread);
-        let thread_handle = self.0[worker].get_or_insert_with(spawn_worker);
-        thread_handle.batches.send((world.clone(), tasks)).expect("the worker is running");
-        let outcome = thread_handle.done.recv().expect("the worker did not panic");
+        let running = self.0[worker].get_or_insert_with(spawn_worker);
+        running.batches.send((world.clone(), tasks)).expect("the worker is running");
+        let outcome = running.done.recv().expect("the worker did not panic");
         if ends_thread_now {
             self.end(worker);
         }
@@ -66,6 +67,7 @@ fn spawn_worker() -> Worker {
     let (batches, inbox) = channel();
     let (outbox, done) = channel();
     let thread = std::thread::spawn(move || {
+        // Initialize this thread-local first, so that it is destroyed last.
         DROPPED_AFTER_ENGINE.with(|_| ());
         work(&inbox, &outbox);
     });
@@ -92,9 +94,9 @@ fn perform(
     if let Task::Exit(instance, exit_updates) = task {
         let slot =
             if exit_updates.after_engine { &DROPPED_AFTER_ENGINE } else { &DROPPED_BEFORE_ENGINE };
-        let last =
+        let on_exit =
             OnExit { world: world.clone(), instance, exit_updates, groups: std::mem::take(groups) };
-        slot.with(|slot| *slot.borrow_mut() = Some(last));
+        slot.with(|slot| *slot.borrow_mut() = Some(on_exit));
         return None;
     }
     world.lock().unwrap_or_else(PoisonError::into_inner).perform(task, groups)

@@ -34,7 +34,7 @@ pub enum Task {
     Drop(HandleIndex),
     Exit(InstanceIndex, ExitUpdates<Metric>),
     Restart(InstanceIndex),
-    /// The flag keeps the handles of the replaced registry.
+    /// If the flag is set, the handles of the replaced registry are kept.
     Recreate(InstanceIndex, bool),
     /// The index selects a replaced registry.
     RecordInOld(usize, Metric, Amount),
@@ -47,6 +47,7 @@ impl Task {
     }
 }
 
+/// A registry's metrics, with the engine that reads them and that engine's clock.
 #[derive(Debug)]
 struct Instance {
     metrics: Metrics,
@@ -127,19 +128,19 @@ impl World {
 
     fn restart(&mut self, index: usize) -> Arc<Snapshot> {
         let instance = &mut self.instances[index];
-        let last = instance.engine.stop();
+        let final_snapshot = instance.engine.stop();
         instance.engine = Instance::start(index, &instance.metrics, &instance.clock);
-        last
+        final_snapshot
     }
 
     fn recreate(&mut self, index: usize, keep: bool) -> Arc<Snapshot> {
-        let last = self.instances[index].engine.stop();
+        let final_snapshot = self.instances[index].engine.stop();
         let old = std::mem::replace(&mut self.instances[index], Instance::new(index));
         drop(old.engine);
         if keep {
             self.old_registries.push(old.metrics);
         }
-        last
+        final_snapshot
     }
 }
 

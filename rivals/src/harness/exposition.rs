@@ -22,7 +22,8 @@ pub fn sum_of(body: &str, suffix: &str) -> u64 {
     samples(body).filter(|sample| sample.name.ends_with(suffix)).map(|s| s.value as u64).sum()
 }
 
-/// Returns the number and sum of the labelled samples whose name ends with `suffix`.
+/// Returns the number and sum of the samples that have a `peer` label and whose name ends with
+/// `suffix`.
 fn count_and_sum(body: &str, suffix: &str) -> (usize, u64) {
     samples(body)
         .filter(|sample| sample.labels.contains("peer=\"") && sample.name.ends_with(suffix))

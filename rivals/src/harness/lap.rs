@@ -48,20 +48,21 @@ pub struct LapResult {
     pub all_calls: u64,
 }
 
-/// One thread's share of a measurement. A rival calls exactly one of its methods.
+/// One thread's share of a measurement. A rival runs the lap by calling exactly one of the methods
+/// that take a closure.
 pub struct Lap<'a> {
     sync: &'a LapSync,
     calls: usize,
-    time: Option<LapResult>,
+    result: Option<LapResult>,
 }
 
 impl<'a> Lap<'a> {
     pub fn new(sync: &'a LapSync, calls: usize) -> Self {
-        Self { sync, calls, time: None }
+        Self { sync, calls, result: None }
     }
 
     pub fn time(&self) -> LapResult {
-        self.time.expect("the rival ran its lap")
+        self.result.expect("the rival ran its lap")
     }
 
     /// Calls `call` with each of the handles in turn. There must be 1, 16 or 64 handles.
@@ -74,7 +75,8 @@ impl<'a> Lap<'a> {
         }
     }
 
-    /// Like `in_turn`, with a constant length, so that the index is a mask without a bounds check.
+    /// Like `in_turn`, with a constant length, so that the index is computed with a mask and needs
+    /// no bounds check.
     fn in_turn_n<H, const N: usize>(&mut self, handles: &[H], call: impl Fn(&H)) {
         let handles: &[H; N] = handles.try_into().expect("N handles");
         self.run(|iteration| call(black_box(&handles[iteration & (N - 1)])));
@@ -126,7 +128,7 @@ impl<'a> Lap<'a> {
             call = repeat(call, OVERRUN_CALLS);
             all_calls += OVERRUN_CALLS;
         }
-        self.time =
+        self.result =
             Some(LapResult { elapsed, allocations, preemptions, all_calls: all_calls as u64 });
     }
 }

@@ -62,7 +62,8 @@ pub fn now() -> String {
 }
 
 /// Converts days since 1970-01-01 to a Gregorian date. The calculation uses years that begin in
-/// March.
+/// March, so that a leap day comes last, and eras of 400 years (146,097 days) counted from
+/// 0000-03-01, which is 719,468 days before 1970-01-01.
 fn civil_date(days: i64) -> (i64, i64, i64) {
     let shifted = days + 719_468;
     let era = shifted.div_euclid(146_097);
@@ -91,6 +92,7 @@ pub fn version_of(name: &str) -> Option<String> {
     Some(version.trim_matches('"').to_owned())
 }
 
+/// Returns the lock file's entry for the package `name`.
 fn package(name: &str) -> Option<&'static str> {
     let heading = format!("\nname = \"{name}\"\n");
     LOCK_FILE.split("[[package]]").find(|entry| entry.starts_with(&heading))

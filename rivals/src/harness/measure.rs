@@ -49,11 +49,11 @@ pub fn calibrate(rival: &dyn Rival, workload: &Workload, length: Duration) -> Op
     let mut subject = subject(rival, workload)?;
     // The trial is long enough to hide clock overhead and initial page faults, and short enough to
     // repeat.
-    let trial = length / 8;
+    let trial_length = length / 8;
     let mut calls = if workload.is_scrape() { 1 } else { 10_000 };
     loop {
         let elapsed_ns = time(&mut subject, workload, calls).mean_ns() * calls as f64;
-        if elapsed_ns >= trial.as_nanos() as f64 {
+        if elapsed_ns >= trial_length.as_nanos() as f64 {
             if let Subject::Scrape(scraper) = &mut subject {
                 scraper.check();
             }

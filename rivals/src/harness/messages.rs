@@ -12,7 +12,8 @@ use super::{Format, exposition};
 /// The number of series, and the sum of their values or histogram counts.
 type CountAndSum = (usize, u64);
 
-/// Panics unless the response has all series, and their values or counts add up to `total`.
+/// Panics unless the response has all series, and their values or counts add up to `total`. A
+/// `format` of `None` means Prometheus text.
 pub fn check(scrape_kind: ScrapeKind, format: Option<Format>, bytes: &[u8], total: u64) {
     let value = |metric: &Metric| match scrape_kind {
         ScrapeKind::Counters => metric.get_counter().value() as u64,

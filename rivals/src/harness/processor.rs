@@ -23,9 +23,10 @@ mod system {
         let Some(core) = cores.nth(index) else {
             return false;
         };
-        // SAFETY: as above.
+        // SAFETY: zero is valid for a `cpu_set_t`, as for `allowed`.
         let mut single_core: libc::cpu_set_t = unsafe { MaybeUninit::zeroed().assume_init() };
-        // SAFETY: as above; the kernel reads at most the given size from `single_core`.
+        // SAFETY: `core` is below CPU_SETSIZE, and the kernel reads at most the given size from
+        // `single_core`.
         unsafe {
             libc::CPU_SET(core, &mut single_core);
             libc::sched_setaffinity(0, size_of::<libc::cpu_set_t>(), &single_core) == 0

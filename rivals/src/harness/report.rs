@@ -99,6 +99,7 @@ fn text(cell: &Cell, workload: &Workload) -> String {
     text
 }
 
+/// Formats `lines` as an aligned Markdown table. The first line holds the headings.
 fn render(lines: &[Vec<String>]) -> String {
     let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max();
     let widths: Vec<usize> = (0..lines[0].len()).map(|column| width(column).unwrap_or(0)).collect();
@@ -166,7 +167,7 @@ fn raw_cell(cell: &Cell) -> Value {
     })
 }
 
-/// Rounds nanoseconds to picoseconds.
+/// Rounds to three decimal places.
 fn rounded(value: f64) -> f64 {
     (value * 1e3).round() / 1e3
 }

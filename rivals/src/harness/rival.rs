@@ -34,13 +34,13 @@ pub trait Rival {
         None
     }
 
-    /// 100 counter families of 100 series each. An update adds its value.
+    /// 100 counter families of 100 series each. Each update adds the given value to one counter.
     fn scrape_counters(&self) -> Option<Scrape> {
         None
     }
 
-    /// 10 histogram families of 100 series and 16 buckets each. An update records its value, in
-    /// nanoseconds.
+    /// 10 histogram families of 100 series and 16 buckets each. Each update records the given
+    /// value, in nanoseconds, in one histogram.
     fn scrape_histograms(&self) -> Option<Scrape> {
         None
     }
@@ -61,7 +61,8 @@ pub trait Rival {
         None
     }
 
-    /// Labelled counters, histograms and gauges in each shape of application.
+    /// Labelled counters, histograms and gauges in the `shapes` workloads, each of which models a
+    /// different kind of application.
     fn shapes(&self) -> Option<shapes::Register> {
         None
     }
@@ -87,8 +88,8 @@ pub struct Scrape {
 /// Updates one series. The arguments are the family, the index of the label pair and the value.
 pub type Update = Box<dyn Fn(usize, usize, u64)>;
 
-/// Does everything needed to render the current values, and passes the response to the caller's
-/// function. It may reuse buffers between calls.
+/// Does everything needed to render the current values, and passes the response to the callback
+/// that it is given. A renderer may reuse buffers between calls.
 pub type Render = Box<dyn FnMut(&mut dyn FnMut(&[u8]))>;
 
 /// A recording workload: the state that threads share, the work of each thread, and a way to count

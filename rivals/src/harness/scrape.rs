@@ -22,6 +22,7 @@ pub struct Scraper {
     scrape_kind: ScrapeKind,
     format: Option<Format>,
     change: Change,
+    /// The number of update rounds so far, which selects the series that change next.
     scrapes: usize,
     /// The sum of all counters, or the number of values in all histograms.
     total: u64,
@@ -44,7 +45,7 @@ impl Scraper {
         let mut scraper = Self { scrape, scrape_kind, format, change, scrapes: 0, total: 0 };
         for series in 0..scrape_kind.series() {
             match scrape_kind {
-                // Use values of one to eight digits.
+                // Use values of one to eight digits. Multiplying by a prime scatters them.
                 ScrapeKind::Counters => {
                     let value = 1 + series as u64 * 7_919 % 10_u64.pow(1 + series as u32 % 8);
                     scraper.add(series, value);
@@ -123,6 +124,8 @@ mod tests {
                 Scraper::new(&Tachometer, ScrapeKind::Histograms, None, change).unwrap();
             scraper.time(2);
             scraper.check();
+            // The 1,000 histograms start with 64 values each. Updates then precede the warm-up
+            // scrapes, the two timed scrapes and the check.
             assert_eq!(scraper.total, 64_000 + (WARM_UP_SCRAPES as u64 + 3) * per_scrape);
         }
     }

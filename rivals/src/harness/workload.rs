@@ -8,7 +8,7 @@ use bench_workloads::scrape::Change::{self, All, OnePercent};
 use super::Format::{self, OpenMetrics, Otlp, Protobuf};
 use ScrapeKind::{Counters, Histograms};
 
-/// The number of distinct latencies in the histogram workloads. It must be a power of two.
+/// The number of pregenerated latencies in the histogram workloads. It must be a power of two.
 pub const LATENCIES: usize = 1 << 16;
 
 /// The number of finite bounds in a histogram with explicit buckets.
@@ -35,7 +35,7 @@ pub enum Kind {
     Histogram,
     /// Incrementing a counter that is looked up by two borrowed label values.
     Labels,
-    /// Updating series and rendering them: as Prometheus text, unless there is a format.
+    /// Rendering series after some have been updated. A `format` of `None` means Prometheus text.
     Scrape { scrape_kind: ScrapeKind, format: Option<Format>, change: Change },
 }
 
@@ -241,7 +241,7 @@ pub fn histogram_family(family: usize) -> String {
 /// The help text of every family.
 pub const HELP: &str = "Requests by procedure and peer";
 
-/// The values of the label pair number `pair`.
+/// Returns the `rpc` and `peer` values at index `pair` of `label_pairs`.
 pub fn label_pair(pair: usize) -> (&'static str, &'static str) {
     let (rpc, peer) = &label_pairs()[pair];
     (rpc, peer)

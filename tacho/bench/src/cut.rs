@@ -29,7 +29,8 @@ const VALUES: usize = 500;
 /// Two untimed snapshots fill both buffers, and two more let the aggregator's tables grow.
 const WARM_UP: usize = 4;
 
-/// Name, baseline, percentage of series changed, percentage of memory that the baseline reads.
+/// For each row: its name, the description of its baseline, the percentage of series that change,
+/// and the percentage of memory that the baseline reads.
 const ROWS: [(&str, &str, usize, usize); 3] = [
     ("cut_64_shards", "reading all cells once, although only 1 % changed", 1, 100),
     ("cut_64_shards_1_percent", "reading the 1 % of cells that changed", 1, 1),
@@ -56,7 +57,7 @@ impl Handles {
         })
     }
 
-    /// Touches every cell of `percent` of the series, and different series in each round.
+    /// Updates `percent` percent of the series, choosing different ones in each round.
     fn update(&self, percent: usize, round: usize) {
         let stride = 100 / percent;
         for counter in self.counters.iter().skip(round % stride).step_by(stride) {
@@ -70,7 +71,8 @@ impl Handles {
     }
 
     /// Returns the bytes in use in one buffer of one shard: the counters, the histogram headers,
-    /// and 128 buckets and a sum for each power-of-two range that has values.
+    /// and 128 buckets and a sum for each power-of-two range that has values. A header is three
+    /// words, and a word is 8 bytes.
     fn bytes(&self) -> usize {
         let range_of = |ns: &u64| (63 - (ns | 255).leading_zeros()) - 7;
         let ranges: std::collections::BTreeSet<u32> =
@@ -111,6 +113,7 @@ fn time_snapshots(
             scope.spawn(|| {
                 for round in 0..rounds {
                     handles.update(percent_in(round), round);
+                    // The main thread takes its snapshot between these two waits.
                     barrier.wait();
                     barrier.wait();
                 }
@@ -125,9 +128,9 @@ fn time_snapshots(
             barrier.wait();
         }
     });
-    let histogram = |i| format!("cut_{i}_seconds");
+    let histogram_name = |i| format!("cut_{i}_seconds");
     let snapshot = engine.snapshot();
-    let counted = (0..HISTOGRAMS).map(|i| Ok(snapshot.histogram(&histogram(i))?.count()));
+    let counted = (0..HISTOGRAMS).map(|i| Ok(snapshot.histogram(&histogram_name(i))?.count()));
     let counted = counted.sum::<Result<u64, Error>>()?;
     let recorded = (0..rounds).map(percent_in).sum::<usize>() * HISTOGRAMS / 100 * VALUES * SHARDS;
     anyhow::ensure!(counted == recorded as u64, "the snapshot has {counted} of {recorded} values");

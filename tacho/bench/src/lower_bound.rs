@@ -92,6 +92,8 @@ impl Buffer {
     /// Adds to the histogram's bucket and sum.
     #[inline(always)]
     pub fn add_value(&self, value: u64) {
+        // Values below 256 each have their own bucket. Above that, each power-of-two range has 2^7
+        // buckets.
         let shift = (63 - (value | 255).leading_zeros()) - 7;
         let bucket = ((shift as usize) << 7) + (value >> shift) as usize;
         bump(&self.buckets[bucket & (BUCKETS - 1)], 1);
@@ -102,11 +104,14 @@ impl Buffer {
     #[inline(always)]
     pub fn record(&self, value: u64) {
         self.add_value(value);
+        // One comparison tests both ends of the range, because a value below the minimum wraps
+        // around to a large number.
         if value.wrapping_sub(self.lowest.load(Relaxed)) >= self.width.load(Relaxed) {
             self.widen(value);
         }
     }
 
+    /// Extends the range from the minimum to the maximum so that it includes `value`.
     #[cold]
     #[inline(never)]
     fn widen(&self, value: u64) {

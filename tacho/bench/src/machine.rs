@@ -9,7 +9,9 @@ use serde::Serialize;
 /// The machine, and the barrier mode that the engine selected on it.
 #[derive(Clone, Debug, Serialize)]
 pub struct Machine {
+    /// The CPU's model name.
     pub processor: String,
+    /// The number of logical CPUs that the process may use.
     pub processors: usize,
     pub kernel: String,
     pub barrier: &'static str,

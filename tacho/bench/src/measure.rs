@@ -1,4 +1,5 @@
-//! Times a path interleaved with its baseline, and counts allocations.
+//! Times a *path* (an operation of the engine) interleaved with its *baseline* (the code that it is
+//! compared with), and counts allocations.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;

@@ -182,8 +182,8 @@ fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
         };
         std::thread::scope(|scope| {
             let other = scope.spawn(time_one_thread);
-            let mine = time_one_thread();
-            (mine + other.join().expect("the thread does not panic")) / 2.0
+            let this_thread_ns = time_one_thread();
+            (this_thread_ns + other.join().expect("the thread does not panic")) / 2.0
         })
     };
     let (mut path_samples, mut baseline_samples) = (Vec::new(), Vec::new());
@@ -232,6 +232,7 @@ fn time_histogram(
         |i| record(&latencies, i),
         |i| {
             let value = latencies[i & 65_535];
+            // The HDR bucket index, with 2^7 buckets per power-of-two range.
             let shift = (63 - (value | 255).leading_zeros()) - 7;
             buckets[((shift as usize) << 7) + (value >> shift) as usize] += 1;
         },
@@ -255,8 +256,8 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
     let pair = Pair {
         path: "group_4_counters_1_histogram",
         baseline: "five hand-written updates in a critical section",
-        // A group does more than the baseline: other updates on its thread join it, and its
-        // histogram allocates buckets on demand.
+        // A group does more than the baseline: other updates that its thread makes while it is open
+        // become part of it, and its histogram allocates buckets on demand.
         limit: 2.0,
         calls: CALLS / 4,
     };

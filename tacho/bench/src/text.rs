@@ -28,8 +28,9 @@ type Update = Box<dyn Fn()>;
 /// Registers and fills the series of a scrape.
 type Fill = fn(&Registry) -> Result<Vec<Update>, Error>;
 
-/// Name, the function that registers the series, the limit of the ratio, and the percentage of
-/// series that change before each scrape.
+/// For each row: its name, the function that registers the series, the upper limit on its time
+/// relative to the baseline, and the percentage of series that change before each scrape (`None` to
+/// time only the encoder).
 const ROWS: [(&str, Fill, f64, Option<usize>); 6] = [
     ("text_10000_counters", fill_counters, 2.0, None),
     ("text_10000_counters_1_percent", fill_counters, 2.0, Some(1)),

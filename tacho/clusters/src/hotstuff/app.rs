@@ -30,6 +30,7 @@ use crate::profiler::profile_as_hook;
 pub const ONE_CHECK_IN: NonZeroU32 = NonZeroU32::new(8).unwrap();
 
 thread_local! {
+    /// Selects the transaction validations that are timed.
     static CHECKS: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_CHECK_IN));
 }
 
@@ -80,14 +81,14 @@ fn last_nonce(state: &AppBlockTreeView<'_, Store>, account: u64) -> u64 {
 impl App<Store> for Accounts {
     fn produce_block(&mut self, request: ProduceBlockRequest<'_, Store>) -> ProduceBlockResponse {
         let mempool = self.ledger.mempool();
-        // Transactions stay in the pool until they commit, so this wait does not delay the
-        // follow-up blocks that their commit needs.
+        // A block commits only after further blocks have been built on it. This wait does not delay
+        // those, because the block's transactions stay in the pool until it commits.
         mempool.wait_until(Instant::now() + IDLE_BLOCK_EVERY);
         // Skip the transactions that an ancestor block already contains.
-        let is_uncommitted = |transaction: &Transaction| {
+        let is_new_to_chain = |transaction: &Transaction| {
             transaction.nonce > last_nonce(request.block_tree(), transaction.account)
         };
-        let mut chosen = mempool.choose(BLOCK_TRANSACTIONS, is_uncommitted);
+        let mut chosen = mempool.choose(BLOCK_TRANSACTIONS, is_new_to_chain);
         if self.switch.is_byzantine(self.replica) {
             let copies = chosen.iter().flat_map(|transaction| iter::repeat_n(*transaction, COPIES));
             chosen = copies.take(BLOCK_TRANSACTIONS).collect();
@@ -117,15 +118,15 @@ impl App<Store> for Accounts {
         if block.data_hash != data_hash(&block.data) {
             return ValidateBlockResponse::Invalid;
         }
-        let started = self.probe.stamp();
+        let block_started = self.probe.stamp();
         let mut nonces: HashMap<u64, u64> = HashMap::new();
         let mut updates = AppStateUpdates::new();
         for datum in block.data.iter() {
-            let started = profile_as_hook(|| {
+            let check_started = profile_as_hook(|| {
                 CHECKS.with_borrow_mut(|checks| self.probe.stamp_sampled(checks))
             });
             let Some(transaction) = Transaction::decode(datum.bytes()) else {
-                self.probe.transaction_checked(Validity::Invalid, started);
+                self.probe.transaction_checked(Validity::Invalid, check_started);
                 return ValidateBlockResponse::Invalid;
             };
             let Transaction { account, nonce, .. } = transaction;
@@ -138,9 +139,9 @@ impl App<Store> for Accounts {
                 updates.insert(account_key(account).to_vec(), account_state(&transaction));
             }
             let validity = if is_new { Validity::Valid } else { Validity::Invalid };
-            self.probe.transaction_checked(validity, started);
+            self.probe.transaction_checked(validity, check_started);
         }
-        self.probe.block_applied(started);
+        self.probe.block_applied(block_started);
         let app_state_updates = (!nonces.is_empty()).then_some(updates);
         ValidateBlockResponse::Valid { app_state_updates, validator_set_updates: None }
     }

@@ -36,7 +36,9 @@ pub struct Confirmed {
 /// The client of one account, with at most one transaction in flight.
 #[derive(Debug)]
 pub struct Client {
+    /// The state of each replica, indexed by its ID minus one.
     slots: Arc<[Slot]>,
+    /// The network that connects the replicas.
     switch: Arc<Switch>,
     receipts: Arc<Receipts>,
     last_nonce: u64,

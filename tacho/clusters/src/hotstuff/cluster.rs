@@ -34,6 +34,8 @@ type Threads = Option<Replica<Store>>;
 /// A running cluster.
 pub struct Cluster {
     switch: Arc<Switch>,
+    /// The state of each replica, indexed by its ID minus one. It persists while the replica is
+    /// stopped.
     slots: Arc<[Slot]>,
     threads: Mutex<Vec<Threads>>,
     receipts: Arc<Receipts>,
@@ -76,7 +78,7 @@ impl Cluster {
             config.metrics.is_some().then(|| tokio::spawn(update_gauges(slots.clone())));
         let cluster = Self { switch, slots, threads, receipts, gauge_task };
         if let Err(error) = cluster.initialize().await {
-            // The first error is the one to report.
+            // Report the initialization error, even if the shutdown fails too.
             let _ = cluster.shutdown().await;
             return Err(error);
         }
@@ -199,11 +201,11 @@ impl Cluster {
 
     /// Stops all replicas.
     pub async fn shutdown(self) -> anyhow::Result<()> {
-        let mut stopped = Ok(());
+        let mut result = Ok(());
         let mut threads = self.threads.lock().await;
         for (id, running) in (1..).zip(threads.iter_mut()) {
             if let Some(replica) = running.take() {
-                stopped = stopped.and(self.stop_threads(id, replica).await);
+                result = result.and(self.stop_threads(id, replica).await);
             }
         }
         if let Some(task) = &self.gauge_task {
@@ -212,7 +214,7 @@ impl Cluster {
         for slot in self.slots.iter() {
             slot.update_gauges();
         }
-        stopped
+        result
     }
 }
 

@@ -34,9 +34,10 @@ pub const LIGHTEST: ReplicaId = REPLICAS;
 /// zero.
 pub const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The number of views after which replicas synchronize their view by voting. Unused time carries
-/// over between the views of an epoch. In a longer epoch, a view that fails after many fast views
-/// would therefore wait for the sum of all their timeouts.
+/// The number of views after which replicas synchronize their view by voting. Those views form an
+/// *epoch*, in which the unused part of one view's timeout carries over to the next view. In a
+/// longer epoch, a view that fails after many fast views would therefore wait for the sum of all
+/// their timeouts.
 const EPOCH_VIEWS: u32 = 1;
 
 /// The interval at which a replica advertises its height, so that lagging replicas can choose a

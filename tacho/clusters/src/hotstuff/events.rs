@@ -57,7 +57,7 @@ struct Views {
     /// When the message that ended the view arrived.
     ended_at: Option<SystemTime>,
     timed_out_at: Option<SystemTime>,
-    /// The start of the current series of failed views.
+    /// The start of the current run of consecutive failed views.
     failed_at: Option<SystemTime>,
     /// The view, block and arrival time of the last proposal.
     proposed: Option<(u64, CryptoHash, SystemTime)>,
@@ -96,15 +96,15 @@ impl Observer {
         self.probe.view_entered(view);
         let previous_view = views.view;
         let is_first = views.entered_at.is_none();
-        let by_timeouts = match views.ended_by {
-            Some((ended, by_timeouts)) if ended + 1 == view => by_timeouts,
+        let by_timeout_certificate = match views.ended_by {
+            Some((ended, by_timeout_certificate)) if ended + 1 == view => by_timeout_certificate,
             _ => false,
         };
         let change = if is_first {
             None
         } else if view > previous_view + 1 {
             Some(ViewChange::Sync)
-        } else if !by_timeouts {
+        } else if !by_timeout_certificate {
             None
         } else if views.timed_out_at.is_some() {
             Some(ViewChange::Timeout)
@@ -124,9 +124,10 @@ impl Observer {
 
     fn advance_view_received(&self, event: &ReceiveAdvanceViewEvent) {
         let certificate = &event.advance_view.progress_certificate;
-        let by_timeouts = matches!(certificate, ProgressCertificate::TimeoutCertificate(_));
+        let by_timeout_certificate =
+            matches!(certificate, ProgressCertificate::TimeoutCertificate(_));
         let mut views = self.views.lock();
-        views.ended_by = Some((certificate.view().int(), by_timeouts));
+        views.ended_by = Some((certificate.view().int(), by_timeout_certificate));
         views.ended_at = Some(event.timestamp);
     }
 
@@ -164,10 +165,10 @@ impl Observer {
     fn voted(&self, event: &PhaseVoteEvent) {
         self.probe.vote_sent(vote_phase(event.vote.phase));
         let proposed = self.views.lock().proposed;
-        let received_at = proposed.filter(|(view, ..)| *view == event.vote.view.int());
+        let proposal = proposed.filter(|(view, ..)| *view == event.vote.view.int());
         self.record_processing_time(
             MessageKind::Proposal,
-            received_at.map(|(_, _, at)| at),
+            proposal.map(|(_, _, received_at)| received_at),
             event.timestamp,
         );
     }
@@ -193,7 +194,8 @@ impl Observer {
 
     /// Starts a replica whose events go to this observer.
     ///
-    /// Without a probe, only the two handlers that confirm transactions are registered.
+    /// If the probe has no registered metrics, only the two handlers that confirm transactions are
+    /// registered.
     pub fn start(
         self: &Arc<Self>,
         app: impl App<Store> + 'static,

@@ -15,7 +15,8 @@ pub const SHORTEST: Duration = Duration::from_secs(2);
 /// The maximum duration of a fault.
 pub const LONGEST: Duration = MAX_DOWNTIME;
 
-/// The latency of a slow network. A proposal and its votes together exceed the view timeout.
+/// The latency of a slow network. Delivering a proposal and then its votes takes longer than the
+/// view timeout.
 pub const SLOW_NETWORK_DELAY: Duration = Duration::from_millis(700);
 
 /// A replica that is needed for commits. While it is down, the others can only change views. See
