@@ -1,6 +1,8 @@
-//! Generates load with clients that send either as fast as they get responses, or at a fixed rate.
+//! Generates load. Each client sends its next operation either as soon as the previous one has
+//! completed, or at a fixed rate.
 //!
-//! Each client has its own counters, so that runs with and without metrics are counted alike.
+//! Each client counts its operations in its own counters rather than in metrics, so that throughput
+//! is measured in the same way in runs with and without metrics.
 
 use std::fmt;
 use std::future::Future;

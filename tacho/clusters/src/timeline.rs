@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 
 use crate::raft::stalls::{self, Stall};
 
-/// Events beyond this limit are only counted.
+/// The maximum number of events that a timeline stores. Later ones are only counted.
 const MAX_EVENTS: usize = 1_000;
 
 /// A fault, a recovery or an alert. The serialized names are a stable interface.

@@ -9,12 +9,14 @@ use tachometer::{Registry, catalogue};
 
 use super::config::{REPLICAS, ReplicaId, STORAGE_BYTES};
 
-/// The handles of one replica. Hooks only read them, so all threads can keep them cached.
+/// The handles of one replica. The instrumentation hooks only read this struct, so it can stay in
+/// the CPU cache of every thread.
 #[derive(Debug)]
 pub struct Handles {
     pub is_paused: AtomicBool,
     pub metrics: HotStuffMetrics,
-    /// The application never changes the validator set, so these need no lock.
+    /// The series for each member, indexed by its ID minus 1. The application never changes the
+    /// validator set, so the array needs no lock.
     members: [Member; REPLICAS as usize],
 }
 
@@ -27,8 +29,8 @@ pub struct Member {
 }
 
 impl Handles {
-    /// Registers all series of `replica`. All replicas share the process, so a label distinguishes
-    /// them.
+    /// Registers all series of `replica`. All replicas run in one process, so the `replica` label
+    /// distinguishes their series.
     pub fn register(registry: &Registry, replica: ReplicaId) -> Result<Self, tachometer::Error> {
         let registry = registry.scope([("replica", replica.to_string().as_str())])?;
         let metrics = HotStuffMetrics::register(&registry)?;

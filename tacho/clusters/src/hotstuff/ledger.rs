@@ -47,8 +47,11 @@ struct CachedBlock {
 
 #[derive(Debug, Default)]
 struct BlockCache {
+    /// The cached blocks, by hash.
     recent: HashMap<[u8; 32], CachedBlock>,
+    /// The hashes of the inserted blocks, oldest first, which is the order of eviction.
     order: VecDeque<[u8; 32]>,
+    /// This replica's latest proposals and when it made them, newest first.
     proposals: VecDeque<(CryptoHash, SystemTime)>,
     /// The number of transactions in `recent`.
     transaction_count: usize,
@@ -104,8 +107,8 @@ impl Ledger {
         blocks.transaction_count += transactions.len();
         blocks.order.push_back(hash);
         let recent = CachedBlock { height: block.height.int(), inserted_at: at, transactions };
-        if let Some(before) = blocks.recent.insert(hash, recent) {
-            blocks.transaction_count -= before.transactions.len();
+        if let Some(replaced) = blocks.recent.insert(hash, recent) {
+            blocks.transaction_count -= replaced.transactions.len();
         }
         while blocks.order.len() > MAX_CACHED_BLOCKS {
             let oldest = blocks.order.pop_front();
@@ -120,9 +123,9 @@ impl Ledger {
         let mut blocks = self.blocks.lock();
         let recent = blocks.recent.remove(&block.bytes());
         blocks.transaction_count -= recent.as_ref().map_or(0, |recent| recent.transactions.len());
-        let proposed_at = blocks.proposals.iter().find(|(hash, _)| *hash == block);
+        let proposal = blocks.proposals.iter().find(|(hash, _)| *hash == block);
         let since = |then: SystemTime| at.duration_since(then).ok();
-        let since_proposed = proposed_at.and_then(|(_, then)| since(*then));
+        let since_proposed = proposal.and_then(|(_, then)| since(*then));
         drop(blocks);
         let cache_result = if recent.is_some() { CacheResult::Hit } else { CacheResult::Miss };
         self.probe.cache_lookup(cache_result);

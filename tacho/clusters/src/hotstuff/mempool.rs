@@ -62,8 +62,8 @@ impl Mempool {
     pub fn remove(&self, committed: &[Transaction]) {
         let nonces: HashMap<u64, u64> =
             committed.iter().map(|transaction| (transaction.account, transaction.nonce)).collect();
-        let is_uncommitted = |waiting: &Transaction| {
-            nonces.get(&waiting.account).is_none_or(|nonce| waiting.nonce > *nonce)
+        let is_uncommitted = |pending: &Transaction| {
+            nonces.get(&pending.account).is_none_or(|nonce| pending.nonce > *nonce)
         };
         self.waiting.lock().retain(is_uncommitted);
     }
@@ -82,8 +82,8 @@ impl Mempool {
     }
 }
 
-/// The waiting clients, by account. A single replica may be Byzantine, so a transaction is
-/// confirmed once more than [`FAULTS`] replicas have committed it.
+/// The clients that wait for a confirmation, by account. Up to [`FAULTS`] replicas may be
+/// Byzantine, so a transaction is confirmed only when more than that many have committed it.
 #[derive(Debug, Default)]
 pub struct Receipts(Mutex<HashMap<u64, Waiter>>);
 

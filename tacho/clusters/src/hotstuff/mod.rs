@@ -18,7 +18,8 @@
 //! change here (most stay at 0), and are covered only by the bundles' tests:
 //!
 //! - `hotstuff_contracts`: the application has only accounts.
-//! - `hotstuff_bandwidth_limit_bytes` and its ratio: an in-memory network has no known bandwidth.
+//! - `hotstuff_bandwidth_limit_bytes` and the ratio derived from it: an in-memory network has no
+//!   known bandwidth.
 //! - `hotstuff_storage_errors_total` and failed operations: the in-memory store cannot fail.
 //! - `hotstuff_safety_violations_total`: `ledger` compares all commits, which cannot conflict with
 //!   at most one Byzantine replica. Other replicas' certificates and locks are not compared.
@@ -30,9 +31,10 @@
 //!   one.
 //! - Nudges, and votes of phases other than `generic`: these occur only while the validator set
 //!   changes, which it never does here. For the same reason, peers are never added or removed.
-//! - `hotstuff_message_processing_duration_seconds`: it covers the messages whose start and end
-//!   hotstuff_rs reports. These are proposals (until the vote), votes and timeout votes that
-//!   complete a certificate, view advances and sync requests.
+//! - `hotstuff_message_processing_duration_seconds`: it covers only the messages for which
+//!   hotstuff_rs reports both the start and the end of processing. These are proposals (timed until
+//!   the replica votes), view advances, sync requests, and the votes and timeout votes that
+//!   complete a certificate.
 //!
 //! # Workarounds for hotstuff_rs 0.4
 //!

@@ -3,10 +3,10 @@
 //! The sender encodes each message and the receiver decodes it, so byte counts are exact. A stopped
 //! replica has no inbox, and an isolated one can reach only itself.
 //!
-//! There are two workarounds for hotstuff_rs 0.4. First, its poller would spin, so
-//! [`Endpoint::recv`] blocks briefly. Second, the certificate is removed from timeout votes,
-//! because it crashes a replica that rejoins ("non-increasing view"). Lagging replicas instead
-//! learn the view from the advance-view messages that all replicas send.
+//! There are two workarounds for hotstuff_rs 0.4. First, [`Endpoint::recv`] blocks briefly, because
+//! the thread that polls it would otherwise spin. Second, the timeout certificate is removed from
+//! timeout votes, because receiving one crashes a replica that rejoins ("non-increasing view").
+//! Lagging replicas instead learn the view from the advance-view messages that all replicas send.
 
 use std::fmt;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ use super::priority;
 use super::probe::{ConnectionError, Disconnection, MessageKind, Probe};
 use crate::clock::Stamp;
 
-/// How long [`Endpoint::recv`] blocks. This also delays a replica's shutdown.
+/// How long [`Endpoint::recv`] waits for a message. A replica's shutdown can be delayed by as much.
 const RECEIVE_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// A message in flight.
@@ -138,9 +138,9 @@ impl Switch {
 
     /// Starts or stops dropping the messages from `id` and the votes sent to it.
     ///
-    /// The replica still receives blocks. Otherwise it could miss some blocks while being one
-    /// commit ahead of its peers, as a leader can be. hotstuff_rs 0.4 would then never sync it, and
-    /// the cluster would not commit again.
+    /// The replica still receives blocks. If it did not, it could miss some blocks at a time when
+    /// it has committed one block more than its peers, which can happen to a leader. hotstuff_rs
+    /// 0.4 would then never sync that replica, and the cluster would not commit again.
     pub fn set_muted(&self, id: ReplicaId, is_muted: bool) {
         // Relaxed: see `set_isolated`.
         self.port(id).is_muted.store(is_muted, Ordering::Relaxed);
@@ -279,12 +279,12 @@ impl Endpoint {
         let sent_at = if is_loopback { Stamp::NONE } else { probe.stamp() };
         let due = if is_loopback { None } else { self.switch.due() };
         let envelope = Envelope { origin: self.id, kind, sent_at, due, bytes: bytes.clone() };
-        let sent = || {
+        let on_send = || {
             if !is_loopback {
                 probe.message_sent(to, kind, bytes.len());
             }
         };
-        if let Err(error) = self.switch.deliver(to, envelope, sent) {
+        if let Err(error) = self.switch.deliver(to, envelope, on_send) {
             probe.message_lost(to, kind, error);
         }
     }

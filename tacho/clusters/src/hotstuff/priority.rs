@@ -25,6 +25,7 @@ pub fn lower_priority() {
         // On Linux, a thread ID selects only that thread. Lowering a priority needs no privileges.
         let _ =
             rustix::process::setpriority_process(Some(rustix::thread::gettid()), LOWEST_PRIORITY);
+        // The name lets `cpu_time` tell this thread's polling from useful work.
         let _ = rustix::thread::set_name(crate::cpu_time::POLLING_THREAD);
     }
 }

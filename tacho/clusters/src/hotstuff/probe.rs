@@ -4,8 +4,9 @@
 //! [`Stamp::NONE`] without reading the clock. An enabled probe can be paused, so that one cluster
 //! can be measured with and without metrics. A paused hook costs a load and two branches.
 //!
-//! Most hooks mark their own time for the [profiler](crate::profiler). For the others, the caller
-//! does this, so that the time to prepare the arguments is included.
+//! Most hooks call `enter_hook`, so that the [profiler](crate::profiler) attributes their time to
+//! instrumentation. For the other hooks, the caller does so instead, which also covers the time
+//! that it takes to prepare the arguments.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -128,7 +129,7 @@ impl Probe {
 
     // ---- consensus ----
 
-    /// This replica proposed a block, `took` after entering the view.
+    /// This replica proposed a block. `took` is the time since it entered the view.
     pub fn block_proposed(&self, took: Option<Duration>) {
         let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
@@ -187,7 +188,7 @@ impl Probe {
         }
     }
 
-    /// The first proposal after one or more failed views arrived.
+    /// A proposal arrived, the first since one or more views failed.
     pub fn view_change_finished(&self, took: Duration) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
@@ -271,7 +272,8 @@ impl Probe {
         }
     }
 
-    /// Sets the numbers of reachable peers and of running peers beyond a partition.
+    /// Sets the number of reachable peers, and the number of peers that are running but cut off by
+    /// a partition.
     pub fn set_peer_counts(&self, reachable: usize, partitioned: usize) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
@@ -326,8 +328,9 @@ impl Probe {
         }
     }
 
-    /// `peer` received a message from this replica at `taken_at`. The receiver calls this hook
-    /// directly, so no acknowledgement is needed.
+    /// Records the latency of a message that this replica sent at `sent_at` and that `peer` took
+    /// from its inbox at `taken_at`. The receiver calls this hook on the sender's probe, so no
+    /// acknowledgement message is needed.
     pub fn message_arrived(&self, peer: ReplicaId, taken_at: Stamp, sent_at: Stamp) {
         let _section = enter_hook();
         if sent_at != Stamp::NONE
@@ -368,8 +371,8 @@ impl Probe {
         }
     }
 
-    /// A timed write of a key finished. It represents [`ONE_WRITE_IN`] writes. All writes are
-    /// counted with their batch.
+    /// A timed write of a key finished. It represents [`ONE_WRITE_IN`] writes. This records only
+    /// the duration, because `batch_written` counts the writes.
     #[cold]
     pub fn timed_write_finished(&self, key: KeyType, started: Stamp) {
         let _section = enter_hook();
@@ -381,8 +384,8 @@ impl Probe {
         }
     }
 
-    /// A batch of `operations` was written. `set` and `deleted` count keys, including those of
-    /// pruned blocks.
+    /// A batch with `operations` changes was written. `set` and `deleted` are the numbers of keys
+    /// that it set and deleted. `deleted` includes the keys of pruned blocks.
     pub fn batch_written(&self, operations: u64, set: u64, deleted: u64, started: Stamp) {
         let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
@@ -484,14 +487,14 @@ mod tests {
         record(probe.stamp());
         assert_eq!(snapshot(), (1, 1));
         probe.pause(true);
-        let paused = probe.stamp();
-        assert_eq!(paused, Stamp::NONE);
-        record(paused);
+        let paused_stamp = probe.stamp();
+        assert_eq!(paused_stamp, Stamp::NONE);
+        record(paused_stamp);
         assert!(!probe.is_recording());
         assert_eq!(snapshot(), (1, 1));
         probe.pause(false);
         // The batch started during the pause, so its duration is unknown.
-        record(paused);
+        record(paused_stamp);
         assert_eq!(snapshot(), (2, 1));
         record(probe.stamp());
         assert_eq!(snapshot(), (3, 2));

@@ -79,8 +79,8 @@ impl Slot {
         observer.start(app, endpoint, self.store.clone(), configuration)
     }
 
-    /// Stops the replica's threads and keeps its store. Blocks until its view ends or a message
-    /// arrives.
+    /// Stops the replica's threads and keeps its store. Blocks until the replica's current view
+    /// ends or the replica receives a message.
     pub fn stop(&self, replica: Replica<Store>) -> anyhow::Result<()> {
         self.switch.disconnect(self.id);
         // Dropping a replica joins its threads, and panics if one of them has panicked.

@@ -1,8 +1,8 @@
 //! A replica's in-memory store for the block tree and the application's state. Every operation is
 //! counted, and a sample is timed.
 //!
-//! Like a disk, it survives a restart of its replica. hotstuff_rs leaves pruning to the store, so
-//! committing a block removes the block whose height is lower by [`BLOCKS_KEPT`].
+//! Like a disk, the store survives a restart of its replica. hotstuff_rs leaves pruning to the
+//! store, so committing a block removes the block whose height is lower by [`BLOCKS_KEPT`].
 
 use std::cell::RefCell;
 use std::num::NonZeroU32;
@@ -84,18 +84,19 @@ impl Entries {
         let Some(hash) = self.map.get(&at_height).cloned() else { return 0 };
         let block = keys::concat(&keys::BLOCKS, &hash);
         let field_key = |field: &[u8]| keys::concat(&block, field);
-        let data = field_key(&keys::BLOCK_DATA);
+        let data_prefix = field_key(&keys::BLOCK_DATA);
         let length = self.map.get(&field_key(&keys::BLOCK_DATA_LEN));
         let length =
             length.and_then(|bytes| Some(u32::from_le_bytes(bytes.as_slice().try_into().ok()?)));
-        let data = (0..length.unwrap_or(0)).map(|index| keys::concat(&data, &index.to_le_bytes()));
+        let data_keys =
+            (0..length.unwrap_or(0)).map(|index| keys::concat(&data_prefix, &index.to_le_bytes()));
         let fields =
             [keys::BLOCK_HEIGHT, keys::BLOCK_JUSTIFY, keys::BLOCK_DATA_HASH, keys::BLOCK_DATA_LEN];
         let children = keys::concat(&keys::BLOCK_TO_CHILDREN, &hash);
         let removed: Vec<Vec<u8>> = fields
             .iter()
             .map(|field| field_key(field))
-            .chain(data)
+            .chain(data_keys)
             .chain([children, at_height])
             .collect();
         for key in &removed {
@@ -195,8 +196,9 @@ impl KVGet for Snapshot<'_> {
     }
 }
 
-/// Replaces [`KVGet::block_data`]. In hotstuff_rs 0.4, that method consumes the parts while it
-/// checks them, and so returns no data.
+/// Replaces the default implementation of [`KVGet::block_data`]. In hotstuff_rs 0.4, that
+/// implementation consumes the parts of the block's data while it checks them, and so returns no
+/// data.
 fn read_block_data(store: &impl KVGet, block: &CryptoHash) -> Result<Option<Data>, KVGetError> {
     let Some(length) = store.block_data_len(block)? else { return Ok(None) };
     let parts: Option<Vec<_>> =
@@ -205,7 +207,8 @@ fn read_block_data(store: &impl KVGet, block: &CryptoHash) -> Result<Option<Data
     Ok(Some(Data::new(parts.ok_or_else(missing)?)))
 }
 
-/// Changes that are applied atomically and in order. `None` deletes the key.
+/// Changes that are applied atomically and in order. Each is a key and its new value, or `None` to
+/// delete the key.
 #[derive(Debug)]
 pub struct Batch(Vec<(Vec<u8>, Option<Vec<u8>>)>);
 
@@ -223,7 +226,8 @@ impl WriteBatch for Batch {
     }
 }
 
-/// Returns the height of the block whose commit sets `key`, if any.
+/// If `key` is the entry that hotstuff_rs writes when it commits a block, returns that block's
+/// height.
 fn committed_height(key: &[u8]) -> Option<u64> {
     let height = key.strip_prefix(&keys::BLOCK_AT_HEIGHT)?;
     Some(u64::from_le_bytes(height.try_into().ok()?))

@@ -42,8 +42,8 @@ static HOOK_SAMPLES: AtomicU64 = AtomicU64::new(0);
 static OTHER_SAMPLES: AtomicU64 = AtomicU64::new(0);
 static CLOCK_READS: AtomicU64 = AtomicU64::new(0);
 
-/// Restores the thread's previous flag when dropped. It is not `Send`, so a task cannot hold it
-/// across an `await`; use [`attribute`] for futures.
+/// A guard that restores the thread's previous `in_hook` flag when dropped. It is not `Send`, so a
+/// task cannot hold it across an `await`; use [`attribute`] for futures.
 #[derive(Debug)]
 #[must_use]
 pub struct Section {
@@ -52,7 +52,8 @@ pub struct Section {
 }
 
 impl Section {
-    /// Attributes the thread's time to the hooks or to the application, until the guard is dropped.
+    /// Attributes the thread's time to the hooks if `in_hook` is set, and otherwise to the
+    /// application, until the guard is dropped.
     #[inline]
     pub fn enter(in_hook: bool) -> Self {
         Self { was_in_hook: replace_flag(in_hook), not_send: PhantomData }
@@ -107,7 +108,8 @@ pin_project_lite::pin_project! {
     }
 }
 
-/// Attributes each poll of `future` to the hooks or to the application.
+/// Attributes each poll of `future` to the hooks if `in_hook` is set, and otherwise to the
+/// application.
 #[inline]
 pub fn attribute<F: Future>(in_hook: bool, future: F) -> Attributed<F> {
     Attributed { future, in_hook }

@@ -58,7 +58,8 @@ impl Timer {
         check(unsafe { libc::timer_create(clock, &mut event, &mut id) })?;
         let timer = Self(id);
         let schedule = libc::itimerspec { it_interval: PERIOD, it_value: PERIOD };
-        // SAFETY: the timer exists, and the previous schedule is optional.
+        // SAFETY: the timer exists, and the pointer that would receive the previous schedule may be
+        // null.
         check(unsafe { libc::timer_settime(timer.0, 0, &schedule, ptr::null_mut()) })?;
         Ok(timer)
     }

@@ -213,7 +213,8 @@ mod tests {
     use crate::raft::router::Router;
     use crate::raft::state_machine::StateMachine;
 
-    /// Returns one entry, and asserts whether producing it is attributed to the hooks.
+    /// Returns an iterator over one entry. When it produces the entry, it asserts that the
+    /// profiler's flag equals `in_hook`.
     fn entries(in_hook: bool) -> impl Iterator<Item = Entry> {
         std::iter::once_with(move || {
             assert_eq!(is_in_hook(), in_hook);

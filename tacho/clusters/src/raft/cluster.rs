@@ -83,6 +83,8 @@ impl Cluster {
             self.restart(id).await?;
         }
         let members: BTreeMap<NodeId, ()> = (1..=NODES).map(|id| (id, ())).collect();
+        // The node that initializes the group becomes its first leader. Choosing it by group number
+        // spreads the leaders of many groups over the nodes.
         let first = self.router.endpoint(self.config.group % NODES + 1);
         let first = first.context("the first node has stopped")?;
         first.raft.initialize(members).await.context("the cluster cannot be formed")?;

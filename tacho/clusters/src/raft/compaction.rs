@@ -1,7 +1,7 @@
 //! Requests a snapshot when a node's log grows too large, after which openraft purges the log.
 //!
-//! This polls openraft's metrics channel, because waiting on it would wake the task for every
-//! entry.
+//! The task reads openraft's metrics channel at an interval, because waiting for changes on the
+//! channel would wake it for every entry.
 
 use std::fmt;
 use std::sync::Arc;

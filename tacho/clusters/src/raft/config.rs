@@ -75,7 +75,8 @@ pub struct ClusterConfig {
     pub sample_every: NonZeroU32,
     pub snapshot_after_entries: u64,
     pub snapshot_after_bytes: u64,
-    /// The delay of each append request to one follower: the node after the leader.
+    /// The delay of each append request to one follower: the node whose ID follows the leader's,
+    /// wrapping around.
     pub follower_delay: Option<Duration>,
 }
 

@@ -25,8 +25,8 @@ use crate::timeline::{Event, Timeline};
 /// The maximum number of groups.
 pub const MAX_GROUPS: u64 = 10_000;
 
-/// The number of histograms that are reserved for the engine, and for replaced groups until they
-/// are reclaimed.
+/// The number of histograms that are set aside for the engine's own metrics, and for removed groups
+/// whose histograms have not been reclaimed yet.
 const SPARE_HISTOGRAMS: u64 = 1_024;
 
 /// The maximum number of groups whose histograms fit in one process.
@@ -36,8 +36,9 @@ const MAX_GROUPS_WITH_METRICS: u64 =
 /// The interval at which a group is replaced.
 const REPLACE_EVERY: Duration = Duration::from_secs(2);
 
-/// The heartbeat interval grows with the number of groups, so that heartbeats leave CPU time for
-/// writes. The interval is multiplied by the number of groups divided by this constant, rounded up.
+/// The heartbeat interval grows by its configured length for every this many groups, so that
+/// heartbeats leave CPU time for writes. For example, 21 to 40 groups use twice the configured
+/// interval.
 const GROUPS_PER_HEARTBEAT: u32 = 20;
 
 /// The longest heartbeat interval. It keeps healthy followers well within the thresholds of the lag
@@ -91,8 +92,9 @@ pub struct Groups {
 }
 
 impl Groups {
-    /// Starts `count` groups and waits until each has a leader. `config` describes a single group,
-    /// and its heartbeat rate and log size are divided among the groups.
+    /// Starts `count` groups and waits until each has a leader. `config` holds the settings for
+    /// running a single group. With more groups, each sends heartbeats less often and takes
+    /// snapshots after fewer entries.
     pub async fn start(mut config: ClusterConfig, count: u64) -> anyhow::Result<Self> {
         anyhow::ensure!(
             (2..=MAX_GROUPS).contains(&count),
@@ -236,7 +238,7 @@ pub async fn replace_groups(groups: Arc<Groups>, context: RunContext) -> anyhow:
     Ok(())
 }
 
-/// Waits until no client holds `group`.
+/// Waits until no client holds `group`, and then takes it out of its `Arc`.
 async fn into_exclusive(mut group: Arc<Cluster>) -> Cluster {
     loop {
         match Arc::try_unwrap(group) {

@@ -33,7 +33,8 @@ impl Target for Groups {
     }
 }
 
-/// Writes to the groups in turn. Together they hold about as many keys as a single group does.
+/// Writes to the groups in turn. The keys are divided among the groups, so that the total stays
+/// near `KEYS`.
 async fn write_to_each_group(members: Members, mut worker: Worker) {
     let (index, clients) = (worker.number(), worker.clients());
     let mut client = members.nth(0).client();

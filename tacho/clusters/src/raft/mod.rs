@@ -14,7 +14,7 @@
 //! cluster's entries to the adapter, and `boundary` marks the adapter's code for the profiler.
 //!
 //! A `cluster` is one Raft group. `groups` runs many of them on the same three nodes, and `nodes`
-//! lets faults act on either.
+//! lets a fault act on one group or on many through the same trait.
 
 mod boundary;
 pub mod client;

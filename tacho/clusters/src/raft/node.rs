@@ -98,8 +98,9 @@ impl Node {
                 let (network, machine) = (hooks.network(network), hooks.state_machine(machine));
                 openraft::Raft::new(id, settings, hook(network), hook(log), hook(machine)).await?
             } else {
-                // This compiles openraft's core a second time, so that the baseline of `--compare`
-                // runs without the adapter's wrappers.
+                // The call looks the same as above, but its arguments lack the adapter's wrappers
+                // and so have other types. This compiles openraft's core a second time, so that the
+                // baseline of `--compare` runs without the wrappers.
                 openraft::Raft::new(id, settings, hook(network), hook(log), hook(machine)).await?
             };
             let raft = hooks.follow(raft);

@@ -11,10 +11,10 @@ pub trait Nodes: Send + Sync + 'static {
     /// Waits until the first group has a running leader, and returns it.
     fn elected(&self) -> impl Future<Output = anyhow::Result<NodeId>> + Send;
 
-    /// Shuts down all replicas of a node.
+    /// Shuts down a node's replica in every group.
     fn kill(&self, node: NodeId) -> impl Future<Output = anyhow::Result<()>> + Send;
 
-    /// Starts all replicas of a node from their stored state.
+    /// Starts a node's replica in every group from its stored state.
     fn restart(&self, node: NodeId) -> impl Future<Output = anyhow::Result<()>> + Send;
 
     /// Disconnects a node from its peers, or reconnects it.

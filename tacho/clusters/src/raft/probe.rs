@@ -3,9 +3,9 @@
 //!
 //! A disabled probe costs one branch. It returns [`Stamp::NONE`] without reading the clock.
 //!
-//! Each command is timestamped when it is proposed, and timed to its commit and to its response. If
-//! `sample_every` is above one, only one command in `sample_every` is timed, and its latency is
-//! recorded `sample_every` times.
+//! Each command is timestamped when it is proposed, and two latencies are measured from that time:
+//! until its commit, and until its response. If `sample_every` is above one, only one command in
+//! `sample_every` is timed, and its latencies are recorded `sample_every` times.
 
 use std::any::type_name;
 use std::error::Error;
@@ -147,8 +147,9 @@ mod tests {
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
         let _probe = NodeProbe::register(&registry, "demo/0", 1, NonZeroU32::MIN).unwrap();
         let snapshot = engine.refresh();
-        let own = snapshot.series().filter(|series| series.label("replica").is_some());
-        let histograms = own.filter(|series| series.definition.kind == Kind::Histogram).count();
+        let replica_series = snapshot.series().filter(|series| series.label("replica").is_some());
+        let histograms =
+            replica_series.filter(|series| series.definition.kind == Kind::Histogram).count();
         assert_eq!(histograms as u64, HISTOGRAMS_PER_NODE);
     }
 }

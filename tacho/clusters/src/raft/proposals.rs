@@ -5,9 +5,9 @@
 //! Proposals accumulate while all lanes are waiting, so a busier log gets larger batches. The queue
 //! needs no limit, because each client has one write in flight.
 //!
-//! Two lanes keep the leader's log busy while the followers write. More lanes make batches smaller,
-//! which lowers the throughput of a log on disk, because it syncs a fixed number of batches per
-//! second.
+//! Two lanes keep the leader's log busy while the followers write. More lanes would make batches
+//! smaller. That would lower the throughput of a log on disk, which can sync only a fixed number of
+//! batches per second.
 
 use std::sync::Arc;
 
@@ -32,7 +32,8 @@ pub enum ProposalError {
     Stopped,
 }
 
-/// The revision that the command created, or the reason for its failure.
+/// The state machine's revision (its count of applied commands) after the command, or the reason
+/// why the command failed.
 pub type Response = Result<u64, ProposalError>;
 
 #[derive(Debug)]
@@ -105,7 +106,9 @@ async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
         };
         for (position, proposal) in pending.drain(..).enumerate() {
             // The client may have timed out.
-            let _ = proposal.response.send(response.map(|first| first + position as u64));
+            let _ = proposal
+                .response
+                .send(response.map(|first_revision| first_revision + position as u64));
         }
     }
 }

@@ -54,6 +54,7 @@ struct Port {
 
 /// Routes calls to the nodes.
 pub struct Router {
+    /// The ports, indexed by node ID. IDs start at 1, so the first port is unused.
     ports: Box<[Port]>,
     /// The term and ID of the latest leader that any node has seen, encoded by [`pack`].
     leader: AtomicU64,
@@ -79,7 +80,7 @@ impl Router {
         }
     }
 
-    /// Delays each append request from a leader to the node after it.
+    /// Delays each append request from a leader to the node with the next ID, wrapping around.
     pub fn with_follower_delay(self, follower_delay: Option<Duration>) -> Self {
         Self { follower_delay, ..self }
     }

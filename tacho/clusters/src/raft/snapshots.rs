@@ -1,9 +1,9 @@
 //! Stores a node's latest snapshot in memory, and also in a file if the log is on disk.
 //!
 //! openraft purges the log up to a snapshot, so a complete snapshot must always exist. The file is
-//! therefore synced under a temporary name and then renamed. Saving an older snapshot does nothing,
-//! so that a snapshot that was still being built when its node stopped cannot overwrite a newer one
-//! after the restart.
+//! therefore synced under a temporary name and then renamed. Saving a snapshot that is older than
+//! the stored one does nothing. Otherwise, a build that was still running when its node stopped
+//! could finish after the restart and overwrite a newer snapshot. The file's layout is:
 //!
 //! ```text
 //! CRC-32 of what follows: u32 LE │ SnapshotMeta, postcard │ state

@@ -24,7 +24,7 @@ pub enum Stall {
     Apply = 2,
 }
 
-/// A node's pending stall, if any. Clones share it.
+/// A node's pending stall, stored as its discriminant, or 0 if there is none. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct NextStall(Arc<AtomicU8>);
 
@@ -34,7 +34,7 @@ impl NextStall {
         self.0.store(stall as u8, Ordering::Relaxed);
     }
 
-    /// Sleeps if `stall` is pending.
+    /// If `stall` is pending, clears it and sleeps for the duration of a stall.
     #[inline]
     pub async fn wait_if_set(&self, stall: Stall) {
         if self.0.load(Ordering::Relaxed) == stall as u8 {

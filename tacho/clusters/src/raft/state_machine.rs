@@ -35,7 +35,7 @@ pub struct StateHandle {
 }
 
 impl StateHandle {
-    /// Calls `read` with the state. The node is blocked until it returns.
+    /// Calls `read` with the state. The node cannot apply entries until `read` returns.
     pub fn with<T>(&self, read: impl FnOnce(&State) -> T) -> T {
         read(&self.state.lock())
     }

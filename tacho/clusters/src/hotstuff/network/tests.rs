@@ -141,7 +141,7 @@ fn only_byzantine_votes_and_timeout_votes_are_altered() {
     let block = CryptoHash::new([9; 32]);
     let (chain_id, view) = (ChainID::new(1), ViewNumber::new(5));
     let vote = PhaseVote { chain_id, view, block, phase: Phase::Generic, signature: signature() };
-    let sent_as = |network: &mut TestNetwork| {
+    let delivered_block = |network: &mut TestNetwork| {
         network.send(4, 1, HotStuffMessage::PhaseVote(vote.clone()));
         match network.receive(1) {
             Some((
@@ -153,11 +153,11 @@ fn only_byzantine_votes_and_timeout_votes_are_altered() {
             _ => panic!("expected a vote"),
         }
     };
-    assert!(sent_as(&mut network) == block);
+    assert!(delivered_block(&mut network) == block);
     network.switch.set_byzantine(4, true);
-    assert!(sent_as(&mut network) != block);
+    assert!(delivered_block(&mut network) != block);
     network.switch.set_byzantine(4, false);
-    assert!(sent_as(&mut network) == block);
+    assert!(delivered_block(&mut network) == block);
 
     let certificate = TimeoutCertificate { chain_id, view, signatures: SignatureSet::genesis() };
     let signature = signature();

@@ -5,7 +5,7 @@ use std::ops::{Bound, RangeBounds};
 
 use super::super::types::{Entry, LogId, Vote, payload_bytes};
 
-/// Consecutive entries after the last purged one.
+/// A log's vote, and the consecutive entries that follow the last purged one.
 #[derive(Debug, Default)]
 pub struct Entries {
     list: VecDeque<Entry>,

@@ -17,7 +17,7 @@ use super::segment;
 /// A new segment is started when the last one reaches this size.
 const SEGMENT_BYTES: u64 = 16 << 20;
 
-/// The number and highest entry index of a segment.
+/// A segment's sequence number, and the highest entry index in it.
 #[derive(Clone, Copy, Debug)]
 pub struct SegmentInfo {
     pub number: u64,
@@ -29,9 +29,11 @@ pub struct SegmentInfo {
 #[derive(Debug)]
 pub struct Journal {
     folder: PathBuf,
+    /// The segments before the active one, oldest first.
     closed: VecDeque<SegmentInfo>,
     active: LogFile,
     active_segment: SegmentInfo,
+    /// The encoded records that the next commit writes.
     pending: Vec<u8>,
     needs_sync: bool,
     vote: Option<Vote>,

@@ -51,8 +51,8 @@ impl OpenLog {
         Ok(Self { entries: Arc::new(Mutex::new(entries)), writer: Some(Arc::new(writer)) })
     }
 
-    /// Attaches the log to a node. The log reports leaders to `router`, and times appends to disk
-    /// with `timer`.
+    /// Attaches the log to a node. The log tells `router` about each leader that it learns of from
+    /// a vote, and times appends to disk with `timer`.
     pub fn attach(self, router: Arc<Router>, timer: AppendTimer) -> LogStore {
         let reader = LogReader { entries: self.entries };
         LogStore { reader, writer: self.writer, router, timer, next_stall: NextStall::default() }
@@ -80,8 +80,8 @@ impl LogStore {
         LogHandle { reader: self.reader.clone(), writer: self.writer.clone() }
     }
 
-    /// Reports the leader of a committed vote. The report is never late, because openraft saves a
-    /// vote before it acts on it.
+    /// If `vote` is committed, tells the router which leader it elected. The router learns this
+    /// before the node acts on the vote, because openraft saves a vote first.
     fn report_leader(&self, vote: &Vote) {
         if vote.is_committed() {
             self.router.leader_elected(vote.leader_id().term, vote.leader_id().node_id);
@@ -104,7 +104,7 @@ impl LogHandle {
         }
     }
 
-    /// Calls `read` with the entries. The node is blocked until it returns.
+    /// Calls `read` with the entries. The node cannot use its log until `read` returns.
     pub fn with<T>(&self, read: impl FnOnce(&Entries) -> T) -> T {
         read(&self.reader.entries.lock())
     }

@@ -43,8 +43,8 @@ pub fn encode(record: RecordRef<'_>, buffer: &mut Vec<u8>) -> Result<(), CodecEr
     tachometer_records::push(buffer, |buffer| postcard::to_io(&record, buffer).map(drop))
 }
 
-/// Calls `visit` with the records of a segment, until one is incomplete or `visit` rejects it.
-/// Returns the offset after the last accepted record.
+/// Calls `visit` with each record of a segment. Stops at the first record that is incomplete or
+/// corrupt, or that `visit` rejects. Returns the offset after the last accepted record.
 pub fn decode(segment: &[u8], mut visit: impl FnMut(Record) -> Result<(), &'static str>) -> u64 {
     let range = 0..segment.len() as u64;
     tachometer_records::scan(segment, range, Checksum::Payload, PAYLOAD_LIMIT, |payload| {

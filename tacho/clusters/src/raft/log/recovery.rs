@@ -1,9 +1,9 @@
 //! Recovers a journal after a restart.
 //!
 //! Each segment is synced before the next one starts, so only the last can end in a partial record.
-//! That write was interrupted by a crash and never acknowledged, so it is truncated. Corruption
-//! anywhere else is an error, because a node must not start without entries that it has
-//! acknowledged.
+//! Such a record comes from a write that a crash interrupted and that was never acknowledged, so
+//! recovery removes it. Corruption anywhere else is an error, because a node must not start if it
+//! has lost entries that it acknowledged.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -147,6 +147,7 @@ impl Replay {
         while self.list.pop_front_if(|first| first.log_id.index <= purged.index).is_some() {}
     }
 
+    /// Checks that no entries are missing between the last purged entry and the first replayed one.
     fn finish(self, folder: &Path) -> Result<Self, RecoveryError> {
         let expected = self.purged.map_or(0, |purged| purged.index + 1);
         match self.list.front().map(|first| first.log_id.index) {

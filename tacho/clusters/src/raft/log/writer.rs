@@ -110,11 +110,11 @@ impl Writer {
     }
 
     fn submit(&self, job: Job) {
-        let refused = match &*self.jobs.lock() {
+        let unsent_job = match &*self.jobs.lock() {
             Some(jobs) => jobs.send(job).err().map(|error| error.0),
             None => Some(job),
         };
-        if let Some((_, waiter)) = refused {
+        if let Some((_, waiter)) = unsent_job {
             waiter.notify(Err(closed_error()));
         }
     }
