@@ -14,7 +14,8 @@ use crate::terminal::escape;
 /// The environment variable that holds the bearer token.
 pub const TOKEN_VARIABLE: &str = "TACHO_TOKEN";
 
-/// The URL that commands query by default, which is where `tacho raft` listens by default.
+/// The URL that commands query unless they are given another. It is the default address of `tacho
+/// raft`.
 pub const DEFAULT_URL: &str = "http://127.0.0.1:9464";
 
 /// The maximum size of a response, in bytes.
@@ -116,7 +117,8 @@ pub fn url(text: &str) -> Result<String, String> {
                 .to_owned(),
         );
     }
-    // A bare word is more likely a mistake than a host name.
+    // A bare word is more likely a mistake than a host name, so it gets no scheme and is rejected
+    // below.
     let is_word = text.bytes().all(|byte| byte.is_ascii_alphabetic());
     let url = if is_word { text.to_owned() } else { with_scheme(text)? };
     Backend::new(&*url)

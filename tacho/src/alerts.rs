@@ -34,8 +34,8 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
     Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
 }
 
-/// Like [`rule_files`], but lets the monitor reload the files when possible. In that case, this
-/// stores their paths in `config` and returns `None`.
+/// Like [`rule_files`], but if the files can be reloaded while the process runs, stores their paths
+/// in `config` and returns `None`. The monitor then loads them itself.
 pub fn configure_rules(
     config: &mut Config,
     paths: &[PathBuf],
@@ -61,8 +61,8 @@ pub struct Alerts(Mutex<Buffer>);
 #[derive(Debug, Default)]
 struct Buffer {
     events: Vec<Event>,
-    /// For each rule that lacks a metric: when the metric was first missing, in milliseconds, and
-    /// whether a warning has been reported.
+    /// For each rule that reads a missing metric: the Unix time in milliseconds since which the
+    /// metric has been missing, and whether a warning has been reported.
     missing: BTreeMap<String, (i64, bool)>,
 }
 

@@ -42,19 +42,20 @@ pub struct Report {
     pub machine: Machine,
     pub build: Build,
     pub rounds: u32,
-    #[serde(serialize_with = "with_results")]
+    #[serde(serialize_with = "serialize_with_met_flag")]
     pub rows: Vec<Row>,
 }
 
 /// Serializes each row with an extra key, `met`, which is whether the row is within its limit.
-fn with_results<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_with_met_flag<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::Error> {
     #[derive(Serialize)]
-    struct WithResult<'a> {
+    struct RowWithMetFlag<'a> {
         #[serde(flatten)]
         row: &'a Row,
         met: bool,
     }
-    serializer.collect_seq(rows.iter().map(|row| WithResult { row, met: row.meets_its_limit() }))
+    serializer
+        .collect_seq(rows.iter().map(|row| RowWithMetFlag { row, met: row.meets_its_limit() }))
 }
 
 /// Runs the benchmarks that `args` selects.
@@ -67,6 +68,7 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
     };
     // Run the Raft comparison first. Otherwise its snapshots would also read the shards and series
     // that the other benchmarks leave behind.
+    // `|` does not short-circuit, so `wanted` adds both names to `all_names`.
     let is_raft_wanted = wanted("raft_compare") | wanted("raft_compare_no_probe");
     let raft = if is_raft_wanted { Some(raft(args.rounds)?) } else { None };
     paths::run(args.rounds, &wanted, &mut rows);

@@ -93,6 +93,7 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
     }
 }
 
+/// Returns the path and YAML text of each rule file. `directory` is prepended to the file names.
 fn rule_files(
     bundles: &[Bundle],
     interval: Duration,

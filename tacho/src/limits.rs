@@ -8,8 +8,8 @@ pub const MAX_TOP_RESPONSE_VALUES: usize = 1 << 20;
 /// The number of bytes that `tacho open` may always extract, however small the archive is: twice
 /// [`DEFAULT_HISTORY_DISK_BYTES`].
 pub const MIN_ARCHIVE_BYTES: u64 = 2 * DEFAULT_HISTORY_DISK_BYTES;
-/// The number of bytes that `tacho open` may extract per byte of an archive. The resulting limit is
-/// clamped to the range from [`MIN_ARCHIVE_BYTES`] to [`MAX_ARCHIVE_BYTES`].
+/// The number of bytes that `tacho open` may extract per byte of an archive. The archive's size
+/// times this factor is clamped to the range from [`MIN_ARCHIVE_BYTES`] to [`MAX_ARCHIVE_BYTES`].
 pub const MAX_ARCHIVE_EXPANSION: u64 = 64;
 /// The maximum number of bytes that `tacho open` extracts from an archive.
 pub const MAX_ARCHIVE_BYTES: u64 = 16 << 30;

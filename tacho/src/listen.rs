@@ -64,8 +64,8 @@ pub fn serve(
     })
 }
 
-/// Adds advice to an error from binding a listener. `alternative` is appended to the advice to
-/// choose another address.
+/// Adds a suggestion to choose another address to an error from binding a listener. `alternative`
+/// is appended to the message, to offer a second remedy.
 pub fn explain(error: Error, settings: &ListenerConfig, alternative: &str) -> anyhow::Error {
     if !matches!(error, Error::Io { .. }) {
         return error.into();

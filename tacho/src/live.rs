@@ -15,7 +15,8 @@ use crate::timeline::TimedEvent;
 pub struct Reading {
     pub elapsed: Duration,
     pub per_second: f64,
-    /// The p99 of the latency in [`Descriptor`] over the last second, or `None` without metrics.
+    /// The p99, over the last second, of the latency that the system's [`Descriptor`] names. `None`
+    /// if metrics are disabled.
     pub p99: Option<Duration>,
     /// The state of the cluster.
     pub cluster_state: String,

@@ -53,8 +53,8 @@ impl Monitor {
         let alerts = Arc::new(Alerts::default());
         let builder = tachometer::Monitor::builder().label("cluster", "tacho");
         let interval = config.engine.interval.0;
-        let adapt = |file: RuleFile| file.sampled_every(interval);
-        let built_in_rules = || Ok(built_in_rules()?.into_iter().map(adapt).collect());
+        let adapt_to_interval = |file: RuleFile| file.sampled_every(interval);
+        let built_in_rules = || Ok(built_in_rules()?.into_iter().map(adapt_to_interval).collect());
         let mut inner =
             settings::start(builder.observer(alerts.clone()), config, rules, built_in_rules)?;
         listen::serve(&mut inner, |builder| builder)?;

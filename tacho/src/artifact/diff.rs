@@ -122,15 +122,17 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
     for name in names {
         let found = [rows_before.get(name), rows_after.get(name)];
         let unit = found.into_iter().flatten().next().map_or(Unit::None, |(unit, _)| *unit);
-        let counter = [(found[0], before), (found[1], after)].map(|(found, run)| match found {
-            // Each run has its own unit: an earlier version stored float counters in billionths.
-            Some((unit, Row::Counter(count))) => {
-                Some(*count as f64 / unit.divisor() as f64 / seconds(run))
-            }
-            Some((_, Row::FloatCounter(total))) => Some(total / seconds(run)),
-            _ => None,
-        });
-        let level = found.map(|found| match found {
+        let counter_rate =
+            [(found[0], before), (found[1], after)].map(|(found, run)| match found {
+                // Use the unit from each run's own file, because an earlier version stored float
+                // counters as integer counts of billionths.
+                Some((unit, Row::Counter(count))) => {
+                    Some(*count as f64 / unit.divisor() as f64 / seconds(run))
+                }
+                Some((_, Row::FloatCounter(total))) => Some(total / seconds(run)),
+                _ => None,
+            });
+        let gauge_range = found.map(|found| match found {
             Some((_, Row::Level(min_value, max_value))) => Some((*min_value, *max_value)),
             _ => None,
         });
@@ -138,16 +140,16 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
             Some((_, Row::Histogram(histogram))) => Some(&**histogram),
             _ => None,
         });
-        if counter.iter().flatten().any(|rate| all || *rate != 0.0) {
-            write_row(&mut rates, name, counter, |rate| format!("{rate:.1}"))?;
+        if counter_rate.iter().flatten().any(|rate| all || *rate != 0.0) {
+            write_row(&mut rates, name, counter_rate, |rate| format!("{rate:.1}"))?;
         }
-        if level != [None; 2] && (all || level[0] != level[1]) {
-            let level = level.map(|level| {
-                level.map_or("-".to_owned(), |(min_value, max_value)| {
+        if gauge_range != [None; 2] && (all || gauge_range[0] != gauge_range[1]) {
+            let texts = gauge_range.map(|range| {
+                range.map_or("-".to_owned(), |(min_value, max_value)| {
                     format_range(min_value, max_value)
                 })
             });
-            writeln!(gauges, "  {name:<46}{:>18}{:>18}", level[0], level[1])?;
+            writeln!(gauges, "  {name:<46}{:>18}{:>18}", texts[0], texts[1])?;
         }
         if histogram.iter().flatten().any(|histogram| all || !histogram.is_empty()) {
             write_distribution(&mut distributions, name, histogram, unit)?;
@@ -181,6 +183,8 @@ fn write_distribution(
         })
     };
     for (title, q) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
+        // Right-align the title with the end of "<name>, count" above it, where ", count" takes 7
+        // characters. The cap keeps the title within the name column.
         let title = format!("{:>width$}", title, width = name.chars().count().min(38) + 7);
         write_row(out, &title, statistic(&|histogram| quantile(histogram, q)), |value| {
             format_signed(value, unit)

@@ -19,10 +19,11 @@ pub enum Row<'a> {
     Histogram(Cow<'a, HistogramSnapshot>),
 }
 
-/// Returns a run's rows by name, with their units. Counters are summed and histograms are merged
-/// losslessly. Gauges keep their range, because a sum of terms, times or indices is meaningless.
-/// With `by_series`, each series gets its own row instead, and info metrics, state sets and the
-/// engine's own metrics are included.
+/// Returns a run's rows by name, with their units. The series of a metric are combined into one
+/// row: counters are summed and histograms are merged losslessly. For gauges, the row holds the
+/// lowest and highest value, because a sum of values such as Raft terms, timestamps or log indices
+/// is meaningless. With `by_series`, each series gets its own row instead, and info metrics, state
+/// sets and the engine's own metrics are included.
 pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
     let mut rows: BTreeMap<String, (Unit, Row<'_>)> = BTreeMap::new();
     let families = run.metrics.iter().flat_map(|metrics| &metrics.families);
@@ -59,8 +60,8 @@ pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
     rows
 }
 
-/// A quantile in the recorded unit. If only explicit buckets are known, it is interpolated as in
-/// PromQL and there is no maximum.
+/// Returns quantile `q` in the recorded unit. If the histogram has only explicit buckets, the
+/// quantile is interpolated as in PromQL, and the maximum (`q` = 1) is `None`.
 pub fn quantile(histogram: &HistogramSnapshot, q: f64) -> Option<f64> {
     match histogram.explicit().filter(|_| histogram.max().is_none()) {
         Some(_) if q >= 1.0 => None,

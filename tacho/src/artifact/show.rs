@@ -38,7 +38,8 @@ pub fn verdict(run: &Run) -> String {
 
 fn write_heading(out: &mut String, run: &Run) -> std::fmt::Result {
     writeln!(out, "{}: {}", escape(&run.name), verdict(run))?;
-    // RFC 3339 ends with the year 9999.
+    // RFC 3339 cannot represent years after 9999. The bound below is the Unix time at which the
+    // year 10000 begins.
     let started = match run.started.as_secs() {
         0..253_402_300_800 => {
             humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + run.started).to_string()

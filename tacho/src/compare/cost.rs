@@ -15,7 +15,8 @@ use crate::text::format_integer;
 pub struct Round {
     pub with_metrics: f64,
     pub without_metrics: f64,
-    /// CPU time of the process per operation. On a busy machine it varies less than throughput.
+    /// The process's CPU time per operation with metrics, in nanoseconds. On a busy machine it
+    /// varies less than throughput.
     pub with_metrics_ns: f64,
     pub without_metrics_ns: f64,
     /// The share of one core used by the engine's threads, if the operating system reports it.
@@ -64,7 +65,7 @@ pub struct Cost {
     pub rounds: Vec<Round>,
     /// Throughput with metrics divided by the baseline's.
     pub throughput: Estimate,
-    /// The same ratio for CPU time per operation.
+    /// CPU time per operation with metrics divided by the baseline's.
     pub processor: Estimate,
     pub median_ratio: f64,
     pub least_ratio: f64,

@@ -11,8 +11,8 @@ use serde::Serialize;
 
 use super::median;
 
-/// The probability that the true value lies beyond a given end of the interval. The two ends add up
-/// to 5 %.
+/// The probability that the true value lies beyond a given end of the interval. Both tails together
+/// have a probability of 5 %.
 const TAIL_PROBABILITY: f64 = 0.025;
 
 /// The estimated centre of a set of ratios.
@@ -46,12 +46,14 @@ impl Estimate {
 /// they are symmetric about zero, each rank belongs to a positive value with probability one half.
 /// The sum of those ranks equals the number of positive means.
 fn means_outside(count: usize) -> Option<usize> {
+    // `probabilities[sum]` is the probability that the ranks of the positive values add up to
+    // `sum`.
     let mut probabilities = vec![0.0; count * (count + 1) / 2 + 1];
     probabilities[0] = 1.0;
     for rank in 1..=count {
         for sum in (0..probabilities.len()).rev() {
-            let with = sum.checked_sub(rank).map_or(0.0, |without| probabilities[without]);
-            probabilities[sum] = f64::midpoint(probabilities[sum], with);
+            let if_positive = sum.checked_sub(rank).map_or(0.0, |rest| probabilities[rest]);
+            probabilities[sum] = f64::midpoint(probabilities[sum], if_positive);
         }
     }
     let mut cumulative = 0.0;
@@ -107,6 +109,7 @@ mod tests {
 
     #[test]
     fn interval_has_95_percent_coverage() {
+        // A linear congruential generator with Knuth's constants, which yields values in [0, 1).
         let mut state = 7_u64;
         let mut uniform = || {
             state = state

@@ -1,9 +1,10 @@
 //! The schedule of a comparison.
 //!
-//! Each round starts two fresh clusters, one after the other, and alternates which goes first. The
-//! instrumented cluster runs four trials: recording, paused, paused, recording, so that linear
-//! drift affects both sides equally. The cluster with no probe runs four trials on the same
-//! schedule, so that it is measured at the same average age. The engine only runs while the
+//! A trial is a timed run of a cluster under load. Each round starts two fresh clusters, one after
+//! the other, and alternates which goes first. The instrumented cluster runs four trials:
+//! recording, paused, paused, recording, so that linear drift affects both modes equally. The
+//! cluster with no probe (no instrumentation) also runs four trials, so that on average both
+//! clusters have been running equally long when they are measured. The engine only runs while the
 //! instrumented cluster does.
 
 use std::num::NonZeroU32;
@@ -120,9 +121,9 @@ impl<'a, S: System> TrialRunner<'a, S> {
 
     /// Runs all rounds, or stops early if the process is interrupted.
     pub async fn run(mut self) -> anyhow::Result<Rounds> {
-        let wanted = self.args.run().rounds.unwrap_or(DEFAULT_ROUNDS) as usize;
+        let wanted_rounds = self.args.run().rounds.unwrap_or(DEFAULT_ROUNDS) as usize;
         let (mut paused, mut no_probe) = (Vec::new(), Vec::new());
-        'rounds: while paused.len() < wanted {
+        'rounds: while paused.len() < wanted_rounds {
             let mut order = [INSTRUMENTED, UNINSTRUMENTED];
             order.rotate_left(paused.len() % 2);
             let (stalled_before, mut trials) = (self.stalled, Vec::new());

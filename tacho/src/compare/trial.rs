@@ -39,16 +39,16 @@ impl Trial {
     /// would have used the CPU time of those threads for more operations.
     pub fn without_engine(self, is_paced: bool) -> Self {
         let engine = self.engine_share.unwrap_or(0.0);
-        let used = if is_paced { 0.0 } else { engine / self.cores };
+        let engine_fraction = if is_paced { 0.0 } else { engine / self.cores };
         Self {
-            per_second: self.per_second / (1.0 - used),
+            per_second: self.per_second / (1.0 - engine_fraction),
             cpu_ns: self.cpu_ns - 1e9 * engine / self.per_second,
             ..self
         }
     }
 }
 
-/// Averages the trials on each side of a comparison.
+/// Builds a round from the averages of the trials `with` metrics and of those `without`.
 pub fn round(with: &[Trial], without: &[Trial]) -> Round {
     let mean = |trials: &[Trial], field: fn(&Trial) -> f64| {
         trials.iter().map(field).sum::<f64>() / trials.len() as f64
@@ -80,7 +80,8 @@ mod tests {
         let trial = Trial { per_second: 990.0, cpu_ns: 1e6, cores: 2.0, engine_share: Some(0.02) };
         let without = trial.without_engine(false);
         assert!((without.per_second - 1000.0).abs() < 1e-9, "{without:?}");
-        // The engine used 0.02 s of the 0.99 s.
+        // In one second, the 990 operations took 0.99 s of CPU time, of which the engine used 0.02
+        // s.
         assert!((without.cpu_ns * 990.0 - 0.97e9).abs() < 1.0, "{without:?}");
         // Paced clients would not have sent more operations.
         assert_eq!(trial.without_engine(true).per_second, trial.per_second);

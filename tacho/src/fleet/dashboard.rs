@@ -66,7 +66,7 @@ impl Dashboard {
     /// `/api/v1/dashboard/overview`: totals across all event stores. Unknown values are `null`.
     pub fn overview(&self, nodes: &[Node]) -> JsonResult {
         let prefix = self.bundle.prefix();
-        let rate_range = seconds(self.window());
+        let rate_range = seconds(self.min_rate_window());
         let rate = |window: &str| format!("sum(rate({prefix}events_ingested_total[{window}]))");
         let ingestion = format!("{prefix}ingestion_duration_seconds");
         let mean = format!(
@@ -117,8 +117,8 @@ impl Dashboard {
         let end = now_ms() / step_ms * step_ms;
         let start = end - i64::try_from(range.as_millis()).unwrap_or(i64::MAX);
         let full_name = series.full_name();
-        let min_window = rate_window(&*self.source, full_name, (start, end), step);
-        let rate_range = seconds(min_window.max(self.window()));
+        let source_window = rate_window(&*self.source, full_name, (start, end), step);
+        let rate_range = seconds(source_window.max(self.min_rate_window()));
         let p95 = self.p95_query(series.name(), &rate_range);
         let (query, shows) = match series.kind() {
             Kind::Counter => (format!("sum(rate({full_name}[{rate_range}]))"), "rate"),
@@ -208,8 +208,8 @@ impl Dashboard {
         )
     }
 
-    /// The rate window, which covers at least four scrapes.
-    fn window(&self) -> Duration {
+    /// The shortest window for `rate()`: a minute, or four scrape intervals if that is longer.
+    fn min_rate_window(&self) -> Duration {
         MIN_RANGE.max(self.interval * 4)
     }
 

@@ -6,8 +6,8 @@ use tachometer::Registry;
 use tachometer::source::SourceStatus;
 use tachometer_engine::diagnostics::{Condition, Level, Part, registry_condition};
 
-/// For each target that has had series left out, the [`Condition`] that logs this and shows it in
-/// health.
+/// One [`Condition`] for each target that has had series left out, by target name. The condition
+/// logs the problem and shows it in the health report.
 #[derive(Debug, Default)]
 pub(super) struct LeftOut(BTreeMap<String, Condition>);
 

@@ -187,9 +187,9 @@ fn has_rules(config: &Config) -> bool {
 fn load_config(args: &FleetArgs) -> anyhow::Result<Config> {
     let mut config = settings::load(args.config.as_deref())?;
     if config.engine.interval == EngineConfig::default().interval {
-        // Take one snapshot per scrape interval, because each snapshot also evaluates the rules.
-        // This loses no scrape: if a source's last result is not in a snapshot yet, the source
-        // requests an extra one.
+        // Take one snapshot per scrape interval, because each snapshot also evaluates the rules. No
+        // scraped data is lost: a source requests an extra snapshot if its last result is not in a
+        // snapshot yet.
         config.engine.interval = Span(args.interval);
     }
     if let Some(url) = &args.backend {

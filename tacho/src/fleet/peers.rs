@@ -1,7 +1,8 @@
 //! Ranks peers by how slow they are relative to the rest of their group, for several measures.
 //!
-//! A group is either the followers that one leader observes, or all members if each reports its own
-//! series. A ratio of 1 means as fast as the median of the others.
+//! Depending on the measure, a group is either the peers that one node reports on, such as a
+//! leader's followers, or all nodes, if each reports only on itself. A peer's slowness is its value
+//! divided by the median of the others in its group, so 1 means equally fast.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +13,11 @@ struct Measure {
     name: &'static str,
     query: &'static str,
     /// The labels that can name the peer. The first one that a series has is used.
-    peer: &'static [&'static str],
+    peer_labels: &'static [&'static str],
     /// Whether each reporting node has its own group. Otherwise all peers form one group.
-    per_instance: bool,
-    /// In seconds. Smaller values count as this one, so that tiny values do not give large ratios.
+    groups_by_reporter: bool,
+    /// The lower bound of the measure, in seconds. Smaller values are raised to it, so that
+    /// differences between tiny values do not give large ratios.
     floor: f64,
 }
 
@@ -25,24 +27,24 @@ const MEASURES: [Measure; 3] = [
     Measure {
         name: "follower_lag",
         query: "max by (instance, node, follower) (raft_follower_lag_seconds)",
-        peer: &["follower"],
-        per_instance: true,
+        peer_labels: &["follower"],
+        groups_by_reporter: true,
         floor: 0.001,
     },
     Measure {
         name: "peer_latency",
         query: "histogram_quantile(0.5, sum by (instance, node, peer) (rate(hotstuff_peer_latency_seconds[1m]))) or \
                 histogram_quantile(0.5, sum by (instance, node, peer, le) (rate(hotstuff_peer_latency_seconds_bucket[1m])))",
-        peer: &["peer"],
-        per_instance: true,
+        peer_labels: &["peer"],
+        groups_by_reporter: true,
         floor: 0.000_1,
     },
     Measure {
         name: "log_append",
         query: "histogram_quantile(0.5, sum by (instance, node) (rate(raft_log_append_duration_seconds[1m]))) or \
                 histogram_quantile(0.5, sum by (instance, node, le) (rate(raft_log_append_duration_seconds_bucket[1m])))",
-        peer: &["node", "instance"],
-        per_instance: false,
+        peer_labels: &["node", "instance"],
+        groups_by_reporter: false,
         floor: 0.000_01,
     },
 ];
@@ -67,14 +69,16 @@ pub fn rank(
         // The queries are constants, and a test checks that they parse.
         let answer = Query::parse(measure.query)?.instant(source, now_ms, settings)?;
         let Answer::Vector(samples) = answer else { continue };
+        // Each member of a group is its instance, its peer name and its value.
         let mut groups: BTreeMap<String, Vec<(String, String, f64)>> = BTreeMap::new();
         for sample in samples {
             let label = |name: &str| sample.labels.get(name).unwrap_or_default();
-            let peer = measure.peer.iter().map(|name| label(name)).find(|peer| !peer.is_empty());
+            let peer =
+                measure.peer_labels.iter().map(|name| label(name)).find(|peer| !peer.is_empty());
             let value = sample.value.as_float().filter(|value| value.is_finite());
             if let (Some(peer), Some(value)) = (peer, value) {
                 let reporter = format!("{}\0{}", label("instance"), label("node"));
-                let group = if measure.per_instance { reporter } else { String::new() };
+                let group = if measure.groups_by_reporter { reporter } else { String::new() };
                 let member = (label("instance").to_owned(), peer.to_owned(), value);
                 groups.entry(group).or_default().push(member);
             }
@@ -82,7 +86,7 @@ pub fn rank(
         for group in groups.values() {
             for (index, (instance, peer, value)) in group.iter().enumerate() {
                 let others = group.iter().enumerate().filter(|(other, _)| *other != index);
-                let Some(median) = median(others.map(|(_, other)| other.2).collect()) else {
+                let Some(median) = median(others.map(|(_, (_, _, value))| *value).collect()) else {
                     continue;
                 };
                 let ratio = value.max(measure.floor) / median.max(measure.floor);

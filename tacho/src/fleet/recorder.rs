@@ -24,7 +24,7 @@ pub struct FleetRecorder {
     control_plane: ControlPlaneMetrics,
     declared_types: DeclaredTypes,
     /// The name of the metric that identifies an instance as an event store.
-    events: String,
+    stored_events_metric: String,
     targets: BTreeMap<String, TargetHandles>,
     /// The targets that have been identified as event stores.
     nodes: BTreeMap<String, CoreNodeMetrics>,
@@ -50,7 +50,7 @@ impl FleetRecorder {
             declared_types: DeclaredTypes::of(&bundles),
             fleet: FleetMetrics::register(registry)?,
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
-            events: format!("{prefix}storage_events_total"),
+            stored_events_metric: format!("{prefix}storage_events_total"),
             targets: BTreeMap::new(),
             nodes: BTreeMap::new(),
             peers: BTreeMap::new(),
@@ -62,7 +62,8 @@ impl FleetRecorder {
         self.control_plane.clone()
     }
 
-    /// Wraps a source so that the types of its catalogue metrics are checked.
+    /// Wraps a source so that it drops the metrics whose type differs from their declaration in the
+    /// catalogue.
     pub fn with_type_check(&self, source: Box<dyn Source>) -> TypeCheckedSource {
         let contradicting = self.fleet.contradicting.member([source.name()]);
         let recovery =
@@ -114,7 +115,9 @@ impl FleetRecorder {
     /// Finds the event stores among the targets, and records their health.
     pub fn record_nodes(&mut self, snapshot: &Snapshot, status: &[SourceStatus]) -> Vec<Node> {
         let mut events: BTreeMap<String, f64> = BTreeMap::new();
-        for series in snapshot.series().filter(|series| series.definition.name == self.events) {
+        for series in
+            snapshot.series().filter(|series| series.definition.name == self.stored_events_metric)
+        {
             if let (Some(instance), Value::Gauge(value)) = (series.label("instance"), series.value)
             {
                 *events.entry(instance.to_owned()).or_default() += value;

@@ -1,8 +1,9 @@
 //! Checks the metric types that a target reports against those that the bundles declare.
 //!
 //! An engine keeps the first definition of each name. If a target that reports the wrong type for a
-//! catalogue metric were scraped first, all correct targets would be rejected. Its conflicting
-//! series are therefore dropped and counted before they reach the engine.
+//! catalogue metric were scraped first, the engine would reject that metric from all correct
+//! targets. Series of the wrong type are therefore dropped and counted before they reach the
+//! engine.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,8 +27,9 @@ impl DeclaredTypes {
         ))
     }
 
-    /// Infers the type of an untyped metric. OpenMetrics cannot mark a counter as such unless its
-    /// name ends in `_total`.
+    /// Returns the `reported` type, except that an untyped metric that is declared as a counter
+    /// becomes a counter. OpenMetrics can mark a metric as a counter only if its name ends in
+    /// `_total`.
     fn infer_kind(&self, name: &str, reported: SampleKind) -> SampleKind {
         match (reported, self.0.get(name)) {
             (SampleKind::Unknown, Some(Kind::Counter)) => SampleKind::Counter,

@@ -122,7 +122,8 @@ impl Watcher {
         self.reload();
         let status = self.shared.sources.status();
         if self.ranked_at.is_some() {
-            // Skip the first tick, so that the listener's address is printed first.
+            // `ranked_at` is `None` only in the first tick, which reports nothing so that the
+            // listener's address is printed first.
             self.report_problems(&status);
             self.left_out.report(&self.shared.registry, &status);
         }
@@ -172,11 +173,12 @@ impl Watcher {
     /// Applies the configuration's targets if the file has changed.
     fn reload(&mut self) {
         let Some(file) = self.context.config_file.clone() else { return };
-        // An editor may be replacing the file, so retry at the next tick.
+        // If the read fails, an editor may be replacing the file, so retry at the next tick.
         let text = match read_file(&file, MAX_CONFIG_BYTES) {
             Ok(text) => text,
-            // Treat an oversized file as a change to contents that no valid configuration has.
-            // `Config::load_all` then reports the size error, and later ticks see no change.
+            // Represent an oversized file by a single NUL byte, which differs from every valid
+            // configuration. This tick then sees a change and `Config::load_all` reports the size
+            // error, while later ticks see no change.
             Err(error) if error.kind() == ErrorKind::FileTooLarge => vec![0],
             Err(_) => return,
         };

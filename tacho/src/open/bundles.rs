@@ -14,8 +14,8 @@ use super::ms;
 /// The number of panels shown for each group of application metrics. The rest are collapsed.
 const HEADLINES: usize = 6;
 
-/// Returns the catalogue bundles that have data. The others would have empty panels and rules with
-/// missing metrics.
+/// Returns the catalogue bundles that have data. Any other bundle would show empty panels, and its
+/// rules would report missing metrics.
 pub(super) fn from_catalogue(
     source: &dyn Source,
     (from, to): (Duration, Duration),

@@ -14,21 +14,22 @@ use super::{format_time, ms, rule_file};
 /// snapshot intervals.
 const MAX_END_LAG: Duration = Duration::from_secs(5);
 /// The number of metrics from which a history's snapshot interval is estimated.
-const PROBED_METRICS: usize = 8;
+const INTERVAL_ESTIMATE_METRICS: usize = 8;
 /// The time range, at the end of a history, from which its snapshot interval is estimated.
-const PROBED_SPAN: Duration = Duration::from_secs(300);
+const INTERVAL_ESTIMATE_SPAN: Duration = Duration::from_secs(300);
 
-/// Returns `true` if `history`, which ends at `end`, lacks snapshots that were due before `to`.
+/// Returns `true` if `history`, which ends at `end`, lacks snapshots that were due before `to`, the
+/// end of the latest history.
 pub(super) fn is_early(history: &History, end: Duration, to: Duration) -> anyhow::Result<bool> {
     if end + MAX_END_LAG >= to {
         return Ok(false);
     }
-    let span = (ms(end.saturating_sub(PROBED_SPAN)), ms(end));
+    let span = (ms(end.saturating_sub(INTERVAL_ESTIMATE_SPAN)), ms(end));
     let names = history.label_values("__name__", &[], span.0, span.1)?;
-    // A rate window is four snapshot intervals long, so half of it is the two intervals that a
-    // history may trail by. It is zero for a metric with too few samples.
+    // A rate window is four snapshot intervals long, so half a window is the two intervals by which
+    // a history may trail. The window is zero for a metric with too few samples.
     let windows = names.iter().map(|name| rate_window(history, name, span, Duration::ZERO));
-    let window = windows.filter(|window| !window.is_zero()).take(PROBED_METRICS).min();
+    let window = windows.filter(|window| !window.is_zero()).take(INTERVAL_ESTIMATE_METRICS).min();
     Ok(end + window.unwrap_or_default() / 2 < to)
 }
 

@@ -69,11 +69,11 @@ pub fn run(args: &OpenArgs) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.context("cannot wait for signals")?;
     runtime.block_on(async {
-        let ended = crate::run::wait_for_stop(None);
-        tokio::pin!(ended);
+        let stop_signal = crate::run::wait_for_stop(None);
+        tokio::pin!(stop_signal);
         loop {
             tokio::select! {
-                end = &mut ended => return end.map(drop),
+                end = &mut stop_signal => return end.map(drop),
                 () = tokio::time::sleep(HEARTBEAT_INTERVAL) => drop(server.engine.refresh()),
             }
         }
@@ -95,7 +95,7 @@ struct Contents {
     message: String,
     /// Each directory's name, and the Unix time of its last snapshot.
     ends: Vec<(String, Duration)>,
-    /// The entries of `ends` that are well before the latest.
+    /// The entries of `ends` whose data ends well before the latest snapshot of any directory.
     early: Vec<(String, Duration)>,
     /// The times of the earliest and the latest snapshot.
     span: (Duration, Duration),
@@ -159,12 +159,12 @@ impl HistoryServer {
         let mut bundles = bundles::from_catalogue(&source, (from, to))?;
         let recorded = RecordedState::read(&source, &ends, args.directories.len() > 1)?;
         let user_rules = rule_files(&args.rules)?;
-        let is_off = user_rules.as_ref().is_some_and(Vec::is_empty);
+        let are_rules_off = user_rules.as_ref().is_some_and(Vec::is_empty);
         let user_rules = user_rules.unwrap_or_default();
         let health = recorded.health(!user_rules.is_empty());
         let stored = recorded.rules(&bundles, &user_rules)?;
         let mut files = Vec::new();
-        if !is_off {
+        if !are_rules_off {
             files.extend(recorded::missing_series(&source, &bundles, (from, to))?);
         }
         if !user_rules.is_empty() {
@@ -212,9 +212,9 @@ impl HistoryServer {
             listener.transpose().map_err(|error| listen::explain(error, &settings, ""))?;
         message += &match &listener {
             Some(listener) => {
-                let ago = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
                 let ago = humantime::format_duration(Duration::from_secs(
-                    ago.saturating_sub(to).as_secs(),
+                    now.saturating_sub(to).as_secs(),
                 ));
                 let location = settings.location(listener, "/");
                 format!("as of {}, {ago} ago: {location}", format_time(to))

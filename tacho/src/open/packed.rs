@@ -80,7 +80,9 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
         input.metadata().with_context(failure)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);
     let limit = expanded.clamp(MIN_ARCHIVE_BYTES, MAX_ARCHIVE_BYTES);
     let advice = "if you trust it, unpack it with tar and open the directory";
-    // `tar` reads long names and extended headers into memory, whatever size they claim.
+    // `tar` reads long names and extended headers into memory, whatever size they claim. The reader
+    // is therefore limited: `remaining` is set to the header limit before each header is read, and
+    // to the entry's size before its contents are read.
     let remaining = Cell::new(MAX_ARCHIVE_HEADER_BYTES);
     let mut archive =
         tar::Archive::new(LimitedReader { reader: GzDecoder::new(input), remaining: &remaining });

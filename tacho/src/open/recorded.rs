@@ -18,7 +18,7 @@ use super::{ms, rule_file};
 
 /// The name of the group of stored alerts, and of the checks that show the stored health.
 const NAME: &str = "recorded";
-/// The `action` of an alert whose rule is not known.
+/// The `action` annotation of a stored alert whose rule is not known.
 pub(super) const ADVICE: &str = "The program's rules were not stored; load them with --rules FILE";
 /// The health component for tachometer itself.
 const METRICS_COMPONENT: &str = "metrics";
@@ -83,8 +83,8 @@ impl RecordedState {
         Ok(recorded)
     }
 
-    /// Returns rules that show the stored alerts. Omits an alert if `replayed`, the user's rules,
-    /// has a rule with the same name.
+    /// Returns rules that show the stored alerts. `replayed` holds the user's rules. A stored alert
+    /// is omitted if one of those has the same name.
     pub(super) fn rules(
         &self,
         bundles: &[Bundle],
@@ -105,8 +105,9 @@ impl RecordedState {
         Ok(showing(NAME, &alerts, &definitions))
     }
 
-    /// Returns a builder whose checks report any state that the stored alerts do not explain.
-    /// `replays_alerts` is true if the user's rules are evaluated over the data.
+    /// Returns a builder whose checks report each unhealthy component whose recorded state no
+    /// stored alert explains. `replays_alerts` is true if the user's rules are evaluated over the
+    /// data.
     pub(super) fn health(&self, replays_alerts: bool) -> HealthBuilder {
         let mut builder = Health::builder();
         let mut outcomes = Vec::new();
@@ -132,6 +133,8 @@ impl RecordedState {
         })
     }
 
+    /// Returns the result of the check for `component`, whose recorded state is `state`. The check
+    /// passes if a stored alert explains the state, because that alert already reports it.
     fn outcome(&self, component: &str, state: HealthState) -> CheckOutcome {
         let explains = |alert: &StoredAlert| {
             alert.state == AlertState::Firing
