@@ -45,7 +45,7 @@ pub fn distribution(
     })
 }
 
-/// Returns the 99th percentile between two snapshots, across all replicas.
+/// Returns the 99th percentile of the values recorded between two snapshots, across all replicas.
 pub fn p99(earlier: &Snapshot, later: &Snapshot, histogram: &str) -> Option<Duration> {
     later.since(earlier).histogram(histogram).ok()?.quantile_duration(0.99)
 }
@@ -86,10 +86,10 @@ pub fn history_facts(history: &History, rules: &RuleManager) -> [Fact; 2] {
             (total + rule.evaluations, failed + rule.failures)
         })
     });
-    let rules =
+    let rule_counts =
         format!("{} evaluations, {} failed", format_integer(evaluations), format_integer(failures));
     let fact = |name: &str, value| Fact { name: name.to_owned(), value };
-    [fact("history", format!("{bytes}, {series} series")), fact("rules", rules)]
+    [fact("history", format!("{bytes}, {series} series")), fact("rules", rule_counts)]
 }
 
 /// Summarizes the notifications sent to one alert handler.

@@ -38,13 +38,13 @@ pub fn runtime(workers: u16) -> anyhow::Result<Runtime> {
 /// Runs until `--for` has elapsed or the process is interrupted, and returns the summary.
 pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let flags = args.run();
-    let metrics = !flags.no_metrics;
+    let has_metrics = !flags.no_metrics;
     // Start the monitor first, so that a busy port fails before the cluster starts. Without metrics
     // there is nothing to serve.
     let mut config = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let start = || Monitor::configured(&config, flags.listen.clone(), rules, S::DESCRIPTOR.rules);
-    let monitor = metrics.then(start).transpose()?;
+    let monitor = has_metrics.then(start).transpose()?;
     if let Some(page) = monitor.as_ref().and_then(Monitor::page) {
         terminal::note_line(format_args!("dashboard at {page}"));
     }
@@ -84,7 +84,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     }
     let (events, events_not_kept) = (timeline.since(0), timeline.dropped());
     Ok(Summary {
-        metrics,
+        metrics: has_metrics,
         distributions: measured.distributions,
         engine: measured.engine,
         events,
@@ -108,6 +108,7 @@ async fn watch_run<S: System>(
     let mut ticks = tokio::time::interval(REFRESH_INTERVAL);
     // After a late status line, wait a full interval before the next one.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // The first tick completes immediately.
     ticks.tick().await;
     let result = loop {
         tokio::select! {
@@ -151,7 +152,8 @@ impl<'a> StatusLine<'a> {
         Self { monitor, snapshot, p99: None, events: 0, totals, elapsed }
     }
 
-    /// Returns the 99th percentile of `histogram` between the last two snapshots.
+    /// Returns the 99th percentile of the values that `histogram` recorded between the last two
+    /// snapshots.
     fn p99(&mut self, histogram: &str) -> Option<Duration> {
         let latest = self.monitor?.snapshot();
         let previous = self.snapshot.replace(latest.clone())?;

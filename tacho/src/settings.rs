@@ -18,8 +18,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// A function that returns the built-in rules of a system, such as Raft.
 pub type RuleLoader = fn() -> anyhow::Result<Vec<RuleFile>>;
 
-/// Loads `file` or the defaults, with the environment's overrides, and applies the process-wide
-/// sections.
+/// Loads `file` or the defaults, with the environment's overrides. Also applies the sections that
+/// affect the whole process, such as `[budget]`.
 pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
     let services = service_variables();
     if !services.is_empty() {

@@ -48,6 +48,7 @@ pub struct SlowestArgs {
     pub json: bool,
 }
 
+/// One entry of `/api/v1/slowest`. `start` is in Unix seconds, and all durations are in seconds.
 #[derive(Debug, Deserialize)]
 struct Operation {
     metric: String,
@@ -108,7 +109,7 @@ pub fn run(args: &SlowestArgs) -> anyhow::Result<String> {
 }
 
 fn to_duration(seconds: f64) -> Duration {
-    // A time after the year 9999 cannot be formatted.
+    // Cap the value at about the year 8300, because a time after the year 9999 cannot be formatted.
     Duration::try_from_secs_f64(seconds.min(2e11)).unwrap_or_default()
 }
 

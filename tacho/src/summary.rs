@@ -19,7 +19,7 @@ use crate::timeline::{TimedEvent, as_seconds};
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
     pub name: String,
-    /// One operation in this many is timed, and is recorded with this weight.
+    /// One operation in `one_in` is timed, and each timed operation is counted `one_in` times.
     pub one_in: NonZeroU32,
     pub unit: Unit,
     pub count: u64,

@@ -17,8 +17,9 @@ pub fn engine_time() -> Option<Duration> {
 #[derive(Clone, Copy, Debug)]
 pub struct CpuTime {
     pub process: Duration,
-    /// The time of busy-polling threads, and the part of it that was useful work.
+    /// The CPU time of busy-polling threads.
     polling: Duration,
+    /// The part of `polling` that was useful work.
     useful_polling: Duration,
     pub engine: Option<Duration>,
 }

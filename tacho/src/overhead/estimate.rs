@@ -1,10 +1,11 @@
 //! Computes the cost of metrics from a profiled run and its control run.
 //!
-//! In the instrumented run, a share `m` of the CPU time is in marked hooks or engine threads. Some
-//! of that time is spent even without metrics: setting the profiler's marks, and library calls
-//! inside a marked section. The control run has the same marks but no probe, and finds a share `c`.
-//! The unmarked work is the same in both, so metrics multiply the CPU time by `(1 - c) / (1 - m)`.
-//! Only shares are compared, so the machine's speed may differ between runs.
+//! A hook is code that records metrics. Hooks are marked, so that the profiler can tell when a
+//! thread is inside one. In the instrumented run, a share `m` of the CPU time is in marked hooks or
+//! engine threads. Some of that time is spent even without metrics: setting the marks, and library
+//! calls inside a marked section. The control run has the same marks but records no metrics, and
+//! finds a share `c`. The unmarked work is the same in both, so metrics multiply the CPU time by
+//! `(1 - c) / (1 - m)`. Only shares are compared, so the machine's speed may differ between runs.
 
 use serde::Serialize;
 
@@ -30,7 +31,7 @@ pub struct Batch {
     pub clock_reads: f64,
 }
 
-/// The batches of one cluster.
+/// The batches of one run, with or without metrics.
 #[derive(Clone, Copy, Debug)]
 pub struct Run(pub [Batch; BATCHES]);
 
@@ -52,6 +53,7 @@ impl Run {
 /// The cost of metrics. Times are CPU nanoseconds per operation.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Cost {
+    /// Operations per second in the instrumented run.
     pub per_second: f64,
     /// The time that the process would need without metrics: the denominator of all shares.
     pub baseline_ns: f64,
@@ -151,6 +153,7 @@ pub(super) mod tests {
             Run(std::array::from_fn(|_| {
                 let mut hits = 0;
                 for _ in 0..samples {
+                    // A linear congruential generator. Its top 53 bits are a uniform fraction.
                     state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                     hits += u32::from(((state >> 11) as f64) < share * (1_u64 << 53) as f64);
                 }

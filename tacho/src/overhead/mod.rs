@@ -1,9 +1,10 @@
 //! `--overhead`: measures the CPU time that metrics add to each operation.
 //!
-//! The difference in throughput between two clusters can far exceed the cost of metrics, which
-//! limits the precision of `--compare`. This method breaks down the CPU time of a single run
-//! instead. The [profiler](crate::profiler) samples the time in hooks, and the operating system
-//! reports the time of the engine's threads. A control run without metrics calibrates the profiler.
+//! The throughput of two clusters can differ by far more than the cost of metrics, which limits the
+//! precision of `--compare`. `--overhead` breaks down the CPU time of a single run instead. The
+//! [profiler](crate::profiler) samples the time in hooks (the code that records metrics), and the
+//! operating system reports the time of the engine's threads. A control run without metrics
+//! calibrates the profiler.
 
 mod estimate;
 

@@ -67,7 +67,7 @@ fn parse_line_and_column(text: &str) -> Option<(usize, usize)> {
 /// Returns the source line and column for an error that names `rules.yml:7:` or `tacho.toml:7:9:`.
 /// Positions within an expression are translated to positions in the file.
 fn source_line(error: &str) -> Option<(String, usize)> {
-    let mut names = error.split(' ').filter_map(|word| {
+    let mut positions = error.split(' ').filter_map(|word| {
         let (path, rest) = word.strip_suffix(':')?.split_once(':')?;
         let (line, column) = match parse_line_and_column(rest) {
             Some((line, column)) => (line, Some(column)),
@@ -75,23 +75,23 @@ fn source_line(error: &str) -> Option<(String, usize)> {
         };
         Path::new(path).is_file().then_some((path, line, column))
     });
-    let (path, line, column): (_, usize, _) = names.next_back()?;
+    let (path, line, column): (_, usize, _) = positions.next_back()?;
     let text = read_file(Path::new(path), MAX_CONFIG_BYTES.max(MAX_RULE_FILE_BYTES)).ok()?;
     let text = decoded(&text).ok()?;
     let line_at = |line: usize| text.lines().nth(line.checked_sub(1)?);
-    let first = line_at(line)?;
+    let named_line = line_at(line)?;
     let reported =
         error.rsplit_once("(column ").and_then(|(_, rest)| rest.strip_suffix(')')?.parse().ok());
     let column = reported.or(column);
     let Some((expression_line, expression_column, _)) = parse_position(error) else {
-        return Some((first.to_owned(), column?));
+        return Some((named_line.to_owned(), column?));
     };
     let start_column = column.or_else(|| {
         // The 6 below is the length of `expr:`, plus one because columns are one-based.
-        let (before, value) = first.split_once("expr:")?;
+        let (before, value) = named_line.split_once("expr:")?;
         Some((before.len() + 6 + value.len() - value.trim_start().len()).max(1))
     })?;
-    let value = first.get(start_column - 1..)?;
+    let value = named_line.get(start_column - 1..)?;
     if value.starts_with(['|', '>']) {
         // A YAML block scalar starts on the next line, and its positions exclude the indentation.
         let indentation = |text: &str| text.len() - text.trim_start().len();
@@ -100,8 +100,9 @@ fn source_line(error: &str) -> Option<(String, usize)> {
             indentation(line_at(line + 1)?) + expression_column,
         ));
     }
-    let quote = usize::from(value.starts_with(['"', '\'']));
-    (expression_line == 1).then(|| (first.to_owned(), start_column + quote + expression_column - 1))
+    let quote_width = usize::from(value.starts_with(['"', '\'']));
+    (expression_line == 1)
+        .then(|| (named_line.to_owned(), start_column + quote_width + expression_column - 1))
 }
 
 #[cfg(test)]

@@ -64,8 +64,9 @@ pub(crate) fn now(backend: &Backend) -> Result<i64, BackendError> {
     backend.instant("time()", None).map(|answer| show::time_of(&answer).unwrap_or_default())
 }
 
-/// Queries the timestamps of an instant query's samples. Timestamps are meaningful only for series
-/// that the query returns unchanged. Those still have their metric name.
+/// Queries the timestamps of an instant query's samples. A timestamp is meaningful only if the
+/// query returns the stored series unchanged. Such a series still has its metric name, so this
+/// returns `None` if any sample lacks one.
 fn query_timestamps(
     backend: &Backend,
     args: &QueryArgs,

@@ -16,8 +16,8 @@ const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█']
 /// Columns are padded to at most this many characters, so that one long label does not lengthen
 /// every row.
 const MAX_COLUMN_WIDTH: usize = 512;
-/// The maximum number of sparkline characters in a table. Each row has one for every timestamp of
-/// any series.
+/// The maximum number of sparkline characters in a table. Each row needs one character for every
+/// timestamp that occurs in any series.
 const MAX_BARS: usize = 1 << 24;
 
 /// Formats a result as a table with one row per series. If `times` has the result of
@@ -202,8 +202,8 @@ fn format_number(value: f64) -> String {
     if !(1e-5..1e15).contains(&magnitude) {
         return format!("{value:.5e}");
     }
-    let digits = (5 - magnitude.log10().floor() as i32).clamp(0, 12) as usize;
-    let text = format!("{value:.digits$}");
+    let decimals = (5 - magnitude.log10().floor() as i32).clamp(0, 12) as usize;
+    let text = format!("{value:.decimals$}");
     if text.contains('.') {
         text.trim_end_matches('0').trim_end_matches('.').to_owned()
     } else {
@@ -224,7 +224,7 @@ fn age(ms: i64) -> String {
 fn format_time(ms: i64) -> String {
     let at =
         u64::try_from(ms).ok().and_then(|ms| UNIX_EPOCH.checked_add(Duration::from_millis(ms)));
-    // RFC 3339 ends with the year 9999.
+    // RFC 3339 cannot express a later year than 9999. The limit is the start of the year 10000.
     match at.filter(|_| ms < 253_402_300_800_000) {
         Some(at) => humantime::format_rfc3339_millis(at).to_string(),
         None => format!("{} s", ms as f64 / 1000.0),
@@ -238,6 +238,7 @@ pub fn data(answer: &Answer) -> Value {
     let histogram = |time: i64, value: &Distribution| {
         let bucket = |bucket: &tachometer::query::Bucket| {
             json!([
+                // The API's boundary rule 0: the lower bound is exclusive, the upper inclusive.
                 0,
                 format_exact(bucket.lower),
                 format_exact(bucket.upper),

@@ -149,12 +149,12 @@ fn rate(text: &str) -> Result<f64, String> {
 
 /// Parses a fraction from 0 to 1, or a percentage.
 pub(super) fn share(text: &str) -> Result<f64, String> {
-    let (digits, whole) = match text.strip_suffix('%') {
+    let (digits, scale) = match text.strip_suffix('%') {
         Some(digits) => (digits.trim_end(), 100.0),
         None => (text, 1.0),
     };
     match digits.parse::<f64>() {
-        Ok(number) if (0.0..=whole).contains(&number) => Ok(number / whole),
+        Ok(number) if (0.0..=scale).contains(&number) => Ok(number / scale),
         _ => Err("use a value such as 0.1% or 0.001".to_owned()),
     }
 }

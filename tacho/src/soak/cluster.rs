@@ -27,7 +27,8 @@ pub trait SoakCluster: System {
     /// The name used by `--workload` and in the artifact.
     const NAME: &'static str;
 
-    /// The largest payload value of an operation. The smallest is 0.
+    /// The largest payload of an operation. A payload is a random number from 0 up, which the
+    /// [`Writer`] uses as a key or a value.
     const MAX_PAYLOAD: u64;
 
     /// Settings to record in the artifact, in addition to clients and faults.
@@ -130,6 +131,8 @@ async fn write_until(
                 () = tokio::time::sleep_until(due.into()) => {}
             }
         }
+        // Measure from the scheduled start, if there is one, so that the latency includes any
+        // delay.
         let started_at = operation.due.unwrap_or_else(Instant::now);
         if writer.write(operation.payload).await {
             operations.succeeded(started_at.elapsed());

@@ -19,7 +19,7 @@ pub const SHORTEST_MEAN: Duration = Duration::from_secs(2);
 /// The minimum time between the end of one fault and the start of the next.
 const MIN_GAP: Duration = Duration::from_secs(1);
 
-/// The range of durations for which a follower is isolated.
+/// The shortest and longest time for which a follower is isolated, in milliseconds.
 const ISOLATED_MS: (u64, u64) = (500, 5_000);
 
 /// A fault to inject.
@@ -34,7 +34,8 @@ pub struct Fault {
 pub enum FaultKind {
     /// Stops the leader and restarts it.
     KillLeader,
-    /// Temporarily isolates the `follower`th node after the leader from its peers.
+    /// Isolates a follower from its peers for `duration`. `follower` is its offset from the
+    /// leader's node ID, wrapping around after the last node.
     Isolate { follower: u64, duration: Duration },
 }
 
@@ -44,11 +45,14 @@ pub fn plan(seed: u64, mean: Duration) -> impl Iterator<Item = Fault> {
     std::iter::from_fn(move || {
         // Draw every value each time, so that the kind of one fault does not shift later draws.
         let gap = mean.saturating_sub(MIN_GAP).mul_f64(random.exponential().min(10.0));
-        let (kills, follower) = (random.chance(0.5), 1 + random.below(NODES - 1));
+        let (kills_leader, follower) = (random.chance(0.5), 1 + random.below(NODES - 1));
         let (shortest, longest) = ISOLATED_MS;
         let duration = Duration::from_millis(shortest + random.below(longest - shortest));
-        let kind =
-            if kills { FaultKind::KillLeader } else { FaultKind::Isolate { follower, duration } };
+        let kind = if kills_leader {
+            FaultKind::KillLeader
+        } else {
+            FaultKind::Isolate { follower, duration }
+        };
         Some(Fault { after: MIN_GAP + gap, kind })
     })
 }

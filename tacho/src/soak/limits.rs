@@ -10,7 +10,7 @@ use crate::text::{format_duration, format_integer, format_mebibytes};
 /// How much memory may grow.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Growth {
-    /// A fraction of the initial size.
+    /// A fraction of the size after warm-up.
     Share(f64),
     Bytes(u64),
 }

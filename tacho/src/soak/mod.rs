@@ -5,9 +5,10 @@
 //!                    ▲ seed: load and faults       every one is counted and timed
 //! ```
 //!
-//! A [`workload::Workload`] starts, checks itself and stops, and records each operation in
-//! [`operations::Operations`]. `run` drives any workload, and [`cluster`] has the code shared by
-//! the cluster workloads. [`limits`] checks the limits, and [`faults`] plans the Raft faults.
+//! A [`workload::Workload`] generates the load and records each operation in
+//! [`operations::Operations`]. `run` starts any workload, checks it regularly and stops it.
+//! [`cluster`] has the code shared by the cluster workloads, [`limits`] checks the limits, and
+//! [`faults`] plans the Raft faults.
 
 pub mod args;
 pub mod cluster;

@@ -16,6 +16,7 @@ pub struct Progress {
     /// The p99 latency since the previous line.
     pub p99: Option<Duration>,
     pub failed: u64,
+    /// Resident memory, in bytes.
     pub resident: Option<u64>,
 }
 

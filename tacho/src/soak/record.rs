@@ -25,10 +25,10 @@ use super::workload::{Settings, Workload};
 
 const DEFAULT_THREADS: u32 = 2;
 
-/// The number of updates of each kind in one operation.
+/// The number of histogram values, and of counter pairs, that one operation records.
 const BATCH: u64 = 64;
 
-/// The mean lifetime of a thread. Its successor reuses its shard.
+/// The mean lifetime of a recording thread. The thread that replaces it reuses its shard.
 const MEAN_LIFETIME: Duration = Duration::from_millis(1_500);
 
 /// The number of distinct values of the `peer` label. The family has capacity for only half of
@@ -110,7 +110,7 @@ impl Handles {
 }
 
 /// Checks the invariants of a complete snapshot.
-fn check(now: &Snapshot) -> anyhow::Result<()> {
+fn check_invariants(now: &Snapshot) -> anyhow::Result<()> {
     let count = |name: &str| now.counter(name).unwrap_or(0);
     let (started, finished) =
         (count("soak_batches_started_total"), count("soak_batches_finished_total"));
@@ -179,7 +179,7 @@ impl Workload for RecordWorkload {
         }
         let now = self.engine.refresh();
         // The invariants are not guaranteed in an incomplete snapshot.
-        if now.is_complete() { check(&now) } else { Ok(()) }
+        if now.is_complete() { check_invariants(&now) } else { Ok(()) }
     }
 
     async fn stop(self) -> anyhow::Result<()> {
@@ -189,7 +189,7 @@ impl Workload for RecordWorkload {
         let joined = tokio::task::spawn_blocking(move || clients.into_iter().try_for_each(join));
         joined.await.context("cannot join the threads")??;
         let snapshot = engine.refresh();
-        check(&snapshot)?;
+        check_invariants(&snapshot)?;
         let expected = *tally.lock();
         let sizes = snapshot.histogram("soak_size")?;
         let counted = Tally {
@@ -243,6 +243,7 @@ impl Client {
             total.sizes += recorded.sizes;
             total.size_sum += recorded.size_sum;
             total.by_peer += recorded.by_peer;
+            // Step by the number of clients, so that no two threads share a random stream.
             stream += self.client_count;
         }
         Ok(())

@@ -30,7 +30,7 @@ impl Reading {
 /// The approximate number of memory readings to print. They are evenly spaced.
 const MEMORY_ROWS: usize = 24;
 
-/// The outcome of a soak test.
+/// Whether a soak test passed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Passed,

@@ -63,8 +63,11 @@ async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
     let seed = args.seed.unwrap_or_else(random_seed);
     terminal::note_line(format_args!("soak of {}, seed {seed}", W::NAME));
     // Create the artifact first, so that an unwritable file fails before anything starts.
-    let artifact =
-        args.artifact.as_ref().map(|file| artifact::<W>(args, seed).create(file)).transpose()?;
+    let artifact = args
+        .artifact
+        .as_ref()
+        .map(|file| artifact_builder::<W>(args, seed).create(file))
+        .transpose()?;
     match start_workload::<W>(args, seed).await {
         Ok((settings, workload)) => {
             let Settings { engine, timeline, .. } = settings;
@@ -100,7 +103,7 @@ fn random_seed() -> u64 {
     RandomState::new().hash_one(std::process::id()) % 1_000_000_000
 }
 
-fn artifact<W: Workload>(
+fn artifact_builder<W: Workload>(
     args: &SoakArgs,
     seed: u64,
 ) -> tachometer::testing::artifact::ArtifactBuilder {
@@ -139,9 +142,9 @@ impl Soak<'_> {
     async fn run_workload<W: Workload>(mut self, mut workload: W) -> anyhow::Result<Report> {
         let watch_result = self.watch(&mut workload).await;
         let duration = self.timeline.elapsed();
-        // Read the memory first, because stopping the workload frees some of it.
+        // Read the memory usage first, because stopping the workload frees some memory.
         self.read_memory();
-        let stopped = workload.stop().await;
+        let stop_result = workload.stop().await;
         let last = self.engine.stop();
         self.report_events();
         let results = self.results(&last);
@@ -149,7 +152,7 @@ impl Soak<'_> {
             Ok((end, violations)) => (Some(end), violations),
             Err(error) => (None, vec![format!("{error:#}")]),
         };
-        errors.extend(stopped.err().map(|error| format!("{error:#}")));
+        errors.extend(stop_result.err().map(|error| format!("{error:#}")));
         if errors.is_empty() {
             errors.extend(self.limits.violations(&results));
         }
@@ -284,13 +287,13 @@ fn progress(
 ) -> Progress {
     let since = now.since(previous);
     let latency = since.histogram(LATENCY).ok();
-    let (before, all) = (results(previous).succeeded, results(now));
+    let (succeeded_before, totals) = (results(previous).succeeded, results(now));
     Progress {
         elapsed,
         total_duration,
-        per_second: rate(all.succeeded.saturating_sub(before), since.span()),
+        per_second: rate(totals.succeeded.saturating_sub(succeeded_before), since.span()),
         p99: latency.and_then(|latency| latency.quantile_duration(0.99)),
-        failed: all.failed,
+        failed: totals.failed,
         resident: ProcessMemory::read().map(|memory| memory.resident_bytes),
     }
 }

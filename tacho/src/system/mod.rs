@@ -87,7 +87,7 @@ pub struct Descriptor {
     pub operations: &'static str,
     /// The singular name, such as `write`.
     pub operation: &'static str,
-    /// The rate, in operations per second, at which a comparison states the CPU cost of metrics.
+    /// `--compare` reports the CPU cost of metrics for a load of this many operations per second.
     /// `None` if busy-polling threads make that figure meaningless.
     pub stated_rate: Option<f64>,
     /// The title and histogram name of the latency in the status line.

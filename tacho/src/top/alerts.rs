@@ -1,4 +1,5 @@
-//! Turns the response of `/api/v1/alerts` into one row for each cause.
+//! Turns the response of `/api/v1/alerts` into rows. Alerts with a common cause, such as one failed
+//! node, share a row.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
@@ -25,7 +26,8 @@ pub(super) struct RawAlert {
     active_at: Option<String>,
 }
 
-/// Groups alerts by cause, with the most severe and most recent first.
+/// Groups alerts by cause. Rows are ordered by state (firing first), then by severity, then by
+/// whether they name a node (those that do first), and then from newest to oldest.
 pub(super) fn by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
     let labels: Vec<Labels> = alerts.iter().map(|alert| Labels::new(&alert.labels)).collect();
     let state = |alert: &RawAlert| match &*alert.state {

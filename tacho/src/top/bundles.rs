@@ -6,10 +6,11 @@ use serde::Deserialize;
 
 use super::view::Threshold;
 
-/// The number of undeclared metrics in the overview.
+/// The maximum number of default panels that also appear in the overview.
 const HEADLINES: usize = 12;
 
-/// The parts of a bundle's declaration that are shown.
+/// The parts of a bundle's declaration that are shown. A bundle is a set of related metrics with
+/// their panels.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct Bundle {
     #[serde(default)]
@@ -40,6 +41,7 @@ pub(super) struct PanelSpec {
     /// The queries to plot. The expressions of alerts come first, one for each threshold.
     pub targets: Vec<Target>,
     pub thresholds: Vec<Threshold>,
+    /// The value and name of each state, for a panel that plots states.
     pub states: Vec<(f64, String)>,
 }
 
@@ -89,8 +91,8 @@ pub(super) fn undeclared(
     }
     let mut sections: BTreeMap<String, Vec<PanelSpec>> = BTreeMap::new();
     for panel in panels {
-        let word = panel.metric.split(['_', ':']).next().unwrap_or_default();
-        sections.entry(word.to_owned()).or_default().push(panel);
+        let prefix = panel.metric.split(['_', ':']).next().unwrap_or_default();
+        sections.entry(prefix.to_owned()).or_default().push(panel);
     }
     let sections = sections.into_iter().map(|(title, panels)| Section { title, panels }).collect();
     Some(Bundle { id: String::new(), title: "Metrics".to_owned(), sections })

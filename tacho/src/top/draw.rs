@@ -41,19 +41,19 @@ const MIN_PANEL_HEIGHT: u16 = 3;
 
 pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
     let alerts = alerts(view);
-    let answer = view.answer.as_ref().map_or(0, answer_height);
+    let query_height = view.answer.as_ref().map_or(0, answer_height);
     let parts = [
         Constraint::Length(2),
         Constraint::Length(u16::try_from(alerts.len()).unwrap_or(u16::MAX)),
         Constraint::Length(1),
-        Constraint::Length(answer),
+        Constraint::Length(query_height),
         Constraint::Min(3),
         Constraint::Length(1),
     ];
-    let [head, firing, tabs, query_area, panels, foot] =
+    let [head, alert_area, tabs, query_area, panels, foot] =
         Layout::vertical(parts).areas(frame.area());
     frame.render_widget(Paragraph::new(heading(view, state)), head);
-    frame.render_widget(Paragraph::new(alerts), firing);
+    frame.render_widget(Paragraph::new(alerts), alert_area);
     frame.render_widget(Paragraph::new(tab_line(view, state, tabs.width)), tabs);
     match &view.answer {
         Some(Ok(panel)) => draw_panel(frame, panel, query_area),
@@ -62,8 +62,8 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
     }
     let last = draw_panels(frame, view, state, panels);
     frame.render_widget(Paragraph::new(key_help(view, state, last)), foot);
-    // Ratatui drops control characters, but not bidirectional controls, so remove those here.
-    // Escape sequences would be wider than a cell and break the layout.
+    // Ratatui drops control characters, but not bidirectional controls, so remove those here. They
+    // cannot be escaped instead, because the escaped text would not fit in one cell.
     for cell in &mut frame.buffer_mut().content {
         if cell.symbol().contains(needs_escape) {
             let symbol = cell.symbol().replace(needs_escape, "");
@@ -248,7 +248,7 @@ fn height(panel: &Panel) -> u16 {
     u16::try_from(lines + 2).unwrap_or(u16::MAX)
 }
 
-/// Draws as many panels as fit, and returns the number of the last one.
+/// Draws as many panels as fit, and returns the one-based number of the last one drawn.
 fn draw_panels(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) -> usize {
     if view.panels.is_empty() {
         let text = "The process has no metrics to show yet. Press / to enter a PromQL query.";
@@ -285,9 +285,10 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
     let block = Block::bordered().border_type(BorderType::Rounded).border_style(style).title(title);
     let inner = block.inner(area);
     frame.render_widget(block, area);
-    let (total, rows) = (panel.lines.len() + panel.omitted, usize::from(inner.height));
+    let (total, available_rows) = (panel.lines.len() + panel.omitted, usize::from(inner.height));
     // With space for only one row, show a line rather than the number of omitted lines.
-    let visible_count = if total <= rows { total } else { rows.saturating_sub(1).max(1) };
+    let visible_count =
+        if total <= available_rows { total } else { available_rows.saturating_sub(1).max(1) };
     let visible_count = visible_count.min(panel.lines.len());
     let lines: Vec<(&Line, String)> = panel
         .lines
@@ -296,11 +297,13 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
         .map(|line| (line, format_latest(panel, line)))
         .collect();
     let widest = |width: fn(&(&Line, String)) -> usize| lines.iter().map(width).max().unwrap_or(0);
-    let name = widest(|(line, _)| line.name.chars().count()).min(MAX_NAME_WIDTH);
-    let value = widest(|(_, value)| value.chars().count());
+    let name_width = widest(|(line, _)| line.name.chars().count()).min(MAX_NAME_WIDTH);
+    let value_width = widest(|(_, value)| value.chars().count());
     let mut rows: Vec<Row<'_>> = lines
         .iter()
-        .map(|(line, last)| line_row(panel, line, name, inner.width, format!("{last:>value$}")))
+        .map(|(line, last)| {
+            line_row(panel, line, name_width, inner.width, format!("{last:>value_width$}"))
+        })
         .collect();
     if total > visible_count && inner.height > 1 {
         rows.push(
@@ -407,7 +410,8 @@ fn state_cell(panel: &Panel, point: Option<f64>) -> Span<'static> {
     }
 }
 
-/// Draws values as bars scaled to their range, with gaps for missing values.
+/// Draws values as bars, with gaps for missing values. The scale runs from zero, or from the
+/// minimum if that is negative, to the maximum.
 fn sparkline(points: &[Option<f64>]) -> String {
     let values = || points.iter().flatten().copied().filter(|value| value.is_finite());
     let min_value = values().fold(f64::INFINITY, f64::min).min(0.0);

@@ -66,7 +66,7 @@ pub struct Feed {
     undeclared: Option<Bundle>,
     /// The process's time at the last poll.
     now: Duration,
-    /// The last view that was read.
+    /// The view from the last successful poll.
     last: View,
 }
 
@@ -171,6 +171,7 @@ impl Feed {
         std::iter::once("Overview".to_owned()).chain(sections).collect()
     }
 
+    /// Returns the panels of `tab`. Tab 0 is the overview, and each later tab is one section.
     fn panel_specs(&self, tab: usize) -> Box<dyn Iterator<Item = &PanelSpec> + '_> {
         let sections = || self.all_bundles().flat_map(|bundle| &bundle.sections);
         match tab.checked_sub(1) {
@@ -194,7 +195,7 @@ impl Feed {
             error: None,
         };
         let fine = Grid::new(self.now, selection.range, POINTS);
-        let histograms = spec.histogram.as_ref().map_or(0, |name| self.count(name, fine));
+        let histogram_count = spec.histogram.as_ref().map_or(0, |name| self.count(name, fine));
         let coarse = Grid::new(self.now, selection.range, COARSE_POINTS);
         // The expressions of alerts come first, one for each threshold.
         let alert_count = spec.thresholds.len();
@@ -202,15 +203,17 @@ impl Feed {
             // `$window` is left in the expression. The process substitutes it, because only the
             // process knows the resolution of its history.
             let order = Order::for_target(spec, nth);
-            let grid = if nth >= alert_count && histograms > MAX_LINES { coarse } else { fine };
+            let grid =
+                if nth >= alert_count && histogram_count > MAX_LINES { coarse } else { fine };
             // A quantile of all histograms is a single series.
-            let is_merged = nth >= alert_count && histograms > 0 && target.is_quantile();
+            let is_merged = nth >= alert_count && histogram_count > 0 && target.is_quantile();
             let total = if is_merged { 1 } else { self.count(&target.expression, grid) };
             let narrowed =
                 (total > MAX_LINES).then(|| self.narrow(&target.expression, order, grid));
             let expression = narrowed.flatten().unwrap_or_else(|| target.expression.clone());
             // Lines are normally named by the labels in which they differ. The few series of a
-            // narrowed panel may all have the same group or node, so always show these labels.
+            // narrowed panel may all have the same group or node, so such a panel always shows its
+            // declared labels and the group, node and replica.
             let declared_labels = spec.labels.iter().map(|label| &*label.name);
             let name_labels =
                 declared_labels.chain(["group", "node", "replica"]).filter(|_| total > MAX_LINES);
@@ -227,7 +230,8 @@ impl Feed {
                             line.threshold = Some(nth);
                         }
                     }
-                    // An alert's expression is hidden if the panel has expressions of its own.
+                    // Count omitted series, except those of an alert's expression in a panel that
+                    // has other expressions: such series are normally hidden anyway.
                     if nth >= alert_count || spec.targets.len() == alert_count {
                         let line_count =
                             if total > MAX_LINES { total.max(line_count) } else { line_count };
@@ -289,7 +293,7 @@ impl Feed {
         }
     }
 
-    /// Rewrites `expression` to select its worst series and few others.
+    /// Rewrites `expression` to select its worst series, and as few other series as possible.
     fn narrow(&self, expression: &str, order: Order<'_>, grid: Grid) -> Option<String> {
         worst::narrow(expression, order, |ranking| self.instant(ranking, grid))
     }
@@ -309,8 +313,9 @@ impl Feed {
             Answer::Matrix(series) => series,
             _ => Vec::new(),
         };
-        // In a small timeline, keep only what each replica reports about itself. A large one is not
-        // filtered, because its worst series are often one replica's report about another.
+        // In a small timeline, keep only what each replica reports about itself. A large timeline,
+        // for which the caller passes `labels`, is not filtered, because its worst series are often
+        // one replica's report about another.
         let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
         let series = if is_small_timeline { self_reports(series) } else { series };
         let mut differing = differing_labels(&series);

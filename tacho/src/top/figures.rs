@@ -50,6 +50,7 @@ fn signed_seconds(value: f64) -> String {
     }
 }
 
+/// Formats `value` in the largest of `units` that fits. Each unit is `base` times the one before.
 fn scaled(value: f64, base: f64, units: &[&str]) -> String {
     let mut scaled = value;
     let mut unit = 0;
@@ -57,12 +58,12 @@ fn scaled(value: f64, base: f64, units: &[&str]) -> String {
         scaled /= base;
         unit += 1;
     }
-    let digits = match scaled.abs() {
+    let decimals = match scaled.abs() {
         _ if unit == 0 && scaled.fract() == 0.0 => 0,
         size if size < 10.0 => 2,
         size if size < 100.0 => 1,
         _ => 0,
     };
     let gap = if units[unit].len() > 1 || units[unit] == "B" { " " } else { "" };
-    format!("{scaled:.digits$}{gap}{}", units[unit])
+    format!("{scaled:.decimals$}{gap}{}", units[unit])
 }

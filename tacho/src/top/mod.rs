@@ -35,7 +35,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const LONGEST_INTERVAL: Duration = Duration::from_secs(2);
 /// How long to wait for a key before redrawing.
 const KEY_POLL_TIMEOUT: Duration = Duration::from_millis(50);
-/// The screen size when the output is not a terminal.
+/// The screen's width and height, in characters, when it is printed as plain text.
 const PLAIN_SIZE: (u16, u16) = (120, 48);
 
 #[derive(Clone, Debug, Args)]

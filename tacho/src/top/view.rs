@@ -44,7 +44,7 @@ pub struct Health {
     pub state: String,
     pub why: Option<String>,
     pub generation: Option<u64>,
-    /// The time of the response in Unix seconds, or the end of an opened history.
+    /// The time of the response, or the end of a history opened with `tacho open`, in Unix seconds.
     pub generated_at: Option<f64>,
     pub age_seconds: Option<f64>,
     pub interval_seconds: Option<f64>,
@@ -62,9 +62,8 @@ pub struct Degradation {
 }
 
 impl View {
-    /// Returns the status to show. If the process reports that it is healthy, this overrides it
-    /// when there are alerts that its status does not take into account, or when the data is stale
-    /// or incomplete.
+    /// Returns the status to show. A healthy status is overridden if there are alerts that the
+    /// process did not take into account, or if the data is stale or incomplete.
     pub fn status(&self) -> &str {
         let health = &self.health;
         if !["healthy", "ok", "degraded"].contains(&&*health.status) {
@@ -145,7 +144,8 @@ pub struct Alert {
     pub state: String,
     pub severity: String,
     pub summary: String,
-    /// The labels other than name and severity, if there is no node.
+    /// The labels that all the alerts share, apart from name, severity and component. Empty if
+    /// there is a node.
     pub labels: String,
     /// The time since the oldest alert became active, in seconds.
     pub age: Option<f64>,
@@ -159,6 +159,7 @@ pub struct Panel {
     pub unit: String,
     pub kind: String,
     pub thresholds: Vec<Threshold>,
+    /// The value and name of each state, for a panel that plots states.
     pub states: Vec<(f64, String)>,
     pub lines: Vec<Line>,
     /// The number of further series that are not in `lines`, because they are not among the worst.
@@ -203,8 +204,8 @@ impl Panel {
         threshold.zip(line.last()).is_some_and(|(threshold, value)| threshold.is_met(value))
     }
 
-    /// Returns the unit of a line. An alert's expression may measure something other than the panel
-    /// does.
+    /// Returns the unit of a line. An alert's line among other lines is shown as a plain number,
+    /// except in a heatmap, because its expression may have a different unit from the panel.
     pub fn unit_of(&self, line: &Line) -> &str {
         let has_others = self.lines.iter().any(|other| other.threshold.is_none());
         if line.threshold.is_some() && has_others && self.kind != "heatmap" {
