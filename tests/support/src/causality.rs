@@ -124,7 +124,8 @@ fn check_tokens(now: &Snapshot) -> [u64; 3] {
     let sizes = now.histogram("token_size").unwrap();
     if now.is_complete() {
         assert!(finished <= started, "{finished} finished of {started} started");
-        // Each thread records before it releases the other.
+        // Each thread updates its metrics before the store that lets the other thread continue, so
+        // the giver's lead of at most eight tokens also holds in the snapshot.
         let in_flight = now.up_down_counter("in_flight").unwrap();
         assert!((0..=8).contains(&in_flight), "{in_flight} in flight");
         assert!(sizes.count() <= started && started <= sizes.count() + 1, "program order");

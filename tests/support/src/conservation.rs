@@ -22,7 +22,7 @@ labels! {
 const SIDES: [Side; 2] = [Side::Left, Side::Right];
 const SIZES: [Size; 3] = [Size::Small, Size::Medium, Size::Large];
 const PEERS: usize = 24;
-/// The usual bit length of values. Larger ones are rare, so that sums stay exact (see
+/// The maximum bit length of most values. Larger values are rare, so that sums stay exact (see
 /// [`HistogramSnapshot::sum`]).
 const BITS: u32 = 40;
 

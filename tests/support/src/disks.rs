@@ -3,8 +3,8 @@
 use crate::process::{run_in, this_test};
 use std::process::Command;
 
-/// Runs `body` in new user and mount namespaces, and passes it a function that calls `mount`.
-/// Returns what the process wrote to standard error, or `None` in the child process.
+/// Runs `body` in a child process with new user and mount namespaces, and passes it a function that
+/// calls `mount`. Returns what the child wrote to standard error, or `None` in the child itself.
 pub fn with_disks(body: impl FnOnce(&dyn Fn(&[&str]))) -> Option<String> {
     let mount = |arguments: &[&str]| {
         let done = Command::new("mount").args(arguments).output().expect("there is `mount`");

@@ -13,13 +13,14 @@ pub enum End {
     Returned,
     /// `body` panicked. The message is on standard error.
     Panicked,
-    /// It was killed by a signal, or ended in another way.
+    /// The child was killed by a signal, or ended in another way. Holds the status from `waitpid`.
     Otherwise(i32),
     /// It timed out and was killed.
     Hung,
 }
 
-/// Runs `body` in a forked child, which never returns from here.
+/// Runs `body` in a forked child, and returns how the child ended. Only the parent returns from
+/// this function.
 pub fn in_child(body: impl FnOnce()) -> End {
     // SAFETY: the child only runs `body` and calls `_exit`. glibc keeps its own locks usable after
     // a fork, and the engine's locks are what these tests check.

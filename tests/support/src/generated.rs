@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-/// Asserts that the file at `path`, relative to the repository's root, contains `text`. With
-/// `TACHOMETER_BLESS=1`, writes the file first.
+/// Asserts that the contents of the file at `path`, relative to the repository's root, equal
+/// `text`. With `TACHOMETER_BLESS=1`, writes the file first.
 #[track_caller]
 pub fn assert_current(path: &str, text: &str) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);

@@ -45,8 +45,8 @@ pub fn stress_time() -> Duration {
     Duration::from_secs(seconds.unwrap_or(3))
 }
 
-/// How long a snapshot of these engines waits for an update in progress. It is long because a busy
-/// machine may preempt another test's thread in the middle of an update.
+/// How long the engines below wait for an update in progress when they take a snapshot. It is long
+/// because a busy machine may preempt another test's thread in the middle of an update.
 const CUT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts an engine with no thread and no self-monitoring, which only takes snapshots on `refresh`.

@@ -79,7 +79,8 @@ pub fn free_address() -> SocketAddr {
     std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
 }
 
-/// Returns an address that always refuses connections, because test servers bind 127.0.0.1.
+/// Returns an address on 127.0.0.2. It always refuses connections, because test servers bind only
+/// 127.0.0.1.
 pub fn nobody() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 2], free_address().port()))
 }

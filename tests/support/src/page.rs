@@ -54,6 +54,7 @@ pub fn value<'a>(samples: &'a Samples, name: &str, labels: &[(&str, &str)]) -> O
     samples.iter().find(|((n, all), _)| n == name && has(all)).map(|(_, value)| value.as_str())
 }
 
+/// Asserts that each backslash in `text` is followed by one of the characters in `allowed`.
 fn check_escapes(text: &str, allowed: &str) {
     let mut rest = text;
     while let Some(at) = rest.find('\\') {
@@ -83,8 +84,8 @@ fn sample(line: &str) -> (String, Vec<(String, String)>, String) {
         }
     }
     let value = rest.strip_prefix(' ').unwrap_or_else(|| panic!("{line:?}"));
-    let number = matches!(value, "NaN" | "+Inf" | "-Inf") || value.parse::<f64>().is_ok();
-    assert!(number && !value.contains(['e', 'E']) && !value.contains("inf"), "value: {line:?}");
+    let is_number = matches!(value, "NaN" | "+Inf" | "-Inf") || value.parse::<f64>().is_ok();
+    assert!(is_number && !value.contains(['e', 'E']) && !value.contains("inf"), "value: {line:?}");
     (name.to_owned(), labels, value.to_owned())
 }
 

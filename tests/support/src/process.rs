@@ -3,8 +3,8 @@
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Set in the child process of [`own_process`]. A `TACHOMETER_` prefix would make it a
-/// configuration setting.
+/// The environment variable that is set in the child process of [`own_process`]. It has no
+/// `TACHOMETER_` prefix, because that would make it a configuration setting.
 const VARIABLE: &str = "TEST_SUPPORT_CHILD";
 /// A child process that runs longer than this counts as hung.
 const TIMEOUT: Duration = Duration::from_secs(240);

@@ -67,6 +67,7 @@ impl<'a> Message<'a> {
         Ok(Message { name, fields })
     }
 
+    /// Removes and returns every value of the field `number`.
     fn all(&mut self, number: u64) -> Vec<Value<'a>> {
         let has_number = |field: &mut (u64, Value<'a>)| field.0 == number;
         self.fields.extract_if(.., has_number).map(|field| field.1).collect()
@@ -150,6 +151,7 @@ impl<'a> Message<'a> {
         Ok(values)
     }
 
+    /// Fails if any field has not been consumed.
     fn end(self) -> Result<()> {
         match self.fields.first() {
             None => Ok(()),
@@ -213,6 +215,7 @@ pub struct Metric {
 pub struct Family {
     pub name: String,
     pub help: String,
+    /// The number of the `MetricType`, such as 0 for a counter.
     pub kind: u64,
     pub unit: String,
     pub metrics: Vec<Metric>,

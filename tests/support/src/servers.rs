@@ -18,7 +18,8 @@ pub struct Running(Child);
 
 impl Running {
     /// Starts `command` and waits until all `addresses` accept connections. If `path` is not empty,
-    /// the first must also respond to it with 200. Returns `None` if the process exits instead.
+    /// also waits until a GET request for `path` at the first address returns 200. Returns `None`
+    /// if the process exits instead.
     pub fn start(command: &mut Command, addresses: &[SocketAddr], path: &str) -> Option<Running> {
         let child = command.stdin(Stdio::null()).spawn();
         let mut running = Running(child.unwrap_or_else(|error| {

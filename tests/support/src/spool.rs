@@ -2,7 +2,8 @@
 
 use tachometer_push::{Payload, spool_format};
 
-/// Returns a file with the numbered payloads, followed by the settled numbers.
+/// Returns the bytes of a spool file: the numbered `payloads`, followed by records that mark the
+/// numbers in `settled` as no longer queued.
 pub fn write(payloads: &[(u64, Payload)], settled: &[u64]) -> Vec<u8> {
     let mut out = spool_format::MAGIC.to_vec();
     for (number, payload) in payloads {

@@ -1,5 +1,5 @@
-//! Decodes each format into the samples that Prometheus would have. The tests use no label values
-//! that need escaping, so none are unescaped.
+//! Decodes each export format into the samples that Prometheus would store. Label values are not
+//! unescaped, because the tests use none that need escaping.
 
 use super::{Name, name};
 use crate::protobuf;
@@ -19,6 +19,7 @@ fn lines(page: &[u8]) -> std::str::Lines<'_> {
     std::str::from_utf8(page).unwrap().lines()
 }
 
+/// Parses a number, ignoring the `i` suffix of an InfluxDB integer.
 fn value(text: &str) -> Point {
     Point::Value(text.trim_end_matches('i').parse().unwrap())
 }
@@ -37,16 +38,16 @@ fn labelled<'a>(metric: &str, labels: impl IntoIterator<Item = (&'a str, &'a str
     name(metric, key, bound)
 }
 
-fn pairs(text: &str, separator: char, sign: char) -> impl Iterator<Item = (&str, &str)> {
-    text.split(separator).map(move |pair| pair.split_once(sign).unwrap())
+fn pairs(text: &str, separator: char, assignment: char) -> impl Iterator<Item = (&str, &str)> {
+    text.split(separator).map(move |pair| pair.split_once(assignment).unwrap())
 }
 
 fn borrowed(labels: &[(String, String)]) -> impl Iterator<Item = (&str, &str)> {
     labels.iter().map(|(label, value)| (label.as_str(), value.as_str()))
 }
 
-/// Converts a statistic of a line format to Prometheus samples. The quantiles `p50` to `p999` have
-/// no equivalent, and are dropped.
+/// Converts one statistic of a series, such as `count` or `le_0.5`, to Prometheus samples. The
+/// quantiles `p50` to `p999` have no equivalent, and are dropped.
 fn statistic((metric, key, bound): Name, statistic: &str, point: Point) -> Points {
     let part = |suffix: &str, bound| (name(&format!("{metric}_{suffix}"), &key, bound), point);
     match (statistic, statistic.strip_prefix("le_")) {
@@ -104,6 +105,7 @@ pub(super) fn protobuf(page: &[u8]) -> Points {
 }
 
 pub(super) fn remote_write(version: RemoteWriteVersion, message: &[u8]) -> Points {
+    // The NaN with which Prometheus marks the end of a series.
     const STALE: u64 = 0x7ff0_0000_0000_0002;
     let request = match version {
         RemoteWriteVersion::V1 => protobuf::request_v1(message).unwrap(),
@@ -150,6 +152,7 @@ pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
         assert_eq!(metric[data]["isMonotonic"] == true, data == "sum");
         for point in list(&metric[data], "dataPoints") {
             let key = point["attributes"][0]["value"]["stringValue"].as_str().unwrap();
+            // Flag 1 means that the point has no recorded value.
             let (series, has_ended) = (name(metric_name, key, None), point["flags"] == 1);
             let totals = || (number(&point["count"]) as u64, number(&point["sum"]));
             let mut points = match data {

@@ -15,8 +15,8 @@ use tachometer::{ManualClock, Registry, Snapshot, Summary, SummarySettings};
 /// The histogram bucket layouts. Each run uses one of them.
 pub const BOUNDS: [&[f64]; 3] = [&[0.0, 1.0, 10.0], &[-2.5, 0.5], &[]];
 
-/// One step. The first field selects the value of the label `key`, and the second is the recorded
-/// value in units of 0.25.
+/// One step of a run. The first `u8` selects the value of the label `key`. A second field is the
+/// recorded value, in units of 0.25.
 #[derive(Clone, Copy, Debug)]
 pub enum Operation {
     Add(u8, u8),
@@ -38,7 +38,8 @@ fn name(metric: &str, key: &str, bound: Option<f64>) -> Name {
     (metric.to_owned(), key.to_owned(), bound.map_or(String::new(), |bound| bound.to_string()))
 }
 
-/// Everything that was recorded, by key.
+/// Everything that was recorded, by key: `spent` in the counter, `sizes` in the histogram and
+/// `waits` in the summary.
 #[derive(Clone, Default)]
 struct Model {
     spent: BTreeMap<String, Vec<f64>>,

@@ -71,7 +71,8 @@ fn remote_write(version: RemoteWriteVersion) -> Transport {
     let mut encoder = RemoteWriteEncoder::new(version);
     Box::new(move |snapshot, is_delivered| {
         let mut points = Vec::new();
-        // Do not encode a request that is lost: only a pusher would resend its staleness markers.
+        // Do not encode a request that is lost. The encoder emits each staleness marker only once,
+        // and there is no pusher here to resend it.
         if is_delivered {
             encoder
                 .encode_messages(snapshot, |it| points.extend(decode::remote_write(version, it)));

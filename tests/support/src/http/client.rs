@@ -108,6 +108,7 @@ impl Client {
             }
         };
         let head = String::from_utf8(self.unread.drain(..end).collect()).unwrap();
+        // The status code follows `HTTP/1.1 `.
         Some(Response { status: head[9..12].parse().unwrap(), head, body: String::new() })
     }
 

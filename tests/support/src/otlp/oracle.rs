@@ -32,7 +32,7 @@ pub struct Receiver {
     pub max_buckets: usize,
     pub resource: Attributes,
     pub scope: Attributes,
-    /// The time of the last request.
+    /// The time of the last request, in Unix nanoseconds.
     last: Option<u64>,
     series: BTreeMap<(String, Attributes), SeriesState>,
     /// How many series the last request ended.
@@ -188,8 +188,8 @@ impl Receiver {
                 assert_eq!((point.time_unix_nano, point.value), (time, None), "{key:?}");
                 let is_delta = sum.is_some_and(|(temporality, _)| temporality == DELTA);
                 assert!(!is_delta && !matches!(previous, Series::Histogram(_)), "{key:?} ended");
-                let starts = point.start_time_unix_nano > 0;
-                assert_eq!(starts, sum.is_some(), "{key:?} began");
+                let has_start_time = point.start_time_unix_nano > 0;
+                assert_eq!(has_start_time, sum.is_some(), "{key:?} began");
                 assert!(point.start_time_unix_nano <= time && point.exemplars.is_empty());
             }
             Point::Histogram(point, temporality) => {
@@ -276,7 +276,7 @@ impl Receiver {
         assert_eq!(attributes, series.labels, "{}", metric.name);
 
         let key = (metric.name.clone(), attributes);
-        let wanted = match self.temporality {
+        let temporality_wanted = match self.temporality {
             Temporality::Delta if matches!(definition.kind, Kind::Counter | Kind::Histogram) => {
                 DELTA
             }
@@ -284,7 +284,7 @@ impl Receiver {
         };
         // A series that was removed and added again has the same key, but restarts from zero.
         let known = self.series.get(&key).filter(|known| known.created == series.created);
-        let before = known.filter(|_| wanted == DELTA).map(|known| known.value.clone());
+        let before = known.filter(|_| temporality_wanted == DELTA).map(|known| known.value.clone());
         let created = nanoseconds(series.created).min(time);
         let start = match (&before, self.last) {
             (Some(_), Some(last)) => last.min(time),
@@ -293,28 +293,28 @@ impl Receiver {
         let now = match point {
             Point::Number(point, sum) => {
                 assert_eq!((point.time_unix_nano, point.flags), (time, 0));
-                let wanted = match definition.kind {
-                    Kind::Counter => Some((wanted, true)),
-                    Kind::UpDownCounter => Some((wanted, false)),
+                let sum_wanted = match definition.kind {
+                    Kind::Counter => Some((temporality_wanted, true)),
+                    Kind::UpDownCounter => Some((temporality_wanted, false)),
                     _ => None,
                 };
-                assert_eq!(*sum, wanted, "{}", metric.name);
-                let start = if wanted.is_some() { start } else { 0 };
+                assert_eq!(*sum, sum_wanted, "{}", metric.name);
+                let start = if sum_wanted.is_some() { start } else { 0 };
                 assert_eq!(point.start_time_unix_nano, start, "{}", metric.name);
                 Series::of_number(point).added_to(before)
             }
             Point::Histogram(point, temporality) => {
-                assert_eq!(*temporality, wanted, "{}", metric.name);
+                assert_eq!(*temporality, temporality_wanted, "{}", metric.name);
                 assert_eq!((point.time_unix_nano, point.start_time_unix_nano), (time, start));
-                let figures = definition.precision;
-                let one = Histogram::of_point(point, figures, self.max_buckets);
+                let precision = definition.precision;
+                let one = Histogram::of_point(point, precision, self.max_buckets);
                 let after = before.is_some().then_some(start);
                 check_exemplars(&point.exemplars, series, after);
                 Series::Histogram(one).added_to(before)
             }
         };
         now.check(series);
-        let (is_delta, created) = (wanted == DELTA, series.created);
+        let (is_delta, created) = (temporality_wanted == DELTA, series.created);
         self.series.insert(key, SeriesState { value: now, is_delta, created });
     }
 }

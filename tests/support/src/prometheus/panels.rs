@@ -55,8 +55,8 @@ impl Open {
 
     /// Returns the remaining queries that contain any of `texts`.
     pub fn with(&self, texts: &[&str]) -> BTreeSet<String> {
-        let holds = |query: &&String| texts.iter().any(|text| query.contains(text));
-        self.0.iter().filter(holds).cloned().collect()
+        let contains_any = |query: &&String| texts.iter().any(|text| query.contains(text));
+        self.0.iter().filter(contains_any).cloned().collect()
     }
 
     /// Runs the remaining queries and keeps those that are still empty. Panics if one is rejected.

@@ -39,6 +39,7 @@ impl ScrapeTarget {
 impl Drop for ScrapeTarget {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
+        // Wake the thread, which is blocked waiting for a connection.
         let _ = TcpStream::connect(self.address);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();

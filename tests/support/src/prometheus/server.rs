@@ -11,7 +11,7 @@ pub fn query(address: SocketAddr, query: &str) -> Option<f64> {
     let (status, body) = servers::http_request(address, "GET", &path, "", b"").unwrap();
     assert_eq!(status, 200, "{query}: {body}");
     let mut values = body.split("\"value\":[").skip(1);
-    // `1700000000.123,"42"]}`
+    // Each piece starts like `1700000000.123,"42"]}`, with the value in quotes.
     let value = values.next()?.split('"').nth(1).unwrap().parse().unwrap();
     assert!(values.next().is_none(), "{query} gives several: {body}");
     Some(value)

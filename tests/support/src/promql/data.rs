@@ -18,7 +18,7 @@ pub struct Native {
     pub schema: i32,
     pub zero_threshold: f64,
     pub zero_count: u64,
-    /// Index and count, ascending.
+    /// The index and count of each bucket, in ascending order of index.
     pub positive: Vec<(i32, u64)>,
     pub negative: Vec<(i32, u64)>,
     pub sum: f64,
@@ -49,7 +49,7 @@ impl Native {
     }
 }
 
-/// A series as it is sent. A native histogram that is `None` is a stale marker.
+/// A series as it is sent to Prometheus. A `None` in `natives` is a staleness marker.
 pub struct Sent {
     pub labels: Labels,
     pub floats: Vec<(i64, f64)>,

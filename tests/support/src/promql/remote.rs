@@ -169,19 +169,21 @@ fn histogram(time: i64, native: Option<&Native>) -> Vec<u8> {
     number(&mut out, 4, zigzag(native.schema.into()));
     double(&mut out, 5, native.zero_threshold);
     number(&mut out, 6, native.zero_count);
-    for (spans, deltas, buckets) in [(8, 9, &native.negative), (11, 12, &native.positive)] {
-        let (mut next, mut before, mut packed) = (0, 0, Vec::new());
+    for (spans_field, deltas_field, buckets) in
+        [(8, 9, &native.negative), (11, 12, &native.positive)]
+    {
+        let (mut next_index, mut previous_count, mut packed) = (0, 0, Vec::new());
         for &(index, count) in buckets {
             // One span per bucket is the simplest valid encoding.
             let mut span = Vec::new();
-            number(&mut span, 1, zigzag(i64::from(index - next)));
+            number(&mut span, 1, zigzag(i64::from(index - next_index)));
             number(&mut span, 2, 1);
-            bytes(&mut out, spans, &span);
-            varint(&mut packed, zigzag(count as i64 - before));
-            (next, before) = (index + 1, count as i64);
+            bytes(&mut out, spans_field, &span);
+            varint(&mut packed, zigzag(count as i64 - previous_count));
+            (next_index, previous_count) = (index + 1, count as i64);
         }
         if !packed.is_empty() {
-            bytes(&mut out, deltas, &packed);
+            bytes(&mut out, deltas_field, &packed);
         }
     }
     number(&mut out, 15, time as u64);

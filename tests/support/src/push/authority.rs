@@ -40,10 +40,11 @@ impl Authority {
         std::fs::write(file(".index"), "").unwrap();
         std::fs::write(file(".serial"), "01").unwrap();
         let (certificate, key) = (file(".crt"), file(".key"));
-        let new = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"];
+        let new_key_args =
+            ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"];
         let output_args =
             ["-nodes", "-days", "2", "-keyout", text(&key), "-out", text(&certificate)];
-        openssl(&[&new[..], &output_args, &["-config", text(&file(".cnf"))]].concat());
+        openssl(&[&new_key_args[..], &output_args, &["-config", text(&file(".cnf"))]].concat());
         Authority { folder: folder.to_owned(), name: name.to_owned(), certificate }
     }
 
@@ -59,9 +60,9 @@ impl Authority {
         let extensions = format!("subjectAltName = {subject}\nbasicConstraints = CA:FALSE\n");
         std::fs::write(file(".ext"), extensions).unwrap();
         let (config, extensions) = (ca_file(".cnf"), file(".ext"));
-        let (signer, signing) = (ca_file(".crt"), ca_file(".key"));
+        let (ca_certificate, ca_key) = (ca_file(".crt"), ca_file(".key"));
         let signer_args =
-            ["-config", text(&config), "-cert", text(&signer), "-keyfile", text(&signing)];
+            ["-config", text(&config), "-cert", text(&ca_certificate), "-keyfile", text(&ca_key)];
         let file_args = ["-in", text(&request), "-out", text(&certificate), "-notext"];
         let validity_args =
             ["-startdate", valid[0], "-enddate", valid[1], "-extfile", text(&extensions)];

@@ -117,6 +117,7 @@ impl FakeServer {
 impl Drop for FakeServer {
     fn drop(&mut self) {
         self.is_stopping.store(true, Ordering::SeqCst);
+        // Wake the thread, which is blocked waiting for a connection.
         let _ = TcpStream::connect(self.address);
         let _ = self.thread.take().unwrap().join();
     }

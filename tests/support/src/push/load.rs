@@ -1,5 +1,5 @@
-//! Pushes a known load to a real receiver that is down for a third of it. The receiver must end up
-//! with exactly the recorded samples, at their original times.
+//! Pushes a known load to a real receiver that is down for a third of the snapshots. The receiver
+//! must end up with exactly the recorded samples, at their original times.
 
 use crate::loopback::wait;
 use crate::push::real::Real;
@@ -9,8 +9,8 @@ use tachometer::{Counter, Family, Gauge, Pusher, Target};
 
 /// The number of snapshots in the load. The receiver is down during the middle third.
 pub const SNAPSHOTS: u64 = 30;
-/// The number of peers. Each snapshot updates the next peer in turn, and its series is then
-/// removed.
+/// The number of peers. Before each snapshot, the series of the next peer in turn is updated and
+/// then removed.
 pub const PEERS: u64 = 10;
 /// A removed peer may remain in this many further snapshots.
 pub const LEAVING: u64 = 3;
@@ -62,7 +62,8 @@ impl Load {
     }
 
     /// Pushes the whole load to `target` and asserts that it arrives. `start` starts the receiver.
-    /// `samples` queries the receiver by metric name and peer, which may be empty.
+    /// `samples` queries the receiver by metric name and peer. The peer is empty for metrics
+    /// without that label.
     pub fn assert_delivered_across_restart(
         &self,
         target: Target,

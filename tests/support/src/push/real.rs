@@ -8,7 +8,8 @@ use std::process::{Command, Stdio};
 pub struct Real(Running);
 
 impl Real {
-    /// Starts a server on `address`. If `path` is not empty, waits until it responds with 200.
+    /// Starts a server on `address`. If `path` is not empty, waits until a GET request for `path`
+    /// returns 200.
     pub fn start(program: &str, arguments: &[&str], address: SocketAddr, path: &str) -> Real {
         let mut command = Command::new(program);
         command.args(arguments).stdout(Stdio::null()).stderr(Stdio::null());

@@ -38,7 +38,7 @@ impl Steps {
         let commits = registry.counter("raft_commits_total", "Log entries committed.").unwrap();
         let latency = registry.metric("raft_commit_latency_seconds", "From proposal to commit.");
         let latency = latency.unit(Unit::Nanoseconds).histogram().unwrap();
-        // Start in the past, to detect samples stamped with the time of sending.
+        // Start 600 intervals in the past, to detect samples stamped with the time of sending.
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
         let began = every * ((now.as_secs() / every.as_secs()) as u32 - 600);
         let clock = ManualClock::at(began);

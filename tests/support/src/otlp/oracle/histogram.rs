@@ -16,6 +16,7 @@ pub struct Histogram {
 }
 
 impl Histogram {
+    /// Validates and converts a data point, which may have at most `limit` buckets.
     pub fn of_point(
         point: &ExponentialHistogramDataPoint,
         precision: Precision,
@@ -82,9 +83,8 @@ impl Histogram {
 /// Checks that a point has the series' exemplars: for a delta, only those later than `after`.
 pub fn check_exemplars(sent: &[Exemplar], series: &SeriesView<'_>, after: Option<u64>) {
     let unit = series.definition.unit;
-    let in_time =
-        |one: &&tachometer::Exemplar| after.is_none_or(|t| nanoseconds(one.unix_time) > t);
-    let wanted: Vec<_> = series.exemplars().iter().filter(in_time).collect();
+    let is_new = |one: &&tachometer::Exemplar| after.is_none_or(|t| nanoseconds(one.unix_time) > t);
+    let wanted: Vec<_> = series.exemplars().iter().filter(is_new).collect();
     assert_eq!(sent.len(), wanted.len(), "exemplars of {}", series.definition.name);
     for (sent, wanted) in sent.iter().zip(wanted) {
         assert!(sent.filtered_attributes.is_empty());
