@@ -93,9 +93,23 @@ impl fmt::Display for TargetUrl {
             _ => return f.write_str("********"),
         };
         let authority = rest.split('/').next().unwrap_or_default();
+        // An unescaped `/`, `?` or `#` in a password ends the authority before the last `@`. That
+        // `@` could also belong to the path or query, so the text after it is not shown either.
+        let after_authority = &self.0[scheme.len() + "://".len() + authority.len()..];
+        if after_authority.contains('@') && may_hold_credentials(authority) {
+            return write!(f, "{scheme}://********");
+        }
         let shown = authority.rfind('@').map_or(rest, |at| &rest[at + 1..]);
         write!(f, "{scheme}://{shown}{query}")
     }
+}
+
+/// Returns `true` if `authority` contains an `@`, or a `:` that is not followed by a port number.
+fn may_hold_credentials(authority: &str) -> bool {
+    // The colons in the brackets of an IPv6 address do not start a port.
+    let after_address = authority.strip_prefix('[').and_then(|rest| rest.split_once(']'));
+    let port = after_address.map_or(authority, |(_, rest)| rest).split_once(':');
+    authority.contains('@') || port.is_some_and(|(_, port)| port.parse::<u16>().is_err())
 }
 
 impl fmt::Debug for TargetUrl {
