@@ -22,12 +22,10 @@ pub fn filtered(expression: &str, matchers: &str) -> String {
             '"' | '\'' | '`' => quoted(rest),
             '[' => rest.find(']').map_or(rest.len(), |at| at + 1),
             '{' => braces_len(rest),
-            c if is_name_start(c) => rest.find(|c| !is_of_name(c)).unwrap_or(rest.len()),
+            c if is_name_start(c) => word_len(rest, is_of_name),
             // Consume a whole number, duration or variable, so that its letters are not mistaken
             // for a name.
-            c if c.is_ascii_digit() || c == '$' => {
-                rest[1..].find(|c| !is_of_name(c) && c != '.').map_or(rest.len(), |at| at + 1)
-            }
+            c if c.is_ascii_digit() || c == '$' => word_len(rest, |c| is_of_name(c) || c == '.'),
             c => c.len_utf8(),
         };
         let (token, after) = rest.split_at(end);
@@ -55,7 +53,7 @@ fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: 
     }
     let next_word = next.split(|c| !is_of_name(c)).next().unwrap_or_default();
     // An aggregation may put its label list before the parentheses, as in `sum by (x) (…)`.
-    let is_aggregator = ["by", "without"].contains(&next_word);
+    let is_aggregator = ["by", "without"].iter().any(|word| next_word.eq_ignore_ascii_case(word));
     if OTHER_KEYWORDS.contains(&lowercase.as_str()) || next.starts_with('(') || is_aggregator {
         return rest;
     }
@@ -79,6 +77,22 @@ fn prepend_matchers(braces: &str, matchers: &str) -> String {
 
 fn is_name_start(c: char) -> bool {
     c.is_ascii_alphabetic() || c == '_' || c == ':'
+}
+
+/// Returns the length of the word at the start of `rest`. A word consists of Grafana variables
+/// (`$name` or `${name}`) and the characters that `is_part` accepts.
+fn word_len(rest: &str, is_part: fn(char) -> bool) -> usize {
+    let mut at = 0;
+    while let Some(c) = rest[at..].chars().next() {
+        if rest[at..].starts_with("${") {
+            at += 1 + braces_len(&rest[at + 1..]);
+        } else if c == '$' || is_part(c) {
+            at += c.len_utf8();
+        } else {
+            break;
+        }
+    }
+    at
 }
 
 /// Returns the length of the matcher list at the start of `rest`, ignoring braces in strings.
@@ -115,6 +129,10 @@ mod tests {
                 "sum by (le, x) (rate(b[5m] offset 1m))",
                 "sum by (le, x) (rate(b{i=\"1\"}[5m] offset 1m))",
             ),
+            ("sum BY (x) (a)", "sum BY (x) (a{i=\"1\"})"),
+            ("sum Without (x) (a)", "sum Without (x) (a{i=\"1\"})"),
+            ("topk(${n:raw}, a offset ${d}m)", "topk(${n:raw}, a{i=\"1\"} offset ${d}m)"),
+            ("a_${kind}_total > $limit", "a_${kind}_total{i=\"1\"} > $limit"),
             ("SUM(a) BY (x) > bool 3", "SUM(a{i=\"1\"}) BY (x) > bool 3"),
             (
                 "a and on (x) group_left (y) b unless ignoring(z) c{x=\"and b\"}",
