@@ -24,7 +24,7 @@ impl LogFile {
     pub fn create(path: &Path, header: &[u8]) -> io::Result<LogFile> {
         let file = system::private_file_options().write(true).create_new(true).open(path)?;
         let mut log = LogFile { file, length: 0, is_synced: true };
-        let result = log.append(header).and_then(|()| path.parent().map_or(Ok(()), sync_directory));
+        let result = log.append(header).and_then(|()| sync_directory(directory_of(path)));
         if result.is_err() {
             let _ = std::fs::remove_file(path);
         }
@@ -87,6 +87,12 @@ impl LogFile {
     }
 }
 
+/// Returns the directory that contains `path`. The parent of a bare file name is the empty path,
+/// which cannot be opened.
+fn directory_of(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
 /// Opens a file for reading and writing. A new file is readable only by this user.
 ///
 /// # Errors
@@ -135,5 +141,16 @@ impl Drop for LockedFile {
         if self.is_own() {
             system::unlock(&self.file);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bare_file_name_is_in_the_working_directory() {
+        assert_eq!(directory_of(Path::new("log")), Path::new("."));
+        assert_eq!(directory_of(Path::new("data/log")), Path::new("data"));
     }
 }
