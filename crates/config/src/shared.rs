@@ -132,6 +132,8 @@ impl SharedConfig {
         let window = peaks.window.map_or(String::new(), |window| format!(" over {window}"));
         if !peaks.histograms.is_empty() {
             lines.push(format!("peaks: the maximum of {}{window}", peaks.histograms.join(", ")));
+        } else if peaks.window.is_some() {
+            lines.push(format!("peaks: the extremes{window}"));
         }
         lines
     }
@@ -150,5 +152,20 @@ impl Config {
     /// [`Config::parse_with`]).
     pub fn load_all(path: Option<&Path>) -> Result<(Config, SharedConfig), ConfigError> {
         Config::load_with(path, None).map(|(_, (config, shared, _))| (config, shared))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Span;
+    use std::time::Duration;
+
+    #[test]
+    fn a_peak_window_is_described_without_histograms() {
+        let window = Span(Duration::from_secs(30));
+        let peaks = PeaksConfig { window: Some(window), histograms: Vec::new() };
+        let shared = SharedConfig { peaks, ..SharedConfig::default() };
+        assert_eq!(shared.lines(), [format!("peaks: the extremes over {window}")]);
     }
 }
