@@ -38,7 +38,9 @@ pub(super) fn outcome(headers: &HeaderMap, message: &[u8], call: &Call) -> Optio
         None => format!("the server responded with the unknown gRPC status {code}"),
     };
     if let Some(text) = headers.get("grpc-message").filter(|text| !text.is_empty()) {
-        let text = call.redactor.redact(&details::text(text.as_bytes(), usize::MAX));
+        let text = percent_encoding::percent_decode(text.as_bytes()).decode_utf8_lossy();
+        // Redact first, because an escaped secret would no longer be recognized.
+        let text = call.redactor.redact(&text).escape_debug().to_string();
         reason = format!("{reason}: {}", text.chars().take(MAX_MESSAGE_CHARS).collect::<String>());
     }
     let delay = headers.get("grpc-status-details-bin");
@@ -63,4 +65,23 @@ pub(super) fn outcome(headers: &HeaderMap, message: &[u8], call: &Call) -> Optio
         _ => "it rejected the payload as invalid",
     };
     Some(Outcome::Refused(format!("{reason}; {advice}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use http::HeaderValue;
+
+    #[test]
+    fn a_secret_is_redacted_before_the_message_is_escaped() {
+        let mut call = Call { redactor: Default::default(), credentials_can_change: false };
+        call.redactor.add(r#"hun"ter\2"#);
+        let mut headers = HeaderMap::new();
+        headers.insert("grpc-status", HeaderValue::from_static("14"));
+        headers.insert("grpc-message", HeaderValue::from_static("bad%0Ahun%22ter%5C2"));
+        let Some(Outcome::Retry(reason, _)) = outcome(&headers, &[], &call) else {
+            panic!("UNAVAILABLE must be retried");
+        };
+        assert_eq!(reason, r"the server answered UNAVAILABLE: bad\n[redacted]");
+    }
 }
