@@ -33,7 +33,8 @@ pub trait Inspect {
         }
     }
 
-    /// Returns the matchers if the query is a single selector.
+    /// Returns the matchers if the query is a single selector. If the selector has alternatives, as
+    /// in `{a="1" or b="2"}`, these are only the matchers of the first one.
     fn matchers(&self) -> Option<&[Matcher]> {
         match self.root().bare() {
             Node::Selector(selector) if self.is_operand() => Some(&selector.matchers),

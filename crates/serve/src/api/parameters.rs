@@ -4,7 +4,7 @@ use super::{ApiError, Form, times};
 use crate::query::excerpt;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tachometer_query::syntax::Inspect;
+use tachometer_query::syntax::{Inspect, Node};
 use tachometer_query::{Context, Labels, Matcher, Query, QueryError, Settings};
 use tachometer_support::limits::MAX_QUERY_STEPS;
 
@@ -89,6 +89,10 @@ pub(super) fn selection(form: &Form) -> Result<Selection, ApiError> {
         let matchers = query.matchers().filter(|_| !is_parenthesized);
         let matchers = matchers
             .ok_or_else(|| invalid(format!("{} is not a series selector", excerpt(text))))?;
+        if matches!(query.root(), Node::Selector(selector) if !selector.others.is_empty()) {
+            let reason = "`or` is not supported here; pass each alternative as its own match[]";
+            return Err(invalid(reason.to_owned()));
+        }
         if matchers.iter().all(|matcher| matcher.matches_value("")) {
             return Err(invalid("match[] must contain at least one non-empty matcher".to_owned()));
         }
@@ -124,4 +128,19 @@ pub(super) fn metadata_limits(form: &Form) -> Result<(usize, usize), ApiError> {
         parse_limit("limit")?,
         parse_limit("limit_per_metric")?.checked_sub(1).map_or(usize::MAX, |n| n + 1),
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_selector_with_alternatives_is_rejected() {
+        let count = |query: &str| {
+            let form = Form::parse(&[], query).unwrap();
+            selection(&form).ok().map(|(selectors, _)| selectors.len())
+        };
+        assert_eq!(count("match[]={a%3D'1'}&match[]={b%3D'2'}"), Some(2));
+        assert_eq!(count("match[]={a%3D'1'%20or%20b%3D'2'}"), None);
+    }
 }
