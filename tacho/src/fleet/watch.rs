@@ -13,7 +13,7 @@ use anyhow::Context;
 use tachometer::Snapshot;
 use tachometer::catalogue;
 use tachometer::catalogue::fleet::Reload;
-use tachometer::config::Config;
+use tachometer::config::{Config, SharedConfig};
 use tachometer::declare::Bundle;
 use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
@@ -76,6 +76,8 @@ struct Watcher {
     context: WatchContext,
     /// The last contents of the configuration file, whether or not they were valid.
     config_text: Option<Vec<u8>>,
+    /// The process-wide sections of the last configuration that could be loaded.
+    process_sections: SharedConfig,
     /// The bundles for which no target has series yet.
     undeclared_bundles: Vec<Bundle>,
     /// The bundles for which neither a target nor the fleet itself has series yet. Their rules are
@@ -101,10 +103,12 @@ impl Watcher {
     fn new(shared: Arc<Shared>, context: WatchContext) -> Self {
         let text =
             context.config_file.as_ref().and_then(|file| read_file(file, MAX_CONFIG_BYTES).ok());
+        let loaded = Config::load_all(context.config_file.as_deref());
         Self {
             shared,
             context,
             config_text: text,
+            process_sections: loaded.map(|(_, sections)| sections).unwrap_or_default(),
             undeclared_bundles: catalogue::declarations(),
             inactive_bundles: catalogue::declarations(),
             rules_interval: Duration::ZERO,
@@ -189,7 +193,15 @@ impl Watcher {
         let context = &mut self.context;
         // Only the sources are reloaded. The process-wide sections were applied at startup.
         let loaded = Config::load_all(Some(&file)).map_err(anyhow::Error::from);
-        let result = loaded.and_then(|(config, _)| {
+        let result = loaded.and_then(|(config, sections)| {
+            if sections != self.process_sections {
+                self.process_sections = sections;
+                terminal::note_line(format_args!(
+                    "{}: changes to process-wide sections, such as [budget] and [queries], take \
+                     effect only after a restart",
+                    file.display()
+                ));
+            }
             let wanted = targets::merge(&context.targets, &config, context.interval)?;
             let recorder = &context.recorder;
             let with_type_check = |source| recorder.with_type_check(source);

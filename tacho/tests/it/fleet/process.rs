@@ -104,6 +104,10 @@ fn configuration_is_reloaded_until_sigterm() {
     wait_for_number(&fleet, series, 2.0);
     wait_for_number(&fleet, "count(fleet_target_up)", 2.0);
 
+    // A process-wide section is not reloaded.
+    write("[formats]\ncreated = false\n");
+    fleet.wait_for_line("only after a restart");
+
     // Stop one of the command line's targets.
     drop(two);
     wait_for_number(&fleet, "fleet_target_up{instance=\"two\"}", 0.0);
