@@ -45,7 +45,7 @@ impl Summary {
 
     /// Records `value` `n` times. See [`Summary::record`].
     pub fn record_n(&self, value: f64, n: u64) -> bool {
-        if value.is_finite() {
+        if value.is_finite() && n > 0 {
             self.0.record(value, n);
         }
         value.is_finite()

@@ -62,3 +62,15 @@ fn summaries_that_end_before_one_snapshot_are_merged() {
     assert!((median - 6.0).abs() <= 0.06, "{median}");
     assert!(engine.refresh().is_empty());
 }
+
+#[test]
+fn a_value_recorded_zero_times_is_neither_the_minimum_nor_the_maximum() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let summary = registry.summary("wait", "Wait.", SummarySettings::new()).unwrap();
+    assert!(summary.record_n(-100.0, 0) && summary.record(5.0) && summary.record_n(100.0, 0));
+    let now = engine.refresh();
+    let extremes = ["0", "1"].map(|q| now.gauge_with("wait", &[("quantile", q)]));
+    assert_eq!(extremes, [Ok(5.0), Ok(5.0)]);
+    assert_eq!(now.counter("wait_count"), Ok(1));
+}
