@@ -66,22 +66,52 @@ impl Subscribers {
         }
         let start = Instant::now();
         let (sender, receiver) = mpsc::channel();
-        let mut all_spawned = true;
-        for subscriber in self.alive() {
+        let subscribers = self.alive();
+        let mut unfinished = subscribers.len();
+        for subscriber in subscribers {
             let sender = sender.clone();
             let finish = move || {
                 subscriber.finish(limit);
                 let _ = sender.send(());
             };
-            all_spawned &= spawn_thread("tachometer-finish", finish).is_ok();
+            // If the thread panics or cannot be spawned, the subscriber remains unfinished.
+            let _ = spawn_thread("tachometer-finish", finish);
         }
         drop(sender);
         loop {
             match receiver.recv_timeout(limit.saturating_sub(start.elapsed())) {
-                Ok(()) => {}
-                Err(mpsc::RecvTimeoutError::Disconnected) => return all_spawned,
+                Ok(()) => unfinished -= 1,
+                Err(mpsc::RecvTimeoutError::Disconnected) => return unfinished == 0,
                 Err(mpsc::RecvTimeoutError::Timeout) => return false,
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Flusher {
+        panics: bool,
+    }
+
+    impl Subscriber for Flusher {
+        fn published(&self, _: &Snapshot) {}
+
+        fn finish(&self, _: Duration) {
+            assert!(!self.panics, "the flush fails");
+        }
+    }
+
+    #[test]
+    fn a_subscriber_that_panics_has_not_finished() {
+        let (subscribers, limit) = (Subscribers::default(), Duration::from_secs(60));
+        let working: Arc<dyn Subscriber> = Arc::new(Flusher { panics: false });
+        subscribers.add(Arc::downgrade(&working));
+        assert!(subscribers.finish(limit));
+        let failing: Arc<dyn Subscriber> = Arc::new(Flusher { panics: true });
+        subscribers.add(Arc::downgrade(&failing));
+        assert!(!subscribers.finish(limit));
     }
 }
