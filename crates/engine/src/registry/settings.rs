@@ -95,7 +95,7 @@ impl RegistrySettings {
     pub(crate) fn check(&self) -> Result<(), Error> {
         self.precisions.iter().try_for_each(|(pattern, _)| check_pattern(pattern))?;
         for (pattern, buckets) in &self.buckets {
-            check_pattern(pattern)?;
+            check_pattern(pattern).map_err(in_setting("buckets_of"))?;
             tachometer_model::definition::check_buckets(*buckets, pattern)?;
         }
         let max = MAX_FAMILY_LIMIT;
@@ -192,6 +192,12 @@ mod tests {
         assert_eq!(settings.precision_for("raft_log_entries", None), Precision::Three);
         assert_eq!(settings.precision_for("draft_log", Some(Precision::One)), Precision::One);
         assert_eq!(settings.precision_for("other", None), Precision::Three);
+    }
+
+    #[test]
+    fn an_invalid_pattern_is_reported_for_its_own_setting() {
+        let error = RegistrySettings::new().buckets_of("a*b", &[1.0]).check().unwrap_err();
+        assert!(matches!(error, Error::InvalidSetting { setting: "buckets_of", .. }), "{error}");
     }
 
     #[test]
