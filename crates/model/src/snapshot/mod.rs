@@ -340,9 +340,9 @@ impl Snapshot {
 /// Whether the accessors for the kind `requested` also read series of `kind`.
 fn is_read_as(kind: Kind, requested: Kind) -> bool {
     match kind {
-        Kind::FloatCounter => requested == Kind::Counter,
+        Kind::FloatCounter => matches!(requested, Kind::Counter | Kind::Gauge),
         Kind::FloatHistogram => requested == Kind::Histogram,
-        Kind::Summary => requested == Kind::Gauge,
+        Kind::Info | Kind::StateSet | Kind::Summary => requested == Kind::Gauge,
         _ => kind == requested,
     }
 }
@@ -460,5 +460,20 @@ impl SnapshotExt for Snapshot {
         let found = family.series.binary_search_by(|s| s.labels.iter().cmp(series.labels)).ok()?;
         let same = &family.series[found];
         (same.identity() == series.identity).then(|| self.value(&family.definition, same))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Kind, is_read_as};
+
+    #[test]
+    fn every_kind_with_a_float_value_is_read_as_a_gauge() {
+        for kind in [Kind::Gauge, Kind::FloatCounter, Kind::Info, Kind::StateSet, Kind::Summary] {
+            assert!(is_read_as(kind, Kind::Gauge), "{}", kind.name());
+        }
+        for kind in [Kind::Counter, Kind::UpDownCounter, Kind::Histogram, Kind::FloatHistogram] {
+            assert!(!is_read_as(kind, Kind::Gauge), "{}", kind.name());
+        }
     }
 }
