@@ -118,6 +118,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     pub fn pause(&self, is_paused: bool) {
+        if is_paused == self.is_paused() {
+            return;
+        }
         // Responses and commits are not observed during a pause, so that time must not count as
         // waiting.
         for (_, member) in self.members.all() {
@@ -247,4 +250,19 @@ pub(crate) struct Leadership {
 /// Converts a node's ID to the value of a gauge. An ID that is not a number becomes 0.
 pub(crate) fn gauge_value(id: &impl ToString) -> f64 {
     id.to_string().parse().unwrap_or(0.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn resuming_a_probe_that_is_not_paused_changes_nothing() {
+        let registry = Registry::new();
+        let state = ProbeState::<u64, ()>::register(&registry, 1, (), false).unwrap();
+        let member = state.members.with(&state.metrics, &2, Arc::clone);
+        let peer = member.peer(&state.metrics, &2_u64);
+        state.pause(false);
+        assert!(!peer.silence.has_answered());
+    }
 }
